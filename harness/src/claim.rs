@@ -14,7 +14,7 @@ pub(crate) fn known(interface: Interface, claimed: Option<&str>) -> Result<&'sta
     let known: Vec<&'static str> = match interface {
         Interface::Kv => {
             let weaker = Consistency::ALL.iter().map(|(name, _)| *name);
-            ["linearizable"].into_iter().chain(weaker).collect()
+            ["linearizable"].into_iter().chain(weaker).chain([EVENTUAL]).collect()
         }
         Interface::Txn => {
             let judged = Model::ALL.iter().filter(|model| lattice::is_judged(**model));
@@ -24,6 +24,8 @@ pub(crate) fn known(interface: Interface, claimed: Option<&str>) -> Result<&'sta
         Interface::Lock => vec!["mutual-exclusion", "fenced", "versioned"],
         Interface::Bank => vec!["serializable", EVENTUAL],
         Interface::Commit => vec!["atomic"],
+        Interface::Topic => vec!["exactly-once"],
+        Interface::Broadcast => vec![EVENTUAL],
         Interface::Commands => vec!["as-tested"],
         _ => vec!["linearizable"],
     };

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use targets::catalogue::Interface;
 use targets::client::Client;
+use targets::interfaces::topic::TopicRequest;
 use targets::links::NodeId;
 use targets::own::is_for_good;
 use targets::remote_client::ClientOptions;
@@ -28,10 +29,11 @@ pub fn look(interface: Interface) -> Option<Op> {
         Interface::Kv | Interface::Set | Interface::Counter | Interface::Lock => {
             ("read", Some(0), Datum::Nil)
         }
-        Interface::Bank => ("read", None, Datum::Nil),
+        Interface::Bank | Interface::Broadcast => ("read", None, Datum::Nil),
         Interface::Consensus => ("learn", Some(0), Datum::Nil),
         Interface::Log => ("poll", Some(0), Datum::Int(0)),
         Interface::Txn => ("txn", None, Datum::from_json_text("[[\"r\",0,null]]")),
+        Interface::Topic => return Some(TopicRequest::Read { key: 0 }.op()),
         Interface::Queue | Interface::Ids | Interface::Commit | Interface::Commands => return None,
     };
     Some(Op { f, key, value })

@@ -73,6 +73,10 @@ pub const CHECKERS: &[CheckerInfo] = &[
         about: "after the faults are undone, all last reads of a key agree on an acknowledged write",
     },
     CheckerInfo {
+        name: "agreement",
+        about: "as convergence, but an earlier write may win: what is asked of an eventual kv",
+    },
+    CheckerInfo {
         name: "transactions",
         about: "no anomaly that the promised consistency models prohibit (Adya 1999; Kingsbury and \
                 Alvaro 2020)",
@@ -81,6 +85,10 @@ pub const CHECKERS: &[CheckerInfo] = &[
         name: "invariants",
         about: "what a workload promises whatever the order: totals, unique ids, nothing lost \
                 (tribunal list models)",
+    },
+    CheckerInfo {
+        name: "exactly-once",
+        about: "transactions on a topic are atomic, and its consumer group takes each record once",
     },
     CheckerInfo {
         name: "elections",

@@ -23,6 +23,7 @@ use targets::sim::Calm;
 use targets::system::{Setup, SetupError};
 use workloads::catalogue::{self as work, Phases, Settings, Weights, Workload};
 use workloads::choice::{Balancing, NodeChoice, Policy};
+use workloads::eventual::EVENTUAL;
 
 /// A run that can be tried.
 #[derive(Clone, Debug)]
@@ -162,6 +163,7 @@ impl Request {
             nodes: self.args.nodes,
             options: self.workload_options.clone(),
             unserved: self.workload.functions.iter().copied().filter(|f| !has(f)).collect(),
+            eventual: self.claim == EVENTUAL,
             ..Settings::default()
         }
     }

@@ -30,7 +30,8 @@ impl FreshKeys {
     /// The operation or the result with every key moved.
     fn moved(&self, key: Option<i64>, value: &Datum, by: i64) -> (Option<i64>, Datum) {
         match self.interface {
-            Interface::Txn | Interface::Commit => {}
+            Interface::Txn | Interface::Commit | Interface::Topic => {}
+            Interface::Broadcast => return (key, moved_messages(value, by)),
             _ => return (key.map(|key| key + by), value.clone()),
         }
         let (mut key, mut json) = (key, value.to_json());
@@ -45,8 +46,39 @@ impl FreshKeys {
         } else {
             self.interface.rename_keys(&mut key, &mut json, &mut |key, _| key + by);
         }
+        if self.interface == Interface::Topic {
+            move_polled(&mut json, by);
+        }
         (key, Datum::from_json(json))
     }
+}
+
+/// A broadcast has no keys, so its messages are moved. Those of earlier runs are left out.
+fn moved_messages(value: &Datum, by: i64) -> Datum {
+    let moved = |message: Value| match message.as_i64() {
+        Some(number) => of_this_run(number, by).map(Value::from),
+        None => Some(message),
+    };
+    Datum::from_json(match value.to_json() {
+        Value::Array(messages) => messages.into_iter().filter_map(moved).collect(),
+        message => moved(message).unwrap_or_default(),
+    })
+}
+
+/// Moves the keys in the answer to a poll. A group also consumes what earlier runs have sent, which
+/// is left out.
+fn move_polled(steps: &mut Value, by: i64) {
+    let Some(Value::Object(polled)) = steps.pointer_mut("/0/1") else { return };
+    let moved = |(key, records): (String, Value)| match key.parse() {
+        Ok(key) => Some((of_this_run(key, by)?.to_string(), records)),
+        Err(_) => Some((key, records)),
+    };
+    *polled = std::mem::take(polled).into_iter().filter_map(moved).collect();
+}
+
+/// The number when it is moved; nothing if it lies before the first one of this run.
+fn of_this_run(number: i64, by: i64) -> Option<i64> {
+    Some(number.saturating_add(by)).filter(|moved| *moved >= 0)
 }
 
 impl Client for FreshKeys {
@@ -90,6 +122,14 @@ mod tests {
                 None,
                 r#"[["append",3,7],["r",4,null]]"#,
                 r#"None [["append",1003,7],["r",1004,null]]"#,
+            ),
+            (Interface::Broadcast, "broadcast", None, "5", "None 1005"),
+            (
+                Interface::Topic,
+                "txn",
+                None,
+                r#"[["poll",{"2":[]}],["send",1,7]]"#,
+                r#"None [["poll",{"1002":[]}],["send",1001,7]]"#,
             ),
             (Interface::Commit, "decide", None, "5", "None 1005"),
             (Interface::Commit, "vote", None, r#"[5,"yes"]"#, r#"None [1005,"yes"]"#),

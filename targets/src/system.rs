@@ -239,6 +239,9 @@ pub trait Bundled: Service<Config: Serialize + DeserializeOwned> + Send + 'stati
     /// `wipe`. Hunts try them on it, too.
     const SURVIVES: &'static [&'static str] = &[];
 
+    /// Functions of its interfaces that it does not serve: `cas`.
+    const LACKS: &'static [&'static str] = &[];
+
     /// The configuration of every node.
     ///
     /// # Errors
@@ -496,6 +499,10 @@ impl<P: Bundled> System for Of<P> {
 
     fn language(&self, interface: Interface) -> Box<dyn Language> {
         Box::new(Through::<P>::new(interface))
+    }
+
+    fn has(&self, f: &str) -> bool {
+        !P::LACKS.contains(&f)
     }
 
     fn run(&self, file: &Path, config: NodeConfig) -> Result<(), NodeError> {

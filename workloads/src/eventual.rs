@@ -1,13 +1,14 @@
 //! What is asked of a system that only claims to agree in the end: that nothing is lost, nothing is
 //! made up, and the reads after the last fault show everything.
 //!
-//! Registers have no such promise here: see the consistency model `convergence`.
+//! Of the writes to a register any one may win. The consistency model `convergence` asks for more.
 
 use crate::question::Question;
 use checkers::budget::Budget;
+use checkers::consistency;
 use checkers::history::{Datum, Event, EventType, History, Process};
 use checkers::invariants::{self, Invariant, Options};
-use checkers::linearizable::Object;
+use checkers::linearizable::{Object, Semantics};
 use checkers::verdict::Judgement;
 use serde_json::{Value, json};
 
@@ -20,6 +21,9 @@ pub fn questions_left(questions: Vec<Question>) -> Vec<Question> {
         // Its invariant asks the same.
         Question::Linearizable(Object::Counter) => None,
         Question::Linearizable(Object::Log) => Some(Question::Own(log)),
+        Question::Linearizable(Object::CasRegister) => Some(Question::Own(register)),
+        // Values may shrink on the way, so only the end is left to look at.
+        Question::Invariant(Invariant::Monotonic, _) => Some(Question::Own(register)),
         Question::Linearizable(_) => Some(Question::Invariant(Invariant::Set, Options::default())),
         Question::Invariant(invariant, options) => {
             let options = Options { linearizable: false, final_reads_only: true, ..options };
@@ -28,6 +32,10 @@ pub fn questions_left(questions: Vec<Question>) -> Vec<Question> {
         other => Some(other),
     });
     left.collect()
+}
+
+fn register(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
+    consistency::check_agreement(claim, history, &Semantics::STRICT)
 }
 
 /// Judges a log. The last polls of a run go on until nothing comes, which the checker sees.
@@ -119,6 +127,19 @@ mod tests {
         for wrong in ["[[4,8]]", "[[0,8],[4,8]]", "[[0,7],[4,9]]", "[[4,8],[0,7]]"] {
             let found = polled(&[(3, "poll", "0", wrong), (3, "poll", "5", "[]")]);
             assert!(matches!(found, Verdict::Invalid { .. }), "{wrong}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn any_write_to_a_register_may_win_if_it_wins_everywhere() {
+        let read = |one, other| {
+            let writes = [(0, "write", "1", "1"), (1, "write", "2", "2")];
+            let reads = [(2, "read", "null", one), (3, "read", "null", other)];
+            verdict(Object::CasRegister, &[writes, reads].concat())
+        };
+        assert_eq!([read("1", "1"), read("2", "2")], [Verdict::Valid, Verdict::Valid]);
+        for (one, other) in [("1", "2"), ("null", "null"), ("3", "3")] {
+            assert!(matches!(read(one, other), Verdict::Invalid { .. }), "{one}, {other}");
         }
     }
 

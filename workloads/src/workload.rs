@@ -129,6 +129,8 @@ pub struct Settings {
     pub options: Vec<(&'static str, String)>,
     /// Functions of the workload that the target does not serve, and that it does without.
     pub unserved: Vec<&'static str>,
+    /// Whether the target only claims that its nodes agree in the end.
+    pub eventual: bool,
 }
 
 impl Default for Settings {
@@ -145,6 +147,7 @@ impl Default for Settings {
             nodes: 5,
             options: Vec::new(),
             unserved: Vec::new(),
+            eventual: false,
         }
     }
 }

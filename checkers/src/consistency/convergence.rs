@@ -35,10 +35,20 @@ struct Register {
     reads: Vec<(ValueId, Op)>,
 }
 
+/// Which write a key may hold in the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Winner {
+    /// One that no acknowledged write came after.
+    Latest,
+    /// Any: nodes order writes by stamps that need not agree with real time.
+    Any,
+}
+
 /// Judges it.
 pub(super) fn judge(
     history: &History,
     semantics: &Semantics,
+    winner: Winner,
     figures: &mut Vec<(String, String)>,
 ) -> Verdict {
     let mut keys = Keys::default();
@@ -60,7 +70,7 @@ pub(super) fn judge(
     figures.push(("final reads".to_owned(), count(|register| register.reads.len()).to_string()));
     let words = Words { history, keys: &keys.names };
     for register in &keys.registers {
-        let evidence = lost(&words, register).or_else(|| disagreement(&words, register));
+        let evidence = lost(&words, register, winner).or_else(|| disagreement(&words, register));
         if let Some((sentence, ops)) = evidence {
             return invalid(shown(&words, sentence, ops));
         }
@@ -193,7 +203,7 @@ impl Register {
 type Lost = (String, Vec<Op>);
 
 /// A final read that found what was certainly overwritten.
-fn lost(words: &Words<'_>, register: &Register) -> Option<Lost> {
+fn lost(words: &Words<'_>, register: &Register, winner: Winner) -> Option<Lost> {
     let mut certain: Vec<Op> =
         register.writes.iter().map(|(_, op)| *op).filter(|op| op.ret != NEVER).collect();
     certain.sort_unstable_by_key(|op| op.ret);
@@ -230,7 +240,9 @@ fn lost(words: &Words<'_>, register: &Register) -> Option<Lost> {
                 );
                 Some((sentence, vec![latest, *read]))
             }
-            (Some(write), Some(latest)) if write.ret < latest.invoke => {
+            (Some(write), Some(latest))
+                if winner == Winner::Latest && write.ret < latest.invoke =>
+            {
                 let sentence = format!(
                     "the final `{}` found what `{}` had overwritten: it began after `{}` had \
                      completed, and was acknowledged",

@@ -46,6 +46,7 @@ use crate::budget::Budget;
 use crate::history::History;
 use crate::linearizable::Semantics;
 use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
+use convergence::Winner;
 use graph::{Graph, Rule};
 use problem::Problem;
 use rayon::prelude::*;
@@ -109,12 +110,20 @@ pub fn check(
 ) -> Judgement {
     let mut figures = Vec::new();
     let verdict = if promise == Consistency::Convergence {
-        convergence::judge(history, semantics, &mut figures)
+        convergence::judge(history, semantics, Winner::Latest, &mut figures)
     } else {
         judge(history, promise, semantics, budget, &mut figures)
     };
     figures.push(("semantics".to_owned(), semantics.to_string()));
     Judgement { checker: promise.name().to_owned(), claim: claim.to_owned(), verdict, figures }
+}
+
+/// Judges whether all last reads of each register agree on a value that was written to it. Unlike
+/// [`Consistency::Convergence`], it lets an earlier write win over a later one.
+pub fn check_agreement(claim: &str, history: &History, semantics: &Semantics) -> Judgement {
+    let mut figures = Vec::new();
+    let verdict = convergence::judge(history, semantics, Winner::Any, &mut figures);
+    Judgement { checker: "agreement".to_owned(), claim: claim.to_owned(), verdict, figures }
 }
 
 /// What was found out about a problem.

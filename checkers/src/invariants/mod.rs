@@ -148,6 +148,14 @@ pub fn check_sessions(claim: &str, history: &History) -> Judgement {
     judgement
 }
 
+/// Judges a history in the words of [`Invariant::Kafka`] whose transactions poll as one consumer
+/// group: they are atomic, and the group takes each record exactly once.
+pub fn check_exactly_once(claim: &str, history: &History) -> Judgement {
+    let mut judgement = kafka::exactly_once::check(claim, history);
+    functions::name_strangers(&mut judgement, history, Invariant::Kafka);
+    judgement
+}
+
 /// Judges a history by an invariant: one or two passes, so there is no budget.
 pub fn check(claim: &str, history: &History, invariant: Invariant, options: &Options) -> Judgement {
     let check = match invariant {

@@ -54,6 +54,7 @@ const GIVEN: &[(&str, &[(&str, &str)])] = &[
             ("amnesia", "--faults kill --fault-interval 500ms"),
             ("delta-forgotten", "--nodes 2 --faults none"),
             ("incarnation-zero", "--faults kill,partition --fault-length 5s"),
+            ("tie-keeps-own", "--workload register --faults none"),
         ],
     ),
     (
@@ -115,6 +116,17 @@ const GIVEN: &[(&str, &[(&str, &str)])] = &[
             ),
             ("sequence-forgotten", "--faults partition-leader"),
             ("offset-zero", "--faults partition"),
+            ("late-commit", "--workload exactly-once --faults partition,slow --set timeout=100"),
+            (
+                "hanging-transaction",
+                "--workload exactly-once --faults partition,pause --set timeout=100",
+            ),
+            ("reads-past-stable", "--workload exactly-once --faults partition"),
+            (
+                "zombie-commits",
+                "--workload exactly-once --faults slow,partition --fault-interval 500ms",
+            ),
+            ("abort-keeps-position", "--workload exactly-once --faults none --set timeout=30"),
         ],
     ),
     (
@@ -194,4 +206,19 @@ fn a_system_can_be_held_to_more_than_it_claims() {
     assert!(accused("--faults partition-leader --set reads=primary --claim linearizable"));
     assert!(!accused("--faults none"));
     assert!(!accused("--faults partition-leader --set replication=sync --set reads=primary"));
+}
+
+#[test]
+fn the_last_writer_wins_over_writes_that_were_acknowledged_later() {
+    let given = "--workload register --faults partition";
+    let stronger = format!("{given} --claim convergence");
+    let seed = (1..=SEEDS).find(|seed| is_accused("gossip", None, &stronger, *seed));
+    assert!(!is_accused("gossip", None, given, seed.expect("a later write loses")));
+}
+
+#[test]
+fn a_broadcast_that_misses_a_node_is_found() {
+    let given = "--workload broadcast --faults kill --fault-interval 500ms";
+    assert!(is_accused("gossip", Some("amnesia"), given, 1));
+    assert!(!is_accused("gossip", None, given, 1));
 }

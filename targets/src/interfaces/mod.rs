@@ -10,6 +10,7 @@
 //! [`Request`] and [`Reply`] serves an interface by answering its requests: [`crate::service`].
 
 pub mod bank;
+pub mod broadcast;
 pub mod commands;
 pub mod commit;
 pub mod consensus;
@@ -20,6 +21,7 @@ pub mod lock;
 pub mod log;
 pub mod queue;
 pub mod set;
+pub mod topic;
 pub mod txn;
 
 use crate::environment::MemberChange;
@@ -37,6 +39,7 @@ use queue::QueueRequest;
 use serde::{Deserialize, Serialize};
 use set::SetRequest;
 use std::borrow::Cow;
+use topic::TopicRequest;
 use txn::{Micro, TxnRequest};
 
 /// What a system can be asked.
@@ -66,6 +69,10 @@ pub enum Interface {
     Commit,
     /// Programs that judge the system by themselves.
     Commands,
+    /// Logs that transactions send to, and that a consumer group works through.
+    Topic,
+    /// Messages that reach every node.
+    Broadcast,
 }
 
 /// What an answer means.
@@ -104,11 +111,13 @@ pub enum Request {
     Commit(CommitRequest),
     /// For another set of members.
     Members(MemberChange),
+    /// Through `topic`.
+    Topic(TopicRequest),
 }
 
 impl Interface {
     /// All of them.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 14] = [
         Self::Kv,
         Self::Consensus,
         Self::Lock,
@@ -121,6 +130,8 @@ impl Interface {
         Self::Bank,
         Self::Commit,
         Self::Commands,
+        Self::Topic,
+        Self::Broadcast,
     ];
 
     /// Its name.
@@ -138,6 +149,8 @@ impl Interface {
             Self::Bank => "bank",
             Self::Commit => "commit",
             Self::Commands => "commands",
+            Self::Topic => "topic",
+            Self::Broadcast => "broadcast",
         }
     }
 
@@ -155,6 +168,8 @@ impl Interface {
             Self::Ids => ids::request(op).map(Request::Ids),
             Self::Bank => bank::request(op).map(Request::Bank),
             Self::Commit => commit::request(op).map(Request::Commit),
+            Self::Topic => topic::request(op).map(Request::Topic),
+            Self::Broadcast => broadcast::request(op).map(Request::Set),
             // No node is asked: a program runs.
             Self::Commands => None,
         }
@@ -170,7 +185,7 @@ impl Interface {
     ) {
         match (self, key) {
             (_, Some(key)) => *key = rename(*key, argument),
-            (Self::Txn, None) => txn::rename(argument, rename),
+            (Self::Txn | Self::Topic, None) => txn::rename(argument, rename),
             (_, None) => {}
         }
     }
@@ -199,6 +214,7 @@ impl Request {
             Self::Log(request) => matches!(request, LogRequest::Poll { .. }),
             Self::Bank(request) => matches!(request, BankRequest::Read),
             Self::Commit(request) => matches!(request, CommitRequest::Outcome { .. }),
+            Self::Topic(request) => matches!(request, TopicRequest::Read { .. }),
             // An id that nobody was shown is of no use to anybody, but a queue has lost a value.
             Self::Ids(IdsRequest) | Self::Queue(_) | Self::Members(_) => false,
         }
@@ -209,6 +225,7 @@ impl Request {
     pub fn bytes_max(&self) -> usize {
         match self {
             Self::Txn(TxnRequest(steps)) => 14 + 21 * steps.len(),
+            Self::Topic(TopicRequest::Txn { sends, .. }) => 14 + 20 * sends.len(),
             _ => 34,
         }
     }

@@ -133,7 +133,8 @@ fn value(text: &str) -> Value {
 
 /// Whether a function has a result of its own; the others say all in their argument.
 fn returns_something(f: &str) -> bool {
-    !["write", "cas", "add", "enqueue", "renew", "release", "transfer", "decide"].contains(&f)
+    !["write", "cas", "add", "enqueue", "renew", "release", "transfer", "decide", "broadcast"]
+        .contains(&f)
 }
 
 /// The result of a function, if this can be one. Tests write whole numbers, and many servers send
@@ -141,7 +142,7 @@ fn returns_something(f: &str) -> bool {
 pub fn result(interface: Interface, f: &str, value: &Value) -> Option<Datum> {
     let value = numbers(value);
     let fits = match (interface, f) {
-        (Interface::Set, "read") => value.is_array(),
+        (Interface::Set | Interface::Broadcast, "read") => value.is_array(),
         (Interface::Bank, "read") => value.is_object(),
         (_, "read" | "dequeue" | "learn") => value.is_null() || value.is_i64(),
         // Whatever it is, nobody else may be given it.

@@ -670,6 +670,7 @@ const OF_REDIS: [Interface; 7] = [
 /// What the functions say of the interface; the first that fits.
 const SERVED: &[(&[&str], Interface)] = &[
     (&["read", "write"], Interface::Kv),
+    (&["txn", "poll"], Interface::Topic),
     (&["txn"], Interface::Txn),
     (&["acquire", "release"], Interface::Lock),
     (&["enqueue", "dequeue"], Interface::Queue),
@@ -678,6 +679,7 @@ const SERVED: &[(&[&str], Interface)] = &[
     (&["generate"], Interface::Ids),
     (&["propose", "learn"], Interface::Consensus),
     (&["transfer", "read"], Interface::Bank),
+    (&["broadcast", "read"], Interface::Broadcast),
 ];
 
 impl Request {

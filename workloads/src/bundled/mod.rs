@@ -35,6 +35,8 @@ workloads! {
     counter
     queue
     log
+    exactly_once
+    broadcast
     ids
     commit
     bank

@@ -27,7 +27,7 @@ pub(super) struct Message {
     /// The step that sent it.
     pub(super) writer: u32,
     /// How often it was sent.
-    sends: u32,
+    pub(super) sends: u32,
     /// A step that polled it; one that was acknowledged, if there is one.
     pub(super) poller: u32,
     pub(super) polled_ok: bool,

@@ -37,6 +37,7 @@
 //! here do not carry, and lag as a time (it is counted in messages).
 
 mod cycles;
+pub(super) mod exactly_once;
 mod logs;
 mod positions;
 mod read;
@@ -60,7 +61,12 @@ struct Found<'h> {
     keys: Vec<String>,
 }
 
-impl Found<'_> {
+impl<'h> Found<'h> {
+    fn new(history: &'h History, records: &Records<'_>) -> Self {
+        let keys = (0..records.keys.len()).map(|key| show(records.keys.thing(key))).collect();
+        Self { complaints: Complaints::new(history), keys }
+    }
+
     fn add(
         &mut self,
         kind: &'static str,
@@ -84,8 +90,7 @@ impl Found<'_> {
 pub(super) fn check(claim: &str, history: &History, options: &super::Options) -> Judgement {
     let mut doubts = Doubts::default();
     let records = Records::read(history, &mut doubts);
-    let keys = (0..records.keys.len()).map(|key| show(records.keys.thing(key))).collect();
-    let mut found = Found { complaints: Complaints::new(history), keys };
+    let mut found = Found::new(history, &records);
     let logs = Logs::read(&records, &mut found, &mut doubts);
     let unseen = logs.unseen(&records, options.final_polls, &mut found);
     logs.reads(&records, &mut found);

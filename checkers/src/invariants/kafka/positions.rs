@@ -59,6 +59,11 @@ pub(super) fn check(records: &Records<'_>, logs: &Logs, found: &mut Found<'_>) -
     remarks
 }
 
+/// Complains of sends out of order.
+pub(super) fn check_sends(records: &Records<'_>, logs: &Logs, found: &mut Found<'_>) {
+    Positions { records, logs, found, remarks: &mut Remarks::default() }.sends();
+}
+
 struct Positions<'a, 'h> {
     records: &'a Records<'a>,
     logs: &'a Logs,

@@ -25,6 +25,8 @@ pub(super) struct Step {
     pub(super) kind: Kind,
     /// Whether it may be undone as a whole: a `txn`.
     pub(super) is_txn: bool,
+    /// Whether it has a poll, whatever came of it.
+    pub(super) polls: bool,
     sends_end: u32,
     polls_end: u32,
     keys_end: u32,
@@ -82,22 +84,25 @@ impl<'h> Records<'h> {
         let functions = FUNCTIONS.map(|name| history.symbols.get(name));
         for done in operations(history) {
             let f = functions.iter().position(|f| *f == Some(done.invoke.f));
-            match f {
+            let polls = match f {
                 Some(0..=2) => records.txn(history, &done, doubts),
-                Some(3 | 4) => records.asks(history, &done, doubts),
+                Some(3 | 4) => {
+                    records.asks(history, &done, doubts);
+                    false
+                }
                 _ => continue,
-            }
+            };
             let kind = match f {
                 Some(3) => Kind::Assign,
                 Some(4) => Kind::Subscribe,
                 _ => Kind::Txn,
             };
-            records.push(&done, kind, f == Some(2));
+            records.push(&done, kind, f == Some(2), polls);
         }
         records
     }
 
-    fn push(&mut self, done: &Done<'_>, kind: Kind, is_txn: bool) {
+    fn push(&mut self, done: &Done<'_>, kind: Kind, is_txn: bool, polls: bool) {
         let end = |length: usize| u32::try_from(length).expect("fewer than 2^32 messages");
         self.steps.push(Step {
             op: done.op,
@@ -105,6 +110,7 @@ impl<'h> Records<'h> {
             outcome: done.outcome(),
             kind,
             is_txn,
+            polls,
             sends_end: end(self.sends.len()),
             polls_end: end(self.polls.len()),
             keys_end: end(self.asked.len()),
@@ -124,17 +130,22 @@ impl<'h> Records<'h> {
         }
     }
 
-    fn txn(&mut self, history: &'h History, done: &Done<'_>, doubts: &mut Doubts) {
+    /// Reads the micro-operations, and says whether a poll is among them.
+    fn txn(&mut self, history: &'h History, done: &Done<'_>, doubts: &mut Doubts) -> bool {
         // A completion that only repeats what was asked says nothing of offsets.
         let answer = done.complete.map(|event| event.value);
         let answer = answer.filter(|value| *value != Value::Nil && *value != done.invoke.value);
         let value = answer.unwrap_or(done.invoke.value);
         let index = if answer.is_some() { done.last_index() } else { done.op.invoke_index() };
         let Some(mops) = Item::of(history, value).items() else {
-            return doubts.misfit(history, index, MOPS);
+            doubts.misfit(history, index, MOPS);
+            return false;
         };
+        let mut polls = false;
         for (batch, mop) in (0..).zip(mops) {
-            let read = match parts(mop) {
+            let parts = parts(mop);
+            polls |= matches!(parts, Some([Item::Text("\"poll\""), ..]));
+            let read = match parts {
                 Some([Item::Text("\"send\""), key, value]) => {
                     self.send(key, value, answer.is_some())
                 }
@@ -149,6 +160,7 @@ impl<'h> Records<'h> {
                 doubts.misfit(history, index, MOPS);
             }
         }
+        polls
     }
 
     fn send(&mut self, key: Item<'h>, value: Item<'h>, answered: bool) -> Option<()> {

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use targets::catalogue::Interface;
 use targets::client::{AnyClient, Client};
+use targets::interfaces::topic::TopicRequest;
 use targets::links::NodeId;
 use targets::local::Fabric;
 use targets::own::answer::Heard;
@@ -49,9 +50,14 @@ fn questions(interface: Interface, node: NodeId) -> Vec<Op> {
         Interface::Consensus => vec![("propose", int), ("learn", Datum::Nil)],
         Interface::Txn => vec![("txn", pair(format!("[[\"append\",1,{value}],[\"r\",1,null]]")))],
         Interface::Lock => vec![("acquire", int)],
+        Interface::Broadcast => vec![("broadcast", int), ("read", Datum::Nil)],
+        Interface::Topic => {
+            let txn = TopicRequest::Txn { polls: true, sends: vec![(KEY, value)] };
+            return vec![txn.op(), TopicRequest::Read { key: KEY }.op()];
+        }
         Interface::Bank | Interface::Commit | Interface::Commands => vec![],
     };
-    let key = (interface != Interface::Txn).then_some(KEY);
+    let key = (!matches!(interface, Interface::Txn | Interface::Broadcast)).then_some(KEY);
     let ops = ops.into_iter().map(|(f, value)| Op { f, key, value });
     ops.chain(greeting::look(interface).filter(|_| interface == Interface::Bank)).collect()
 }

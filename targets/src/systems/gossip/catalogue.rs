@@ -9,8 +9,14 @@ use crate::system::{
 /// Gossip as a bundled system.
 pub const TARGET: Target = Target {
     name: "gossip",
-    about: "Sets and counters that every node answers for at once, and that agree after a while.",
-    claims: &[(Interface::Set, "eventual"), (Interface::Counter, "eventual")],
+    about: "Sets, counters, registers and broadcasts that every node answers for at once, and that \
+            agree after a while.",
+    claims: &[
+        (Interface::Set, "eventual"),
+        (Interface::Counter, "eventual"),
+        (Interface::Kv, "eventual"),
+        (Interface::Broadcast, "eventual"),
+    ],
     options: &[
         TargetOption {
             name: "exchange",
@@ -78,9 +84,21 @@ const BUGS: &[PlantedBug] = &[
         seen_in: "Restarted members counted from 0 and stayed dead for others: NodeDB-Lab/nodedb \
                   pull request 243; also habitat-sh/habitat issue 5581, 2018",
     },
+    PlantedBug {
+        name: Bug::TieKeepsOwn.name(),
+        breaks: Breaks::Safety,
+        about: "Of two writes with the same timestamp, each node keeps the one that it had first, \
+                so the nodes differ for ever.",
+        exposed_by: "--workload register --faults none --time 20s",
+        seen_in: "CockroachDB's logical replication: cockroachdb/cockroach issue 168541; also \
+                  CBaquero/delta-enabled-crdts issue 7, 2017",
+    },
 ];
 
 impl Bundled for Gossip {
+    /// No node knows what a register holds elsewhere.
+    const LACKS: &'static [&'static str] = &["cas"];
+
     fn configure(setup: &Setup<'_>) -> Result<Config, SetupError> {
         let exchange =
             [("push-pull", Exchange::PushPull), ("push", Exchange::Push), ("pull", Exchange::Pull)];

@@ -4,6 +4,7 @@
 //! few numbers say what it has: its [`Vector`].
 
 use crate::interfaces::counter::CounterRequest;
+use crate::interfaces::kv::KvRequest;
 use crate::interfaces::set::SetRequest;
 use crate::interfaces::{Reply, Request, Value};
 use crate::links::NodeId;
@@ -29,6 +30,15 @@ pub enum Change {
         key: i64,
         /// What is added.
         by: i64,
+    },
+    /// A register has this value, unless it has one of a later time.
+    Write {
+        /// Which register.
+        key: i64,
+        /// The value.
+        value: i64,
+        /// A Lamport time: one more than that of the value that the writing node had.
+        time: u64,
     },
 }
 
@@ -59,9 +69,19 @@ pub(super) struct Changes {
     by: BTreeMap<NodeId, Vec<Change>>,
     sets: BTreeMap<i64, BTreeSet<i64>>,
     counters: BTreeMap<i64, i64>,
+    /// The time and the value of each register. Of two writes at one time, the greater value wins.
+    registers: BTreeMap<i64, (u64, i64)>,
+    /// Whether the write that came first wins instead, which is a mistake.
+    pub(super) tie_keeps_own: bool,
 }
 
 impl Changes {
+    /// A write that wins over every one that this node knows of.
+    pub(super) fn write(&self, key: i64, value: i64) -> Change {
+        let time = self.registers.get(&key).map_or(0, |(time, _)| *time) + 1;
+        Change::Write { key, value, time }
+    }
+
     /// How many there are.
     pub(super) fn count(&self) -> usize {
         self.by.values().map(Vec::len).sum()
@@ -106,6 +126,12 @@ impl Changes {
                 let sum = self.counters.entry(key).or_default();
                 *sum = sum.saturating_add(by);
             }
+            Change::Write { key, value, time } => {
+                let held = self.registers.entry(key).or_default();
+                if held.0 != time || !self.tie_keeps_own {
+                    *held = (time, value).max(*held);
+                }
+            }
         }
         Taken::New
     }
@@ -119,6 +145,9 @@ impl Changes {
             }
             Request::Counter(CounterRequest::Read { key }) => {
                 Value::Int(self.counters.get(key).copied().unwrap_or_default())
+            }
+            Request::Kv(KvRequest::Read { key }) => {
+                self.registers.get(key).map(|(_, value)| *value).into()
             }
             _ => return Reply::Refused("this system does not serve that".into()),
         })

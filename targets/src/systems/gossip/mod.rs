@@ -17,6 +17,9 @@
 //! holds what was added and every counter has the right sum. It relies on clocks for that: a node
 //! whose clock was set back turns to nobody until the true time has caught up.
 //!
+//! A broadcast is one such set. In the map of registers the last writer wins, by logical time. All
+//! nodes come to the same value, but it need not be the one that was acknowledged last.
+//!
 //! THE PARTS. `changes` are the data, `members` says who is there, `exchange` is who tells whom.
 //!
 //! SHORTCUTS: changes are kept for ever, in memory and on disk. Nothing is ever removed from a set.
@@ -34,6 +37,7 @@ pub use exchange::{Message, Said};
 pub use members::{Health, Member};
 
 use crate::interfaces::counter::CounterRequest;
+use crate::interfaces::kv::KvRequest;
 use crate::interfaces::set::SetRequest;
 use crate::interfaces::{Reply, Request};
 use crate::links::NodeId;
@@ -59,6 +63,8 @@ named! {
         DeltaForgotten = "delta-forgotten",
         /// A member objects to the rumour that it is dead under its old number, so nobody cares.
         IncarnationZero = "incarnation-zero",
+        /// Of two writes at the same time, each node keeps the one that it had first.
+        TieKeepsOwn = "tie-keeps-own",
     }
 }
 
@@ -135,6 +141,7 @@ impl Protocol for Gossip {
 
     fn recover(me: NodeId, config: Config, records: Vec<Update>) -> Self {
         let mut changes = Changes::default();
+        changes.tie_keeps_own = config.bug == Some(Bug::TieKeepsOwn);
         for update in records {
             if config.bug != Some(Bug::Amnesia) || update.by != me {
                 changes.take(update, false);
@@ -180,6 +187,7 @@ impl Gossip {
         let change = match *request {
             Request::Set(SetRequest::Add { key, element }) => Change::Add { key, element },
             Request::Counter(CounterRequest::Add { key, by }) => Change::Count { key, by },
+            Request::Kv(KvRequest::Write { key, value }) => self.changes.write(key, value),
             _ => {
                 step.reply(id, self.changes.look(request));
                 return;

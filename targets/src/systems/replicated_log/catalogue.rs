@@ -11,10 +11,14 @@ use crate::systems::raft::HEARTBEAT;
 /// The replicated log as a bundled system.
 pub const TARGET: Target = Target {
     name: "replicated-log",
-    about: "Partitions with a leader each, as in Kafka: producers send again without doubling, and \
-            consumers poll any copy.",
-    claims: &[(Interface::Log, "linearizable"), (Interface::Queue, "linearizable")],
-    options: &[PARTITIONS, FAILOVER, HEARTBEAT],
+    about: "Partitions with a leader each, as in Kafka: producers send again without doubling, \
+            transactions span partitions, and a consumer group takes each record once.",
+    claims: &[
+        (Interface::Log, "linearizable"),
+        (Interface::Queue, "linearizable"),
+        (Interface::Topic, "exactly-once"),
+    ],
+    options: &[PARTITIONS, TIMEOUT, FAILOVER, HEARTBEAT],
     bugs: BUGS,
     places: Place::NAMES,
     breaks_claim: None,
@@ -30,6 +34,13 @@ const PARTITIONS: TargetOption = TargetOption {
     takes: "a number up to 64",
     default: "3",
     about: "Over how many partitions the logs are spread.",
+};
+
+const TIMEOUT: TargetOption = TargetOption {
+    name: "timeout",
+    takes: "milliseconds",
+    default: "500",
+    about: "How long a transaction may be open, and a member of the group may go without a poll.",
 };
 
 /// In the order of [`Bug::ALL`].
@@ -69,6 +80,53 @@ const BUGS: &[PlantedBug] = &[
         seen_in: "Bufstream 0.1.0 acknowledged records with offset zero now and then: Jepsen's \
                   analysis, 2024",
     },
+    PlantedBug {
+        name: Bug::LateCommit.name(),
+        breaks: Breaks::Safety,
+        about: "A marker does not say which transaction it ends. When it is late, it commits or \
+                aborts a part of the next one of that producer.",
+        exposed_by: "--workload exactly-once --faults partition,slow --set timeout=100 --time 45s",
+        seen_in: "Kafka's protocol of transactions: Jepsen's analysis of Bufstream 0.1.0, 2024",
+    },
+    PlantedBug {
+        name: Bug::HangingTransaction.name(),
+        breaks: Breaks::Liveness,
+        about: "A slow producer goes on sending after its transaction was aborted. No marker \
+                follows, and consumers never get past that record.",
+        exposed_by: "--workload exactly-once --on sim --faults partition,pause --set timeout=100 \
+                     --time 45s",
+        seen_in: "Producers went on writing into transactions that had timed out: \
+                  nisshi-io/nisshi pull request 712; Kafka has tools for hanging transactions, \
+                  KIP-664",
+    },
+    PlantedBug {
+        name: Bug::ReadsPastStable.name(),
+        breaks: Breaks::Safety,
+        about: "The last stable offset is taken to be the end of the log, so consumers see \
+                records of transactions that are aborted later.",
+        exposed_by: "--workload exactly-once --faults partition --time 30s",
+        seen_in: "Aborted transactions were visible: redpanda-data/redpanda pull request 10671, \
+                  2023",
+    },
+    PlantedBug {
+        name: Bug::ZombieCommits.name(),
+        breaks: Breaks::Safety,
+        about: "A member commits offsets of a partition that was given to another one meanwhile, \
+                so both consume the same records.",
+        exposed_by: "--workload exactly-once --faults slow,partition --fault-interval 500ms \
+                     --time 45s",
+        seen_in: "Kafka's transactions named no generation of the group before KIP-447: \
+                  apache/kafka pull request 7897; also robot-head/crabka pull request 371",
+    },
+    PlantedBug {
+        name: Bug::AbortKeepsPosition.name(),
+        breaks: Breaks::Safety,
+        about: "After an aborted transaction the group does not go back, so the records that it \
+                had polled are never consumed.",
+        exposed_by: "--workload exactly-once --faults none --set timeout=30 --time 30s",
+        seen_in: "Kafka's transactional message copier did not rewind after an abort: KAFKA-9079, \
+                  apache/kafka pull request 7653",
+    },
 ];
 
 impl Bundled for ReplicatedLog {
@@ -84,6 +142,7 @@ impl Bundled for ReplicatedLog {
             partitions: partitions as u8,
             failover_ms: setup.number("failover", 250)?,
             heartbeat_ms: setup.number("heartbeat", 50)?,
+            timeout_ms: setup.number("timeout", 500)?,
             bug: setup.bug.and_then(Bug::named),
         })
     }
@@ -92,11 +151,20 @@ impl Bundled for ReplicatedLog {
         config.failover_ms
     }
 
+    /// A coordinator whose clock stands still aborts nothing, and reads wait for it.
+    fn interface_relies_on_clocks(
+        interface: Interface,
+        _: &dyn Fn(&str) -> Option<String>,
+    ) -> bool {
+        interface == Interface::Topic
+    }
+
     fn draw(draw: &Draw<'_>) -> Vec<(&'static str, String)> {
         let mut options = draw_patience(draw);
         options.retain(|(name, _)| *name != "snapshot-every");
         // Faults aim at the leader of the first partition: alone, it serves all clients.
         options.extend(draw.one_of("partitions", &[1, 1, 1, 2, 4]));
+        options.extend(draw.spread("timeout", 50, 1000));
         options
     }
 }

@@ -1,6 +1,6 @@
-//! The log of one partition: batches of requests, one after the other.
+//! The log of one partition: batches of commands, one after the other.
 
-use crate::interfaces::Request;
+use super::command::Command;
 use crate::parts::history::Position;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -21,8 +21,8 @@ pub struct Batch {
     pub epoch: u64,
     /// Who sent it.
     pub stamp: Stamp,
-    /// What clients ask.
-    pub requests: Vec<Request>,
+    /// What is to be done.
+    pub commands: Vec<Command>,
 }
 
 /// The batches that a node has stored. Two logs that have a batch of the same epoch at the same
@@ -97,7 +97,7 @@ mod tests {
         let mut log = Log::default();
         for (epoch, sequence) in epochs.iter().zip(1..) {
             let stamp = Stamp { producer: *epoch, sequence };
-            log.append(Batch { epoch: *epoch, stamp, requests: Vec::new() });
+            log.append(Batch { epoch: *epoch, stamp, commands: Vec::new() });
         }
         log
     }

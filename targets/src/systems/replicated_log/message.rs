@@ -1,14 +1,11 @@
 //! What nodes say to one another, and what they write down.
 
+use super::command::{Applied, Command, Number};
 use super::log::{Batch, Stamp};
-use crate::interfaces::{Reply, Request};
 use crate::links::NodeId;
 use crate::parts::history::Position;
 use crate::parts::observer::{News, Report, View};
 use serde::{Deserialize, Serialize};
-
-/// The number of a partition, from zero.
-pub type Number = u8;
 
 /// What nodes say to one another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,8 +64,8 @@ pub enum Message {
         partition: Number,
         /// Which batch it is.
         stamp: Stamp,
-        /// What clients ask.
-        requests: Vec<Request>,
+        /// What is to be done.
+        commands: Vec<Command>,
     },
     /// To a producer: that is done.
     Produced {
@@ -76,8 +73,8 @@ pub enum Message {
         partition: Number,
         /// Which batch it was.
         stamp: Stamp,
-        /// What clients are answered, one by one.
-        replies: Vec<Reply>,
+        /// What came of its commands, one by one.
+        replies: Vec<Applied>,
     },
 }
 

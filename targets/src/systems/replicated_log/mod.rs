@@ -23,26 +23,44 @@
 //! EXACTLY ONCE: a producer sends a batch again, to the next leader if need be, under the same
 //! number. Whoever has that number in the log does not append it again.
 //!
-//! THE PARTS. `log` is what is stored; `partition` leads or follows; `producer` speaks for clients;
-//! `watching` is the controller.
+//! TRANSACTIONS (the interface `topic`) send to several partitions. The first partition is their
+//! coordinator: one entry in its log decides, and markers then tell the others. Consumers see
+//! nothing from the first record on that has no marker yet.
+//!
+//! THE CONSUMER GROUP: the nodes that clients poll through share the partitions among them. The
+//! entry that commits a transaction also commits the offsets that it has consumed, unless the group
+//! has changed meanwhile (KIP-447). So each record is consumed exactly once.
+//!
+//! THE PARTS. `log` is what is stored; `partition` leads or follows; `producer` brings commands to
+//! leaders; `watching` is the controller. `state` is what the commands come to, with its `records`
+//! and the `coordinator`. `transactions` speaks for clients, and `completion` ends what they began.
 //!
 //! SHORTCUTS: the log is kept whole, and a node reads it from its beginning when it starts. There
-//! is one controller; while it is away, nobody is replaced. There are no transactions, and no
-//! consumer groups: a queue is a log whose reader's place is kept in it.
+//! is one controller; while it is away, nobody is replaced. A queue is a log whose reader's place
+//! is kept in it. There is one topic with one group, and its polls take a place in the log.
 
 mod catalogue;
+mod command;
+mod completion;
+mod coordinator;
 mod log;
 mod message;
 mod partition;
 mod producer;
+mod records;
+mod state;
 #[cfg(test)]
 mod tests;
+mod transactions;
 mod watching;
 
 pub use catalogue::TARGET;
+pub use command::{Applied, Command, Number, Positions, TxnId};
 pub use log::{Batch, Stamp};
-pub use message::{Message, Number, Record};
+pub use message::{Message, Record};
 
+use crate::interfaces::log::LogRequest;
+use crate::interfaces::queue::QueueRequest;
 use crate::interfaces::{Reply, Request};
 use crate::links::NodeId;
 use crate::named::named;
@@ -50,9 +68,13 @@ use crate::parts::observer::{self, Observer, View};
 use crate::parts::step::Step;
 use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
 use crate::service::Serves;
-use partition::{Partition, partition_of};
-use producer::Producer;
+use command::{COORDINATOR, partition_of};
+use completion::Completion;
+use partition::Partition;
+use producer::{Asker, Producers};
 use serde::{Deserialize, Serialize};
+use state::State;
+use transactions::Transactions;
 
 named! {
     /// A planted mistake.
@@ -65,6 +87,16 @@ named! {
         SequenceForgotten = "sequence-forgotten",
         /// A batch that comes again is answered with offset zero.
         OffsetZero = "offset-zero",
+        /// A marker ends whichever transaction its producer has open.
+        LateCommit = "late-commit",
+        /// A record is taken behind the marker of its transaction.
+        HangingTransaction = "hanging-transaction",
+        /// Consumers are given records of transactions that are still open.
+        ReadsPastStable = "reads-past-stable",
+        /// Offsets are committed whatever the generation of the group.
+        ZombieCommits = "zombie-commits",
+        /// The group goes on behind what an aborted transaction has polled.
+        AbortKeepsPosition = "abort-keeps-position",
     }
 }
 
@@ -83,6 +115,16 @@ named! {
         LeaderChangedUnderWay = "leader-changed-under-way",
         /// A consumer was answered by a follower.
         PolledFromFollower = "polled-from-follower",
+        /// A transaction was open for too long.
+        TransactionTimedOut = "transaction-timed-out",
+        /// A record came behind the marker of its transaction.
+        SentBehindMarker = "sent-behind-marker",
+        /// A read waited for an open transaction.
+        ReadWaited = "read-waited",
+        /// A member of the group did not poll for too long.
+        MemberExpelled = "member-expelled",
+        /// The group changed between a transaction's poll and its commit.
+        ZombieFenced = "zombie-fenced",
     }
 }
 
@@ -97,6 +139,8 @@ pub struct Config {
     pub failover_ms: u64,
     /// How often nodes report.
     pub heartbeat_ms: u64,
+    /// How long a transaction may be open, and a member of the group may go without a poll.
+    pub timeout_ms: u64,
     /// The planted mistake, if any.
     pub bug: Option<Bug>,
 }
@@ -117,7 +161,9 @@ pub struct ReplicatedLog {
     config: Config,
     partitions: Vec<Partition>,
     /// One for each partition, from the node's beginning on.
-    producers: Vec<Producer>,
+    producers: Producers,
+    transactions: Transactions,
+    completion: Completion,
     /// One for each partition, if this node is the controller.
     observers: Vec<Observer>,
     is_fresh: bool,
@@ -161,8 +207,9 @@ impl Protocol for ReplicatedLog {
         let is_fresh = records.is_empty();
         let has_data = observer::copies(&config.nodes).contains(&me);
         let numbers = 0..config.partitions;
+        let state = || State::new(config.partitions, config.bug);
         let mut partitions: Vec<_> =
-            numbers.clone().map(|number| Partition::new(number, has_data)).collect();
+            numbers.clone().map(|number| Partition::new(number, has_data, state())).collect();
         let mut views: Vec<View> =
             numbers.map(|number| watching::first_view(&config.nodes, number)).collect();
         for record in records {
@@ -180,7 +227,16 @@ impl Protocol for ReplicatedLog {
         let observe = |view| Observer::new(view, &config.nodes, patience_ns);
         let is_controller = observer::seat(&config.nodes) == me;
         let observers = views.into_iter().filter(|_| is_controller).map(observe).collect();
-        Self { me, config, partitions, producers: Vec::new(), observers, is_fresh }
+        Self {
+            me,
+            config,
+            partitions,
+            producers: Producers::default(),
+            transactions: Transactions::default(),
+            completion: Completion::default(),
+            observers,
+            is_fresh,
+        }
     }
 
     fn step(&mut self, context: Context, input: Input<Self>, effects: &mut Vec<Effect<Self>>) {
@@ -194,8 +250,10 @@ impl Protocol for ReplicatedLog {
             Input::Request { id, request } => self.on_request(&mut round, id, request),
             Input::Timer(Timer::Tick) => self.on_tick(&mut round),
         }
+        self.produce(&mut round);
         while let Some(message) = round.step.next_to_self() {
             self.on_message(&mut round, me, message);
+            self.produce(&mut round);
         }
         step.flush();
     }
@@ -212,8 +270,8 @@ impl ReplicatedLog {
     fn start(&mut self, round: &mut Round<'_, '_>) {
         let (now_ns, id) = (round.step.now_ns, round.step.entropy);
         self.observers.iter_mut().for_each(|observer| observer.begin(now_ns));
-        let producers = (0..self.config.partitions).map(|number| Producer::new(number, id));
-        self.producers = producers.collect();
+        self.producers = Producers::new(self.config.partitions, id);
+        self.transactions = Transactions::new(id);
         if self.is_fresh {
             for (partition, number) in self.partitions.iter_mut().zip(0..) {
                 // Whoever finds a record knows that the node had a life before.
@@ -228,24 +286,62 @@ impl ReplicatedLog {
         round.step.set_timer(Timer::Tick, self.config.heartbeat_ms * MS);
         let reports = self.partitions.iter().map(Partition::report).collect();
         round.send(round.controller, Message::Reports(reports));
-        for (partition, producer) in self.partitions.iter_mut().zip(&mut self.producers) {
+        for (partition, number) in self.partitions.iter_mut().zip(0..) {
             partition.go_on(round);
-            producer.send(round, partition.leader());
+            self.producers.send(round, number, partition.leader());
         }
         self.supervise(round);
+        self.transactions.on_tick(&mut self.producers);
+        if let Some(coordinator) = self.partitions[usize::from(COORDINATOR)].coordinator(self.me) {
+            let timeout_ns = self.config.timeout_ms * MS;
+            self.completion.sweep(round, coordinator, &mut self.producers, timeout_ns);
+        }
     }
 
     fn on_request(&mut self, round: &mut Round<'_, '_>, id: RequestId, request: Request) {
-        let Some(at) = partition_of(&request, self.partitions.len()) else {
-            round.step.reply(id, Reply::Refused("this system serves logs and queues".into()));
-            return;
+        let reply = match request {
+            Request::Log(LogRequest::Poll { key, .. }) => {
+                let number = partition_of(key, self.config.partitions);
+                let partition = &self.partitions[usize::from(number)];
+                let reply = partition.poll(round, &request);
+                reply.unwrap_or_else(|| Reply::not_leader(partition.leader()))
+            }
+            _ if self.producers.is_full() => Reply::Refused("too many requests wait".into()),
+            Request::Log(LogRequest::Append { key, .. })
+            | Request::Queue(QueueRequest::Enqueue { key, .. } | QueueRequest::Dequeue { key }) => {
+                let number = partition_of(key, self.config.partitions);
+                return self.producers.submit(number, Asker::Client(id), Command::Client(request));
+            }
+            Request::Topic(request) => {
+                return self.transactions.on_request(round, &mut self.producers, id, request);
+            }
+            _ => Reply::Refused("this system serves logs, queues and topics".into()),
         };
-        let (partition, leader) = (&self.partitions[at], self.partitions[at].leader());
-        if request.only_looks() {
-            let reply = partition.poll(round, &request);
-            round.step.reply(id, reply.unwrap_or_else(|| Reply::not_leader(leader)));
-        } else {
-            self.producers[at].take(round, leader, (id, request));
+        round.step.reply(id, reply);
+    }
+
+    /// Gives what came of a command to whoever waits for it.
+    fn on_applied(&mut self, round: &mut Round<'_, '_>, asker: Asker, applied: Applied) {
+        let Self { producers, transactions, completion, .. } = self;
+        match (asker, applied) {
+            (Asker::Client(id), Applied::Client(reply)) => round.step.reply(id, reply),
+            (Asker::Reader(id, key), applied) => transactions.on_read(round, (id, key), applied),
+            (Asker::Transaction { slot, part }, applied) => {
+                transactions.on_applied(round, producers, (slot, part), applied);
+            }
+            (Asker::Completion(txn), _) => completion.on_applied(producers, txn),
+            (Asker::Client(_) | Asker::Nobody, _) => {}
+        }
+    }
+
+    /// Sends the commands that an input has given rise to.
+    fn produce(&mut self, round: &mut Round<'_, '_>) {
+        let coordinator = self.partitions[usize::from(COORDINATOR)].coordinator(self.me);
+        if let Some(coordinator) = coordinator {
+            self.completion.send_markers(coordinator, &mut self.producers);
+        }
+        for (partition, number) in self.partitions.iter().zip(0..) {
+            self.producers.begin_batch(round, number, partition.leader());
         }
     }
 
@@ -262,7 +358,7 @@ impl ReplicatedLog {
                     self.partitions[at].on_news(round, news);
                     let next = self.partitions[at].leader();
                     if next != leader {
-                        self.producers[at].send(round, next);
+                        self.producers.send(round, number, next);
                     }
                 }
             }
@@ -278,14 +374,15 @@ impl ReplicatedLog {
                 let partition = &mut self.partitions[usize::from(partition)];
                 partition.on_diverged(round, from, (epoch, last, to));
             }
-            Message::Produce { partition, stamp, requests } => {
+            Message::Produce { partition, stamp, commands } => {
                 let partition = &mut self.partitions[usize::from(partition)];
-                partition.on_produce(round, from, stamp, requests);
+                partition.on_produce(round, from, stamp, commands);
             }
             Message::Produced { partition, stamp, replies } => {
-                let at = usize::from(partition);
-                let leader = self.partitions[at].leader();
-                self.producers[at].on_produced(round, leader, (stamp, replies));
+                let askers = self.producers.on_produced(partition, stamp);
+                for (asker, applied) in askers.into_iter().zip(replies) {
+                    self.on_applied(round, asker, applied);
+                }
             }
         }
     }

@@ -8,14 +8,14 @@
 //! A batch is committed when every node in sync has asked for what comes behind it. Then it is done
 //! on the copy of the data, which polls see, and its producer is answered.
 
+use super::command::{Applied, Command, Number};
+use super::coordinator::Coordinator;
 use super::log::{Batch, Log, Stamp};
-use super::message::{Message, Number, Record};
+use super::message::{Message, Record};
+use super::state::State;
 use super::{Bug, Place, Round};
-use crate::interfaces::log::LogRequest;
-use crate::interfaces::queue::QueueRequest;
 use crate::interfaces::{Reply, Request, Value};
 use crate::links::NodeId;
-use crate::machine::Store;
 use crate::parts::history::Position;
 use crate::parts::observer::{News, Report, View};
 use crate::parts::rejoining::Rejoining;
@@ -38,9 +38,9 @@ pub(super) struct Partition {
     log: Log,
     /// Up to here it is done.
     done: u64,
-    store: Store,
+    state: State,
     /// What the newest batch of each producer was answered.
-    answers: BTreeMap<u64, (u64, Vec<Reply>)>,
+    answers: BTreeMap<u64, (u64, Vec<Applied>)>,
     /// For a leader: what the others have stored.
     stored: BTreeMap<NodeId, u64>,
     /// Followers who are answered when there is something new.
@@ -51,7 +51,7 @@ pub(super) struct Partition {
 }
 
 impl Partition {
-    pub(super) fn new(number: Number, has_data: bool) -> Self {
+    pub(super) fn new(number: Number, has_data: bool, state: State) -> Self {
         Self {
             number,
             has_data,
@@ -59,7 +59,7 @@ impl Partition {
             view: None,
             log: Log::default(),
             done: 0,
-            store: Store::default(),
+            state,
             answers: BTreeMap::new(),
             stored: BTreeMap::new(),
             waiting: BTreeMap::new(),
@@ -81,6 +81,11 @@ impl Partition {
         self.view.as_ref().map(View::primary)
     }
 
+    /// The coordinator's state and the index up to which it is done, if this node leads.
+    pub(super) fn coordinator(&self, me: NodeId) -> Option<(&Coordinator, u64)> {
+        (self.leader() == Some(me)).then_some((&self.state.coordinator, self.done))
+    }
+
     pub(super) fn report(&self) -> Report {
         let idle = self.view.is_none();
         Report { epoch: self.epoch, last: self.log.last(), idle, sent_ns: 0 }
@@ -98,7 +103,7 @@ impl Partition {
         if self.has_data && self.leader() != Some(round.me) {
             round.reached(Place::PolledFromFollower);
         }
-        self.has_data.then(|| self.store.look(request))
+        self.has_data.then(|| self.state.store.look(request))
     }
 
     /// The controller has spoken.
@@ -259,7 +264,8 @@ impl Partition {
         self.log.cut(index);
         if index < self.done {
             // Only planted mistakes take back what was done.
-            (self.done, self.store) = (0, Store::default());
+            self.done = 0;
+            self.state.clear();
             self.answers.clear();
             self.do_up_to(index);
         }
@@ -271,7 +277,7 @@ impl Partition {
         round: &mut Round<'_, '_>,
         from: NodeId,
         stamp: Stamp,
-        requests: Vec<Request>,
+        commands: Vec<Command>,
     ) {
         if !self.leads_in(round, self.epoch) {
             return;
@@ -282,7 +288,7 @@ impl Partition {
             self.answer_again(round, stamp);
             return;
         }
-        let batch = Batch { epoch: self.epoch, stamp, requests };
+        let batch = Batch { epoch: self.epoch, stamp, commands };
         let index = self.log.append(batch.clone());
         round.step.save(Record::Batch(self.number, index, batch));
         self.serve_waiting(round);
@@ -297,16 +303,18 @@ impl Partition {
         };
         let mut replies = replies.clone();
         if round.has(Bug::OffsetZero) {
-            let offset = |reply: &&mut Reply| matches!(reply, Reply::Value(Value::Int(_)));
-            replies
-                .iter_mut()
-                .filter(offset)
-                .for_each(|reply| *reply = Reply::Value(Value::Int(0)));
+            for reply in &mut replies {
+                match reply {
+                    Applied::Client(Reply::Value(Value::Int(offset))) => *offset = 0,
+                    Applied::Sent(offset) => *offset = 0,
+                    _ => {}
+                }
+            }
         }
         self.answer(round, stamp, replies);
     }
 
-    fn answer(&self, round: &mut Round<'_, '_>, stamp: Stamp, replies: Vec<Reply>) {
+    fn answer(&self, round: &mut Round<'_, '_>, stamp: Stamp, replies: Vec<Applied>) {
         if let Some(producer) = self.callers.get(&stamp.producer) {
             let partition = self.number;
             round.send(*producer, Message::Produced { partition, stamp, replies });
@@ -340,19 +348,10 @@ impl Partition {
         while self.done < index
             && let Some(batch) = self.log.get(self.done + 1)
         {
-            let replies = batch.requests.iter().map(|request| self.store.apply(request)).collect();
-            self.answers.insert(batch.stamp.producer, (batch.stamp.sequence, replies));
             self.done += 1;
+            let apply = |command| self.state.apply(self.done, command);
+            let replies = batch.commands.iter().map(apply).collect();
+            self.answers.insert(batch.stamp.producer, (batch.stamp.sequence, replies));
         }
     }
-}
-
-/// The partition of the key that a request is about; nothing if it has no place in a log.
-pub(super) fn partition_of(request: &Request, partitions: usize) -> Option<usize> {
-    let key = match request {
-        Request::Log(LogRequest::Append { key, .. } | LogRequest::Poll { key, .. }) => *key,
-        Request::Queue(QueueRequest::Enqueue { key, .. } | QueueRequest::Dequeue { key }) => *key,
-        _ => return None,
-    };
-    usize::try_from(key.rem_euclid(partitions as i64)).ok()
 }

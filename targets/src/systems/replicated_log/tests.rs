@@ -1,6 +1,9 @@
 //! The rules of the protocol, message by message. Whole clusters are tried by hunts.
 
-use super::{Batch, Bug, Config, Message, ReplicatedLog, Stamp};
+use super::state::State;
+use super::{
+    Applied, Batch, Bug, Command, Config, Message, Positions, ReplicatedLog, Stamp, TxnId,
+};
 use crate::interfaces::log::LogRequest;
 use crate::interfaces::{Reply, Request, Value};
 use crate::links::NodeId;
@@ -12,7 +15,8 @@ use crate::protocol::{Effect, Input, Protocol, RequestId};
 /// A partition on three nodes, led by the first, and the controller.
 fn node(me: u8, bug: Option<Bug>) -> ReplicatedLog {
     let nodes = (0..4).map(NodeId).collect();
-    let config = Config { nodes, partitions: 1, failover_ms: 250, heartbeat_ms: 50, bug };
+    let config =
+        Config { nodes, partitions: 1, failover_ms: 250, heartbeat_ms: 50, timeout_ms: 500, bug };
     let mut node = ReplicatedLog::recover(NodeId(me), config, Vec::new());
     step(&mut node, 0, Input::Start);
     node
@@ -29,13 +33,13 @@ fn place(epoch: u64, index: u64) -> Position {
 
 fn batch(epoch: u64, value: i64) -> Batch {
     let stamp = Stamp { producer: 9, sequence: value as u64 };
-    let requests = vec![Request::Log(LogRequest::Append { key: 0, value })];
-    Batch { epoch, stamp, requests }
+    let commands = vec![Command::Client(Request::Log(LogRequest::Append { key: 0, value }))];
+    Batch { epoch, stamp, commands }
 }
 
 fn produce(value: i64) -> Message {
-    let Batch { stamp, requests, .. } = batch(1, value);
-    Message::Produce { partition: 0, stamp, requests }
+    let Batch { stamp, commands, .. } = batch(1, value);
+    Message::Produce { partition: 0, stamp, commands }
 }
 
 fn fetch(epoch: u64, last: Position) -> Message {
@@ -58,7 +62,11 @@ fn offsets(said: &[(u8, Message)]) -> Vec<Reply> {
         Message::Produced { replies, .. } => Some(replies.clone()),
         _ => None,
     });
-    replies.flatten().collect()
+    let reply = |applied| match applied {
+        Applied::Client(reply) => reply,
+        other => panic!("{other:?} answers no append"),
+    };
+    replies.flatten().map(reply).collect()
 }
 
 fn polled(node: &mut ReplicatedLog) -> Option<Reply> {
@@ -158,4 +166,75 @@ fn a_producer_sends_to_the_next_leader_under_the_same_number() {
     assert_eq!(stamps(None), [(0, stamp), (2, stamp)]);
     let forgotten = Stamp { producer: 8, sequence: 1 };
     assert_eq!(stamps(Some(Bug::SequenceForgotten)), [(0, stamp), (2, forgotten)]);
+}
+
+fn txn(epoch: u64) -> TxnId {
+    TxnId { producer: 9, epoch }
+}
+
+fn send(epoch: u64, value: i64) -> Command {
+    Command::Send(txn(epoch), 0, value)
+}
+
+fn marker(epoch: u64, commits: bool) -> Command {
+    Command::Marker { txn: txn(epoch), commits }
+}
+
+/// What comes of the last of these commands, where there are two partitions.
+fn after(bug: Option<Bug>, commands: &[Command]) -> Applied {
+    let mut state = State::new(2, bug);
+    let mut all: Vec<_> = commands.iter().map(|command| state.apply(1, command)).collect();
+    all.pop().expect("a command")
+}
+
+/// The values that a consumer gets after these commands.
+fn consumed(bug: Option<Bug>, commands: &[Command]) -> Vec<i64> {
+    match after(bug, &[commands, &[Command::Consume(0)]].concat()) {
+        Applied::Records(records, _) => records.iter().map(|record| record.value).collect(),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn consumers_stop_at_the_first_open_transaction_and_pass_over_aborted_ones() {
+    let commands = [send(1, 10), send(2, 20), marker(2, true), marker(1, false)];
+    assert!(consumed(None, &commands[..3]).is_empty());
+    assert_eq!(consumed(Some(Bug::ReadsPastStable), &commands[..3]), [10, 20]);
+    assert_eq!(consumed(None, &commands), [20]);
+}
+
+#[test]
+fn a_late_marker_leaves_the_next_transaction_alone() {
+    let commands = [send(1, 10), send(2, 20), marker(1, true), marker(2, false)];
+    assert_eq!(consumed(None, &commands), [10]);
+    assert_eq!(consumed(Some(Bug::LateCommit), &commands), [10, 20]);
+}
+
+#[test]
+fn a_record_behind_its_marker_is_refused_and_holds_nobody_up() {
+    let commands = [marker(1, false), send(1, 10), send(2, 20), marker(2, true)];
+    assert_eq!(after(None, &commands[..2]), Applied::TimedOut);
+    assert_eq!(consumed(None, &commands), [20]);
+    assert!(consumed(Some(Bug::HangingTransaction), &commands).is_empty());
+}
+
+#[test]
+fn a_member_that_joins_takes_a_partition_and_fences_whoever_had_it() {
+    let begin =
+        |epoch, id| Command::Begin { txn: txn(epoch), partitions: vec![], member: Some(id) };
+    let consumed = Positions { generation: 1, offsets: vec![(0, 4), (1, 5)] };
+    let commands = [begin(1, 7), begin(2, 8), Command::Commit(txn(1), Some(consumed)), begin(3, 8)];
+    assert_eq!(after(None, &commands[..3]), Applied::Fenced);
+    assert_eq!(after(Some(Bug::ZombieCommits), &commands[..3]), Applied::Done);
+    let from =
+        |offset| Applied::Begun(Some(Positions { generation: 2, offsets: vec![(1, offset)] }));
+    assert_eq!(after(None, &commands), from(0));
+    assert_eq!(after(Some(Bug::AbortKeepsPosition), &commands), from(5));
+}
+
+#[test]
+fn a_transaction_that_timed_out_cannot_commit() {
+    let begin = Command::Begin { txn: txn(1), partitions: vec![1], member: None };
+    let commands = [begin, Command::Abort(txn(1)), Command::Commit(txn(1), None)];
+    assert_eq!(after(None, &commands), Applied::TimedOut);
 }

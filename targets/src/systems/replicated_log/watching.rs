@@ -1,6 +1,7 @@
 //! The controller: who is in sync in each partition, and who leads it.
 
-use super::message::{Message, Number, Record};
+use super::command::Number;
+use super::message::{Message, Record};
 use super::{ReplicatedLog, Round};
 use crate::links::NodeId;
 use crate::parts::observer::{Report, View, copies};

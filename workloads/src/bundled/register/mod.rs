@@ -14,6 +14,7 @@
 pub use crate::final_reads::{FinalReads, FinalReadsOptions};
 pub use crate::workload::Weights;
 
+use crate::final_rounds::FinalRounds;
 use crate::generator::{Context, Generator, Next, Update};
 use crate::keyed::Keyed;
 use crate::keys::KeyUse;
@@ -63,6 +64,11 @@ fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
         weights: Weights { read, write, cas },
     };
     let operations = Register::new(options, seed.stream("workload register"));
+    if settings.eventual {
+        // Whether the nodes agree shows only if several of them are asked.
+        let read = |key| Op { f: READ, key: Some(key), value: Datum::Nil };
+        return Ok(settings.phases(operations, FinalRounds::new(settings, read), seed));
+    }
     Ok(settings.phases(operations, FinalReads::new(FinalReadsOptions::default()), seed))
 }
 
