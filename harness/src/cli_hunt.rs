@@ -103,6 +103,10 @@ pub struct MatrixArgs {
     /// on real processes as many as --hunts]
     #[arg(long, value_name = "CASES")]
     pub correct: Option<u64>,
+    /// In the simulated world: so many more cases without a bug for each further interface that a
+    /// target serves [default: 0]
+    #[arg(long, value_name = "CASES")]
+    pub each_interface: Option<u64>,
     /// In the simulated world: findings of each bug that are shrunk [default: 1]
     #[arg(long, value_name = "FINDINGS")]
     pub shrink: Option<u32>,

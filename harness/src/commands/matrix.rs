@@ -11,6 +11,7 @@ use crate::cli::{On, Progress};
 use crate::cli_hunt::MatrixArgs;
 use crate::exit::{Ending, Failure};
 use crate::hunt::attempt::attempt;
+use crate::hunt::coverage::Coverage;
 use crate::hunt::matrix::{self, Caught, Hunted, MatrixRow, Smaller};
 use crate::hunt::screen::{Live, places_of};
 use crate::hunt::swarm::Pinned;
@@ -30,6 +31,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use targets::catalogue::{PlantedBug, Target, all};
 use targets::seed::Seed;
+use workloads::catalogue::that_fit;
 
 /// Makes the matrix.
 pub(super) fn matrix(args: &MatrixArgs) -> Result<Ending, Failure> {
@@ -41,23 +43,26 @@ pub(super) fn matrix(args: &MatrixArgs) -> Result<Ending, Failure> {
     let interrupts = Interrupts::listen()
         .map_err(|error| Failure::SetUp(format!("signals cannot be handled: {error}")))?;
     let cancelled = || interrupts.interrupted();
-    let maker = Maker { args, cancelled: &cancelled };
-    let wanted = subjects.iter().map(|(target, bug)| maker.wanted(target, *bug)).sum();
+    let mut maker = Maker { args, cancelled: &cancelled, coverage: Coverage::default() };
+    let wanted = subjects.iter().map(|one| maker.wanted(one.target, one.bug)).sum();
     let mut rows = Vec::new();
     let made = maker.rows(&subjects, &mut rows);
     let closing = matrix::closing(&rows, wanted, cancelled());
     let whole = made.is_ok() && !closing.interrupted;
     match &args.write {
-        Some(path) if whole => write(args, path, &rows)?,
+        Some(path) if whole => write(args, path, &rows, &maker.coverage)?,
         Some(path) => tell(&format!("{} is left as it was", path.display())),
         None => {}
     }
     if args.json {
-        let mut document = document(args, &rows);
+        let mut document = document(args, &rows, &maker.coverage);
         document["whole"] = whole.into();
         print_json(&document)?;
     } else {
         say(&matrix::table(&rows));
+        if let Some(text) = maker.coverage.text() {
+            say(&text);
+        }
         if made.is_ok() {
             say(&closing.text);
         }
@@ -80,6 +85,7 @@ fn elsewhere(args: &MatrixArgs) -> Result<(), Failure> {
     let given = [
         ("time", args.time.is_some()),
         ("seed", args.seed.is_some()),
+        ("each-interface", args.each_interface.is_some()),
         ("shrink", args.shrink.is_some()),
         ("shrink-budget", args.shrink_budget.is_some()),
         ("threads", args.threads.is_some()),
@@ -93,8 +99,21 @@ fn elsewhere(args: &MatrixArgs) -> Result<(), Failure> {
     }
 }
 
-/// A target, and the bug that is planted in it.
-type Subject = (&'static Target, Option<&'static PlantedBug>);
+/// What one row is about.
+#[derive(Clone, Copy)]
+struct Subject {
+    target: &'static Target,
+    bug: Option<&'static PlantedBug>,
+    /// What clients do, if the row tries a further interface of a target without a bug.
+    other_workload: Option<&'static str>,
+}
+
+/// The workload that shows most of each interface of a target but the first.
+fn other_workloads(target: &Target) -> impl Iterator<Item = &'static str> {
+    let mut workloads = that_fit(target);
+    workloads.dedup_by_key(|workload| workload.interface);
+    workloads.into_iter().skip(1).map(|workload| workload.name)
+}
 
 /// Who is tried: every target with every planted bug, then without one.
 fn subjects(args: &MatrixArgs) -> Result<Vec<Subject>, Failure> {
@@ -120,14 +139,18 @@ fn subjects(args: &MatrixArgs) -> Result<Vec<Subject>, Failure> {
     };
     let mut subjects = Vec::new();
     for target in targets {
+        let subject = |bug, other_workload| Subject { target, bug, other_workload };
         if args.bug.is_empty() {
-            subjects.extend(target.bugs.iter().map(|bug| (target, Some(bug))));
+            subjects.extend(target.bugs.iter().map(|bug| subject(Some(bug), None)));
         }
         for name in &args.bug {
-            subjects.push((target, Some(request::bug(target, name)?)));
+            subjects.push(subject(Some(request::bug(target, name)?), None));
         }
         if args.bug.is_empty() && args.correct != Some(0) {
-            subjects.push((target, None));
+            subjects.push(subject(None, None));
+        }
+        if args.each_interface.is_some_and(|cases| cases > 0) && !is_wrong(target, None) {
+            subjects.extend(other_workloads(target).map(|workload| subject(None, Some(workload))));
         }
     }
     Ok(subjects)
@@ -140,6 +163,8 @@ fn command(args: &MatrixArgs) -> String {
     let (on, hunts) = (args.on.as_str(), args.hunts);
     let time = args.time.unwrap_or(TIME_DEFAULT).as_secs_f64();
     let correct = args.correct.map(|cases| format!(" --correct {cases}")).unwrap_or_default();
+    let each = args.each_interface.map(|cases| format!(" --each-interface {cases}"));
+    let correct = correct + &each.unwrap_or_default();
     match args.on {
         On::Sim => format!(
             "tribunal matrix{target}{bugs} --on {on} --hunts {hunts} --time {time}s{correct} --seed {}",
@@ -151,8 +176,8 @@ fn command(args: &MatrixArgs) -> String {
     }
 }
 
-fn document(args: &MatrixArgs, rows: &[MatrixRow]) -> serde_json::Value {
-    json!({ "on": args.on.as_str(), "command": command(args), "rows": rows })
+fn document(args: &MatrixArgs, rows: &[MatrixRow], coverage: &Coverage) -> serde_json::Value {
+    json!({ "on": args.on.as_str(), "command": command(args), "rows": rows, "coverage": coverage })
 }
 
 /// What stands on the page. Read before anything is tried too: a page that cannot be had is
@@ -174,11 +199,17 @@ fn read_page(path: &Path) -> Result<String, Failure> {
 
 /// Writes the whole matrix onto the page, and beside it. One that is not whole would stand there
 /// as if it were.
-fn write(args: &MatrixArgs, path: &Path, rows: &[MatrixRow]) -> Result<(), Failure> {
+fn write(
+    args: &MatrixArgs,
+    path: &Path,
+    rows: &[MatrixRow],
+    coverage: &Coverage,
+) -> Result<(), Failure> {
     let on = args.on.as_str();
-    let text = matrix::markdown(rows, on, &command(args));
+    let table = matrix::markdown(rows, on, &command(args));
+    let text = format!("{table}\n{}", coverage.text().unwrap_or_default());
     write_whole(path, matrix::on_page(&read_page(path)?, on, &text).as_bytes())?;
-    let json = serde_json::to_vec_pretty(&document(args, rows))
+    let json = serde_json::to_vec_pretty(&document(args, rows, coverage))
         .map_err(|error| Failure::Internal(error.to_string()))?;
     write_whole(&path.with_extension(format!("{on}.json")), &json)
 }
@@ -186,23 +217,23 @@ fn write(args: &MatrixArgs, path: &Path, rows: &[MatrixRow]) -> Result<(), Failu
 struct Maker<'a> {
     args: &'a MatrixArgs,
     cancelled: &'a (dyn Fn() -> bool + Sync),
+    coverage: Coverage,
 }
 
 impl Maker<'_> {
     /// Makes one row after the other, as far as it comes.
-    fn rows(&self, subjects: &[Subject], rows: &mut Vec<MatrixRow>) -> Result<(), Failure> {
-        for (target, bug) in subjects {
+    fn rows(&mut self, subjects: &[Subject], rows: &mut Vec<MatrixRow>) -> Result<(), Failure> {
+        for subject @ Subject { target, bug, .. } in subjects {
             if (self.cancelled)() {
                 break;
             }
             let row = match self.args.on {
-                On::Sim => self.simulated(target, *bug)?,
+                On::Sim => self.simulated(*subject)?,
                 On::Local | On::Docker | On::Ssh => self.local(target, *bug)?,
             };
             if self.args.progress != Progress::None {
                 let found = row.caught().count();
-                let name = bug.map_or("(none)", |bug| bug.name);
-                tell(&format!("{} {name}: found {found} of {}", target.name, row.hunts.len()));
+                tell(&format!("{}: found {found} of {}", row.name(), row.hunts.len()));
             }
             rows.push(row);
         }
@@ -223,17 +254,14 @@ impl Maker<'_> {
     }
 
     /// Hunts in the simulated world.
-    fn simulated(
-        &self,
-        target: &'static Target,
-        bug: Option<&'static PlantedBug>,
-    ) -> Result<MatrixRow, Failure> {
+    fn simulated(&mut self, subject: Subject) -> Result<MatrixRow, Failure> {
+        let Subject { target, bug, other_workload } = subject;
         let mut hunts: Vec<Hunted> = Vec::new();
         for number in 0..self.wanted(target, bug) {
             if (self.cancelled)() {
                 break;
             }
-            let Some((mut hunted, finding)) = self.hunt(target, bug, number)? else { break };
+            let Some((mut hunted, finding)) = self.hunt(subject, number)? else { break };
             let shrunk = hunts.iter().filter_map(|hunt| hunt.caught.as_ref()?.shrunk.as_ref());
             let shrink = self.args.shrink.unwrap_or(1) as usize;
             let wanted = shrunk.count() < shrink && is_wrong(target, bug);
@@ -244,28 +272,32 @@ impl Maker<'_> {
             }
             hunts.push(hunted);
         }
-        Ok(row(target, bug, None, hunts))
+        let arguments = other_workload.map(|workload| format!("--workload {workload}"));
+        Ok(row(target, bug, arguments.as_deref(), hunts))
     }
 
     /// One hunt, and what it found. Nothing if the user ended it before it came to anything: it
     /// has missed nothing.
     fn hunt(
-        &self,
-        target: &'static Target,
-        bug: Option<&'static PlantedBug>,
+        &mut self,
+        Subject { target, bug, other_workload }: Subject,
         number: u64,
     ) -> Result<Option<(Hunted, Option<Finding>)>, Failure> {
         let name = bug.map_or("(none)", |bug| bug.name);
         let correct = !is_wrong(target, bug);
         let seed = self.args.seed.unwrap_or(SEED_DEFAULT);
         let seed = Seed(seed).stream(&format!("hunt {number} {name}")).draw() >> 11;
+        let (workload, cases) = match other_workload {
+            Some(workload) => (Some(workload.to_owned()), self.args.each_interface),
+            None => (workload_of(bug), self.args.correct),
+        };
         let spec = HuntSpec {
             target,
             bug,
             base_seed: seed,
             shard: Shard::ALL,
-            pinned: Pinned { workload: workload_of(bug), ..Pinned::default() },
-            cases_max: correct.then(|| self.args.correct.unwrap_or(CORRECT_CASES)),
+            pinned: Pinned { workload, ..Pinned::default() },
+            cases_max: correct.then(|| cases.unwrap_or(CORRECT_CASES)),
             wall: (!correct).then(|| self.args.time.unwrap_or(TIME_DEFAULT)),
             threads: self.args.threads.map_or_else(super::hunt::cores, usize::from),
             keep_going: correct,
@@ -281,6 +313,10 @@ impl Maker<'_> {
         };
         let ended = hunt(&spec, HuntProgress::default(), &attempt, &mut observe, self.cancelled)?;
         live.finish();
+        // A target that breaks its claim has no long hunt without a bug, so all its hunts count.
+        if bug.is_none() || target.breaks_claim.is_some() {
+            self.coverage.add(target, &ended.reach.tally);
+        }
         if let Some(finding) = ended.findings.iter().find(|finding| finding.harness_panicked) {
             return Err(super::hunt::panicked(finding));
         }

@@ -14,6 +14,7 @@
 //! worker runs more than [`AHEAD_MAX`] cases ahead of the slowest.
 
 pub mod attempt;
+pub(crate) mod coverage;
 pub mod journal;
 pub mod matrix;
 pub mod screen;
