@@ -28,7 +28,6 @@ use nix::fcntl::{Flock, FlockArg};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::hash::{DefaultHasher, Hasher};
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -38,22 +37,25 @@ const FORMAT: u32 = 1;
 /// A journal that is longer is written anew.
 const LENGTH_BYTES_MAX: u64 = 4 << 20;
 
-/// Which build this is: a hash of the running program's bytes.
+/// Which build this is: the length and a checksum of the running program's bytes.
 ///
 /// The bytes and not the file's date: a copy on another machine goes on with a hunt, and a rebuild
-/// that changed nothing does too. It takes some 20 ms in a release build. The hash is that of the
-/// standard library, which may change with the compiler; then the bytes change as well.
+/// that changed nothing does too. The checksum comes from a crate that is optimised in every
+/// build; a generic hash would be compiled here, where nothing is.
 pub fn build() -> Result<String, Failure> {
     let hashed = || -> std::io::Result<u64> {
         // The path of the program may lead to a newer build by now; this does not.
         let program = File::open("/proc/self/exe");
         let mut program = program.or_else(|_| File::open(std::env::current_exe()?))?;
-        let mut hasher = DefaultHasher::new();
+        let (mut hasher, mut total) = (crc32fast::Hasher::new(), 0);
         let mut bytes = vec![0; 1 << 16];
         loop {
             match program.read(&mut bytes)? {
-                0 => return Ok(hasher.finish()),
-                length => hasher.write(&bytes[..length]),
+                0 => return Ok(total << 32 | u64::from(hasher.finalize())),
+                length => {
+                    hasher.update(&bytes[..length]);
+                    total += length as u64;
+                }
             }
         }
     };
