@@ -17,6 +17,8 @@ pub mod invariants;
 pub mod linearizable;
 pub mod liveness;
 pub mod provenance;
+#[doc(hidden)]
+pub mod sorting;
 pub mod stats;
 pub mod transactions;
 pub mod vacuity;

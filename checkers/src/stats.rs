@@ -5,6 +5,7 @@
 
 use crate::history::notes::{Note, Phase};
 use crate::history::{EventType, History, Symbol};
+use crate::sorting::SharedSort;
 use serde::{Deserialize, Serialize};
 
 /// How the operations of one function ended.
@@ -96,7 +97,7 @@ pub fn stats(history: &History) -> Stats {
             None => stats.functions.push(counts),
         }
     }
-    stats.phases.sort_by_key(|counts| counts.phase);
+    stats.phases.shared_sort_by_key(|counts| counts.phase);
     stats
 }
 

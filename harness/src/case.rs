@@ -18,9 +18,11 @@ use crate::exit::Failure;
 use crate::request::Request;
 use crate::store::RunRecord;
 use crate::system_file;
-use clap::Parser;
+use checkers::sorting::SharedSort;
+use clap::{CommandFactory, FromArgMatches};
 use nemesis::plan::PlannedFault;
 use serde::Deserialize;
+use std::cell::RefCell;
 use std::time::Duration;
 use targets::own::Configuration;
 
@@ -80,7 +82,7 @@ impl Case {
         }
         case.request.args.time = Duration::from_millis(round_ms * u64::from(rounds.max(1)));
         if let Some(script) = &mut case.operations {
-            script.sort_by_key(|op| (op.part, op.at_ns));
+            script.shared_sort_by_key(|op| (op.part, op.at_ns));
         }
         case
     }
@@ -114,7 +116,14 @@ pub fn of_record(record: &RunRecord) -> Result<Request, Failure> {
 
 /// Reads `tribunal run ...` as its words.
 pub fn from_words(words: &[String]) -> Result<Request, Failure> {
-    let cli = Cli::try_parse_from(words).map_err(|error| Failure::Usage(error.to_string()))?;
+    thread_local! {
+        // A hunt reads the words of each case, and to build the parser takes longer than to use it.
+        static PARSER: RefCell<clap::Command> = RefCell::new(Cli::command());
+    }
+    let matches = PARSER.with_borrow_mut(|parser| parser.try_get_matches_from_mut(words));
+    let cli = matches
+        .and_then(|mut matches| Cli::from_arg_matches_mut(&mut matches))
+        .map_err(|error| Failure::Usage(error.to_string()))?;
     match cli.command {
         Command::Run(args) => Request::new(*args),
         _ => Err(Failure::Usage(format!("not a run: {}", words.join(" ")))),

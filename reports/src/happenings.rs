@@ -11,6 +11,7 @@
 use crate::text;
 use checkers::history::History;
 use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
+use checkers::sorting::SharedSort;
 use std::collections::BTreeMap;
 
 /// Whether a fault took effect.
@@ -165,7 +166,7 @@ impl Happenings {
             }
         }
         all.faults = faults.into_values().collect();
-        all.faults.sort_by_key(|fault| (fault.start_ns, fault.id));
+        all.faults.shared_sort_by_key(|fault| (fault.start_ns, fault.id));
         all
     }
 

@@ -21,6 +21,7 @@
 //!     sim        state machines in this process, in virtual time
 //!   seed         one seed a run, one named stream a component
 //!   timers       of a node, real or simulated
+//!   vec_map      a map for few entries
 //!   sys          memory for the large tables of long histories
 //! ```
 
@@ -51,6 +52,7 @@ pub mod systems;
 pub mod tap;
 mod timers;
 mod unconnected;
+pub mod vec_map;
 
 // Former places of these modules, for programs that were written with them.
 #[doc(no_inline)]

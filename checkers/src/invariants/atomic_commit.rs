@@ -40,6 +40,7 @@ use super::shape::Item;
 use super::subject::show;
 use crate::history::pairing::Operation;
 use crate::history::{EventType, History, Value};
+use crate::sorting::SharedSort;
 use crate::verdict::Judgement;
 use rustc_hash::FxHashMap;
 
@@ -210,7 +211,7 @@ impl Court<'_> {
 
     fn add(&mut self, kind: &'static str, case: &Case<'_>, words: &[Word], sentence: &str) {
         let mut ops: Vec<Operation> = words.iter().map(|word| word.op).collect();
-        ops.sort_unstable_by_key(|op| op.invoke_index());
+        ops.shared_sort_by_key(|op| op.invoke_index());
         self.complaints.add(kind, Some(case.name.clone()), ops, || {
             format!("transaction {}: {sentence}", case.name)
         });

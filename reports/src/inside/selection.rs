@@ -12,6 +12,7 @@
 use super::{Fate, Life, Messages, client_number, is_node};
 use crate::operations::Operations;
 use checkers::history::trace::{Trace, Traced};
+use checkers::sorting::SharedSort;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Arrows of a diagram.
@@ -92,7 +93,7 @@ impl Selection {
         let focus = Focus::of(trace, selection.evidence.iter().map(|row| &rows[*row]));
         let (mut items, reach_ns) = selection.messages(trace, messages, names, &focus);
         items.extend(selection.nodes(trace, &focus, reach_ns));
-        items.sort_unstable_by_key(|(at, _)| *at);
+        items.shared_sort_by_key(|(at, _)| *at);
         let mut items: Vec<(u64, Item)> =
             items.into_iter().map(|(at, item)| (trace.events[at].time_ns, item)).collect();
         let (first_ns, last_ns) = items
@@ -110,7 +111,7 @@ impl Selection {
             }
         }
         // What a client does frames what it sends and gets within the same nanosecond.
-        items.sort_by_key(|(ns, item)| match item {
+        items.shared_sort_by_key(|(ns, item)| match item {
             Item::Begins(_) => (*ns, 0),
             Item::Ends(_) => (*ns, 2),
             _ => (*ns, 1),
@@ -194,7 +195,7 @@ impl Selection {
         let mut near = |all: &mut Vec<(u64, usize, Item)>, count_max: usize| {
             let count = all.len();
             all.retain(|(distance, ..)| *distance <= reach_ns);
-            all.sort_unstable_by_key(|(distance, at, _)| (*distance, *at));
+            all.shared_sort_by_key(|(distance, at, _)| (*distance, *at));
             all.truncate(count_max);
             self.events_left_out += count - all.len();
         };

@@ -62,6 +62,7 @@ use crate::links::{Endpoint, LinkMatrix, NodeId};
 use crate::seed::Seed;
 use crate::system::System;
 use bridge::{Bridge, Joined};
+use checkers::sorting::SharedSort;
 use clock::Which;
 use container::Container;
 use hosts::{Line, Remote};
@@ -459,7 +460,7 @@ impl Environment for Local {
         let desk = &self.desk;
         let mut started =
             at_once(chosen(&mut self.nodes, nodes), |(node, place)| (node, place.start(desk)));
-        started.sort_by_key(|(node, _)| nodes.iter().position(|one| one == node));
+        started.shared_sort_by_key(|(node, _)| nodes.iter().position(|one| one == node));
         let located = started.into_iter().map(|(node, seen)| {
             let seen = seen?;
             self.locate(node)?;

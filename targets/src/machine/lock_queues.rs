@@ -11,6 +11,7 @@
 
 use crate::interfaces::lock::LockRequest;
 use crate::interfaces::{Reply, Value};
+use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -19,7 +20,7 @@ use std::collections::BTreeMap;
 pub struct LockQueues {
     /// The latest number, of whatever lock.
     latest: i64,
-    locks: BTreeMap<i64, Lock>,
+    locks: VecMap<i64, Lock>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

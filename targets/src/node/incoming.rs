@@ -24,11 +24,11 @@ use super::wire::{
 };
 use crate::links::NodeId;
 use crate::protocol::RequestId;
+use crate::vec_map::VecMap;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use serde::Serialize;
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
@@ -64,9 +64,9 @@ pub(super) struct Callers {
     nodes: usize,
     connections: Cell<usize>,
     next_client: Cell<u32>,
-    clients: RefCell<BTreeMap<u32, Rc<ClientLink>>>,
+    clients: RefCell<VecMap<u32, Rc<ClientLink>>>,
     /// Closes a peer's connection when the peer has opened a newer one.
-    peers: RefCell<BTreeMap<NodeId, Rc<Notify>>>,
+    peers: RefCell<VecMap<NodeId, Rc<Notify>>>,
 }
 
 /// The way back to a client.

@@ -55,6 +55,7 @@ use crate::node::{NodeConfig, NodeError};
 use crate::remote_client::Language;
 use crate::sim::Simulation;
 use crate::system::{ClientSeat, Draw, Setup, SetupError, SimulationSpec, System};
+use checkers::sorting::SharedSort;
 use description::{Ask, Description, Speaks};
 use redis::Redis;
 use serde::{Deserialize, Serialize};
@@ -116,7 +117,7 @@ impl Configuration {
             .skip(1)
             .filter_map(|rest| Some(rest.split_once('}')?.0.to_owned()))
             .collect();
-        names.sort();
+        names.shared_sort_by(Ord::cmp);
         names.dedup();
         names
     }

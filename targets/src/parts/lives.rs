@@ -15,13 +15,14 @@
 
 use super::quorum;
 use crate::links::NodeId;
+use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// How often nodes have begun again without their disks, as far as it is known. Those that never
 /// did are not listed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Lives(BTreeMap<NodeId, u32>);
+pub struct Lives(VecMap<NodeId, u32>);
 
 impl Lives {
     /// Which life of a node is the latest one known; the first is 0.

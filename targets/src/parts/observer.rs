@@ -13,8 +13,9 @@
 
 use super::history::Position;
 use crate::links::NodeId;
+use crate::vec_map::VecMap;
+use checkers::sorting::SharedSort;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// The node that decides: the last one.
 pub fn seat(nodes: &[NodeId]) -> NodeId {
@@ -102,7 +103,7 @@ pub struct Observer {
     view: View,
     /// When that began.
     since_ns: u64,
-    heard: BTreeMap<NodeId, Heard>,
+    heard: VecMap<NodeId, Heard>,
     /// How long a node may be silent.
     patience_ns: u64,
 }
@@ -187,7 +188,7 @@ impl Observer {
         }
         let mut members = self.alive(now_ns);
         let last = |node: &NodeId| self.heard.get(node).copied().unwrap_or_default().last;
-        members.sort_by_key(|node| std::cmp::Reverse(last(node)));
+        members.shared_sort_by_key(|node| std::cmp::Reverse(last(node)));
         (!members.is_empty()).then(|| self.view.next(members))
     }
 }

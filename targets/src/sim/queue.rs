@@ -52,6 +52,7 @@ pub(super) struct Due {
 }
 
 impl Due {
+    #[inline]
     fn key(&self) -> u128 {
         u128::from(self.at_ns) << 64 | u128::from(self.ticket)
     }
@@ -59,12 +60,14 @@ impl Due {
 
 /// The earliest is the greatest, as the heap wants it.
 impl Ord for Due {
+    #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         other.key().cmp(&self.key())
     }
 }
 
 impl PartialOrd for Due {
+    #[inline]
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }

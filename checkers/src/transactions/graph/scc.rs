@@ -13,6 +13,7 @@
 //! and the search stays shallow, even on a chain of ten million.
 
 use super::Graph;
+use crate::sorting::SharedSort;
 
 /// The components of at least two transactions.
 #[derive(Clone, Debug, Default)]
@@ -41,7 +42,7 @@ pub fn components(graph: &Graph) -> Components {
             }
         },
     );
-    list.sort_unstable_by_key(|members| members[0]);
+    list.shared_sort_by_key(|members| members[0]);
     Components { list }
 }
 

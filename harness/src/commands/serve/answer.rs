@@ -4,6 +4,7 @@
 //! its folder is text.
 
 use crate::store::RunDir;
+use checkers::sorting::SharedSort;
 use reports::stored::{StoredRow, store_page};
 use std::fs::{self, File};
 use std::io::{Cursor, Read};
@@ -138,6 +139,6 @@ fn names(folder: &Path) -> String {
             format!("{}{sign}\n", entry.file_name().to_string_lossy())
         })
         .collect();
-    names.sort();
+    names.shared_sort_by(Ord::cmp);
     names.concat()
 }

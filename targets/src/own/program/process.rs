@@ -8,10 +8,10 @@
 //!
 //! Lines that are written at the same time go out together, and answers come in any order.
 
+use crate::vec_map::VecMap;
 use checkers::history::Op;
 use serde::Serialize;
 use serde_json::Value;
-use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -57,7 +57,7 @@ struct Talk {
 struct State {
     asked: u64,
     answered: u64,
-    waiting: BTreeMap<u64, oneshot::Sender<Heard>>,
+    waiting: VecMap<u64, oneshot::Sender<Heard>>,
     to_send: Vec<u8>,
     /// Why nothing can be asked any more.
     ended: Option<&'static str>,

@@ -4,6 +4,7 @@ use super::{Bug, Config, Message, Place, Surroundings, relied_on_ns};
 use crate::interfaces::{Reply, Value};
 use crate::links::NodeId;
 use crate::protocol::RequestId;
+use crate::vec_map::VecMap;
 use std::collections::BTreeMap;
 
 /// How long an answer of the store is waited for.
@@ -30,7 +31,7 @@ struct Asked {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cached {
     held: BTreeMap<i64, Held>,
-    asked: BTreeMap<u64, Asked>,
+    asked: VecMap<u64, Asked>,
     /// The latest question.
     round: u64,
 }
@@ -95,7 +96,7 @@ impl Cached {
     /// Answers whoever has waited for too long.
     pub(super) fn give_up(&mut self, step: &mut Surroundings<'_>) {
         let now_ns = step.now_ns;
-        let late = self.asked.extract_if(.., |_, asked| now_ns >= asked.sent_ns + PATIENCE_NS);
+        let late = self.asked.extract_if(|_, asked| now_ns >= asked.sent_ns + PATIENCE_NS);
         for (_, asked) in late {
             step.reply(asked.id, Reply::Refused("the store does not answer".into()));
         }

@@ -6,10 +6,11 @@ use crate::interfaces::{Reply, Request};
 use crate::links::NodeId;
 use crate::machine::{StateMachine, Store};
 use crate::protocol::RequestId;
+use crate::vec_map::VecMap;
 use std::collections::{BTreeMap, VecDeque};
 
 /// Who holds a key, and until when.
-type Leases = BTreeMap<NodeId, u64>;
+type Leases = VecMap<NodeId, u64>;
 
 /// Writes of one key, the first of which waits for leases.
 #[derive(Clone, Debug, Default)]
@@ -27,7 +28,7 @@ pub(super) struct Origin {
     /// Writes since the last snapshot.
     unsaved: u64,
     leases: BTreeMap<i64, Leases>,
-    waiting: BTreeMap<i64, Waiting>,
+    waiting: VecMap<i64, Waiting>,
     /// Until then somebody may hold a lease of which the store knows nothing.
     forgotten_until_ns: u64,
     /// The latest invalidation.

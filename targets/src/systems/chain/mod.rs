@@ -53,9 +53,9 @@ use crate::parts::rejoining::Rejoining;
 use crate::parts::step::Step;
 use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
 use crate::service::Serves;
+use crate::vec_map::VecMap;
 use reads::Reads;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use writes::Below;
 
 named! {
@@ -150,7 +150,7 @@ pub struct Chain {
     /// Whom the tail helps to come back.
     newcomer: Option<Rejoining>,
     /// Whom the head owes an answer, by the index of the write.
-    writes: BTreeMap<u64, RequestId>,
+    writes: VecMap<u64, RequestId>,
     reads: Reads,
     /// When the latest report was sent that the observer has answered.
     reported_ns: Option<u64>,
@@ -183,7 +183,7 @@ impl Protocol for Chain {
             agreed: None,
             below: Below::default(),
             newcomer: None,
-            writes: BTreeMap::new(),
+            writes: VecMap::new(),
             reads: Reads::default(),
             reported_ns: None,
             observer,

@@ -13,8 +13,8 @@ use super::Bug;
 use crate::interfaces::lock::LockRequest;
 use crate::interfaces::{Reply, Request, Value};
 use crate::machine::StateMachine;
+use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// What a cell goes by.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,10 +43,10 @@ pub struct Cell {
     rules: Rules,
     now_ns: u64,
     /// By the number under which a client asked: when its session is over.
-    sessions: BTreeMap<i64, u64>,
+    sessions: VecMap<i64, u64>,
     /// When the sessions that are over were forgotten last.
     forgot_ns: u64,
-    locks: BTreeMap<i64, Lock>,
+    locks: VecMap<i64, Lock>,
 }
 
 /// A lock, and what it guards.

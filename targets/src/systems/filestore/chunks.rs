@@ -3,6 +3,7 @@
 use super::message::{Chunk, ChunkId, Message, Record};
 use super::{Bug, FileStore, MASTER, Place, Surroundings, TICK_NS};
 use crate::links::NodeId;
+use crate::vec_map::VecMap;
 use std::collections::{BTreeMap, VecDeque};
 
 /// The most records that a copy is sent again at once.
@@ -32,7 +33,7 @@ struct Leading {
     copied: u64,
     /// The other copies, and how many records they have. Those that were not brought to the same
     /// yet have none at all.
-    others: BTreeMap<NodeId, Option<u64>>,
+    others: VecMap<NodeId, Option<u64>>,
     /// Who waits for how many records, and since when.
     waiting: VecDeque<(u64, (NodeId, u64), u64)>,
     /// When the others were last sent again what they lack.
@@ -152,7 +153,7 @@ impl FileStore {
         let records = copy.map(|copy| copy.records.clone()).unwrap_or_default();
         self.write(step, Record::Copy(id, version, records.clone()));
         let others = copies.into_iter().filter(|node| *node != self.me);
-        let others: BTreeMap<_, _> = others.map(|node| (node, None)).collect();
+        let others: VecMap<_, _> = others.map(|node| (node, None)).collect();
         for node in others.keys() {
             self.send(step, *node, Message::Copy { id, version, records: records.clone() });
         }

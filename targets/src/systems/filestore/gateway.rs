@@ -305,7 +305,7 @@ impl FileStore {
     /// Goes on with calls that nobody has answered, and gives up the oldest.
     pub(super) fn ask_again(&mut self, step: &mut Surroundings<'_>) {
         let (now_ns, patience_ns) = (step.now_ns, self.config.patience_ns());
-        let late = self.calls.extract_if(.., |_, call| now_ns >= call.since_ns + CALL_NS);
+        let late = self.calls.extract_if(|_, call| now_ns >= call.since_ns + CALL_NS);
         for (_, call) in late {
             let refused = || Reply::Refused("somebody does not answer".into());
             step.reply(call.client, if call.may_be_done { Reply::Unknown } else { refused() });

@@ -10,6 +10,7 @@
 use super::message::{Chunk, ChunkId, FileName, Message, Record};
 use super::{Bug, FileStore, Place, Surroundings, TICK_NS};
 use crate::links::NodeId;
+use crate::vec_map::VecMap;
 use std::collections::BTreeMap;
 
 /// What the master knows. Only the first four survive it.
@@ -20,8 +21,8 @@ pub(super) struct Master {
     latest: ChunkId,
     /// The latest version of each chunk that was begun, and may be on some disk.
     begun: BTreeMap<ChunkId, u64>,
-    heard_ns: BTreeMap<NodeId, u64>,
-    repairs: BTreeMap<ChunkId, Repair>,
+    heard_ns: VecMap<NodeId, u64>,
+    repairs: VecMap<ChunkId, Repair>,
     /// [`Bug::DeletesBeforeRename`]: names that get their chunks with the next tick.
     unnamed: Vec<(FileName, ChunkId)>,
 }
@@ -32,7 +33,7 @@ struct Repair {
     next: u64,
     since_ns: u64,
     /// Who has answered, and which version of it they have.
-    holding: BTreeMap<NodeId, Option<u64>>,
+    holding: VecMap<NodeId, Option<u64>>,
     /// What it is to be, as soon as its copies are ready.
     chosen: Option<Chunk>,
 }
@@ -169,7 +170,7 @@ impl FileStore {
         let counts = self.master.chunks.get(&id).map_or(0, |chunk| chunk.version);
         let next = 1 + counts.max(self.master.begun.get(&id).copied().unwrap_or_default());
         self.write(step, Record::Begun(id, next));
-        let (since_ns, holding) = (step.now_ns, BTreeMap::new());
+        let (since_ns, holding) = (step.now_ns, VecMap::new());
         self.master.repairs.insert(id, Repair { next, since_ns, holding, chosen: None });
         for node in (0..self.config.nodes).map(NodeId) {
             self.send(step, node, Message::Fence { id, next });

@@ -45,11 +45,11 @@ use crate::named::named;
 use crate::parts::step::Step;
 use crate::protocol::{Context, Effect, Input, Protocol};
 use crate::service::Serves;
+use crate::vec_map::VecMap;
 use chunks::Chunks;
 use gateway::Call;
 use master::Master;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 named! {
     /// A planted mistake.
@@ -127,7 +127,7 @@ pub struct FileStore {
     master: Master,
     chunks: Chunks,
     /// What clients wait for, by the number that answers bring back.
-    calls: BTreeMap<u64, Call>,
+    calls: VecMap<u64, Call>,
     /// The number of the last call. No other life of the node has the same.
     last_call: u64,
     /// Records since the last checkpoint.
@@ -151,7 +151,7 @@ impl Protocol for FileStore {
             master.take(&record);
             chunks.take(record);
         }
-        Self { me, config, master, chunks, calls: BTreeMap::new(), last_call: 0, unsaved }
+        Self { me, config, master, chunks, calls: VecMap::new(), last_call: 0, unsaved }
     }
 
     fn step(&mut self, context: Context, input: Input<Self>, effects: &mut Vec<Effect<Self>>) {

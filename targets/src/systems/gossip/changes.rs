@@ -8,11 +8,12 @@ use crate::interfaces::kv::KvRequest;
 use crate::interfaces::set::SetRequest;
 use crate::interfaces::{Reply, Request, Value};
 use crate::links::NodeId;
+use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Up to which number the changes of each node are known.
-pub(super) type Vector = BTreeMap<NodeId, u64>;
+pub(super) type Vector = VecMap<NodeId, u64>;
 
 /// A change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,7 +67,7 @@ pub(super) enum Taken {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Changes {
     /// By node, in order of their numbers.
-    by: BTreeMap<NodeId, Vec<Change>>,
+    by: VecMap<NodeId, Vec<Change>>,
     sets: BTreeMap<i64, BTreeSet<i64>>,
     counters: BTreeMap<i64, i64>,
     /// The time and the value of each register. Of two writes at one time, the greater value wins.

@@ -10,8 +10,8 @@ use super::changes::{Taken, Update, Vector};
 use super::members::{Health, Member};
 use super::{Bug, Exchange, Gossip, Place, Surroundings};
 use crate::links::NodeId;
+use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// The most changes in one message. What is left comes next time.
 const UPDATES_MAX: usize = 2_000;
@@ -24,7 +24,7 @@ const ALL_ONCE_IN: u64 = 4;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
     /// What the sender has heard of everybody, itself included.
-    pub members: BTreeMap<NodeId, Member>,
+    pub members: VecMap<NodeId, Member>,
     /// What it is about.
     pub said: Said,
 }
@@ -33,9 +33,9 @@ pub struct Message {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Said {
     /// The sender has this. What does it lack?
-    Ask(BTreeMap<NodeId, u64>),
+    Ask(VecMap<NodeId, u64>),
     /// The sender has this.
-    Have(BTreeMap<NodeId, u64>),
+    Have(VecMap<NodeId, u64>),
     /// This is new.
     Changes(Vec<Update>),
     /// You count as dead here, and nobody listens.

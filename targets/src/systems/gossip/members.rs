@@ -11,8 +11,8 @@
 //! a member that lives has the last word.
 
 use crate::links::NodeId;
+use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// What is thought of a member, from good to bad.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -44,16 +44,16 @@ const PATIENCE_TICKS: u64 = 6;
 #[derive(Clone, Debug)]
 pub(super) struct Members {
     me: NodeId,
-    rumours: BTreeMap<NodeId, Member>,
+    rumours: VecMap<NodeId, Member>,
     /// At which tick each was heard, or lost some trust.
-    heard: BTreeMap<NodeId, u64>,
+    heard: VecMap<NodeId, u64>,
     tick: u64,
 }
 
 impl Members {
     pub(super) fn new(me: NodeId, nodes: &[NodeId]) -> Self {
         let rumours = nodes.iter().map(|node| (*node, NEWBORN)).collect();
-        Self { me, rumours, heard: BTreeMap::new(), tick: 0 }
+        Self { me, rumours, heard: VecMap::new(), tick: 0 }
     }
 
     pub(super) fn describe(&self) -> String {
@@ -63,7 +63,7 @@ impl Members {
     }
 
     /// What is told with every message.
-    pub(super) fn rumours(&self) -> BTreeMap<NodeId, Member> {
+    pub(super) fn rumours(&self) -> VecMap<NodeId, Member> {
         self.rumours.clone()
     }
 
@@ -82,7 +82,7 @@ impl Members {
     pub(super) fn hear(
         &mut self,
         from: NodeId,
-        rumours: &BTreeMap<NodeId, Member>,
+        rumours: &VecMap<NodeId, Member>,
         may_object: bool,
     ) -> bool {
         self.heard.insert(from, self.tick);
@@ -108,7 +108,7 @@ impl Members {
         self.tick += 1;
         let patience = PATIENCE_TICKS * self.rumours.len() as u64;
         let mut lost = Vec::new();
-        for (node, member) in &mut self.rumours {
+        for (node, member) in self.rumours.iter_mut() {
             let heard = self.heard.entry(*node).or_insert(self.tick);
             if *node == self.me || self.tick - *heard < patience || member.health == Health::Dead {
                 continue;

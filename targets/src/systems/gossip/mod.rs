@@ -45,10 +45,10 @@ use crate::named::named;
 use crate::parts::step::Step;
 use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
 use crate::service::Serves;
+use crate::vec_map::VecMap;
 use changes::{Changes, Vector};
 use members::Members;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 named! {
     /// A planted mistake.
@@ -126,7 +126,7 @@ pub struct Gossip {
     changes: Changes,
     members: Members,
     /// What others are known to have.
-    known: BTreeMap<NodeId, Vector>,
+    known: VecMap<NodeId, Vector>,
 }
 
 type Surroundings<'a> = Step<'a, Gossip>;
@@ -148,7 +148,7 @@ impl Protocol for Gossip {
             }
         }
         let members = Members::new(me, &config.nodes);
-        Self { me, config, changes, members, known: BTreeMap::new() }
+        Self { me, config, changes, members, known: VecMap::new() }
     }
 
     fn step(&mut self, context: Context, input: Input<Self>, effects: &mut Vec<Effect<Self>>) {

@@ -5,7 +5,7 @@ use super::members::{Health, Member, Members};
 use crate::interfaces::counter::CounterRequest;
 use crate::interfaces::{Reply, Request, Value};
 use crate::links::NodeId;
-use std::collections::BTreeMap;
+use crate::vec_map::VecMap;
 
 fn update(by: u8, number: u64, change: Change) -> Update {
     Update { by: NodeId(by), number, change }
@@ -30,7 +30,7 @@ fn changes_come_to_the_same_in_whatever_order_and_however_often_they_come() {
             changes.take(all[(first + at * 3) % all.len()], false);
         }
         assert_eq!(sum(&changes), Reply::Value(Value::Int(1)), "{first}");
-        assert_eq!(changes.vector(), BTreeMap::from([(NodeId(0), 2), (NodeId(1), 2)]));
+        assert_eq!(changes.vector(), VecMap::from([(NodeId(0), 2), (NodeId(1), 2)]));
     }
 }
 
@@ -45,7 +45,7 @@ fn a_change_without_the_one_before_it_is_left_for_later() {
     );
     assert_eq!(changes.take(first, true), Taken::New, "the planted mistake");
     assert_eq!(sum(&changes), Reply::Value(Value::Int(3)));
-    assert_eq!(changes.lacking(&BTreeMap::from([(NodeId(0), 1)]), 9), [second]);
+    assert_eq!(changes.lacking(&VecMap::from([(NodeId(0), 1)]), 9), [second]);
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn a_living_member_has_the_last_word() {
     let (me, other) = (NodeId(0), NodeId(1));
     let mut members = Members::new(me, &nodes);
     let dead = Member { incarnation: 4, health: Health::Dead };
-    let rumours = BTreeMap::from([(me, dead), (NodeId(2), dead)]);
+    let rumours = VecMap::from([(me, dead), (NodeId(2), dead)]);
     assert!(members.hear(other, &rumours, true));
     assert_eq!(members.rumours()[&me], Member { incarnation: 5, health: Health::Alive });
     assert!(!members.hear(other, &rumours, true), "it has objected already");
@@ -69,7 +69,7 @@ fn whoever_is_silent_is_suspected_and_then_dead() {
     let mut members = Members::new(NodeId(0), &[NodeId(0), NodeId(1), NodeId(2)]);
     let mut lost = Vec::new();
     for _ in 0..40 {
-        members.hear(NodeId(2), &BTreeMap::new(), true);
+        members.hear(NodeId(2), &VecMap::new(), true);
         lost.extend(members.pass());
     }
     assert_eq!(lost, [Health::Suspect, Health::Dead]);

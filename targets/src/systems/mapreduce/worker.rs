@@ -2,14 +2,15 @@
 
 use super::{Bug, COORDINATOR, MapReduce, Message, Pair, Surroundings, TICK_NS, TaskId};
 use crate::links::NodeId;
+use crate::vec_map::VecMap;
 use std::collections::BTreeMap;
 
 /// What a worker has.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Worker {
     /// The records of each map, by reducer.
-    mapped: BTreeMap<TaskId, BTreeMap<u64, Vec<Pair>>>,
-    reducing: BTreeMap<TaskId, Reducing>,
+    mapped: VecMap<TaskId, VecMap<u64, Vec<Pair>>>,
+    reducing: VecMap<TaskId, Reducing>,
 }
 
 /// A reducer that waits for the output of maps.
@@ -19,7 +20,7 @@ struct Reducing {
     since_ns: u64,
     asked_ns: u64,
     /// The splits that are missing, with the workers that were asked.
-    missing: BTreeMap<u64, NodeId>,
+    missing: VecMap<u64, NodeId>,
     sums: BTreeMap<i64, i64>,
 }
 
@@ -38,7 +39,7 @@ impl Worker {
 impl MapReduce {
     pub(super) fn on_map(&mut self, step: &mut Surroundings<'_>, task: TaskId, pairs: Vec<Pair>) {
         self.worker.forget_before(task.job);
-        let mut groups: BTreeMap<u64, Vec<Pair>> = BTreeMap::new();
+        let mut groups: VecMap<u64, Vec<Pair>> = VecMap::new();
         for pair in pairs {
             groups.entry(self.config.reducer(pair.0)).or_default().push(pair);
         }
@@ -127,13 +128,13 @@ impl MapReduce {
     pub(super) fn ask_again(&mut self, step: &mut Surroundings<'_>) {
         let (now_ns, patience_ns) = (step.now_ns, self.config.patience_ns());
         let is_late = |_: &TaskId, one: &mut Reducing| now_ns >= one.since_ns + patience_ns;
-        let late: Vec<_> = self.worker.reducing.extract_if(.., is_late).collect();
+        let late = self.worker.reducing.extract_if(is_late);
         for (task, Reducing { missing, .. }) in late {
             let sources = missing.into_iter().collect();
             self.send(step, COORDINATOR, Message::Missing { task, sources });
         }
         let mut due = Vec::new();
-        for (task, reducing) in &mut self.worker.reducing {
+        for (task, reducing) in self.worker.reducing.iter_mut() {
             if now_ns >= reducing.asked_ns + 2 * TICK_NS {
                 reducing.asked_ns = now_ns;
                 due.push(*task);

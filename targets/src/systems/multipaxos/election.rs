@@ -29,7 +29,8 @@ use super::{
 };
 use crate::links::NodeId;
 use crate::protocol::Note;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::vec_map::VecMap;
+use std::collections::BTreeSet;
 
 /// Who would promise something, the candidate itself included.
 #[derive(Clone, Debug)]
@@ -43,7 +44,7 @@ pub(super) struct Poll {
 pub(super) struct Phase1 {
     promised_by: BTreeSet<NodeId>,
     /// Of each slot what was accepted in the highest ballot.
-    merged: BTreeMap<Slot, Accepted>,
+    merged: VecMap<Slot, Accepted>,
     /// When the last lease of an earlier leader has run out.
     leases_end_ns: u64,
 }
@@ -180,7 +181,7 @@ impl MultiPaxos {
         self.enter(step, Ballot { round: self.round + 1, node: self.me });
         let mut phase1 = Phase1 {
             promised_by: [self.me].into(),
-            merged: BTreeMap::new(),
+            merged: VecMap::new(),
             leases_end_ns: step.now_ns + self.lease_left_ns(step.now_ns),
         };
         phase1.merge(self.log.behind(self.chosen).map(|(s, a)| (s, a.clone())).collect(), None);

@@ -27,7 +27,8 @@ use super::step::Step;
 use super::{MS, MultiPaxos, Timer};
 use crate::links::NodeId;
 use crate::parts::lives::{Lives, Newcomer, Past};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::vec_map::VecMap;
+use std::collections::BTreeSet;
 
 /// Whether a node may be counted.
 #[derive(Clone, Debug)]
@@ -47,7 +48,7 @@ pub(super) struct Returning {
     told_by: BTreeSet<NodeId>,
     promised: Ballot,
     chosen: Slot,
-    accepted: BTreeMap<Slot, Accepted>,
+    accepted: VecMap<Slot, Accepted>,
 }
 
 impl Standing {
@@ -137,7 +138,7 @@ impl MultiPaxos {
                     told_by: BTreeSet::new(),
                     promised: Ballot::default(),
                     chosen: 0,
-                    accepted: BTreeMap::new(),
+                    accepted: VecMap::new(),
                 });
                 self.ask_again(step);
             }

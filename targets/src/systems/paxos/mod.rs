@@ -59,6 +59,7 @@ use crate::interfaces::{Reply, Request};
 use crate::links::NodeId;
 use crate::protocol::{Context, Effect, Input, Protocol};
 use crate::service::Serves;
+use crate::vec_map::VecMap;
 use places::Place;
 use round::Round;
 use serde::{Deserialize, Serialize};
@@ -150,7 +151,7 @@ pub struct Paxos {
     standing: Standing,
     acceptors: BTreeMap<i64, Acceptor>,
     /// The keys that it coordinates a request for.
-    rounds: BTreeMap<i64, Round>,
+    rounds: VecMap<i64, Round>,
     /// Requests that are not answered yet.
     requests: usize,
     /// Records since the last checkpoint.
@@ -173,7 +174,7 @@ impl Protocol for Paxos {
             counter: 0,
             standing: Standing::default(),
             acceptors: BTreeMap::new(),
-            rounds: BTreeMap::new(),
+            rounds: VecMap::new(),
             requests: 0,
             records: records.len() as u64,
         };

@@ -21,7 +21,8 @@ use super::places::Place;
 use super::step::Step;
 use super::{Bug, JOIN_AGAIN_MS, MS, Paxos, PaxosTimer};
 use crate::links::NodeId;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::vec_map::VecMap;
+use std::collections::BTreeSet;
 
 /// What a node knows of who votes.
 #[derive(Clone, Debug, Default)]
@@ -32,7 +33,7 @@ pub(super) struct Standing {
     /// The others who know this node by its mark.
     known_to: BTreeSet<NodeId>,
     /// The first mark of every other node.
-    marks: BTreeMap<NodeId, u64>,
+    marks: VecMap<NodeId, u64>,
 }
 
 impl Standing {

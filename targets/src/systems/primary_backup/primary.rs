@@ -21,7 +21,8 @@ use crate::parts::history::{Entry, Position};
 use crate::parts::observed::{Observed, Word};
 use crate::parts::observer::{View, lease_ns, seat};
 use crate::protocol::{Note, RequestId};
-use std::collections::{BTreeMap, VecDeque};
+use crate::vec_map::VecMap;
+use std::collections::VecDeque;
 
 /// The most entries in one message.
 const ENTRIES_MAX: usize = 512;
@@ -69,7 +70,7 @@ pub(super) struct Leading {
     members: Vec<NodeId>,
     /// Those, and whoever is to become one.
     waited_for: Vec<NodeId>,
-    peers: BTreeMap<NodeId, Peer>,
+    peers: VecMap<NodeId, Peer>,
     /// Its first entry.
     settled: u64,
     /// Up to here everybody who is waited for has it.
@@ -91,7 +92,7 @@ impl Leading {
         Self {
             members: Vec::new(),
             waited_for: Vec::new(),
-            peers: BTreeMap::new(),
+            peers: VecMap::new(),
             settled,
             committed: 0,
             round: 0,

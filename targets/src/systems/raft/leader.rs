@@ -4,6 +4,7 @@ use super::clock::LogClock;
 use super::message::{Index, Stamp};
 use crate::links::NodeId;
 use crate::protocol::RequestId;
+use crate::vec_map::VecMap;
 use std::collections::{BTreeMap, VecDeque};
 
 /// A leader's own state; it dies with the leadership.
@@ -19,7 +20,7 @@ pub(super) struct Leadership<Q> {
     /// The log's end at the last heartbeat. Only [`super::Bug::RetryAppliedTwice`] asks for it.
     pub(super) last_at_heartbeat: Index,
     /// The nodes that are sent entries: voters, a joining node, nodes whose removal is under way.
-    pub(super) peers: BTreeMap<NodeId, Peer>,
+    pub(super) peers: VecMap<NodeId, Peer>,
     /// The log's own time.
     pub(super) clock: LogClock,
     /// The sequence of the last message sent.
@@ -118,7 +119,7 @@ impl<Q> Leadership<Q> {
             heartbeats: 0,
             released: term_start,
             last_at_heartbeat: term_start,
-            peers: BTreeMap::new(),
+            peers: VecMap::new(),
             clock,
             sequence: 0,
             proposals: BTreeMap::new(),

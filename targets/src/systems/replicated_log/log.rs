@@ -2,8 +2,8 @@
 
 use super::command::Command;
 use crate::parts::history::Position;
+use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// Names a batch: whoever sends it again sends the same stamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ pub struct Batch {
 pub(super) struct Log {
     batches: Vec<Batch>,
     /// The newest batch of each producer.
-    newest: BTreeMap<u64, u64>,
+    newest: VecMap<u64, u64>,
 }
 
 impl Log {

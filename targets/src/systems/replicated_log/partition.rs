@@ -20,7 +20,7 @@ use crate::parts::history::Position;
 use crate::parts::observer::{News, Report, View};
 use crate::parts::rejoining::Rejoining;
 use crate::protocol::Note;
-use std::collections::BTreeMap;
+use crate::vec_map::VecMap;
 
 /// The most batches in one message. A newcomer that lacks no more is close.
 const BATCHES_MAX: usize = 256;
@@ -40,14 +40,14 @@ pub(super) struct Partition {
     done: u64,
     state: State,
     /// What the newest batch of each producer was answered.
-    answers: BTreeMap<u64, (u64, Vec<Applied>)>,
+    answers: VecMap<u64, (u64, Vec<Applied>)>,
     /// For a leader: what the others have stored.
-    stored: BTreeMap<NodeId, u64>,
+    stored: VecMap<NodeId, u64>,
     /// Followers who are answered when there is something new.
-    waiting: BTreeMap<NodeId, Position>,
+    waiting: VecMap<NodeId, Position>,
     newcomer: Option<Rejoining>,
     /// Where producers were last heard.
-    callers: BTreeMap<u64, NodeId>,
+    callers: VecMap<u64, NodeId>,
 }
 
 impl Partition {
@@ -60,11 +60,11 @@ impl Partition {
             log: Log::default(),
             done: 0,
             state,
-            answers: BTreeMap::new(),
-            stored: BTreeMap::new(),
-            waiting: BTreeMap::new(),
+            answers: VecMap::new(),
+            stored: VecMap::new(),
+            waiting: VecMap::new(),
             newcomer: None,
-            callers: BTreeMap::new(),
+            callers: VecMap::new(),
         }
     }
 

@@ -10,6 +10,7 @@ use super::Bug;
 use super::command::{Applied, TxnId};
 use crate::interfaces::log::POLL_MAX;
 use crate::interfaces::topic::TopicRecord;
+use crate::vec_map::VecMap;
 use std::collections::BTreeMap;
 
 /// The transactional records of a partition. Every copy comes to the same.
@@ -22,7 +23,7 @@ pub(super) struct Records {
     /// The offsets that wait for a marker, in ascending order.
     open: Vec<(TxnId, u64)>,
     /// The latest epoch of each producer that has a marker.
-    ended: BTreeMap<u64, u64>,
+    ended: VecMap<u64, u64>,
 }
 
 impl Records {

@@ -53,10 +53,10 @@ use crate::named::named;
 use crate::parts::step::Step;
 use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
 use crate::service::Serves;
+use crate::vec_map::VecMap;
 use orchestrator::Running;
 use reads::Read;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 named! {
     /// A planted mistake.
@@ -237,8 +237,8 @@ pub struct Saga {
     /// Records since the last checkpoint.
     unsaved: u64,
     /// What this life knows of the sagas that it orchestrates.
-    running: BTreeMap<u64, Running>,
-    reads: BTreeMap<u64, Read>,
+    running: VecMap<u64, Running>,
+    reads: VecMap<u64, Read>,
 }
 
 type Surroundings<'a> = Step<'a, Saga>;
@@ -256,7 +256,7 @@ impl Protocol for Saga {
         let mut state = State::new(mine, config.balance as i64);
         let unsaved = records.len() as u64;
         records.into_iter().for_each(|record| state.take(record));
-        let (running, reads) = (BTreeMap::new(), BTreeMap::new());
+        let (running, reads) = (VecMap::new(), VecMap::new());
         Self { me, config, state, unsaved, running, reads }
     }
 

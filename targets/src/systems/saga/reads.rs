@@ -54,12 +54,12 @@ impl Saga {
     /// Asks again whoever has not answered, and gives up after a while.
     pub(super) fn ask_again(&mut self, step: &mut Surroundings<'_>) {
         let now_ns = step.now_ns;
-        let late = self.reads.extract_if(.., |_, read| now_ns >= read.since_ns + PATIENCE_NS);
+        let late = self.reads.extract_if(|_, read| now_ns >= read.since_ns + PATIENCE_NS);
         for (_, read) in late {
             step.reply(read.client, Reply::Refused("not every node answers".into()));
         }
         let mut missing = Vec::new();
-        for (round, read) in &mut self.reads {
+        for (round, read) in self.reads.iter_mut() {
             if now_ns >= read.asked_ns + RETRY_NS {
                 read.asked_ns = now_ns;
                 missing.extend(read.missing.iter().map(|node| (*round, *node)));

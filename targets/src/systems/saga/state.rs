@@ -2,6 +2,7 @@
 
 use super::Leg;
 use crate::links::NodeId;
+use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -77,8 +78,8 @@ pub struct State {
     /// Steps that were done here, with the accounts and what these have paid or got.
     marks: BTreeMap<(SagaId, Leg), (Mark, i64, i64)>,
     /// Sagas below these numbers are over, and their steps forgotten.
-    over: BTreeMap<NodeId, u64>,
-    sagas: BTreeMap<u64, (Transfer, Phase)>,
+    over: VecMap<NodeId, u64>,
+    sagas: VecMap<u64, (Transfer, Phase)>,
     /// The number of the latest saga.
     latest: u64,
 }
@@ -148,7 +149,7 @@ impl State {
     }
 
     /// The sagas of this node that are not over.
-    pub(super) fn sagas(&self) -> &BTreeMap<u64, (Transfer, Phase)> {
+    pub(super) fn sagas(&self) -> &VecMap<u64, (Transfer, Phase)> {
         &self.sagas
     }
 

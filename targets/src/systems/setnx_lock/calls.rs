@@ -14,7 +14,7 @@ use super::message::{Answer, CallId, Command};
 use crate::interfaces::lock::LockRequest;
 use crate::links::NodeId;
 use crate::protocol::RequestId;
-use std::collections::BTreeMap;
+use crate::vec_map::VecMap;
 
 /// What the library is doing for somebody.
 #[derive(Clone, Debug)]
@@ -25,7 +25,7 @@ pub(super) struct Call {
     pub(super) token: i64,
     pub(super) began_ns: u64,
     pub(super) servers: Vec<NodeId>,
-    answers: BTreeMap<NodeId, Answer>,
+    answers: VecMap<NodeId, Answer>,
 }
 
 /// How a call stands.
@@ -48,7 +48,7 @@ impl Call {
         began_ns: u64,
         servers: Vec<NodeId>,
     ) -> Self {
-        Self { id, request, token, began_ns, servers, answers: BTreeMap::new() }
+        Self { id, request, token, began_ns, servers, answers: VecMap::new() }
     }
 
     /// What every server is told.
@@ -91,7 +91,7 @@ impl Call {
 /// The calls of a node that are under way.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Calls {
-    open: BTreeMap<CallId, Call>,
+    open: VecMap<CallId, Call>,
 }
 
 impl Calls {

@@ -2,12 +2,13 @@
 
 use super::Bug;
 use super::message::{Answer, Command, Keys, SetnxRecord};
+use crate::vec_map::VecMap;
 use std::collections::BTreeMap;
 
 /// The data of one server.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Server {
-    locks: BTreeMap<i64, Key>,
+    locks: VecMap<i64, Key>,
     values: BTreeMap<i64, i64>,
 }
 

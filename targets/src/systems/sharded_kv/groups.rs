@@ -9,7 +9,7 @@ use crate::interfaces::Reply;
 use crate::links::NodeId;
 use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
 use crate::systems::raft::{RaftConfig, Replica};
-use std::collections::BTreeMap;
+use crate::vec_map::VecMap;
 
 type Log = Replica<Shard>;
 
@@ -54,8 +54,8 @@ impl Member {
 }
 
 /// The groups of a node, with what its disk holds.
-pub(super) fn recover(me: NodeId, config: &Config, records: Vec<Record>) -> BTreeMap<u8, Member> {
-    let mut disks: BTreeMap<u8, Vec<_>> = BTreeMap::new();
+pub(super) fn recover(me: NodeId, config: &Config, records: Vec<Record>) -> VecMap<u8, Member> {
+    let mut disks: VecMap<u8, Vec<_>> = VecMap::new();
     for Record { group, record } in records {
         disks.entry(group).or_default().push(record);
     }

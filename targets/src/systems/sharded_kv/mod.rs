@@ -53,10 +53,11 @@ use crate::parts::step::Step;
 use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
 use crate::service::Serves;
 use crate::systems::raft::RaftTimer;
+use crate::vec_map::VecMap;
 use errands::Errand;
 use groups::{Member, Origin};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use transactions::Txn;
 
 named! {
@@ -156,20 +157,20 @@ pub enum Timer {
 pub struct ShardedKv {
     me: NodeId,
     config: Config,
-    members: BTreeMap<u8, Member>,
+    members: VecMap<u8, Member>,
     /// Who waits for what was given to the logs of this node.
-    origins: BTreeMap<u64, Origin>,
+    origins: VecMap<u64, Origin>,
     /// Counts what was given to logs, and what others were asked for. No other life of this node
     /// has the same numbers.
     last_number: u64,
     /// Where each slot is, as far as this node has heard.
     slots: Vec<Slot>,
     /// Who leads each group, as far as this node has heard.
-    leaders: BTreeMap<u8, NodeId>,
-    errands: BTreeMap<u64, Errand>,
-    txns: BTreeMap<TxnId, Txn>,
+    leaders: VecMap<u8, NodeId>,
+    errands: VecMap<u64, Errand>,
+    txns: VecMap<TxnId, Txn>,
     /// Transactions that lock keys of a group that this node leads, and since when it knows.
-    doubts: BTreeMap<(u8, TxnId), u64>,
+    doubts: VecMap<(u8, TxnId), u64>,
     /// When something was last given away.
     moved_ns: u64,
     /// When the others were last told who leads.
@@ -191,13 +192,13 @@ impl Protocol for ShardedKv {
         Self {
             me,
             members,
-            origins: BTreeMap::new(),
+            origins: VecMap::new(),
             last_number: 0,
             slots: config.first_slots(),
-            leaders: BTreeMap::new(),
-            errands: BTreeMap::new(),
-            txns: BTreeMap::new(),
-            doubts: BTreeMap::new(),
+            leaders: VecMap::new(),
+            errands: VecMap::new(),
+            txns: VecMap::new(),
+            doubts: VecMap::new(),
             moved_ns: 0,
             told_ns: 0,
             config,

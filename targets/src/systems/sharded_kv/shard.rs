@@ -8,6 +8,7 @@ use crate::interfaces::txn::{Micro, TxnRequest};
 use crate::interfaces::{Reply, Request};
 use crate::machine::{StateMachine, Store};
 use crate::systems::raft::{Asked, RaftConfig, Replicated};
+use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -59,7 +60,7 @@ pub struct Leaving {
 pub struct ShardState {
     slots: Vec<Slot>,
     store: Store,
-    prepared: BTreeMap<TxnId, Prepared>,
+    prepared: VecMap<TxnId, Prepared>,
     decided: BTreeMap<TxnId, bool>,
     over: VecDeque<TxnId>,
     leaving: Vec<Leaving>,
@@ -103,7 +104,7 @@ impl Shard {
     }
 
     /// Transactions that keep keys locked.
-    pub(super) fn prepared(&self) -> &BTreeMap<TxnId, Prepared> {
+    pub(super) fn prepared(&self) -> &VecMap<TxnId, Prepared> {
         &self.state.prepared
     }
 

@@ -7,7 +7,8 @@ use super::{MS, Place, ShardedKv, Surroundings, shard, slot_of};
 use crate::interfaces::txn::Micro;
 use crate::interfaces::{Reply, Value};
 use crate::protocol::RequestId;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::vec_map::VecMap;
+use std::collections::BTreeSet;
 
 /// How long a coordinator waits for a group, and a group for a coordinator.
 const PATIENCE_NS: u64 = 500 * MS;
@@ -20,7 +21,7 @@ pub(super) struct Txn {
     /// For each step its group.
     steps: Vec<(u8, Micro)>,
     /// What the groups have read, in the order of their steps.
-    found: BTreeMap<u8, Vec<Value>>,
+    found: VecMap<u8, Vec<Value>>,
     /// The groups that have to let their keys go; nothing as long as the end is open.
     missing: Option<BTreeSet<u8>>,
     is_deciding: bool,
@@ -39,7 +40,7 @@ impl Txn {
 
     /// What the client is shown: the groups' answers in the order of the steps.
     fn result(&mut self) -> Value {
-        let mut found: BTreeMap<u8, _> = BTreeMap::new();
+        let mut found: VecMap<u8, _> = VecMap::new();
         for (group, values) in std::mem::take(&mut self.found) {
             found.insert(group, values.into_iter());
         }
@@ -53,7 +54,7 @@ impl ShardedKv {
         let txn = TxnId { node: self.me, number: self.next_number() };
         let group_of = |step: &Micro| self.slots[slot_of(step.key())].group;
         let steps: Vec<_> = steps.into_iter().map(|step| (group_of(&step), step)).collect();
-        let (found, missing, is_deciding) = (BTreeMap::new(), None, false);
+        let (found, missing, is_deciding) = (VecMap::new(), None, false);
         let since_ns = step.now_ns;
         let begun = Txn { client: Some(id), steps, found, missing, is_deciding, since_ns };
         let (groups, anchor) = (begun.groups(), begun.anchor());
@@ -155,7 +156,7 @@ impl ShardedKv {
 
     /// Asks the anchors for transactions that have locked keys of a group for too long.
     pub(super) fn resolve_doubts(&mut self, step: &mut Surroundings<'_>) {
-        let mut locking = BTreeMap::new();
+        let mut locking = VecMap::new();
         for group in self.led() {
             for (txn, prepared) in self.members[&group].shard().prepared() {
                 locking.insert((group, *txn), prepared.anchor);

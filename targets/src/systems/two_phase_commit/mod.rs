@@ -69,11 +69,11 @@ pub use txn::{Decision, No, Time, Txn, TxnId, Work};
 use crate::interfaces::{Reply, Request};
 use crate::links::NodeId;
 use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
+use crate::vec_map::VecMap;
 use coordinator::{Open, Telling};
 use participant::Doubt;
 use reads::Read;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use step::Step;
 
 /// So many times are reserved on disk at once.
@@ -173,17 +173,17 @@ pub struct Node {
     /// The latest time that this node used or heard of.
     time: Time,
     /// As a coordinator: what is not decided.
-    open: BTreeMap<TxnId, Open>,
+    open: VecMap<TxnId, Open>,
     /// As a coordinator: who knows of each commit.
-    telling: BTreeMap<TxnId, Telling>,
+    telling: VecMap<TxnId, Telling>,
     /// As a participant: how long each transaction is held that this node voted yes to.
-    doubts: BTreeMap<TxnId, Doubt>,
+    doubts: VecMap<TxnId, Doubt>,
     /// Reads that clients wait for.
-    reads: BTreeMap<Time, Read>,
+    reads: VecMap<Time, Read>,
     /// Reads of other nodes, and of which time, that wait for the end of a transaction here.
-    delayed: BTreeMap<(NodeId, Time), Time>,
+    delayed: VecMap<(NodeId, Time), Time>,
     /// Who wants to know what is decided of a name.
-    curious: BTreeMap<i64, Vec<RequestId>>,
+    curious: VecMap<i64, Vec<RequestId>>,
     /// Records that are written with the next ones.
     later: Vec<Record>,
     records: u64,
@@ -211,12 +211,12 @@ impl Protocol for Node {
             me,
             time: state.time_limit,
             state,
-            open: BTreeMap::new(),
+            open: VecMap::new(),
             telling,
             doubts,
-            reads: BTreeMap::new(),
-            delayed: BTreeMap::new(),
-            curious: BTreeMap::new(),
+            reads: VecMap::new(),
+            delayed: VecMap::new(),
+            curious: VecMap::new(),
             later: Vec::new(),
             records: records.len() as u64,
             is_ticking: false,

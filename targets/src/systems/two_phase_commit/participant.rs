@@ -8,7 +8,7 @@ use super::txn::{Decision, No, Time, Txn, TxnId, Work};
 use super::{Bug, MS, Node};
 use crate::interfaces::{Reply, commit};
 use crate::links::NodeId;
-use std::collections::BTreeMap;
+use crate::vec_map::VecMap;
 
 /// How long this node has waited for the end of a transaction that it voted yes to.
 #[derive(Clone, Debug, Default)]
@@ -18,7 +18,7 @@ pub(super) struct Doubt {
     pub(super) has_restarted: bool,
     /// Who does not know the end either, and when the transaction takes effect if they know that
     /// all voted yes. Only with three phases.
-    pub(super) sharing: BTreeMap<NodeId, Option<Time>>,
+    pub(super) sharing: VecMap<NodeId, Option<Time>>,
 }
 
 impl Doubt {

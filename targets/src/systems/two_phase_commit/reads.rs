@@ -16,6 +16,7 @@ use super::{Bug, MS, Node};
 use crate::interfaces::{Reply, Value};
 use crate::links::NodeId;
 use crate::protocol::RequestId;
+use crate::vec_map::VecMap;
 use std::collections::BTreeMap;
 
 /// A read that a client waits for.
@@ -23,10 +24,10 @@ use std::collections::BTreeMap;
 pub(super) struct Read {
     client: RequestId,
     since_ns: u64,
-    times: BTreeMap<NodeId, Time>,
+    times: VecMap<NodeId, Time>,
     /// The second round: the time of which the balances are, and what came of them.
     at: Option<Time>,
-    balances: BTreeMap<NodeId, Vec<(i64, i64)>>,
+    balances: VecMap<NodeId, Vec<(i64, i64)>>,
 }
 
 impl Node {
@@ -38,7 +39,7 @@ impl Node {
 
     pub(super) fn begin_read(&mut self, step: &mut Step<'_>, client: RequestId) {
         let read = self.next_time(step);
-        let (times, balances) = (BTreeMap::new(), BTreeMap::new());
+        let (times, balances) = (VecMap::new(), VecMap::new());
         let state = Read { client, since_ns: step.now_ns, times, at: None, balances };
         self.reads.insert(read, state);
         for owner in self.owners() {

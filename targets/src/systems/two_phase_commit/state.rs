@@ -4,6 +4,7 @@ use super::accounts::Accounts;
 use super::names::Names;
 use super::txn::{Decision, Time, Txn, TxnId, Work};
 use crate::links::NodeId;
+use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -28,11 +29,11 @@ pub struct State {
     /// The transactions that clients name.
     pub names: Names,
     /// What this node voted yes to and what is not over.
-    pub held: BTreeMap<TxnId, Held>,
+    pub held: VecMap<TxnId, Held>,
     /// How others ended, as long as somebody may still speak of them.
     pub over: BTreeMap<TxnId, Decision>,
     /// By coordinator: all its transactions before this are over, for everybody.
-    pub floors: BTreeMap<NodeId, Time>,
+    pub floors: VecMap<NodeId, Time>,
     /// Commits of this node that not every participant has confirmed.
     pub committed: BTreeMap<TxnId, (Txn, Time)>,
 }

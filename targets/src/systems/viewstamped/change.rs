@@ -14,10 +14,10 @@ use super::message::{Body, Record};
 use super::{Bug, MS, Place, Role, Surroundings, Viewstamped};
 use crate::links::NodeId;
 use crate::parts::history::Position;
-use std::collections::BTreeMap;
+use crate::vec_map::VecMap;
 
 /// Where the logs of those end who wait for a view to begin.
-pub(super) type Votes = BTreeMap<NodeId, Position>;
+pub(super) type Votes = VecMap<NodeId, Position>;
 
 impl Viewstamped {
     fn primary_of(&self, view: u64) -> NodeId {

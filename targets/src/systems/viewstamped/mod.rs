@@ -55,11 +55,11 @@ use crate::parts::quorum;
 use crate::parts::step::Step;
 use crate::protocol::{Context, Effect, Input, Protocol};
 use crate::service::Serves;
+use crate::vec_map::VecMap;
 use change::Votes;
 use recovery::Standing;
 use replication::{Leadership, Read};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 named! {
     /// A planted mistake.
@@ -154,7 +154,7 @@ pub struct Viewstamped {
     /// The view that it asks for, until it hears a primary.
     wanted: Option<u64>,
     /// Which views others have asked for since.
-    asked: BTreeMap<NodeId, u64>,
+    asked: VecMap<NodeId, u64>,
     /// Until then the primary may be silent.
     deadline_ns: u64,
     /// Whether it has asked for what it misses since the last tick.
@@ -184,7 +184,7 @@ impl Protocol for Viewstamped {
             lives: Lives::default(),
             standing,
             wanted: None,
-            asked: BTreeMap::new(),
+            asked: VecMap::new(),
             deadline_ns: 0,
             is_fetching: false,
             reads: Vec::new(),

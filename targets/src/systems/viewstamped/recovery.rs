@@ -23,7 +23,7 @@ use super::message::{Body, Record};
 use super::{Bug, Place, Role, Surroundings, Viewstamped};
 use crate::links::NodeId;
 use crate::parts::lives::{Lives, Newcomer, Past};
-use std::collections::BTreeMap;
+use crate::vec_map::VecMap;
 
 /// Whether a node may be counted.
 #[derive(Clone, Debug)]
@@ -42,7 +42,7 @@ pub(super) enum Standing {
 #[derive(Clone, Debug)]
 pub(super) struct Returning {
     nonce: u64,
-    views: BTreeMap<NodeId, u64>,
+    views: VecMap<NodeId, u64>,
 }
 
 impl Standing {
@@ -148,7 +148,7 @@ impl Viewstamped {
             }
             Past::Returning => {
                 self.lives.begin_another(self.me);
-                self.standing = Standing::Returning(Returning { nonce, views: BTreeMap::new() });
+                self.standing = Standing::Returning(Returning { nonce, views: VecMap::new() });
                 self.ask_for_the_past(step);
             }
         }

@@ -13,7 +13,7 @@ use crate::parts::data::Taken;
 use crate::parts::history::{Entry, Position};
 use crate::parts::quorum;
 use crate::protocol::{Note, RequestId};
-use std::collections::BTreeMap;
+use crate::vec_map::VecMap;
 
 /// The most entries in one message.
 const ENTRIES_MAX: usize = 512;
@@ -23,9 +23,9 @@ const WAITING_MAX: usize = 10_000;
 /// What a primary knows that others do not.
 #[derive(Clone, Debug)]
 pub(super) struct Leadership {
-    backups: BTreeMap<NodeId, Confirmed>,
+    backups: VecMap<NodeId, Confirmed>,
     /// Who waits for which place.
-    waiting: BTreeMap<Position, Vec<RequestId>>,
+    waiting: VecMap<Position, Vec<RequestId>>,
 }
 
 /// A read that has a place in the log, and is not answered yet.
@@ -57,8 +57,8 @@ impl Viewstamped {
     pub(super) fn lead(&mut self, step: &mut Surroundings<'_>) {
         let silent = Confirmed { index: 0, at_ns: step.now_ns };
         let backups = self.others().map(|node| (node, silent)).collect();
-        self.role = Role::Primary(Leadership { backups, waiting: BTreeMap::new() });
-        (self.wanted, self.asked) = (None, BTreeMap::new());
+        self.role = Role::Primary(Leadership { backups, waiting: VecMap::new() });
+        (self.wanted, self.asked) = (None, VecMap::new());
         step.note(Note::Leading { term: self.view });
         if self.data.history().last().epoch < self.view {
             step.reached(Place::ViewBegun.name());

@@ -8,7 +8,7 @@ use crate::links::NodeId;
 use crate::parts::history::{Entry, Position};
 use crate::parts::quorum;
 use crate::protocol::RequestId;
-use std::collections::BTreeMap;
+use crate::vec_map::VecMap;
 
 /// The most requests that wait; more are refused.
 const WAITING_MAX: usize = 10_000;
@@ -22,9 +22,9 @@ pub(super) struct Leading {
     pub(super) is_synchronising: bool,
     /// Whether a majority has its history: clients are served.
     pub(super) is_established: bool,
-    pub(super) followers: BTreeMap<NodeId, Follower>,
+    pub(super) followers: VecMap<NodeId, Follower>,
     /// Who waits for which place, with what the client has seen.
-    pub(super) waiting: BTreeMap<u64, (RequestId, Position)>,
+    pub(super) waiting: VecMap<u64, (RequestId, Position)>,
     pub(super) sessions: Sessions,
     since_ns: u64,
 }
@@ -48,7 +48,7 @@ pub(super) struct Follower {
 
 impl Leading {
     pub(super) fn new(now_ns: u64) -> Self {
-        let (followers, waiting) = (BTreeMap::new(), BTreeMap::new());
+        let (followers, waiting) = (VecMap::new(), VecMap::new());
         let (has_epoch, is_synchronising, is_established) = (false, false, false);
         let (sessions, since_ns) = (Sessions::default(), now_ns);
         Self { has_epoch, is_synchronising, is_established, followers, waiting, sessions, since_ns }

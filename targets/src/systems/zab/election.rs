@@ -11,16 +11,16 @@
 use super::message::{Body, Vote};
 use super::{Place, Role, Surroundings, Zab};
 use crate::links::NodeId;
-use std::collections::BTreeMap;
+use crate::vec_map::VecMap;
 
 /// What a node knows of an election.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ballot {
     vote: Vote,
     /// The votes of others in the same round.
-    votes: BTreeMap<NodeId, Vote>,
+    votes: VecMap<NodeId, Vote>,
     /// Those who have a leader, and whom.
-    settled: BTreeMap<NodeId, NodeId>,
+    settled: VecMap<NodeId, NodeId>,
     /// Whether no vote has changed since the last tick.
     is_calm: bool,
 }

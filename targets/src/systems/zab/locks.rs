@@ -16,7 +16,8 @@ use super::{Bug, MS, Role, Surroundings, Told, Zab};
 use crate::interfaces::lock::LockRequest;
 use crate::interfaces::{Reply, Request, Value};
 use crate::protocol::RequestId;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::vec_map::VecMap;
+use std::collections::BTreeSet;
 
 /// A number, with its lock before it.
 type Place = (i64, i64);
@@ -25,9 +26,9 @@ type Place = (i64, i64);
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sessions {
     /// When each was heard of last.
-    heard: BTreeMap<Place, u64>,
+    heard: VecMap<Place, u64>,
     /// Who waits for its turn, and since when.
-    watches: BTreeMap<Place, (RequestId, u64)>,
+    watches: VecMap<Place, (RequestId, u64)>,
     /// Whose number is about to be taken away. A client that asks once more for the same owner may
     /// still find it, and must not get the lock.
     ending: BTreeSet<Place>,
@@ -80,7 +81,7 @@ impl Zab {
                 if let Some((waiting, _)) = watches.remove(&(lock, token)) {
                     step.reply(waiting, Told::Reply(done, Reply::Refused("held".into())));
                 }
-                (lock, watches.range((lock, token)..).next().map(|(place, _)| *place))
+                (lock, watches.keys().copied().find(|place| *place >= (lock, token)))
             }
             _ => {
                 if let Some(client) = client {

@@ -26,6 +26,7 @@ use super::{ContainerOp, Discipline, sentence, stack, tangle};
 use crate::history::Datum;
 use crate::linearizable::model::{Monitored, Part};
 use crate::linearizable::objects::datum_order;
+use crate::sorting::SharedSort;
 
 /// Whether there is an order, if every value is put once.
 pub(super) fn decide(discipline: Discipline, part: &Part<ContainerOp>) -> Monitored {
@@ -244,7 +245,7 @@ impl<'a> Assigning<'a> {
         let from = |number: &usize| self.all.unknown[*number].from;
         let free = |number: &usize| !self.used[*number] && from(number) < bound;
         let mut takes: Vec<usize> = (0..self.used.len()).filter(free).collect();
-        takes.sort_by_key(|number| from(number).abs_diff(put_by));
+        takes.shared_sort_by_key(|number| from(number).abs_diff(put_by));
         takes
     }
 }
