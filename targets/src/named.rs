@@ -27,6 +27,12 @@ macro_rules! named {
             $($(#[$meaning])* #[serde(rename = $name)] $variant,)+
         }
 
+        impl From<$type> for &'static str {
+            fn from(variant: $type) -> Self {
+                variant.name()
+            }
+        }
+
         #[allow(dead_code, reason = "not everybody needs every list")]
         impl $type {
             /// All of them.

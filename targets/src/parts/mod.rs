@@ -3,6 +3,7 @@
 //! ```text
 //!   data       one copy of it: a history, and the state that it comes to
 //!   history    the requests that were done, one after the other, and places in them
+//!   lease      how much of a granted time may be relied on
 //!   lives      how often nodes have begun again without their disks
 //!   observed   how nodes talk to the observer
 //!   observer   who belongs to the cluster and comes first, decided in one place
@@ -16,6 +17,7 @@
 pub(crate) mod by_hand;
 pub mod data;
 pub mod history;
+pub mod lease;
 pub mod lives;
 pub mod observed;
 pub mod observer;

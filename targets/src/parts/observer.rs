@@ -30,15 +30,9 @@ pub fn copies(nodes: &[NodeId]) -> &[NodeId] {
     }
 }
 
-/// How much of the observer's patience a node may rely on. A clock that is slow by a quarter makes
-/// 80 of it, and an observer's that is fast by a quarter makes 80 of its patience.
-const LEASE_PERCENT: u64 = 60;
-
 /// For how long after a report that was answered no other node can have taken the sender's place,
 /// if the observer waits so long for silent ones.
-pub fn lease_ns(patience_ns: u64) -> u64 {
-    patience_ns / 100 * LEASE_PERCENT
-}
+pub use super::lease::lease_ns;
 
 /// What every node tells the observer again and again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,9 +7,13 @@ pub fn majority(nodes: usize) -> usize {
 
 /// The largest value that a majority has reached: this node and all others, with one value each.
 pub fn reached<T: Ord + Copy>(mine: T, others: impl Iterator<Item = T>) -> T {
-    let mut values: Vec<T> = others.chain([mine]).collect();
-    values.sort_unstable_by(|a, b| b.cmp(a));
-    values[values.len() / 2]
+    reached_among(others.chain([mine]).collect())
+}
+
+/// The same, of one value for each node that votes.
+pub fn reached_among<T: Ord + Copy>(mut values: Vec<T>) -> T {
+    values.sort_unstable();
+    values[values.len() - majority(values.len())]
 }
 
 #[cfg(test)]

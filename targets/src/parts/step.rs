@@ -5,6 +5,7 @@
 
 use crate::links::NodeId;
 use crate::protocol::{Context, Effect, Note, Protocol, RequestId};
+use std::borrow::Cow;
 use std::collections::VecDeque;
 
 /// The surroundings of one step.
@@ -18,13 +19,38 @@ pub struct Step<'a, P: Protocol> {
     unsaved: Vec<P::Record>,
     /// Messages of the node to itself.
     to_self: VecDeque<P::Message>,
+    /// Picks the records that a planted bug does not sync.
+    unsynced: Option<fn(&P::Record) -> bool>,
 }
 
 impl<'a, P: Protocol> Step<'a, P> {
     /// A step that leaves its effects here.
     pub fn new(context: Context, effects: &'a mut Vec<Effect<P>>) -> Self {
         let Context { now_ns, entropy } = context;
-        Self { now_ns, entropy, effects, unsaved: Vec::new(), to_self: VecDeque::new() }
+        Self {
+            now_ns,
+            entropy,
+            effects,
+            unsaved: Vec::new(),
+            to_self: VecDeque::new(),
+            unsynced: None,
+        }
+    }
+
+    /// From here on, nothing waits for the records that this picks. That is a planted bug.
+    pub fn never_sync(&mut self, picks: fn(&P::Record) -> bool) {
+        self.unsynced = Some(picks);
+    }
+
+    /// A number of `low..high`, from the step's one random number.
+    pub fn between(&self, low: u64, high: u64) -> u64 {
+        low + ((u128::from(self.entropy) * u128::from(high - low)) >> 64) as u64
+    }
+
+    /// A number that this node has never had before. After it lost its disk it may be given the
+    /// same random numbers again, but its clock does not show the same nanosecond.
+    pub fn unique(&self) -> u64 {
+        self.entropy.wrapping_add(self.now_ns)
     }
 
     /// Writes a record before the next promise.
@@ -34,9 +60,22 @@ impl<'a, P: Protocol> Step<'a, P> {
 
     /// What follows waits until everything saved so far is durable.
     pub fn flush(&mut self) {
-        if !self.unsaved.is_empty() {
-            let records = std::mem::take(&mut self.unsaved);
-            self.effects.push(Effect::Persist { records, durable: true });
+        if self.unsaved.is_empty() {
+            return;
+        }
+        let records = std::mem::take(&mut self.unsaved);
+        let Some(picks) = self.unsynced else { return self.persist(records, true) };
+        let (mut synced, mut unsynced) = (Vec::new(), Vec::new());
+        for record in records {
+            if picks(&record) { unsynced.push(record) } else { synced.push(record) }
+        }
+        self.persist(synced, true);
+        self.persist(unsynced, false);
+    }
+
+    fn persist(&mut self, records: Vec<P::Record>, durable: bool) {
+        if !records.is_empty() {
+            self.effects.push(Effect::Persist { records, durable });
         }
     }
 
@@ -89,7 +128,7 @@ impl<'a, P: Protocol> Step<'a, P> {
     }
 
     /// Notes an interesting place.
-    pub fn reached(&mut self, place: &'static str) {
-        self.note(Note::Sometimes { place: place.into() });
+    pub fn reached(&mut self, place: impl Into<&'static str>) {
+        self.note(Note::Sometimes { place: Cow::Borrowed(place.into()) });
     }
 }

@@ -56,7 +56,7 @@ impl Cached {
     ) {
         if let Some(held) = self.held.get(&key).filter(|held| step.now_ns < held.until_ns) {
             let value = held.value.clone();
-            step.reached(Place::CacheHit.name());
+            step.reached(Place::CacheHit);
             step.reply(id, Reply::Value(value));
             return;
         }
@@ -75,7 +75,7 @@ impl Cached {
         let Some(asked) = self.asked.remove(&round) else { return };
         step.reply(asked.id, Reply::Value(value.clone()));
         if is_leased && asked.is_outdated && !config.has(Bug::StaleFill) {
-            step.reached(Place::LateAnswerNotKept.name());
+            step.reached(Place::LateAnswerNotKept);
         } else if is_leased {
             let until_ns = match config.has(Bug::LeaseFromTheAnswer) {
                 true => step.now_ns + config.lease_ns(),

@@ -38,7 +38,7 @@ use crate::interfaces::{Reply, Request, Value};
 use crate::links::NodeId;
 use crate::machine::Store;
 use crate::named::named;
-use crate::parts::observer::lease_ns;
+use crate::parts::lease::lease_ns;
 use crate::parts::step::Step;
 use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
 use crate::service::Serves;

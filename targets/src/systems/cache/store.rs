@@ -73,7 +73,7 @@ impl Origin {
         until_ns: u64,
     ) -> bool {
         if self.waiting.contains_key(&key) {
-            step.reached(Place::ReadWithoutLease.name());
+            step.reached(Place::ReadWithoutLease);
             return false;
         }
         self.leases.entry(key).or_default().insert(to, until_ns);
@@ -124,7 +124,7 @@ impl Origin {
             let held = waiting.leases.len();
             waiting.leases.retain(|_, until_ns| now_ns < *until_ns);
             if waiting.leases.len() < held {
-                step.reached(Place::LeaseRanOut.name());
+                step.reached(Place::LeaseRanOut);
             }
             if config.has(Bug::EvictionFailsSilently) {
                 waiting.leases.clear();
@@ -145,7 +145,7 @@ impl Origin {
         if config.writes == Writes::Wait {
             let is_held = self.waiting.get(&key).is_some_and(|waiting| !waiting.leases.is_empty());
             if !is_held && step.now_ns < self.forgotten_until_ns {
-                step.reached(Place::WaitedAfterRestart.name());
+                step.reached(Place::WaitedAfterRestart);
             }
             if is_held || step.now_ns < self.forgotten_until_ns {
                 return;
@@ -163,7 +163,7 @@ impl Origin {
         let for_its_size = self.store.size() as u64;
         if self.unsaved >= config.snapshot_every.max(for_its_size) {
             self.unsaved = 0;
-            step.reached(Place::SnapshotTaken.name());
+            step.reached(Place::SnapshotTaken);
             step.checkpoint(vec![Record::Snapshot(Box::new(self.store.clone()))]);
         }
     }

@@ -200,7 +200,7 @@ impl Protocol for Chain {
             Input::Timer(Timer::Tick) => self.on_tick(&mut step),
         }
         if self.data.is_compaction_due() {
-            step.reached(Place::SnapshotTaken.name());
+            step.reached(Place::SnapshotTaken);
             self.write_checkpoint(&mut step);
         }
         step.flush();

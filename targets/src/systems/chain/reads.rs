@@ -41,7 +41,7 @@ fn key(request: KvRequest) -> i64 {
 impl Chain {
     pub(super) fn read(&mut self, step: &mut Surroundings<'_>, id: RequestId, request: KvRequest) {
         if !self.holds_lease(step.now_ns) {
-            step.reached(Place::LeaseExpired.name());
+            step.reached(Place::LeaseExpired);
             step.reply(id, Reply::Refused("not heard by the observer lately".into()));
         } else if self.is_tail() {
             let knows = self.certain().is_some();
@@ -59,7 +59,7 @@ impl Chain {
                 self.ask_tail(step);
             }
         } else {
-            step.reached(Place::CleanRead.name());
+            step.reached(Place::CleanRead);
             step.reply(id, self.look(request));
         }
     }
@@ -92,7 +92,7 @@ impl Chain {
 
     fn ask_tail(&mut self, step: &mut Surroundings<'_>) {
         let Some(tail) = self.members().last().copied() else { return };
-        step.reached(Place::TailAsked.name());
+        step.reached(Place::TailAsked);
         self.reads.round += 1;
         self.reads.is_asked = true;
         step.send(tail, Message::Ask { epoch: self.epoch, round: self.reads.round });

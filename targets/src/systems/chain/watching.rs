@@ -73,19 +73,19 @@ impl Chain {
     pub(super) fn obey(&mut self, step: &mut Surroundings<'_>, view: View) {
         let (was_head, was_tail) = (self.is_head(), self.is_tail());
         if was_tail && self.newcomer.is_some_and(|newcomer| newcomer.joins(&view)) {
-            step.reached(Place::NodeJoined.name());
+            step.reached(Place::NodeJoined);
         }
         self.view = Some(view);
         self.agreed = None;
         self.below = Below::default();
         self.newcomer = None;
         if self.is_tail() && !was_tail && self.epoch > 1 {
-            step.reached(Place::TailReplaced.name());
+            step.reached(Place::TailReplaced);
         }
         if self.is_head() && !was_head {
             step.note(Note::Leading { term: self.epoch });
             if self.epoch > 1 {
-                step.reached(Place::HeadReplaced.name());
+                step.reached(Place::HeadReplaced);
             }
             // Nodes that return must not keep what only they and former heads had: from here on
             // this history goes another way.
@@ -95,7 +95,7 @@ impl Chain {
         if was_head && !self.is_head() {
             step.note(Note::Following { term: self.epoch });
             if !self.writes.is_empty() {
-                step.reached(Place::WriteLeftUnknown.name());
+                step.reached(Place::WriteLeftUnknown);
             }
             for (_, id) in std::mem::take(&mut self.writes) {
                 // Whoever is head now may have it.

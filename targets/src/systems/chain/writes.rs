@@ -104,7 +104,7 @@ impl Chain {
         let known = match taken {
             Taken::Stored { index, cut } => {
                 if cut {
-                    step.reached(Place::TailCut.name());
+                    step.reached(Place::TailCut);
                 }
                 let before = self.agreed;
                 self.agreed = before.max(Some(index));
@@ -149,7 +149,7 @@ impl Chain {
     pub(super) fn on_copy(&mut self, step: &mut Surroundings<'_>, _: NodeId, snapshot: Snapshot) {
         self.agreed = self.agreed.max(Some(snapshot.beginning.index));
         if self.data.install(snapshot) {
-            step.reached(Place::CopyInstalled.name());
+            step.reached(Place::CopyInstalled);
             self.write_checkpoint(step);
         }
         self.committed = self.committed.max(self.data.done().index);
@@ -190,7 +190,7 @@ impl Chain {
             return;
         }
         if self.newcomer.is_none() {
-            step.reached(Place::SentAgain.name());
+            step.reached(Place::SentAgain);
         }
         match known.iter().find(|place| self.data.history().holds(**place)) {
             Some(place) => self.pass_on(step, *place),

@@ -180,12 +180,12 @@ impl FileStore {
     ) {
         let copy = self.chunks.copies.get(&id);
         if copy.is_some_and(|copy| copy.fence > version || copy.version > Some(version)) {
-            step.reached(Place::VersionOutdated.name());
+            step.reached(Place::VersionOutdated);
             return;
         }
         if copy.is_none_or(|copy| copy.version < Some(version)) {
             if copy.is_some_and(|copy| copy.version.is_some() && copy.records != records) {
-                step.reached(Place::CopyReplaced.name());
+                step.reached(Place::CopyReplaced);
             }
             self.write(step, Record::Copy(id, version, records));
         }
@@ -244,7 +244,7 @@ impl FileStore {
         let copy = self.chunks.copies.get(&id);
         let Some(copy) = copy.filter(|one| one.version == Some(version) && one.fence <= version)
         else {
-            step.reached(Place::VersionOutdated.name());
+            step.reached(Place::VersionOutdated);
             return;
         };
         let length = copy.records.len() as u64;

@@ -330,13 +330,13 @@ impl FileStore {
             Stage::Locating | Stage::Creating(_) | Stage::Renaming(_) => self.ask(step, number),
             Stage::Reading(..) => self.read_elsewhere(step, number),
             Stage::Appending(id, Chunk { version, .. }) => {
-                step.reached(Place::RecordRepeated.name());
+                step.reached(Place::RecordRepeated);
                 let silent = Message::Silent { id: *id, version: *version };
                 self.send(step, MASTER, silent);
                 self.enter(step, number, Stage::Locating);
             }
             Stage::Putting(placed, _) => {
-                step.reached(Place::FilePlacedAgain.name());
+                step.reached(Place::FilePlacedAgain);
                 let expected = placed.expected;
                 self.enter(step, number, Stage::Creating(expected));
             }

@@ -134,7 +134,7 @@ impl FileStore {
         let is_expected = expected.is_none() || expected == old || self.has(Bug::RenamesBlindly);
         if !is_new || !is_expected {
             if is_new {
-                step.reached(Place::RenameRefused.name());
+                step.reached(Place::RenameRefused);
             }
             self.send(step, from, Message::Renamed { call, done: !is_new });
             return;
@@ -159,7 +159,7 @@ impl FileStore {
     pub(super) fn on_silent(&mut self, step: &mut Surroundings<'_>, id: ChunkId, version: u64) {
         let is_current = self.master.chunks.get(&id).is_some_and(|one| one.version == version);
         if is_current && !self.master.repairs.contains_key(&id) {
-            step.reached(Place::VersionRaised.name());
+            step.reached(Place::VersionRaised);
             self.repair(step, id);
         }
     }

@@ -171,7 +171,7 @@ impl Protocol for FileStore {
         let size = self.master.size() + self.chunks.size();
         if self.unsaved >= self.config.checkpoint_every.max(size) {
             self.unsaved = 0;
-            step.reached(Place::CheckpointWritten.name());
+            step.reached(Place::CheckpointWritten);
             step.checkpoint(self.master.records().chain(self.chunks.records()).collect());
         }
         step.flush();

@@ -51,7 +51,7 @@ impl Gossip {
         for health in self.members.pass() {
             let is_dead = health == Health::Dead;
             let place = if is_dead { Place::MemberDeclaredDead } else { Place::MemberSuspected };
-            step.reached(place.name());
+            step.reached(place);
         }
         let of_all = step.entropy.is_multiple_of(ALL_ONCE_IN);
         let others = self.members.others(of_all);
@@ -80,10 +80,10 @@ impl Gossip {
         Message { members, said }: Message,
     ) {
         if self.members.hear(from, &members, !self.has(Bug::IncarnationZero)) {
-            step.reached(Place::RumourRefuted.name());
+            step.reached(Place::RumourRefuted);
         }
         if self.members.is_dead(from) {
-            step.reached(Place::DeadIgnored.name());
+            step.reached(Place::DeadIgnored);
             if said != Said::Dead {
                 self.tell(step, from, Said::Dead);
             }
@@ -135,7 +135,7 @@ impl Gossip {
         for update in updates {
             match self.changes.take(*update, again) {
                 Taken::New => step.save(*update),
-                Taken::Known => step.reached(Place::ChangeKnown.name()),
+                Taken::Known => step.reached(Place::ChangeKnown),
                 Taken::TooEarly => {}
             }
         }

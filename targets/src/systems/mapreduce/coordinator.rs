@@ -37,7 +37,7 @@ impl MapReduce {
     /// Goes on with the job of the node's former life. Which maps were done is forgotten.
     pub(super) fn resume(&mut self, step: &mut Surroundings<'_>) {
         if self.state.job().is_some() {
-            step.reached(Place::JobResumed.name());
+            step.reached(Place::JobResumed);
             if self.has(Bug::JobRunAgain) {
                 self.schedule.life = step.entropy | 1;
             }
@@ -78,7 +78,7 @@ impl MapReduce {
         let schedule = &mut self.schedule;
         for (task, number) in schedule.maps.iter_mut().zip(0..).filter(|(task, _)| is_due(task)) {
             if *task != Task::Idle {
-                step.reached(Place::TaskGivenAgain.name());
+                step.reached(Place::TaskGivenAgain);
             }
             *task = Task::Given(now_ns);
             let pairs = job.split(number, size).unwrap_or_default().to_vec();
@@ -101,7 +101,7 @@ impl MapReduce {
                 reducers.filter(|(task, number)| is_due(task) && is_missing(*number))
             {
                 if *task != Task::Idle {
-                    step.reached(Place::TaskGivenAgain.name());
+                    step.reached(Place::TaskGivenAgain);
                 }
                 *task = Task::Given(now_ns);
                 let attempt = schedule.given + messages.len() as u64;
@@ -145,7 +145,7 @@ impl MapReduce {
             if let Some(map) = self.schedule.maps.get_mut(*split as usize)
                 && *map == Task::Done(*node)
             {
-                step.reached(Place::MapDoneAgain.name());
+                step.reached(Place::MapDoneAgain);
                 *map = Task::Idle;
                 self.schedule.reports = self.schedule.reports.saturating_sub(1);
             }
@@ -165,11 +165,11 @@ impl MapReduce {
         pairs: Vec<Pair>,
     ) {
         let Some(job) = self.state.job().filter(|job| job.number == task.job) else {
-            step.reached(Place::OutputTooLate.name());
+            step.reached(Place::OutputTooLate);
             return;
         };
         if job.has_output(task.number) {
-            step.reached(Place::OutputReplaced.name());
+            step.reached(Place::OutputReplaced);
         }
         let name = match self.config.bug {
             Some(Bug::BothAttemptsCount) => attempt,

@@ -239,7 +239,7 @@ impl Protocol for MapReduce {
         }
         if self.unsaved >= self.config.checkpoint_every.max(self.state.size()) {
             self.unsaved = 0;
-            step.reached(Place::CheckpointWritten.name());
+            step.reached(Place::CheckpointWritten);
             step.checkpoint(vec![Record::All(Box::new(self.state.clone()))]);
         }
         step.flush();

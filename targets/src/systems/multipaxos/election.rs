@@ -73,7 +73,8 @@ impl MultiPaxos {
     /// Draws a new election timeout and sets the timer.
     pub(super) fn arm_election(&mut self, step: &mut Step<'_>) {
         self.postpone_election(step);
-        step.set_timer(Timer::Election, self.election_deadline_ns - step.now_ns);
+        let after_ns = self.election_deadline_ns - step.now_ns;
+        step.set_timer(Timer::Election, after_ns);
     }
 
     /// Draws a new election timeout but leaves the timer alone: when it goes off too early, it is
@@ -94,7 +95,8 @@ impl MultiPaxos {
             return;
         }
         if step.now_ns < self.election_deadline_ns {
-            step.set_timer(Timer::Election, self.election_deadline_ns - step.now_ns);
+            let after_ns = self.election_deadline_ns - step.now_ns;
+            step.set_timer(Timer::Election, after_ns);
             return;
         }
         if self.is_in_debt() {
@@ -260,7 +262,8 @@ impl MultiPaxos {
         }
         if leases_end_ns > step.now_ns {
             step.reached(Place::OldLeaseWaitedFor);
-            step.set_timer(Timer::Leases, leases_end_ns - step.now_ns);
+            let after_ns = leases_end_ns - step.now_ns;
+            step.set_timer(Timer::Leases, after_ns);
         }
         step.set_timer(Timer::Heartbeat, self.config.heartbeat_ms * MS);
         self.replicate_to_all(step);

@@ -26,11 +26,10 @@ use super::message::Stamp;
 use super::places::Place;
 use super::step::Step;
 use super::{Bug, MS, MultiPaxos, Reads, Role};
+use crate::parts::lease::lease_ns;
 
 /// How long an acceptor's grant lasts, in election timeouts.
 pub(super) const GRANT_TIMEOUTS: u64 = 3;
-/// A lease's length, as a part of the grant.
-pub(super) const LEASE_PERCENT: u64 = 60;
 
 impl MultiPaxos {
     /// How long an earlier leader may still rely on this node.
@@ -47,7 +46,7 @@ impl MultiPaxos {
 
     /// How long a lease lasts: no time at all if reads do not need it.
     pub(super) fn lease_ns(&self) -> u64 {
-        self.grant_ns() / 100 * LEASE_PERCENT
+        lease_ns(self.grant_ns())
     }
 
     /// Whether this node leads and may answer a read from its own state.

@@ -74,7 +74,7 @@ impl MultiPaxos {
     }
 
     pub(super) fn begin_without_records(&mut self, step: &mut Step<'_>) {
-        self.standing = Standing::Newcomer(Newcomer::new(step.entropy()));
+        self.standing = Standing::Newcomer(Newcomer::new(step.entropy));
         self.ask_again(step);
         self.advance_newcomer(step);
     }

@@ -7,12 +7,13 @@ use super::change::Change;
 use super::message::{Ballot, Body, PaxosMessage, RoundMessage};
 use super::places::Place;
 use super::round::{Asked, Decision, Found, Phase, Round};
-use super::step::Step;
 use super::{
     AskedFirst, Bug, DOUBLINGS_MAX, KEYS_MAX, MS, Paxos, PaxosTimer, REQUESTS_MAX, REST_NS_MIN,
+    Step,
 };
 use crate::interfaces::{Reply, Request};
 use crate::links::NodeId;
+use crate::parts::quorum::majority;
 use crate::protocol::RequestId;
 use std::collections::{BTreeSet, VecDeque};
 
@@ -84,7 +85,7 @@ impl Paxos {
         if round.tries == 1 && self.config.asked_first == AskedFirst::Majority {
             let count = others.len();
             others.rotate_left(step.between(0, count as u64) as usize);
-            others.truncate(self.config.nodes.len() / 2 + 1 - own);
+            others.truncate(majority(self.config.nodes.len()) - own);
         }
         round.asked = others.len() + own;
         for node in others {

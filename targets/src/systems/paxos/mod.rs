@@ -47,7 +47,6 @@ mod message;
 mod places;
 mod round;
 mod standing;
-mod step;
 
 pub use acceptor::Acceptor;
 pub use bugs::Bug;
@@ -57,6 +56,7 @@ pub use places::PLACES;
 
 use crate::interfaces::{Reply, Request};
 use crate::links::NodeId;
+use crate::parts::quorum::majority;
 use crate::protocol::{Context, Effect, Input, Protocol};
 use crate::service::Serves;
 use crate::vec_map::VecMap;
@@ -65,7 +65,6 @@ use round::Round;
 use serde::{Deserialize, Serialize};
 use standing::Standing;
 use std::collections::BTreeMap;
-use step::Step;
 
 /// The most requests that a node has taken on; more are refused.
 pub const REQUESTS_MAX: usize = 10_000;
@@ -157,6 +156,8 @@ pub struct Paxos {
     /// Records since the last checkpoint.
     records: u64,
 }
+
+type Step<'a> = crate::parts::step::Step<'a, Paxos>;
 
 impl Protocol for Paxos {
     type Message = PaxosMessage;
@@ -301,18 +302,19 @@ impl Paxos {
         self.records += 1;
         let keys = self.acceptors.len() as u64;
         if self.records <= self.config.snapshot_every_records + keys {
-            step.effects.push(Effect::Persist { records: vec![record], durable: true });
+            step.save(record);
+            step.flush();
             return;
         }
         step.reached(Place::SnapshotTaken);
         let mut records = self.standing.records();
         records.extend(self.acceptors.iter().map(|(key, acceptor)| acceptor.record(*key)));
         self.records = records.len() as u64;
-        step.effects.push(Effect::Checkpoint(records));
+        step.checkpoint(records);
     }
 
     fn majority(&self) -> usize {
-        self.config.nodes.len() / 2 + 1
+        majority(self.config.nodes.len())
     }
 
     fn has(&self, bug: Bug) -> bool {

@@ -22,8 +22,7 @@
 use super::change::{Change, Effected};
 use super::message::{Accepted, Ballot, Proposal};
 use super::places::Place;
-use super::step::Step;
-use super::{Bug, MS, PAST_MAX, PATIENCE_MS};
+use super::{Bug, MS, PAST_MAX, PATIENCE_MS, Step};
 use crate::interfaces::Reply;
 use crate::links::NodeId;
 use crate::protocol::RequestId;

@@ -18,8 +18,7 @@
 
 use super::message::{PaxosMessage, PaxosRecord};
 use super::places::Place;
-use super::step::Step;
-use super::{Bug, JOIN_AGAIN_MS, MS, Paxos, PaxosTimer};
+use super::{Bug, JOIN_AGAIN_MS, MS, Paxos, PaxosTimer, Step};
 use crate::links::NodeId;
 use crate::vec_map::VecMap;
 use std::collections::BTreeSet;

@@ -39,14 +39,14 @@ impl PrimaryBackup {
         match taken {
             Taken::Stored { index, cut } => {
                 if cut {
-                    step.reached(Place::TailCut.name());
+                    step.reached(Place::TailCut);
                 }
                 self.data.do_up_to(committed.min(index));
                 self.confirm(step, sent, index);
             }
             Taken::Gap(known) => self.miss(step, sent, known),
             Taken::Diverged => {
-                step.reached(Place::HistoryReplaced.name());
+                step.reached(Place::HistoryReplaced);
                 self.miss(step, sent, Vec::new());
             }
         }
@@ -55,7 +55,7 @@ impl PrimaryBackup {
     pub(super) fn on_copy(&mut self, step: &mut Surroundings<'_>, sent: Sent, snapshot: Snapshot) {
         let index = snapshot.beginning.index;
         if self.data.install(snapshot) {
-            step.reached(Place::CopyInstalled.name());
+            step.reached(Place::CopyInstalled);
             self.write_checkpoint(step);
         }
         self.confirm(step, sent, index);

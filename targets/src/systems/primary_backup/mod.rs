@@ -226,7 +226,7 @@ impl Protocol for PrimaryBackup {
             Input::Timer(Timer::Tick) => self.on_tick(&mut step),
         }
         if self.data.is_compaction_due() {
-            step.reached(Place::SnapshotTaken.name());
+            step.reached(Place::SnapshotTaken);
             self.write_checkpoint(&mut step);
         }
         step.flush();
@@ -330,7 +330,7 @@ impl PrimaryBackup {
         let reads_here = request.only_looks() && self.config.reads == Reads::Replicas;
         let told = match (&self.role, self.standing(seen)) {
             (Role::Primary(_), Standing::Lost) => {
-                step.reached(Place::SessionLost.name());
+                step.reached(Place::SessionLost);
                 Told::SessionLost
             }
             (Role::Primary(_), Standing::Behind) => {
@@ -347,7 +347,7 @@ impl PrimaryBackup {
             }
             (Role::Backup(primary), _) => {
                 if reads_here && self.has_data() {
-                    step.reached(Place::SessionAhead.name());
+                    step.reached(Place::SessionAhead);
                 }
                 Told::Reply(seen, Reply::Elsewhere(*primary))
             }

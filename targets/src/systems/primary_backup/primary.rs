@@ -113,7 +113,7 @@ impl Leading {
     /// Answers everybody who waits, for this node is not the primary any more.
     pub(super) fn give_up(self, step: &mut Surroundings<'_>) {
         if !self.writes.is_empty() {
-            step.reached(Place::WriteLeftUnknown.name());
+            step.reached(Place::WriteLeftUnknown);
         }
         for write in self.writes {
             // The next primary may have it.
@@ -143,7 +143,7 @@ impl PrimaryBackup {
         if !was_primary {
             step.note(Note::Leading { term: self.epoch });
             if self.epoch > 1 {
-                step.reached(Place::BackupPromoted.name());
+                step.reached(Place::BackupPromoted);
             }
             let settled = self.append(step, None);
             self.role = Role::Primary(Box::new(Leading::new(settled)));
@@ -152,7 +152,7 @@ impl PrimaryBackup {
         let Role::Primary(leading) = &mut self.role else { return };
         let is_new = |node: &NodeId| !leading.members.contains(node) && view.members.contains(node);
         if is_sync && was_primary && leading.waited_for.iter().any(is_new) {
-            step.reached(Place::BackupJoined.name());
+            step.reached(Place::BackupJoined);
         }
         let backups = view.members[1..].iter().copied().filter(|_| is_sync);
         leading.members = backups.collect();
@@ -209,7 +209,7 @@ impl PrimaryBackup {
             || (holds_lease && self.data.done().index >= leading.settled);
         if is_newest && read.seen.index <= self.data.done().index {
             if holds_lease {
-                step.reached(Place::LeaseRead.name());
+                step.reached(Place::LeaseRead);
             }
             let told = self.look(&read.request);
             step.reply(read.id, told);

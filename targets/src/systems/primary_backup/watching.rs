@@ -104,7 +104,7 @@ impl PrimaryBackup {
             None if observer.unchanged_ns(step.now_ns) < CALM_PATIENCES * patience_ns => return,
             None => self.switching = Some((view.epoch, step.now_ns)),
             Some((_, asked_ns)) if step.now_ns.saturating_sub(asked_ns) >= patience_ns => {
-                step.reached(Place::SwitchCalledOff.name());
+                step.reached(Place::SwitchCalledOff);
                 let next = view.next(view.members.clone());
                 self.change(step, next);
                 return;
@@ -125,7 +125,7 @@ impl PrimaryBackup {
         if !is_asked || observer.view().epoch != epoch {
             return;
         }
-        step.reached(Place::HandedOver.name());
+        step.reached(Place::HandedOver);
         let first = self.config.nodes[0];
         let mut members = observer.view().members.clone();
         members.shared_sort_by_key(|node| *node != first);
@@ -153,7 +153,7 @@ impl PrimaryBackup {
 
     pub(super) fn on_outdated(&mut self, step: &mut Surroundings<'_>, epoch: u64) {
         if epoch > self.epoch && matches!(self.role, Role::Primary(_)) {
-            step.reached(Place::PrimaryOutdated.name());
+            step.reached(Place::PrimaryOutdated);
             self.step_down(step);
         }
     }

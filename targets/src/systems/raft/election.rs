@@ -26,6 +26,7 @@ use super::{
     Bug, FRESH_TIMEOUT_MS_MAX, FRESH_TIMEOUT_MS_MIN, MS, RaftTimer, Replica, Replicated, Role,
 };
 use crate::links::NodeId;
+use crate::parts::quorum::majority;
 use crate::protocol::Note;
 use std::collections::BTreeSet;
 
@@ -50,7 +51,7 @@ impl Poll {
     }
 
     fn won(&self, voters: &[NodeId]) -> bool {
-        voters.iter().filter(|voter| self.granted.contains(voter)).count() > voters.len() / 2
+        voters.iter().filter(|voter| self.granted.contains(voter)).count() >= majority(voters.len())
     }
 
     fn silent(&self, node: NodeId) -> bool {
@@ -62,7 +63,8 @@ impl<M: Replicated> Replica<M> {
     /// Draws a new election timeout and sets the timer.
     pub(super) fn arm_election(&mut self, step: &mut Step<'_, M>) {
         self.postpone_election(step);
-        step.set_timer(RaftTimer::Election, self.election_deadline_ns - step.now_ns);
+        let after_ns = self.election_deadline_ns - step.now_ns;
+        step.set_timer(RaftTimer::Election, after_ns);
     }
 
     /// Draws a new election timeout but leaves the timer alone: when it goes off too early, it is
@@ -83,7 +85,8 @@ impl<M: Replicated> Replica<M> {
             return;
         }
         if step.now_ns < self.election_deadline_ns {
-            step.set_timer(RaftTimer::Election, self.election_deadline_ns - step.now_ns);
+            let after_ns = self.election_deadline_ns - step.now_ns;
+            step.set_timer(RaftTimer::Election, after_ns);
             return;
         }
         if matches!(self.role, Role::Candidate(_)) {

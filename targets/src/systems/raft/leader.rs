@@ -3,6 +3,7 @@
 use super::clock::LogClock;
 use super::message::{Index, Stamp};
 use crate::links::NodeId;
+use crate::parts::quorum::reached_among;
 use crate::protocol::RequestId;
 use crate::vec_map::VecMap;
 use std::collections::{BTreeMap, VecDeque};
@@ -144,7 +145,7 @@ impl<Q> Leadership<Q> {
         mine: T,
         of: impl Fn(&Peer) -> T,
     ) -> T {
-        let mut values: Vec<T> = voters
+        let values: Vec<T> = voters
             .iter()
             .map(|voter| {
                 if *voter == me {
@@ -154,8 +155,7 @@ impl<Q> Leadership<Q> {
                 }
             })
             .collect();
-        values.sort_unstable_by(|a, b| b.cmp(a));
-        values[voters.len() / 2]
+        reached_among(values)
     }
 
     /// The number of requests that wait.

@@ -132,10 +132,8 @@ pub const JOIN_LAG_ENTRIES_MAX: u64 = 64;
 pub const JOIN_TIMEOUTS: u64 = 20;
 /// A snapshot that is not answered is sent again after this many election timeouts.
 pub const SNAPSHOT_RESEND_TIMEOUTS: u64 = 2;
-/// A lease's length, as a part of the minimum election timeout. What is missing is the margin for
-/// clocks that run at different rates: a leader's that is slow by a quarter of the world's rate
-/// makes 80 of it, a follower's that is fast by a quarter makes 80 of the whole timeout.
-pub const LEASE_PERCENT: u64 = 60;
+/// A lease's length, as a part of the minimum election timeout.
+pub const LEASE_PERCENT: u64 = crate::parts::lease::LEASE_PERCENT;
 /// The lease's length of the planted bug [`Bug::LongLease`].
 pub const LONG_LEASE_PERCENT: u64 = 800;
 /// The lease's length of the planted bug [`Bug::LeaseIgnoresClockRate`]: followers campaign after

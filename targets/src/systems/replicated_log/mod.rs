@@ -191,7 +191,7 @@ impl Round<'_, '_> {
     }
 
     fn reached(&mut self, place: Place) {
-        self.step.reached(place.name());
+        self.step.reached(place);
     }
 }
 

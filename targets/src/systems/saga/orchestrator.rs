@@ -80,7 +80,7 @@ impl Saga {
             self.go_on(step, number, what, phase);
         }
         if !self.running.is_empty() {
-            step.reached(Place::SagaResumed.name());
+            step.reached(Place::SagaResumed);
         }
     }
 
@@ -132,7 +132,7 @@ impl Saga {
             let is_late = step.now_ns >= since_ns + self.config.patience_ns();
             match phase {
                 Phase::Debiting if is_late => {
-                    step.reached(Place::DebitCalledOff.name());
+                    step.reached(Place::DebitCalledOff);
                     self.enter(step, number, what, Phase::Refunding);
                 }
                 Phase::Trying if is_late => self.enter(step, number, what, Phase::Cancelling),
@@ -160,7 +160,7 @@ impl Saga {
             }
             (Phase::Crediting, Leg::Credit, true) => self.end(step, saga.number, Reply::Done),
             (Phase::Crediting, Leg::Credit, false) => {
-                step.reached(Place::Compensated.name());
+                step.reached(Place::Compensated);
                 self.enter(step, saga.number, what, Phase::Refunding);
             }
             (Phase::Trying, _, true) => {
@@ -170,7 +170,7 @@ impl Saga {
                 }
             }
             (Phase::Trying, _, false) => {
-                step.reached(Place::ReservationCancelled.name());
+                step.reached(Place::ReservationCancelled);
                 self.enter(step, saga.number, what, Phase::Cancelling);
             }
             // It comes twice, or too late.

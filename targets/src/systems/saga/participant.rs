@@ -14,7 +14,7 @@ impl Saga {
         self.state.forget(saga.node, over);
         let is_done_late = self.has(Bug::LateTry) && leg == Leg::Debit;
         if self.state.is_over(saga) && !is_done_late {
-            step.reached(Place::LateStepIgnored.name());
+            step.reached(Place::LateStepIgnored);
             return;
         }
         let accepted = match self.state.mark(saga, leg) {
@@ -23,7 +23,7 @@ impl Saga {
                     Mark::CalledOff => Place::LateStepIgnored,
                     _ => Place::StepRepeated,
                 };
-                step.reached(place.name());
+                step.reached(place);
                 matches!(mark, Mark::Accepted | Mark::Reserved)
             }
             None => {
@@ -59,7 +59,7 @@ impl Saga {
                 self.write(step, again);
             }
             None => {
-                step.reached(Place::UndoneBeforeItCame.name());
+                step.reached(Place::UndoneBeforeItCame);
                 if !self.has(Bug::LateTry) {
                     self.write(step, Record::Step(saga, Leg::Debit, Mark::CalledOff, 0, 0));
                 }

@@ -13,6 +13,7 @@
 use super::message::{Answer, CallId, Command};
 use crate::interfaces::lock::LockRequest;
 use crate::links::NodeId;
+use crate::parts::quorum::majority;
 use crate::protocol::RequestId;
 use crate::vec_map::VecMap;
 
@@ -70,7 +71,7 @@ impl Call {
 
     /// What the answers so far come to.
     pub(super) fn standing(&self) -> Standing {
-        let majority = self.servers.len() / 2 + 1;
+        let majority = majority(self.servers.len());
         let count = |wanted: Answer| self.answers.values().filter(|a| **a == wanted).count();
         let (yes, no) = (count(Answer::Yes), count(Answer::No));
         let value = self.answers.values().find_map(|answer| match answer {

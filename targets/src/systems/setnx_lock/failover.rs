@@ -2,9 +2,9 @@
 //! has been silent. Nobody asks what the new one holds, and the old one is not asked to wait.
 
 use super::SetnxMessage;
-use super::step::Step;
-use super::{Mode, Place, SetnxLock};
+use super::{Mode, Place, SetnxLock, Step};
 use crate::links::NodeId;
+use crate::parts::quorum::majority;
 use crate::protocol::Note;
 use std::collections::BTreeSet;
 
@@ -31,7 +31,7 @@ impl Failover {
 impl SetnxLock {
     pub(super) fn begin_failover(&mut self, step: &mut Step<'_>) {
         self.failover.heard_ns = step.now_ns;
-        self.failover.patience_ns = step.below(self.config.failover_ns());
+        self.failover.patience_ns = step.between(0, self.config.failover_ns());
         if self.is_primary() {
             step.note(Note::Leading { term: self.failover.epoch });
         }
@@ -79,7 +79,7 @@ impl SetnxLock {
         self.failover.primary = None;
         self.failover.votes.clear();
         self.failover.heard_ns = step.now_ns;
-        self.failover.patience_ns = step.below(self.config.failover_ns());
+        self.failover.patience_ns = step.between(0, self.config.failover_ns());
         self.save_epoch(step);
     }
 
@@ -98,7 +98,7 @@ impl SetnxLock {
     }
 
     fn count_votes(&mut self, step: &mut Step<'_>) {
-        if self.failover.votes.len() > self.config.nodes.len() / 2 {
+        if self.failover.votes.len() >= majority(self.config.nodes.len()) {
             self.failover.votes.clear();
             self.failover.primary = Some(self.me);
             step.reached(Place::ReplicaPromoted);

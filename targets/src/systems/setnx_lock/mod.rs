@@ -14,7 +14,7 @@
 //! guards what a lock is for: whoever works longer than its time writes all the same.
 //!
 //! THE PARTS. `server` has the keys, `calls` is the client library, `failover` says who is the
-//! primary, `message` is what they say to one another, and `step` keeps the order of effects.
+//! primary, and `message` is what they say to one another.
 //!
 //! TIME is the node's own clock. Keys live a third longer than holders are told.
 
@@ -23,7 +23,6 @@ mod catalogue;
 mod failover;
 mod message;
 mod server;
-mod step;
 #[cfg(test)]
 mod tests;
 
@@ -41,7 +40,6 @@ use failover::Failover;
 use serde::{Deserialize, Serialize};
 use server::{Server, Setting};
 use std::collections::BTreeSet;
-use step::Step;
 
 named! {
     /// A planted mistake.
@@ -156,6 +154,8 @@ pub struct SetnxLock {
     written: u64,
 }
 
+type Step<'a> = crate::parts::step::Step<'a, SetnxLock>;
+
 impl Protocol for SetnxLock {
     type Message = SetnxMessage;
     type Record = SetnxRecord;
@@ -178,7 +178,11 @@ impl Protocol for SetnxLock {
     }
 
     fn step(&mut self, context: Context, input: Input<Self>, effects: &mut Vec<Effect<Self>>) {
-        let mut step = Step::new(context, self.config.bug, effects);
+        let mut step = Step::new(context, effects);
+        let forgets = self.config.bug == Some(Bug::RestartForgets);
+        if forgets {
+            step.never_sync(|_| true);
+        }
         match input {
             Input::Start => {
                 let setting = self.setting(&step);
@@ -200,7 +204,9 @@ impl Protocol for SetnxLock {
             let mut records = self.server.records();
             records.push(SetnxRecord::Epoch(self.failover.epoch));
             self.written = records.len() as u64;
-            step.checkpoint(records);
+            if !forgets {
+                step.checkpoint(records);
+            }
         }
         step.flush();
     }

@@ -150,7 +150,7 @@ impl ShardedKv {
         let reply = match outcome {
             Outcome::Reply(reply) => reply,
             Outcome::Moved(slot, news) => {
-                step.reached(Place::KeyHasMoved.name());
+                step.reached(Place::KeyHasMoved);
                 self.learn(usize::from(slot), news);
                 if news.group == group {
                     Reply::not_leader(None)

@@ -29,7 +29,7 @@ impl ShardedKv {
                     let back = Command::Given { slots, back: true };
                     self.send_out(step, group, back, Purpose::Nothing);
                 } else {
-                    step.reached(Place::SlotsSentAgain.name());
+                    step.reached(Place::SlotsSentAgain);
                 }
             }
         }
@@ -78,7 +78,7 @@ impl ShardedKv {
         group: u8,
         slots: Vec<(u8, u64)>,
     ) {
-        step.reached(Place::SlotsMoved.name());
+        step.reached(Place::SlotsMoved);
         self.send_out(step, group, Command::Given { slots, back: false }, Purpose::Nothing);
     }
 }

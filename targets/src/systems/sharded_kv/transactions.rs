@@ -89,12 +89,12 @@ impl ShardedKv {
             }
             Outcome::Reply(Reply::Refused(why)) => {
                 if why == shard::LOCKED {
-                    step.reached(Place::KeyWasLocked.name());
+                    step.reached(Place::KeyWasLocked);
                 }
                 why
             }
             Outcome::Moved(slot, news) => {
-                step.reached(Place::KeyHasMoved.name());
+                step.reached(Place::KeyHasMoved);
                 self.learn(usize::from(slot), news);
                 "moved".into()
             }
@@ -106,7 +106,7 @@ impl ShardedKv {
     pub(super) fn on_decided(&mut self, step: &mut Surroundings<'_>, txn: TxnId, commit: bool) {
         let Some(open) = self.txns.get_mut(&txn) else { return };
         let reply = if commit {
-            step.reached(Place::CommittedByAll.name());
+            step.reached(Place::CommittedByAll);
             Reply::Value(open.result())
         } else {
             Reply::Refused("aborted".into())
@@ -168,7 +168,7 @@ impl ShardedKv {
             let is_this =
                 |purpose: &Purpose| matches!(purpose, Purpose::Doubt(one, _) if *one == txn);
             if step.now_ns >= since_ns + 2 * PATIENCE_NS && !self.is_under_way(is_this) {
-                step.reached(Place::AnchorAsked.name());
+                step.reached(Place::AnchorAsked);
                 let decide = Command::Decide { txn, commit: false };
                 self.send_out(step, anchor, decide, Purpose::Doubt(txn, group));
             }

@@ -72,7 +72,7 @@ impl Viewstamped {
     /// Asks for the next view, or for a later one if others do.
     pub(super) fn miss_primary(&mut self, step: &mut Surroundings<'_>) {
         if self.wanted == Some(self.view) {
-            step.reached(Place::ViewSkipped.name());
+            step.reached(Place::ViewSkipped);
         }
         self.wait_for_primary(step);
         let latest = self.asked.values().copied().max().unwrap_or_default();
@@ -188,7 +188,7 @@ impl Viewstamped {
         let own = self.data.history().last();
         match latest(votes).filter(|(_, last)| *last > own) {
             Some((node, _)) => {
-                step.reached(Place::LogTakenOver.name());
+                step.reached(Place::LogTakenOver);
                 self.fetch(step, node, vec![own, self.data.done()]);
             }
             None => self.lead(step),

@@ -210,7 +210,7 @@ impl Protocol for Viewstamped {
             Input::Timer(Timer::Tick) => self.on_tick(&mut step),
         }
         if self.data.is_compaction_due() {
-            step.reached(Place::SnapshotTaken.name());
+            step.reached(Place::SnapshotTaken);
             self.write_checkpoint(&mut step);
         }
         step.flush();

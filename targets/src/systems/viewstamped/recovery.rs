@@ -188,7 +188,7 @@ impl Viewstamped {
     /// its disk, it has again.
     pub(super) fn catch_up(&mut self, step: &mut Surroundings<'_>) {
         if matches!(self.standing, Standing::Behind) {
-            step.reached(Place::Recovered.name());
+            step.reached(Place::Recovered);
             self.standing = Standing::Member;
             step.save(Record::Behind(false));
         }
@@ -202,7 +202,7 @@ impl Viewstamped {
         lives: &Lives,
     ) -> bool {
         if lives.of(from) < self.lives.of(from) {
-            step.reached(Place::MessageOfFormerLife.name());
+            step.reached(Place::MessageOfFormerLife);
             return false;
         }
         let begun = self.lives.learn(lives);

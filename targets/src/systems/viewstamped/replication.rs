@@ -61,10 +61,10 @@ impl Viewstamped {
         (self.wanted, self.asked) = (None, VecMap::new());
         step.note(Note::Leading { term: self.view });
         if self.data.history().last().epoch < self.view {
-            step.reached(Place::ViewBegun.name());
+            step.reached(Place::ViewBegun);
             self.append(step, None);
         } else {
-            step.reached(Place::PrimaryResumed.name());
+            step.reached(Place::PrimaryResumed);
             self.commit(step);
         }
     }
@@ -79,7 +79,7 @@ impl Viewstamped {
             self.reads.clear();
         }
         if !leadership.waiting.is_empty() {
-            step.reached(Place::RequestLeftUnknown.name());
+            step.reached(Place::RequestLeftUnknown);
         }
         for id in leadership.waiting.into_values().flatten() {
             // The next primary may have it.
@@ -106,7 +106,7 @@ impl Viewstamped {
         if request.only_looks() {
             // Nothing that was acknowledged before can stand behind a read that is not done yet.
             if let Some(same) = self.reads.iter().find(|read| read.request == request) {
-                step.reached(Place::ReadShared.name());
+                step.reached(Place::ReadShared);
                 waiting.entry(same.place).or_default().push(id);
                 return;
             }
@@ -137,7 +137,7 @@ impl Viewstamped {
         let heard = leadership.backups.values().map(|confirmed| confirmed.at_ns);
         let patience_ns = self.config.election_timeout_ms * MS;
         if step.now_ns >= quorum::reached(step.now_ns, heard) + patience_ns {
-            step.reached(Place::MajorityWasSilent.name());
+            step.reached(Place::MajorityWasSilent);
             self.resign(step);
             self.miss_primary(step);
             return;
@@ -190,7 +190,7 @@ impl Viewstamped {
     fn take(&mut self, step: &mut Surroundings<'_>, after: Position, entries: Vec<Entry>) -> Taken {
         let taken = self.data.take(after, entries, |saved| step.save(Record::Data(saved)));
         if matches!(taken, Taken::Stored { cut: true, .. }) {
-            step.reached(Place::LogCut.name());
+            step.reached(Place::LogCut);
         }
         taken
     }
@@ -217,7 +217,7 @@ impl Viewstamped {
         known: Vec<Position>,
     ) {
         if !std::mem::replace(&mut self.is_fetching, true) {
-            step.reached(Place::StateAsked.name());
+            step.reached(Place::StateAsked);
             self.send(step, from, Body::GetState { known });
         }
     }
@@ -259,7 +259,7 @@ impl Viewstamped {
             State::Snapshot(snapshot) => {
                 let index = snapshot.beginning.index;
                 if self.data.install(snapshot) {
-                    step.reached(Place::SnapshotInstalled.name());
+                    step.reached(Place::SnapshotInstalled);
                     self.write_checkpoint(step);
                 }
                 index

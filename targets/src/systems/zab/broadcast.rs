@@ -96,7 +96,7 @@ impl Zab {
                     return;
                 }
                 if reads_here {
-                    step.reached(Place::SessionAhead.name());
+                    step.reached(Place::SessionAhead);
                 }
                 Reply::Elsewhere(following.leader)
             }
@@ -162,7 +162,7 @@ impl Zab {
         let heard = leading.followers.values().map(|follower| follower.at_ns);
         let silent = std::iter::repeat_n(leading.since_ns, nodes - 1 - leading.followers.len());
         if step.now_ns >= quorum::reached(step.now_ns, heard.chain(silent)) + patience_ns {
-            step.reached(Place::MajorityWasSilent.name());
+            step.reached(Place::MajorityWasSilent);
             self.look(step);
         } else if leading.is_established {
             let (committed, last) = (self.data.done().index, self.data.history().last());

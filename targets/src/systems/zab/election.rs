@@ -87,7 +87,7 @@ impl Zab {
             ballot.is_calm = false;
         }
         if ballot.vote != before {
-            step.reached(Place::VoteChanged.name());
+            step.reached(Place::VoteChanged);
             self.tell_vote(step);
         }
     }
@@ -101,7 +101,7 @@ impl Zab {
         };
         let leads = ballot.settled.iter().find(|(node, chosen)| node == chosen);
         if let Some(leader) = leads.map(|(leader, _)| *leader).filter(|node| has_majority(*node)) {
-            step.reached(Place::LeaderFound.name());
+            step.reached(Place::LeaderFound);
             self.follow(step, leader);
         }
     }

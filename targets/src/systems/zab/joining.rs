@@ -48,7 +48,7 @@ impl Zab {
     fn join_again(&mut self, step: &mut Surroundings<'_>) {
         let Role::Following(following) = &mut self.role else { return };
         if following.is_synced {
-            step.reached(Place::ProposalMissed.name());
+            step.reached(Place::ProposalMissed);
             following.is_synced = false;
             let leader = following.leader;
             self.send(step, leader, Body::FollowerInfo);
@@ -80,7 +80,7 @@ impl Zab {
         let Role::Leading(leading) = &mut self.role else { return };
         if leading.has_epoch && accepted > self.accepted {
             // It obeys this epoch no more, and a later one takes an election.
-            step.reached(Place::FollowerAhead.name());
+            step.reached(Place::FollowerAhead);
             self.look(step);
             return;
         }
@@ -126,7 +126,7 @@ impl Zab {
         let synced = leading.followers.values().filter(is_there).count();
         if leading.is_synchronising && !leading.is_established && synced + 1 >= majority {
             leading.is_established = true;
-            step.reached(Place::EpochBegun.name());
+            step.reached(Place::EpochBegun);
             step.note(Note::Leading { term: self.accepted });
             // A majority has the whole history under this epoch, so nobody can win without it.
             self.data.do_up_to(last.index);
@@ -178,7 +178,7 @@ impl Zab {
         if leading.is_synchronising {
             self.synchronise(step, from, &past);
         } else if (current, past.last) > own && trusts_epochs {
-            step.reached(Place::FollowerAhead.name());
+            step.reached(Place::FollowerAhead);
             self.look(step);
         } else {
             follower.past = Some(past);
@@ -245,7 +245,7 @@ impl Zab {
         match taken {
             Taken::Stored { index, cut } => {
                 if cut {
-                    step.reached(Place::LogCut.name());
+                    step.reached(Place::LogCut);
                 }
                 return Some(index);
             }
@@ -261,7 +261,7 @@ impl Zab {
 
     pub(super) fn on_snapshot(&mut self, step: &mut Surroundings<'_>, snapshot: Snapshot) {
         if self.data.install(snapshot) {
-            step.reached(Place::SnapshotInstalled.name());
+            step.reached(Place::SnapshotInstalled);
             self.write_checkpoint(step);
         }
     }
@@ -275,7 +275,7 @@ impl Zab {
         let is_foreign = self.data.history().last().index >= behind
             && self.data.history().at(behind).epoch < self.accepted;
         if is_foreign {
-            step.reached(Place::LogCut.name());
+            step.reached(Place::LogCut);
             self.data.cut(last.index);
             self.write_checkpoint(step);
         }

@@ -212,7 +212,7 @@ impl Protocol for Zab {
             Input::Timer(Timer::Tick) => self.on_tick(&mut step),
         }
         if self.data.is_compaction_due() {
-            step.reached(Place::SnapshotTaken.name());
+            step.reached(Place::SnapshotTaken);
             self.write_checkpoint(&mut step);
         }
         step.flush();
@@ -302,7 +302,7 @@ impl Zab {
                 step.note(Note::Following { term: self.accepted });
             }
             if !leading.waiting.is_empty() {
-                step.reached(Place::RequestLeftUnknown.name());
+                step.reached(Place::RequestLeftUnknown);
             }
             for (id, seen) in leading.waiting.into_values() {
                 // The next leader may have it.
