@@ -3,7 +3,8 @@
 
 use super::command::{Command, Outcome, TxnId};
 use super::message::Message;
-use super::{ShardedKv, Surroundings, TICK_NS};
+use super::shard::STAY;
+use super::{Place, ShardedKv, Surroundings, TICK_NS};
 use crate::interfaces::Reply;
 
 /// Something that a group is asked for.
@@ -108,6 +109,9 @@ impl ShardedKv {
                 self.send_out(step, own, Command::Finish { txn, commit }, Purpose::Nothing);
             }
             Purpose::Take(own, slots) => self.on_taken(step, own, slots),
+            Purpose::Nothing if outcome == Outcome::Reply(Reply::Refused(STAY.into())) => {
+                step.reached(Place::MoveRefused);
+            }
             Purpose::Nothing => {}
         }
     }

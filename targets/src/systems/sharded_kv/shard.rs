@@ -15,6 +15,9 @@ use std::collections::{BTreeMap, VecDeque};
 /// A group remembers so many transactions that are over, in case a late message begins one again.
 const OVER_MAX: usize = 4096;
 
+/// Why slots are not given away while one of their keys is locked.
+pub(super) const STAY: &str = "they have to stay";
+
 /// How the log of a group is set up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShardConfig {
@@ -158,8 +161,11 @@ impl Shard {
         let is_leaving = |key: i64| slots.contains(&(slot_of(key) as u8));
         let mut locked = self.state.prepared.values().flat_map(|prepared| &prepared.keys);
         let are_here = slots.iter().all(|slot| self.has_slot(usize::from(*slot)));
-        if !are_here || locked.any(|key| is_leaving(*key)) {
-            return refused("they have to stay");
+        if !are_here {
+            return refused("they are not here");
+        }
+        if locked.any(|key| is_leaving(*key)) {
+            return refused(STAY);
         }
         let data = self.state.store.split_off(is_leaving);
         let mut moving = Vec::new();
