@@ -44,7 +44,7 @@ pub(super) fn matrix(args: &MatrixArgs) -> Result<Ending, Failure> {
         .map_err(|error| Failure::SetUp(format!("signals cannot be handled: {error}")))?;
     let cancelled = || interrupts.interrupted();
     let mut maker = Maker { args, cancelled: &cancelled, coverage: Coverage::default() };
-    let wanted = subjects.iter().map(|one| maker.wanted(one.target, one.bug)).sum();
+    let wanted = subjects.iter().map(|one| maker.wanted(*one)).sum();
     let mut rows = Vec::new();
     let made = maker.rows(&subjects, &mut rows);
     let closing = matrix::closing(&rows, wanted, cancelled());
@@ -104,8 +104,23 @@ fn elsewhere(args: &MatrixArgs) -> Result<(), Failure> {
 struct Subject {
     target: &'static Target,
     bug: Option<&'static PlantedBug>,
-    /// What clients do, if the row tries a further interface of a target without a bug.
-    other_workload: Option<&'static str>,
+    variant: Option<Variant>,
+}
+
+/// A further way to try a target without a bug. Nobody may be accused in it.
+#[derive(Clone, Copy)]
+enum Variant {
+    /// With this workload, of a further interface.
+    Workload(&'static str),
+    /// With this option, under which a target keeps the claim that it breaks by design.
+    Setting(&'static str),
+}
+
+impl Subject {
+    /// Whether every hunt is to find something: a planted bug, or a design that breaks its claim.
+    fn is_wrong(self) -> bool {
+        self.variant.is_none() && (self.bug.is_some() || self.target.breaks_claim.is_some())
+    }
 }
 
 /// The workload that shows most of each interface of a target but the first.
@@ -139,7 +154,7 @@ fn subjects(args: &MatrixArgs) -> Result<Vec<Subject>, Failure> {
     };
     let mut subjects = Vec::new();
     for target in targets {
-        let subject = |bug, other_workload| Subject { target, bug, other_workload };
+        let subject = |bug, variant| Subject { target, bug, variant };
         if args.bug.is_empty() {
             subjects.extend(target.bugs.iter().map(|bug| subject(Some(bug), None)));
         }
@@ -148,9 +163,15 @@ fn subjects(args: &MatrixArgs) -> Result<Vec<Subject>, Failure> {
         }
         if args.bug.is_empty() && args.correct != Some(0) {
             subjects.push(subject(None, None));
+            if target.breaks_claim.is_some() && args.on == On::Sim {
+                // To find a planted bug under this option proves nothing unless it is sound.
+                let setting = exposing(target.bugs.first(), "--set").map(Variant::Setting);
+                subjects.extend(setting.map(|setting| subject(None, Some(setting))));
+            }
         }
-        if args.each_interface.is_some_and(|cases| cases > 0) && !is_wrong(target, None) {
-            subjects.extend(other_workloads(target).map(|workload| subject(None, Some(workload))));
+        if args.each_interface.is_some_and(|cases| cases > 0) && target.breaks_claim.is_none() {
+            let workloads = other_workloads(target).map(Variant::Workload);
+            subjects.extend(workloads.map(|workload| subject(None, Some(workload))));
         }
     }
     Ok(subjects)
@@ -223,13 +244,13 @@ struct Maker<'a> {
 impl Maker<'_> {
     /// Makes one row after the other, as far as it comes.
     fn rows(&mut self, subjects: &[Subject], rows: &mut Vec<MatrixRow>) -> Result<(), Failure> {
-        for subject @ Subject { target, bug, .. } in subjects {
+        for subject in subjects {
             if (self.cancelled)() {
                 break;
             }
             let row = match self.args.on {
                 On::Sim => self.simulated(*subject)?,
-                On::Local | On::Docker | On::Ssh => self.local(target, *bug)?,
+                On::Local | On::Docker | On::Ssh => self.local(*subject)?,
             };
             if self.args.progress != Progress::None {
                 let found = row.caught().count();
@@ -241,10 +262,10 @@ impl Maker<'_> {
     }
 
     /// How many hunts, or runs on real processes, there are to be for this bug.
-    fn wanted(&self, target: &Target, bug: Option<&PlantedBug>) -> u64 {
+    fn wanted(&self, subject: Subject) -> u64 {
         let hunts = self.args.hunts.into();
-        match (self.args.on, bug) {
-            (_, None) if target.breaks_claim.is_some() => hunts,
+        match (self.args.on, subject.bug) {
+            (_, None) if subject.is_wrong() => hunts,
             (On::Sim, Some(_)) => hunts,
             (On::Sim, None) => 1,
             (On::Local | On::Docker | On::Ssh, Some(bug)) if simulated_only(bug.exposed_by) => 0,
@@ -255,16 +276,15 @@ impl Maker<'_> {
 
     /// Hunts in the simulated world.
     fn simulated(&mut self, subject: Subject) -> Result<MatrixRow, Failure> {
-        let Subject { target, bug, other_workload } = subject;
         let mut hunts: Vec<Hunted> = Vec::new();
-        for number in 0..self.wanted(target, bug) {
+        for number in 0..self.wanted(subject) {
             if (self.cancelled)() {
                 break;
             }
             let Some((mut hunted, finding)) = self.hunt(subject, number)? else { break };
             let shrunk = hunts.iter().filter_map(|hunt| hunt.caught.as_ref()?.shrunk.as_ref());
             let shrink = self.args.shrink.unwrap_or(1) as usize;
-            let wanted = shrunk.count() < shrink && is_wrong(target, bug);
+            let wanted = shrunk.count() < shrink && subject.is_wrong();
             if let (Some(caught), Some(finding)) = (&mut hunted.caught, finding)
                 && wanted
             {
@@ -272,31 +292,36 @@ impl Maker<'_> {
             }
             hunts.push(hunted);
         }
-        let arguments = other_workload.map(|workload| format!("--workload {workload}"));
-        Ok(row(target, bug, arguments.as_deref(), hunts))
+        let arguments = subject.variant.map(|variant| match variant {
+            Variant::Workload(name) => format!("--workload {name}"),
+            Variant::Setting(option) => format!("--set {option}"),
+        });
+        Ok(row(subject, arguments.as_deref(), hunts))
     }
 
     /// One hunt, and what it found. Nothing if the user ended it before it came to anything: it
     /// has missed nothing.
     fn hunt(
         &mut self,
-        Subject { target, bug, other_workload }: Subject,
+        subject @ Subject { target, bug, variant }: Subject,
         number: u64,
     ) -> Result<Option<(Hunted, Option<Finding>)>, Failure> {
         let name = bug.map_or("(none)", |bug| bug.name);
-        let correct = !is_wrong(target, bug);
+        let correct = !subject.is_wrong();
         let seed = self.args.seed.unwrap_or(SEED_DEFAULT);
         let seed = Seed(seed).stream(&format!("hunt {number} {name}")).draw() >> 11;
-        let (workload, cases) = match other_workload {
-            Some(workload) => (Some(workload.to_owned()), self.args.each_interface),
-            None => (workload_of(bug), self.args.correct),
+        let (workload, options, cases) = match variant {
+            Some(Variant::Workload(name)) => (Some(name), Vec::new(), self.args.each_interface),
+            Some(Variant::Setting(option)) => (None, vec![option.to_owned()], self.args.correct),
+            // A mistake in serving locks shows to nobody who reads registers.
+            None => (exposing(bug, "--workload"), Vec::new(), self.args.correct),
         };
         let spec = HuntSpec {
             target,
             bug,
             base_seed: seed,
             shard: Shard::ALL,
-            pinned: Pinned { workload, ..Pinned::default() },
+            pinned: Pinned { workload: workload.map(str::to_owned), options, ..Pinned::default() },
             cases_max: correct.then(|| cases.unwrap_or(CORRECT_CASES)),
             wall: (!correct).then(|| self.args.time.unwrap_or(TIME_DEFAULT)),
             threads: self.args.threads.map_or_else(super::hunt::cores, usize::from),
@@ -313,8 +338,7 @@ impl Maker<'_> {
         };
         let ended = hunt(&spec, HuntProgress::default(), &attempt, &mut observe, self.cancelled)?;
         live.finish();
-        // A target that breaks its claim has no long hunt without a bug, so all its hunts count.
-        if bug.is_none() || target.breaks_claim.is_some() {
+        if bug.is_none() {
             self.coverage.add(target, &ended.reach.tally);
         }
         if let Some(finding) = ended.findings.iter().find(|finding| finding.harness_panicked) {
@@ -362,19 +386,15 @@ impl Maker<'_> {
     }
 
     /// Makes the run that exposes the bug, as often as asked for, on real processes.
-    fn local(
-        &self,
-        target: &'static Target,
-        bug: Option<&'static PlantedBug>,
-    ) -> Result<MatrixRow, Failure> {
+    fn local(&self, subject @ Subject { target, bug, .. }: Subject) -> Result<MatrixRow, Failure> {
         let without = || target.breaks_claim.unwrap_or_else(|| correct_local(target));
         let given = bug.map_or_else(without, |bug| bug.exposed_by);
         if simulated_only(given) {
             let skipped = Some("only in the simulated world".to_owned());
-            return Ok(MatrixRow { skipped, ..row(target, bug, Some(given), Vec::new()) });
+            return Ok(MatrixRow { skipped, ..row(subject, Some(given), Vec::new()) });
         }
         let mut hunts = Vec::new();
-        for seed in 1..=self.wanted(target, bug) {
+        for seed in 1..=self.wanted(subject) {
             if (self.cancelled)() {
                 break;
             }
@@ -390,7 +410,7 @@ impl Maker<'_> {
                 None => break,
             }
         }
-        Ok(row(target, bug, Some(given), hunts))
+        Ok(row(subject, Some(given), hunts))
     }
 
     /// One run as a process of its own. Nothing if the user ended it.
@@ -433,11 +453,6 @@ impl Maker<'_> {
     }
 }
 
-/// Whether every hunt is to find something: a planted bug, or a design that breaks its claim.
-fn is_wrong(target: &Target, bug: Option<&PlantedBug>) -> bool {
-    bug.is_some() || target.breaks_claim.is_some()
-}
-
 /// The last lines of what a run said, each on a line of its own.
 fn last_lines(path: &Path) -> std::io::Result<String> {
     const BYTES_MAX: u64 = 4096;
@@ -453,12 +468,11 @@ fn last_lines(path: &Path) -> std::io::Result<String> {
     Ok(last.iter().map(|line| format!("\n  {line}")).collect())
 }
 
-/// What clients do in the run that exposes a bug, if it says so. A mistake in serving locks shows
-/// to nobody who reads registers.
-fn workload_of(bug: Option<&PlantedBug>) -> Option<String> {
+/// The value of this flag in the run that exposes a bug, if it has the flag.
+fn exposing(bug: Option<&PlantedBug>, flag: &str) -> Option<&'static str> {
     let mut words = bug?.exposed_by.split_whitespace();
-    words.find(|word| *word == "--workload")?;
-    words.next().map(str::to_owned)
+    words.find(|word| *word == flag)?;
+    words.next()
 }
 
 /// Whether the run that exposes a bug is one of the simulated world.
@@ -479,15 +493,14 @@ fn correct_local(target: &Target) -> &'static str {
 }
 
 fn row(
-    target: &Target,
-    bug: Option<&PlantedBug>,
+    subject @ Subject { target, bug, .. }: Subject,
     arguments: Option<&str>,
     hunts: Vec<Hunted>,
 ) -> MatrixRow {
     MatrixRow {
         target: target.name.to_owned(),
         bug: bug.map(|bug| bug.name.to_owned()),
-        breaks_claim: bug.is_none() && target.breaks_claim.is_some(),
+        breaks_claim: bug.is_none() && subject.is_wrong(),
         arguments: arguments.map(str::to_owned),
         skipped: None,
         hunts,

@@ -90,15 +90,16 @@ impl MatrixRow {
         caught == if is_wrong { self.hunts.len() } else { 0 }
     }
 
-    /// The workload of a row without a bug that tries a further interface of its target.
-    fn other_workload(&self) -> Option<&str> {
+    /// The workload or the option that tells a row without a bug from the first such row.
+    fn variant(&self) -> Option<&str> {
         let is_correct = self.bug.is_none() && !self.breaks_claim;
-        self.arguments.as_deref().filter(|_| is_correct)?.strip_prefix("--workload ")
+        let arguments = self.arguments.as_deref().filter(|_| is_correct)?;
+        arguments.strip_prefix("--workload ").or(arguments.strip_prefix("--set "))
     }
 
     pub(crate) fn name(&self) -> String {
-        if let Some(workload) = self.other_workload() {
-            return format!("{} (none; {workload})", self.target);
+        if let Some(variant) = self.variant() {
+            return format!("{} (none; {variant})", self.target);
         }
         let without =
             if self.breaks_claim { "(none: breaks its claim by design)" } else { "(none)" };
@@ -243,10 +244,8 @@ pub fn markdown(rows: &[MatrixRow], on: &str, command: &str) -> String {
     for row in rows {
         let _ = writeln!(text, "{}", line(&cells(row)));
     }
-    let arguments: Vec<&MatrixRow> = rows
-        .iter()
-        .filter(|row| row.arguments.is_some() && row.other_workload().is_none())
-        .collect();
+    let arguments: Vec<&MatrixRow> =
+        rows.iter().filter(|row| row.arguments.is_some() && row.variant().is_none()).collect();
     if !arguments.is_empty() {
         let _ = writeln!(text, "\nThe runs were given:\n");
     }

@@ -271,3 +271,19 @@ fn a_matrix_says_what_was_found_and_keeps_the_page_around_it() {
     let figures: serde_json::Value = serde_json::from_slice(&figures).expect("JSON");
     assert_eq!(figures["rows"][1]["hunts"][1]["caught"]["checker"], "linearizable");
 }
+
+#[test]
+fn a_matrix_has_rows_for_further_interfaces_and_for_the_sound_option_of_a_broken_design() {
+    let folder = folder();
+    let last_row = |target: &str| {
+        let more = "--hunts 1 --time 1ms --shrink 0 --correct 1 --each-interface 2 --progress none";
+        let words: Vec<&str> = ["matrix", target].into_iter().chain(more.split(' ')).collect();
+        let (_, matrix) = json(folder.path(), &words);
+        assert_eq!(matrix["coverage"][0]["target"], target);
+        let row = matrix["rows"].as_array().and_then(|rows| rows.last()).expect("rows");
+        let hunt = &row["hunts"][0];
+        format!("{} {} {} {}", row["arguments"], row["breaks_claim"], hunt["runs"], hunt["caught"])
+    };
+    assert_eq!(last_row("two-phase-commit"), r#""--workload bank" false 2 null"#);
+    assert_eq!(last_row("three-phase-commit"), r#""--set on-silence=wait" false 1 null"#);
+}
