@@ -85,7 +85,8 @@ const BUGS: &[PlantedBug] = &[
         breaks: Breaks::Safety,
         about: "A marker does not say which transaction it ends. When it is late, it commits or \
                 aborts a part of the next one of that producer.",
-        exposed_by: "--workload exactly-once --faults partition,slow --set timeout=100 --time 45s",
+        exposed_by: "--workload exactly-once --faults slow,partition --fault-interval 500ms \
+                     --set timeout=50 --time 45s",
         seen_in: "Kafka's protocol of transactions: Jepsen's analysis of Bufstream 0.1.0, 2024",
     },
     PlantedBug {
@@ -93,8 +94,8 @@ const BUGS: &[PlantedBug] = &[
         breaks: Breaks::Liveness,
         about: "A slow producer goes on sending after its transaction was aborted. No marker \
                 follows, and consumers never get past that record.",
-        exposed_by: "--workload exactly-once --on sim --faults partition,pause --set timeout=100 \
-                     --time 45s",
+        exposed_by: "--workload exactly-once --faults slow,partition --fault-interval 500ms \
+                     --set timeout=50 --time 45s --on sim",
         seen_in: "Producers went on writing into transactions that had timed out: \
                   nisshi-io/nisshi pull request 712; Kafka has tools for hanging transactions, \
                   KIP-664",
@@ -104,7 +105,8 @@ const BUGS: &[PlantedBug] = &[
         breaks: Breaks::Safety,
         about: "The last stable offset is taken to be the end of the log, so consumers see \
                 records of transactions that are aborted later.",
-        exposed_by: "--workload exactly-once --faults partition --time 30s",
+        exposed_by: "--workload exactly-once --faults slow,partition --fault-interval 500ms \
+                     --set timeout=50 --time 45s",
         seen_in: "Aborted transactions were visible: redpanda-data/redpanda pull request 10671, \
                   2023",
     },
