@@ -86,7 +86,7 @@ fn three() -> u8 {
 
 /// A program with its arguments.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged)]
+#[serde(untagged, expecting = "expected a command as one text, or as a list of words")]
 pub enum Command {
     /// As in a shell, without anything that only a shell does.
     Text(String),
@@ -133,7 +133,7 @@ pub enum Speaks {
 
 /// What is to be done where a program is missing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(untagged)]
+#[serde(untagged, expecting = "expected a command that installs it, or `version` and `install`")]
 pub enum Need {
     /// The command that installs it.
     Any(String),
@@ -166,7 +166,7 @@ impl Need {
 
 /// How a node shows that it is ready.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged)]
+#[serde(untagged, expecting = "expected a port such as 8080, or a request such as `GET /health`")]
 pub enum Ready {
     /// It listens on this port.
     Port(u16),
@@ -318,7 +318,7 @@ pub struct Request {
 
 /// Answers, and what they say.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(untagged)]
+#[serde(untagged, expecting = "expected a status, a list of them, or a table of their results")]
 pub enum Meanings {
     /// One status.
     One(u16),
