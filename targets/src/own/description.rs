@@ -271,6 +271,7 @@ ask! {
     propose learn
     txn
     transfer
+    broadcast
 }
 
 /// How much transactions may see of each other, in the words of the SQL standard.
