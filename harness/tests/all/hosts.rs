@@ -18,6 +18,10 @@ const CONTROLLER: &str = "controller";
 const BRIDGE: &str = "bridge";
 const HOSTS: [&str; 3] = ["a", "b", "c"];
 
+/// A login that greets and warns before it runs the command, as many do.
+const TALKATIVE_SHELL: &str =
+    r#"printf 'Welcome'; echo 'warning: setlocale' >&2; eval "$SSH_ORIGINAL_COMMAND""#;
+
 fn namespace(name: &str) -> String {
     format!("tribunal-test-{}-{name}", std::process::id())
 }
@@ -84,8 +88,9 @@ impl Staging {
             let file = at(&format!("sshd-{name}"));
             let text = format!(
                 "HostKey {own}\nAuthorizedKeysFile {}\nStrictModes no\nPasswordAuthentication no\n\
-                 PidFile none\nSetEnv XDG_CACHE_HOME={}\n",
+                 PidFile none\nSetEnv HOME={} XDG_CACHE_HOME={}\nForceCommand {TALKATIVE_SHELL}\n",
                 at("key.pub"),
+                path.display(),
                 at(&format!("cache-{name}"))
             );
             fs::write(&file, text).expect("a file");

@@ -23,7 +23,7 @@ const STEP_MAX: Duration = Duration::from_secs(20);
 /// Where this program is kept on a host, and whether it is there. Only the program is left behind.
 const LOOK: &str = "d=${XDG_CACHE_HOME:-$HOME/.cache}/tribunal; f=$d/HASH; uname -m; \
                     echo \"$SSH_CONNECTION\"; echo \"$f\"; \
-                    [ \"$(sha256sum 2>/dev/null <\"$f\" | cut -c1-64)\" = HASH ] && echo there";
+                    [ \"$(sha256sum 2>/dev/null <\"$f\" | cut -c1-64)\" != HASH ] || echo there";
 
 /// Copies it: beside its place first, so that half a program is never started. Other versions go.
 /// Hosts may share their home, so nobody touches what another one is copying.
@@ -33,6 +33,10 @@ const COPY: &str = "d=${XDG_CACHE_HOME:-$HOME/.cache}/tribunal; f=$d/HASH; umask
                     { [ \"$(sha256sum 2>/dev/null <\"$f\" | cut -c1-64)\" = HASH ] || rm -f \"$f\"; } && \
                     { ln \"$f.$$\" \"$f\" 2>/dev/null; rm -f \"$f.$$\"; } && \
                     find \"$d\" -maxdepth 1 -type f ! -name HASH \\( ! -name '*.*' -o -mmin +60 \\) -delete";
+
+/// Lines around what a command prints. Before it the user's shell may greet, or warn of a locale.
+const BEGUN: &str = "tribunal-begun";
+const SUCCEEDED: &str = "tribunal-succeeded";
 
 /// This program, as it is copied.
 struct Program {
@@ -58,7 +62,10 @@ pub(super) fn reach(wanted: &Wanted) -> Result<Host, String> {
     }
     let mut agent = session.channel_session().map_err(|error| error.to_string())?;
     let links = if wanted.grants.links { " --links" } else { "" };
-    agent.exec(&format!("exec '{path}' host{links} 2>&1")).map_err(|error| error.to_string())?;
+    // A greeting of the shell may lack the end of its line.
+    agent
+        .exec(&format!("echo; exec '{path}' host{links} 2>&1"))
+        .map_err(|error| error.to_string())?;
     // Whoever has to pass another host comes by the session, and so do the clients.
     let is_direct = known.jump.is_none() && known.command.is_none();
     let server = connection.split(' ').nth(2).and_then(|ip| ip.parse().ok());
@@ -101,7 +108,8 @@ fn program() -> Result<&'static Program, String> {
 
 /// Runs a command of the shell, and gives what it printed.
 fn run(session: &Session, command: &str, input: &[u8]) -> Result<String, String> {
-    let command = shlex::try_quote(command).map_err(|error| error.to_string())?;
+    let command = format!("echo {BEGUN}; echo {BEGUN} >&2; {command} && echo {SUCCEEDED}");
+    let command = shlex::try_quote(&command).map_err(|error| error.to_string())?;
     let run = || -> std::io::Result<(String, String)> {
         let mut channel = session.channel_session()?;
         // The user's own shell may be any.
@@ -113,16 +121,23 @@ fn run(session: &Session, command: &str, input: &[u8]) -> Result<String, String>
         channel.read_to_string(&mut said)?;
         channel.stderr().read_to_string(&mut complaint)?;
         channel.wait_close()?;
-        if complaint.is_empty() {
+        if after_greeting(&complaint).is_empty() {
             sent?;
         }
-        Ok((said, complaint.trim().to_owned()))
+        Ok((said, complaint))
     };
-    match run() {
-        Ok((said, complaint)) if complaint.is_empty() => Ok(said),
-        Ok((_, complaint)) => Err(complaint),
-        Err(error) => Err(error.to_string()),
+    let (said, complaint) = run().map_err(|error| error.to_string())?;
+    let (said, complaint) = (after_greeting(&said), after_greeting(&complaint));
+    match said.strip_suffix(SUCCEEDED) {
+        Some(said) => Ok(said.to_owned()),
+        None if !complaint.is_empty() => Err(complaint.to_owned()),
+        None => Err(format!("a command of its shell failed, and printed {said:?}")),
     }
+}
+
+/// All of the text if the command has not begun.
+fn after_greeting(text: &str) -> &str {
+    text.rsplit_once(BEGUN).map_or(text, |(_, own)| own).trim()
 }
 
 /// A session, and another handle of what it goes over, to wait for.
