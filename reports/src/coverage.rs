@@ -7,7 +7,7 @@ use crate::recovery::Clockwork;
 use crate::series::Quantiles;
 use crate::text;
 use checkers::history::Symbol;
-use checkers::sorting::SharedSort;
+use checkers::sorting::{MergeSort, SharedSort};
 use checkers::verdict::{Judgement, Verdict};
 use rustc_hash::FxHashMap;
 
@@ -252,7 +252,7 @@ fn concurrency(operations: &Operations<'_>) -> u64 {
         steps.push((row.invoke, 1));
         steps.extend(row.complete.map(|complete| (complete, -1)));
     }
-    steps.sort_unstable();
+    steps.merge_sort();
     let mut open = 0;
     steps.iter().fold(0, |most, (_, step)| {
         open += step;

@@ -53,15 +53,20 @@ impl<'a> Complaints<'a> {
         ops: Vec<Operation>,
         sentence: impl FnOnce() -> String,
     ) {
+        if let Some(samples) = self.count(kind) {
+            samples.push(Sample { key, ops, sentence: sentence() });
+        }
+    }
+
+    /// Counts one of this kind, and gives its samples if they have room for another.
+    fn count(&mut self, kind: &'static str) -> Option<&mut Vec<Sample>> {
         let at = self.kinds.iter().position(|known| known.name == kind).unwrap_or_else(|| {
             self.kinds.push(Kind { name: kind, count: 0, samples: Vec::new() });
             self.kinds.len() - 1
         });
         let kind = &mut self.kinds[at];
         kind.count += 1;
-        if kind.samples.len() < SAMPLES_MAX {
-            kind.samples.push(Sample { key, ops, sentence: sentence() });
-        }
+        (kind.samples.len() < SAMPLES_MAX).then_some(&mut kind.samples)
     }
 
     /// The judgement: invalid with the complaint of fewest operations, or what `otherwise` says.

@@ -23,6 +23,7 @@ use super::lattice::{self, Anomalies, Anomaly, Model, Models};
 use super::options::Options;
 use super::table::{KeyId, Mop, Stored, Table, Timestamps, TxnId};
 use crate::budget::Budget;
+use crate::sorting::MergeSort;
 use crate::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
 use rustc_hash::FxHashMap;
 
@@ -187,7 +188,7 @@ impl<'a> Replay<'a> {
                 schedule.push((commit, Happens::Commit, id.0));
             }
         }
-        schedule.sort_unstable();
+        schedule.merge_sort();
         let twice = schedule.windows(2).find(|pair| {
             let writes =
                 |txn| self.table.mops(TxnId(txn)).iter().any(|mop| written(*mop).is_some());
@@ -368,7 +369,7 @@ impl<'a> Replay<'a> {
                 events.extend([(invoke, false, id), (complete, true, id)]);
             }
         }
-        events.sort_unstable();
+        events.merge_sort();
         let mut greatest: Option<(u64, TxnId)> = None;
         for (_, completes, id) in events {
             let Timestamps { start, commit } = self.table.timestamps(id);

@@ -12,7 +12,7 @@
 use super::{Fate, Life, Messages, client_number, is_node};
 use crate::operations::Operations;
 use checkers::history::trace::{Trace, Traced};
-use checkers::sorting::SharedSort;
+use checkers::sorting::{MergeSort, SharedSort};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Arrows of a diagram.
@@ -140,7 +140,7 @@ impl Selection {
                 candidates.push((focus.distance(trace.events[message.sent].time_ns), number));
             }
         }
-        candidates.sort_unstable();
+        candidates.merge_sort();
         // What is not all there ends somewhere, and nothing else is drawn beyond.
         let is_whole = candidates.len() <= MESSAGES_MAX;
         let rest = candidates.split_off(candidates.len().min(MESSAGES_MAX));

@@ -27,6 +27,7 @@ use super::shape::Item;
 use super::subject::{FinalReads, Found, Part, Seen, figure, parts, show};
 use crate::history::pairing::Operation;
 use crate::history::{EventType, History};
+use crate::sorting::MergeSort;
 use crate::verdict::Judgement;
 use explain::Transfer;
 use rustc_hash::FxHashSet;
@@ -120,7 +121,7 @@ impl<'a> Bank<'a> {
                 _ => {}
             }
         }
-        reads.sort_unstable_by_key(|read| read.complete);
+        reads.merge_sort_by_key(|read| read.complete);
         Self { history, part, reads, transfers }
     }
 

@@ -16,6 +16,7 @@ use super::Found;
 use super::read::{Records, Step};
 use crate::history::EventType;
 use crate::history::pairing::Operation;
+use crate::sorting::MergeSort;
 
 /// No step, no place.
 pub(super) const NONE: u32 = u32::MAX;
@@ -75,7 +76,7 @@ impl Logs {
         let mut logs = Self { messages };
         logs.writers_and_pollers(records);
         let mut entries = logs.entries(records);
-        entries.sort_unstable();
+        entries.merge_sort();
         logs.places(records, &entries, found);
         let twice = logs.messages.iter().filter(|message| message.sends > 1).count();
         if twice > 0 {

@@ -2,6 +2,7 @@
 
 use super::super::engine::NEVER;
 use super::super::model::{Part, Timed};
+use crate::sorting::MergeSort;
 
 /// What happens at one index of a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,8 +26,8 @@ pub(super) fn moments(
             ends.push((ret, position as u32));
         }
     }
-    begins.sort_unstable();
-    ends.sort_unstable();
+    begins.merge_sort();
+    ends.merge_sort();
     let (mut begun, mut ended) = (0, 0);
     std::iter::from_fn(move || {
         let begin = begins.get(begun);

@@ -4,7 +4,8 @@ use super::super::calls::Unfit;
 use super::super::semantics::{FailedCas, Open, Semantics};
 use super::op::{Effect, KeyHistory, KeyOp, NEVER, ValueId};
 use super::values::Values;
-use crate::history::{EventType, History, Symbol, Value, pairing};
+use crate::history::{Event, EventType, History, Symbol, pairing};
+use crate::sorting::MergeSort;
 use rustc_hash::FxHashMap;
 
 /// A history by keys.
@@ -30,9 +31,11 @@ pub(super) fn split(
     let mut numbers: FxHashMap<Option<Symbol>, usize> = FxHashMap::default();
     // Histories of one key, and those written key by key, need no look into the map.
     let mut last: Option<(Option<Symbol>, usize)> = None;
-    for (at, &op) in operations.iter().enumerate() {
-        if at % AHEAD == 0 {
-            fetch(history, &operations[at..operations.len().min(at + AHEAD)]);
+    let mut fetched = 0;
+    for &op in operations {
+        while fetched < history.len().min(op.invoke_index() + AHEAD) {
+            fetch(&history.events()[fetched..]);
+            fetched += AHEAD;
         }
         let invoke = &history.events()[op.invoke_index()];
         let Some(function) = functions.iter().position(|f| *f == Some(invoke.f)) else {
@@ -59,16 +62,14 @@ pub(super) fn split(
     Ok(split)
 }
 
-/// So many operations are looked at before they are needed.
-const AHEAD: usize = 64;
+/// So many events are looked at before they are needed.
+const AHEAD: usize = 512;
 
-/// Looks at the completions of some operations. They are far from the invocations, so each would be
-/// waited for; asked for together they come together. It is the value that is needed then, and an
-/// event can lie on two cache lines.
-fn fetch(history: &History, operations: &[pairing::Operation]) {
-    let events = history.events();
-    let values = operations.iter().filter_map(|op| Some(events[op.complete_index()?].value));
-    std::hint::black_box(values.filter(|value| *value == Value::Nil).count());
+/// Looks at the next events in their order, in which the processor fetches them ahead. Completions
+/// are needed in another order, so each would be waited for.
+fn fetch(events: &[Event]) {
+    let next = &events[..events.len().min(AHEAD)];
+    std::hint::black_box(next.iter().fold(0, |all, event| all ^ event.time_ns));
 }
 
 struct Builder {
@@ -167,7 +168,7 @@ pub(super) fn drop_unobserved(ops: &mut Vec<KeyOp>, values: usize) {
             }
         }
     }
-    cas.sort_unstable();
+    cas.merge_sort();
     while let Some(value) = found.pop() {
         let from = cas.partition_point(|(to, _)| *to < value);
         let asked = cas[from..].iter().take_while(|(to, _)| *to == value).map(|(_, from)| *from);

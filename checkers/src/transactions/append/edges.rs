@@ -15,6 +15,7 @@
 //! on `after[i + 1]`, which are the others.
 
 use super::orders::{Orders, Seen};
+use crate::sorting::MergeSort;
 use crate::transactions::graph::{Dep, Edges};
 use crate::transactions::table::{KeyId, Mop, Table, TxnId};
 
@@ -84,9 +85,9 @@ impl<'a> Dependencies<'a> {
                 }
             }
         }
-        self.tail.sort_unstable();
+        self.tail.merge_sort();
         self.tail.dedup();
-        self.unseen.sort_unstable();
+        self.unseen.merge_sort();
         self.unseen.dedup();
         let (tail, unseen) = (std::mem::take(&mut self.tail), std::mem::take(&mut self.unseen));
         let mut readers = &tail[..];

@@ -25,6 +25,7 @@
 use super::Append;
 use super::orders::{NONE, Slot};
 use super::tally::Words;
+use crate::sorting::MergeSort;
 use crate::transactions::atom::Atom;
 use crate::transactions::cycles::{Cycle, Step, classify};
 use crate::transactions::finding::Finding;
@@ -132,7 +133,7 @@ impl Append<'_> {
         for vertices in &components(graph).list {
             let mut members: Vec<TxnId> =
                 vertices.iter().filter(|at| **at < graph.txns()).map(|at| TxnId(*at)).collect();
-            members.sort_unstable();
+            members.merge_sort();
             let sources = FxHashMap::default();
             let mut views = Views { append: self, steps: &mut steps, previous: &previous, sources };
             let mut found = None;
@@ -215,7 +216,7 @@ impl Views<'_> {
                 _ => {}
             }
         }
-        sees.sort_unstable();
+        sees.merge_sort();
         sees.dedup();
         self.sources.insert(id, sees.clone());
         Ok(sees)
@@ -235,7 +236,7 @@ impl Views<'_> {
                         }
                     }
                     seen.extend(self.writers(reader, *key, *list)?);
-                    seen.sort_unstable();
+                    seen.merge_sort();
                     seen.dedup();
                 }
                 continue;
@@ -346,7 +347,7 @@ impl Views<'_> {
                 }
             }
         }
-        unseen.sort_unstable();
+        unseen.merge_sort();
         unseen.dedup();
         for of_key in unseen.chunk_by(|one, other| one.0 == other.0) {
             for (at, &(key, one)) in of_key.iter().enumerate() {

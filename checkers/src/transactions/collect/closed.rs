@@ -14,6 +14,7 @@
 use super::tree::expected;
 use super::{Kind, Reads, Rows, micro};
 use crate::history::jsonl::parse_i64;
+use crate::sorting::MergeSort;
 use crate::transactions::atom::Atom;
 use crate::transactions::table::{KeyId, Mop, Predicate, Test, Timestamps, TxnId};
 use serde_json::Value as Json;
@@ -94,7 +95,7 @@ impl Rows {
             for (key, value) in matched {
                 seen.push((self.named(key)?, self.value(value)?));
             }
-            seen.sort_unstable();
+            seen.merge_sort();
             self.table.closed.matched.insert(atom, seen.into());
         }
         Ok(atom)

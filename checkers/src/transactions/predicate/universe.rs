@@ -2,6 +2,7 @@
 
 use super::super::atom::Atom;
 use super::super::table::{KeyId, Mop, Table, Test, TxnId};
+use crate::sorting::MergeSort;
 use rustc_hash::FxHashMap;
 
 /// What a key may be.
@@ -85,7 +86,7 @@ impl Universe {
         }
         for key in &mut universe.keys {
             key.states.push(key.first);
-            key.states.sort_unstable();
+            key.states.merge_sort();
             key.states.dedup();
         }
         universe

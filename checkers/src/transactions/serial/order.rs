@@ -6,6 +6,7 @@
 
 use super::events::Events;
 use super::problem::NONE;
+use crate::sorting::MergeSort;
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 
@@ -132,8 +133,8 @@ impl<'a> Order<'a> {
             self.keep_new(&mut sooner, start);
         }
         self.finish(&sooner);
-        sooner.sort_unstable_by_key(|event| self.place(*event));
-        later.sort_unstable_by_key(|event| self.place(*event));
+        sooner.merge_sort_by_key(|event| self.place(*event));
+        later.merge_sort_by_key(|event| self.place(*event));
         sooner.append(&mut later);
         Asks::Move(sooner)
     }
@@ -161,7 +162,7 @@ impl<'a> Order<'a> {
     pub(super) fn arrange(&mut self, events: &[u32]) {
         let mut places: Vec<u32> = events.iter().map(|event| self.place(*event)).collect();
         // Two runs that ascend: what has to come sooner, and what later.
-        places.sort();
+        places.sort_unstable();
         for (event, place) in events.iter().zip(places) {
             self.place[*event as usize] = place;
             self.at[place as usize] = *event;

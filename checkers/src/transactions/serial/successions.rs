@@ -3,6 +3,7 @@
 use super::events::{Choice, Events};
 use super::order::Order;
 use super::problem::{NONE, count};
+use crate::sorting::MergeSort;
 
 #[derive(Debug)]
 pub(super) struct Successions<'a> {
@@ -75,7 +76,7 @@ impl<'a> Successions<'a> {
                 written.push((key, self.rank[*version as usize]));
             }
         }
-        written.sort_unstable();
+        written.merge_sort();
         written.dedup();
         for of_key in written.chunk_by(|(one, _), (other, _)| one == other) {
             self.moved_of_key(order, of_key);
@@ -113,7 +114,7 @@ impl<'a> Successions<'a> {
         if part.is_sorted_by_key(|version| place(*version)) {
             return;
         }
-        part.sort_unstable_by_key(|version| place(*version));
+        part.merge_sort_by_key(|version| place(*version));
         for (rank, version) in (count(start)..).zip(part) {
             self.rank[*version as usize] = rank;
         }

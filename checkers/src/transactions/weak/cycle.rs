@@ -9,6 +9,7 @@
 //! best so far.
 
 use super::order::Base;
+use crate::sorting::MergeSort;
 use crate::transactions::cycles::Step;
 use crate::transactions::graph::{Dep, Deps, Graph};
 use crate::transactions::table::TxnId;
@@ -143,7 +144,7 @@ pub(super) fn shortest(
             }
         }
     }
-    closing.sort_unstable();
+    closing.merge_sort();
     closing.dedup();
     let mut walk = Walk { graph, base, within: Some(left), deps: all, steps: 0 };
     let mut best: Option<Vec<Step>> = None;

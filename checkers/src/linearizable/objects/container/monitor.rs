@@ -26,7 +26,7 @@ use super::{ContainerOp, Discipline, sentence, stack, tangle};
 use crate::history::Datum;
 use crate::linearizable::model::{Monitored, Part};
 use crate::linearizable::objects::datum_order;
-use crate::sorting::SharedSort;
+use crate::sorting::{MergeSort, SharedSort};
 
 /// Whether there is an order, if every value is put once.
 pub(super) fn decide(discipline: Discipline, part: &Part<ContainerOp>) -> Monitored {
@@ -44,7 +44,7 @@ pub(super) fn decide(discipline: Discipline, part: &Part<ContainerOp>) -> Monito
         return judge.verdict(&all, judge.clash(&all), &[]);
     }
     if matches!(discipline, Discipline::Fifo | Discipline::Unordered) {
-        stay.sort_unstable_by_key(|&life| all.lives[life].put_by);
+        stay.merge_sort_by_key(|&life| all.lives[life].put_by);
         for (&life, other) in stay.iter().zip(&all.unknown) {
             take(&mut all.lives[life], other);
         }

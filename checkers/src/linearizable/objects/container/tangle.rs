@@ -7,6 +7,7 @@
 
 use super::lives::Life;
 use super::stack::stuck;
+use crate::sorting::MergeSort;
 use std::ops::Range;
 
 /// Closures begin at so many values, evenly spread.
@@ -51,7 +52,7 @@ impl<'a> Tangle<'a> {
             .map(|&life| (lives[life].inside(), life))
             .map(|(inside, life)| (inside.start, inside.end, life))
             .collect();
-        longest.sort_unstable();
+        longest.merge_sort();
         for at in 1..longest.len() {
             let (before, this) = (longest[at - 1], &mut longest[at]);
             if before.1 > this.1 {
