@@ -18,11 +18,13 @@ pub(super) struct Paired {
     nil_answers: Vec<u32>,
 }
 
+#[inline]
 fn is_nil_answer(event: &Event) -> bool {
     event.kind == EventType::Ok && event.value == Value::Nil
 }
 
 impl Paired {
+    #[inline(always)]
     fn take(&mut self, index: usize, event: &Event, step: Step) {
         let index = u32::try_from(index).expect("a history has fewer than 2^32 events");
         if is_nil_answer(event) {
@@ -104,7 +106,7 @@ impl Reader {
     }
 
     /// Takes the next event, whose index this is.
-    #[inline]
+    #[inline(always)]
     pub(super) fn step(&mut self, event: &Event, index: usize) -> Result<(), Misfit> {
         let Some(paired) = &mut self.paired else {
             return self.processes.step(event, index).map(drop);

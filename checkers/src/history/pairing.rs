@@ -126,7 +126,7 @@ impl Processes {
     /// # Errors
     /// When the event cannot follow on what its process did before; it then counts as not having
     /// been.
-    #[inline]
+    #[inline(always)]
     pub fn step(&mut self, event: &Event, tag: usize) -> Result<Step, Misfit> {
         if event.process == Process::NEMESIS {
             return Ok(Step::Note);

@@ -12,6 +12,7 @@
 
 use super::draft::{At, Draft, Extra};
 use super::interval::{piece_of_completion, piece_of_interval};
+use super::line_numbers::LineNumbers;
 use super::names::Names;
 use super::pieces::Pieces;
 use super::rules::Rules;
@@ -173,7 +174,7 @@ impl<R: BufRead> MapEvents<R> {
     }
 
     /// Appends the events that are known already, as far as they follow the rules, and their lines.
-    pub(super) fn take_known(&mut self, events: &mut Vec<Event>, lines: &mut Vec<u32>) {
+    pub(super) fn take_known(&mut self, events: &mut Vec<Event>, lines: &mut LineNumbers) {
         if self.maps != Maps::Events || self.loosely {
             return;
         }
@@ -183,7 +184,7 @@ impl<R: BufRead> MapEvents<R> {
             let Some(mut known) = self.forms.reader_mut().known(offset_bytes) else { return };
             let taken = self.rules.admit_known(&mut known, events);
             let (length, all) = (known.bytes(taken), taken == known.len());
-            lines.extend((line..line + taken).map(|line| line as u32));
+            lines.append(line, taken);
             self.forms.pass(length, taken);
             if !all {
                 return;

@@ -19,6 +19,7 @@
 mod detect;
 mod draft;
 mod interval;
+mod line_numbers;
 mod log;
 mod maps;
 mod names;
@@ -35,6 +36,7 @@ use super::jsonl::ahead::Ahead;
 use super::jsonl::fast::Values;
 use super::jsonl::{self, ReadError, Reading, Torn};
 use super::{Event, EventType, History, Symbols, paired};
+use line_numbers::LineNumbers;
 use log::LogEvents;
 use maps::MapEvents;
 use rules::Rules;
@@ -65,7 +67,18 @@ pub struct ImportOptions {
 /// # Errors
 /// When the reader fails, or at the first place that is no event or cannot follow what came before.
 pub fn read(
-    reader: impl BufRead,
+    mut reader: impl BufRead,
+    name: &str,
+    format: Format,
+    options: ImportOptions,
+) -> Result<Reading, ReadError> {
+    read_any(&mut reader, name, format, options)
+}
+
+/// It is not generic, so the readers are compiled here and once. In the caller's crate they would
+/// be optimised as little as that is.
+fn read_any(
+    reader: &mut dyn BufRead,
     name: &str,
     format: Format,
     options: ImportOptions,
@@ -86,7 +99,7 @@ fn read_over(
 ) -> Result<Reading, ReadError> {
     let mut events = Events::over(reader, name, format, options);
     events.processes().note();
-    let (mut history, mut lines) = (History::new(), Vec::new());
+    let (mut history, mut lines) = (History::new(), LineNumbers::default());
     loop {
         events.take_known(&mut history, &mut lines);
         let Some((index, event)) = events.next_event()? else { break };
@@ -94,17 +107,15 @@ fn read_over(
         if event.kind == EventType::Ok && events.says_nil() {
             history.nils.push(index as u32);
         }
-        lines.extend(events.rules().map(|rules| rules.line() as u32));
+        if let Some(rules) = events.rules() {
+            lines.append(rules.line(), 1);
+        }
     }
     let (torn, remarks) = (events.torn(), events.remarks());
     history.final_from = events.rules().and_then(Rules::final_from);
     history.take_noted(events.processes());
     history.symbols = events.into_symbols();
-    if lines.iter().zip(1..).all(|(line, place)| *line == place) {
-        // They follow from the index.
-        lines = Vec::new();
-    }
-    Ok(Reading { history, torn, remarks, lines })
+    Ok(Reading { history, torn, remarks, lines: lines.listed })
 }
 
 /// The events of a file one after another, for whoever judges while reading: what was given is not
@@ -163,7 +174,7 @@ impl<R: BufRead> Events<R> {
 
     /// Appends the events that are known already, as far as they follow the rules, and the lines of
     /// those that are not ours.
-    fn take_known(&mut self, history: &mut History, lines: &mut Vec<u32>) {
+    fn take_known(&mut self, history: &mut History, lines: &mut LineNumbers) {
         match &mut self.source {
             Source::Jsonl(events) => events.take_known(history),
             Source::Maps(events) => events.take_known(&mut history.events, lines),

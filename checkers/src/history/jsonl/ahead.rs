@@ -94,7 +94,7 @@ impl<R: BufRead> Ahead<R> {
         if threads == 1 || rayon::current_thread_index().is_some() {
             return Self::alone(reader);
         }
-        let blocks_max = threads.min(THREADS_MAX) + 2;
+        let blocks_max = threads.min(THREADS_MAX) + 6;
         Self::in_blocks(reader, Plan { block_bytes: BLOCK_BYTES, blocks_max, values, in_runs })
     }
 

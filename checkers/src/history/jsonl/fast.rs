@@ -157,6 +157,7 @@ const NOTHING_YET: Plain = Plain {
     length: 0,
 };
 
+#[inline(always)]
 fn fields<'a>(bytes: &'a [u8], values: Values, order: &mut Order) -> Option<Fields<'a>> {
     let mut cursor = Cursor { bytes, at: 0, canonical: values != Values::Any };
     let (mut f, mut key, mut node, mut error) = (None, None, None, None);
@@ -171,7 +172,7 @@ fn fields<'a>(bytes: &'a [u8], values: Values, order: &mut Order) -> Option<Fiel
             }
             None => {
                 let from = cursor.at;
-                let field = cursor.next_field(last == Field::End)?;
+                let field = cursor.aside(|cursor| cursor.next_field(last == Field::End))?;
                 order.learn(last, field, &bytes[from..cursor.at]);
                 field
             }
@@ -213,7 +214,7 @@ fn fields<'a>(bytes: &'a [u8], values: Values, order: &mut Order) -> Option<Fiel
             Field::Error => {
                 error = if cursor.has(b"null") { None } else { Some(cursor.string()?) };
             }
-            Field::Other => cursor.other()?,
+            Field::Other => cursor.aside(Cursor::other)?,
             Field::End => break,
         }
     }
@@ -222,6 +223,7 @@ fn fields<'a>(bytes: &'a [u8], values: Values, order: &mut Order) -> Option<Fiel
     Some(Fields { f, key, node, error, plain })
 }
 
+#[derive(Clone, Copy)]
 struct Cursor<'a> {
     bytes: &'a [u8],
     at: usize,
@@ -230,6 +232,16 @@ struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
+    /// Takes a step with a copy. A cursor whose address is given to nobody stays in registers.
+    #[inline(always)]
+    fn aside<T>(&mut self, step: impl FnOnce(&mut Self) -> T) -> T {
+        let mut copy = *self;
+        let result = step(&mut copy);
+        self.at = copy.at;
+        result
+    }
+
+    #[inline(always)]
     fn peek(&self) -> Option<u8> {
         self.bytes.get(self.at).copied()
     }
@@ -322,7 +334,7 @@ impl<'a> Cursor<'a> {
         (length == 1 || length > 1 && self.bytes[start] != b'0').then_some(number)
     }
 
-    #[inline]
+    #[inline(always)]
     fn integer(&mut self) -> Option<i64> {
         let negative = self.has(b"-");
         let number = self.unsigned()?.cast_signed();
@@ -333,6 +345,7 @@ impl<'a> Cursor<'a> {
         Some(if negative { -number } else { number })
     }
 
+    #[inline(always)]
     fn process(&mut self) -> Option<Process> {
         if self.peek()? == b'"' {
             return self.skip(b"\"nemesis\"").map(|()| Process::NEMESIS);
@@ -341,6 +354,7 @@ impl<'a> Cursor<'a> {
         Some(Process::client(number.unsigned_abs()))
     }
 
+    #[inline(always)]
     fn kind(&mut self) -> Option<EventType> {
         self.skip(b"\"")?;
         let word = self.word();
@@ -372,6 +386,7 @@ impl<'a> Cursor<'a> {
         Some(&self.bytes[start..end])
     }
 
+    #[inline(always)]
     fn key(&mut self) -> Option<&'a [u8]> {
         let start = self.at;
         if self.peek()? == b'"' {
@@ -382,6 +397,7 @@ impl<'a> Cursor<'a> {
         Some(&self.bytes[start..self.at])
     }
 
+    #[inline(always)]
     fn value(&mut self) -> Option<Shape> {
         let start = self.at;
         match self.peek()? {
@@ -389,14 +405,14 @@ impl<'a> Cursor<'a> {
                 return self.integer().map(|number| Shape::Small(Value::Int(number)));
             }
             b'[' => {
-                if let Some((from, to)) = self.pair() {
+                if let Some((from, to)) = self.aside(Self::pair) {
                     return Some(Shape::Small(Value::Pair(from, to)));
                 }
                 self.at = start;
             }
             _ => {}
         }
-        self.json(DEPTH_MAX)?;
+        self.aside(|cursor| cursor.json(DEPTH_MAX))?;
         Some(Shape::Text)
     }
 
@@ -430,7 +446,12 @@ impl<'a> Cursor<'a> {
             return Some(());
         }
         loop {
-            self.json(depth - 1)?;
+            // Most of a transaction is lists of numbers.
+            if self.peek()?.is_ascii_digit() {
+                self.integer()?;
+            } else {
+                self.json(depth - 1)?;
+            }
             if self.has(b"]") {
                 return Some(());
             }

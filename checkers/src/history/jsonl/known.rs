@@ -129,6 +129,13 @@ impl BlockSymbols<'_> {
         let Self { names, known, .. } = self;
         *name = *known[name.place()].get_or_insert_with(|| symbols.intern(names.text(*name)));
     }
+
+    #[inline(always)]
+    fn of_some(&mut self, name: &mut Option<Symbol>, symbols: &mut Symbols) {
+        if let Some(name) = name {
+            self.of(name, symbols);
+        }
+    }
 }
 
 /// Lines that follow on each other, and are known.
@@ -169,9 +176,9 @@ impl Known<'_> {
             names.of(value, symbols);
         }
         names.of(&mut event.f, symbols);
-        for name in [&mut event.key, &mut event.node, &mut event.error].into_iter().flatten() {
-            names.of(name, symbols);
-        }
+        names.of_some(&mut event.key, symbols);
+        names.of_some(&mut event.node, symbols);
+        names.of_some(&mut event.error, symbols);
         if !names.value_first
             && let Value::Interned(value) = &mut event.value
         {

@@ -64,9 +64,11 @@ impl Order {
     #[inline(always)]
     pub(super) fn next(&self, last: Field, bytes: &[u8], at: usize) -> Option<(Field, usize)> {
         let here = u128::from_le_bytes(*bytes.get(at..)?.first_chunk()?);
-        let steps = &self.0[last as usize];
-        let step = steps.iter().find(|step| (here ^ step.text) & step.mask == 0)?;
-        Some((step.field, step.length))
+        let [latest, earlier] = &self.0[last as usize];
+        if (here ^ latest.text) & latest.mask == 0 {
+            return Some((latest.field, latest.length));
+        }
+        ((here ^ earlier.text) & earlier.mask == 0).then_some((earlier.field, earlier.length))
     }
 
     /// Remembers that this field came behind that one, with this text before its value.

@@ -95,7 +95,12 @@ pub enum ReadError {
 ///
 /// # Errors
 /// When the reader fails, or at the first line that is no event or cannot follow the ones before.
-pub fn read(reader: impl BufRead, name: &str) -> Result<Reading, ReadError> {
+pub fn read(mut reader: impl BufRead, name: &str) -> Result<Reading, ReadError> {
+    read_any(&mut reader, name)
+}
+
+/// It is not generic, so that it is compiled and optimised in this crate.
+fn read_any(reader: &mut dyn BufRead, name: &str) -> Result<Reading, ReadError> {
     let mut events = Events::over(Ahead::new(reader, Values::Interned, true), name);
     events.processes().note();
     let mut history = History::new();
@@ -556,6 +561,7 @@ impl Parser {
         taken
     }
 
+    #[inline(always)]
     fn admit(&mut self, event: &Event) -> Result<(), Misfit> {
         self.processes.step(event, self.count)?;
         self.time_ns = event.time_ns;

@@ -56,7 +56,7 @@ impl Short {
 }
 
 impl Names for Recent {
-    #[inline]
+    #[inline(always)]
     fn symbol(&mut self, name: &[u8]) -> Option<Symbol> {
         let Some(short) = Short::of(name) else { return self.names.intern_bytes(name) };
         let (known, symbol) = &mut self.places[short.place()];

@@ -27,37 +27,8 @@ impl<W: io::Write> Writer<W> {
     /// Those of the sink.
     pub fn event(&mut self, index: usize, event: &Event, symbols: &Symbols) -> io::Result<()> {
         self.line.clear();
-        let line = &mut self.line;
-        line.extend_from_slice(b"{\"index\":");
-        integer(line, index);
-        line.extend_from_slice(b",\"time\":");
-        integer(line, event.time_ns);
-        match event.process.number() {
-            Some(number) => {
-                line.extend_from_slice(b",\"process\":");
-                integer(line, number);
-            }
-            None => line.extend_from_slice(b",\"process\":\"nemesis\""),
-        }
-        line.extend_from_slice(b",\"type\":\"");
-        line.extend_from_slice(event.kind.as_str().as_bytes());
-        line.extend_from_slice(b"\",\"f\":");
-        string(line, symbols.text(event.f));
-        if let Some(key) = event.key {
-            line.extend_from_slice(b",\"key\":");
-            json(line, symbols, key);
-        }
-        value(line, symbols, event.value);
-        for (name, symbol) in
-            [(b",\"node\":".as_slice(), event.node), (b",\"error\":", event.error)]
-        {
-            if let Some(symbol) = symbol {
-                line.extend_from_slice(name);
-                string(line, symbols.text(symbol));
-            }
-        }
-        line.extend_from_slice(b"}\n");
-        self.out.write_all(line)
+        spell(&mut self.line, index, event, symbols);
+        self.out.write_all(&self.line)
     }
 
     /// Hands everything on to whatever is behind the sink.
@@ -77,6 +48,36 @@ impl<W: io::Write> Writer<W> {
     pub fn into_inner(self) -> W {
         self.out
     }
+}
+
+fn spell(line: &mut Vec<u8>, index: usize, event: &Event, symbols: &Symbols) {
+    line.extend_from_slice(b"{\"index\":");
+    integer(line, index);
+    line.extend_from_slice(b",\"time\":");
+    integer(line, event.time_ns);
+    match event.process.number() {
+        Some(number) => {
+            line.extend_from_slice(b",\"process\":");
+            integer(line, number);
+        }
+        None => line.extend_from_slice(b",\"process\":\"nemesis\""),
+    }
+    line.extend_from_slice(b",\"type\":\"");
+    line.extend_from_slice(event.kind.as_str().as_bytes());
+    line.extend_from_slice(b"\",\"f\":");
+    string(line, symbols.text(event.f));
+    if let Some(key) = event.key {
+        line.extend_from_slice(b",\"key\":");
+        json(line, symbols, key);
+    }
+    value(line, symbols, event.value);
+    for (name, symbol) in [(b",\"node\":".as_slice(), event.node), (b",\"error\":", event.error)] {
+        if let Some(symbol) = symbol {
+            line.extend_from_slice(name);
+            string(line, symbols.text(symbol));
+        }
+    }
+    line.extend_from_slice(b"}\n");
 }
 
 fn integer(line: &mut Vec<u8>, number: impl itoa::Integer) {

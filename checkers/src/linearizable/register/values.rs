@@ -68,6 +68,7 @@ impl Values {
         self.small(value, datum)
     }
 
+    #[inline(always)]
     fn known(&self, value: Value) -> Option<ValueId> {
         match self.table.get(place(value)) {
             Some(&id) if id != NONE => Some(id),

@@ -14,6 +14,7 @@ use checkers::linearizable::{Ending, Live, Object, Violation};
 use checkers::stats::Stats;
 use checkers::vacuity;
 use checkers::verdict::{Evidence, OrderEvidence, Verdict};
+use std::io::BufRead;
 use std::path::Path;
 
 /// Judges one input until its end, or until a violation is certain.
@@ -24,10 +25,12 @@ pub(super) fn judge(
 ) -> Result<Answer, Failure> {
     let file = history_file::locate(Path::new(input))?;
     let read_as = question::read_as(args);
-    let (reader, format) = history_file::open_within(&file, read_as.format, args.mem)?;
+    let (mut reader, format) = history_file::open_within(&file, read_as.format, args.mem)?;
     let as_written = nil_reads::as_written(args, question, format);
     let question = as_written.as_ref().unwrap_or(question);
     let mut live = Live::new(&question.object, &question.semantics, args.mem);
+    // The checkers have an optimised reader for this type.
+    let reader: &mut dyn BufRead = &mut reader;
     let mut events = Events::new(reader, input, format, read_as.options);
     let (mut count, mut acknowledged) = (0, false);
     while let Some((index, mut event)) =
