@@ -8,6 +8,13 @@ macro_rules! set_of {
         pub struct $set($word);
 
         const _: () = assert!($member::ALL.len() <= <$word>::BITS as usize, "a set is one word");
+        const _: () = {
+            let mut at = 0;
+            while at < $member::ALL.len() {
+                assert!($member::ALL[at] as usize == at, "a member's bit is its place in ALL");
+                at += 1;
+            }
+        };
 
         impl $set {
             /// With one more.
@@ -46,7 +53,12 @@ macro_rules! set_of {
 
             /// The members, in the order of the enum's `ALL`.
             pub fn iter(self) -> impl Iterator<Item = $member> {
-                $member::ALL.iter().copied().filter(move |member| self.has(*member))
+                let mut left = self.0;
+                std::iter::from_fn(move || {
+                    let member = $member::ALL.get(left.trailing_zeros() as usize).copied()?;
+                    left &= left - 1;
+                    Some(member)
+                })
             }
         }
 

@@ -8,8 +8,7 @@
 //!   model   --contains--> model           serializable is at least read-committed
 //! ```
 //!
-//! Sixty anomalies and forty models: each question is answered by walking the tables, which is
-//! cheaper than keeping closures of them right.
+//! Sixty anomalies and forty models: each question is answered by walking the tables.
 
 mod anomaly;
 mod model;
@@ -17,6 +16,7 @@ mod relations;
 
 pub use anomaly::{Anomalies, Anomaly};
 pub use model::{Model, Models};
+use std::sync::LazyLock;
 
 /// What anomalies say of the models.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,9 +31,13 @@ pub struct Boundary {
 
 /// These models and all weaker ones that they contain.
 pub fn contained(models: Models) -> Models {
-    until_it_stays(models, |all| {
-        all.union(all.iter().flat_map(relations::contains).copied().collect())
-    })
+    // A single boundary asks this more than a hundred times.
+    static OF_EACH: LazyLock<Vec<Models>> = LazyLock::new(|| {
+        let step =
+            |all: Models| all.union(all.iter().flat_map(relations::contains).copied().collect());
+        Model::ALL.iter().map(|model| until_it_stays(one(*model), step)).collect()
+    });
+    models.iter().fold(models, |all, model| all.union(OF_EACH[model as usize]))
 }
 
 /// Every anomaly that may not be if these models hold.
