@@ -11,6 +11,7 @@
 use crate::exit::Failure;
 use crate::output::tell;
 use crate::shell;
+use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -112,7 +113,7 @@ pub fn describe(given: &Path) -> Result<Configuration, Failure> {
             "set": { "commands": names },
         },
     });
-    let description = serde_json::from_value(description)
+    let description = Deserialize::deserialize(&description)
         .map_err(|error| Failure::Internal(format!("a folder of Antithesis: {error}")))?;
     Ok(Configuration { folder, description })
 }

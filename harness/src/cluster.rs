@@ -20,6 +20,7 @@ use targets::local::{ClientsNetwork, Fabric, Local, LocalSpec, NodeFile};
 use targets::node::{NodeConfig, parse_status};
 use targets::own;
 use targets::protocol::Note;
+use targets::threads;
 
 /// How long the nodes may take until all of them serve and, where they elect, one leads: a fraction
 /// of a second, and much longer on a busy machine.
@@ -97,7 +98,7 @@ pub(crate) fn start_with(
     environment.ask_for_members(request.target.system);
     if let Some(beside) = request.target.system.beside(environment.address_book()) {
         let network = environment.clients_network();
-        std::thread::spawn(move || network.enter().map(|()| beside()));
+        threads::spawn("beside", move || network.enter().map(|()| beside()));
     }
     let all: Vec<NodeId> = (0..request.args.nodes).map(NodeId).collect();
     for started in environment.start_together(&all) {

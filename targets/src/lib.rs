@@ -50,6 +50,8 @@ pub mod sys;
 pub mod system;
 pub mod systems;
 pub mod tap;
+#[doc(hidden)]
+pub mod threads;
 mod timers;
 mod unconnected;
 pub mod vec_map;

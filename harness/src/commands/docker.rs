@@ -24,6 +24,7 @@ use targets::docker::engine::{Engine, EngineError};
 use targets::docker::outer::{Controller, Ended, Errand};
 use targets::docker::{Prepared, RUN_LABEL, end_own_run, end_run};
 use targets::local::Fabric;
+use targets::threads;
 
 /// How long a run that nobody waits for may take to end by itself.
 const SAVED_WITHIN: Duration = Duration::from_millis(1200);
@@ -73,7 +74,7 @@ pub(super) fn given_run() -> Option<RunDir> {
 fn watch_input(tag: String) -> Arc<AtomicBool> {
     let abandoned = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&abandoned);
-    std::thread::spawn(move || {
+    threads::spawn("stdin", move || {
         let _ended = std::io::stdin().read_to_end(&mut Vec::new());
         flag.store(true, Ordering::Relaxed);
         for _ in 0..2 {
@@ -182,7 +183,7 @@ fn errand(run: &RunDir, args: &RunArgs, tag: &str) -> Result<Errand, Failure> {
 
 /// Hands signals to the controller, which is not in this process's group.
 fn pass_on_signals(controller: Arc<Controller>) {
-    std::thread::spawn(move || {
+    threads::spawn("signals", move || {
         let signals: SigSet =
             [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP].into_iter().collect();
         while let Ok(signal) = signals.wait() {

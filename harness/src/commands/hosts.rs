@@ -8,6 +8,7 @@ use crate::system_file;
 use crate::trial::{Environment, EnvironmentKind};
 use targets::hosts::{self, Host, Hosts, Wanted};
 use targets::local::Fabric;
+use targets::threads;
 
 /// How far the clocks of hosts may be apart before that is said.
 const CLOCKS_APART_MAX_MS: u64 = 1000;
@@ -46,14 +47,7 @@ pub(super) fn environment(args: &RunArgs, tag: String) -> Result<Environment, Fa
 
 /// Reaches hosts, all at the same time.
 fn reach(wanted: &[Wanted]) -> Vec<(&str, Result<Host, String>)> {
-    std::thread::scope(|scope| {
-        let reach = |wanted| scope.spawn(move || hosts::reach(wanted));
-        let threads: Vec<_> = wanted.iter().map(reach).collect();
-        let join = |thread: std::thread::ScopedJoinHandle<'_, _>| {
-            thread.join().unwrap_or_else(|_| Err("its thread panicked".to_owned()))
-        };
-        wanted.iter().map(|wanted| &*wanted.name).zip(threads.into_iter().map(join)).collect()
-    })
+    threads::at_once(wanted.iter().collect(), |wanted| (&*wanted.name, hosts::reach(wanted)))
 }
 
 /// Says of every host whether a run could take place there. Ends with code 2 if not.

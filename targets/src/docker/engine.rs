@@ -4,6 +4,7 @@
 //!
 //! Source: <https://docs.docker.com/reference/api/engine/version/v1.40/>; 1.40 is Docker 19.03.
 
+use crate::threads;
 use serde_json::{Value, json};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
@@ -246,13 +247,8 @@ impl Engine {
     /// The first one that could not be removed; the others are.
     pub fn remove_all(&self, label: &str) -> Result<usize, EngineError> {
         let found = self.labelled(label)?;
-        let removed: Vec<_> = std::thread::scope(|scope| {
-            let threads: Vec<_> =
-                found.iter().map(|(id, _)| scope.spawn(move || self.remove(id))).collect();
-            threads.into_iter().map(std::thread::ScopedJoinHandle::join).collect()
-        });
-        for one in removed {
-            one.unwrap_or_else(|_| Err(refused("remove a container", "a thread died")))?;
+        for removed in threads::at_once(found.iter().collect(), |(id, _)| self.remove(id)) {
+            removed?;
         }
         Ok(found.len())
     }

@@ -8,6 +8,7 @@ use super::{
     SOCKET_INSIDE, end_run, image, mount,
 };
 use crate::links::NodeId;
+use crate::threads;
 use serde_json::{Value, json};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -101,7 +102,7 @@ impl Controller {
         let output =
             controller.engine.send("pass on the output", "POST", &path, "text/plain", &[])?;
         controller.engine.act(&controller.id, "start")?;
-        std::thread::spawn(move || {
+        threads::spawn("output", move || {
             // Its end is noticed by whoever waits for the container.
             let _ = engine::copy_streams(output.body, io::stdout(), io::stderr());
         });
@@ -120,7 +121,7 @@ impl Controller {
             let (engine, sender, is_controller) =
                 (self.engine.clone(), sender.clone(), *id == self.id);
             let path = format!("/containers/{id}/wait");
-            std::thread::spawn(move || {
+            threads::spawn("exit", move || {
                 let ended = engine.call("wait for a container", "POST", &path, &Value::Null);
                 let code = |ended: &Value| u8::try_from(ended["StatusCode"].as_u64()?).ok();
                 // Only the first one matters.
@@ -165,11 +166,7 @@ impl Controller {
             let key = known["NetworkSettings"]["SandboxKey"].as_str().unwrap_or_default();
             Ok((id, key.to_owned()))
         };
-        std::thread::scope(|scope| {
-            let threads: Vec<_> =
-                (0..errand.nodes).map(|n| scope.spawn(move || one(NodeId(n)))).collect();
-            threads.into_iter().map(|thread| thread.join().expect("it does not panic")).collect()
-        })
+        threads::at_once((0..errand.nodes).map(NodeId).collect(), one).into_iter().collect()
     }
 
     fn spec(&self, errand: &Errand, prepared: &Prepared) -> Result<Value, EngineError> {

@@ -3,6 +3,7 @@
 use super::compose;
 use super::engine::{Engine, EngineError};
 use super::{CONTROLLER_LABEL, RUN_LABEL, SERVICES_LABEL};
+use crate::threads;
 use serde_json::Value;
 
 /// Removes the containers of a run, and lets services of others go on that it has killed or paused.
@@ -56,11 +57,5 @@ fn each(
     ids: &[String],
     act: impl Fn(&str) -> Result<(), EngineError> + Sync,
 ) -> Result<(), EngineError> {
-    let act = &act;
-    std::thread::scope(|scope| {
-        let threads: Vec<_> = ids.iter().map(|id| scope.spawn(move || act(id))).collect();
-        let ended = threads.into_iter().map(|thread| thread.join().expect("it does not panic"));
-        // All of them are waited for before the first error counts.
-        ended.collect::<Vec<_>>().into_iter().collect()
-    })
+    threads::at_once(ids.iter().map(String::as_str).collect(), act).into_iter().collect()
 }

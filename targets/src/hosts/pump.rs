@@ -4,6 +4,7 @@
 //! A session can do one thing at a time, so one thread does all of it and never waits for a single
 //! channel.
 
+use crate::threads;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use socket2::Socket;
 use ssh2::{Channel, Session};
@@ -57,7 +58,7 @@ impl Pump {
         }
         let mut pump = Self { session, wire, ways: Vec::new(), tunnel };
         pump.join(agent, lines.into())?;
-        std::thread::Builder::new().name("ssh".to_owned()).spawn(move || pump.run()).map(drop)
+        threads::try_spawn("ssh", move || pump.run())
     }
 
     fn join(&mut self, channel: Channel, socket: Socket) -> io::Result<()> {

@@ -19,6 +19,7 @@ use crate::environment::{Clock, Disk, EnvironmentError, NodeEvent, ProcessSeen};
 use crate::links::NodeId;
 use crate::node::{DISK_COMES, LOSES_POWER};
 use crate::protocol::Note;
+use crate::threads;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -226,11 +227,11 @@ impl Place for Container {
             pipes.map_err(|error| self.failed("start", &error))?;
         let file = self.folder.join("stderr.log");
         let (id, generation, desk) = (self.id, self.generation, Arc::clone(desk));
-        std::thread::spawn(move || copy_streams(output.body, stdout, stderr));
-        std::thread::spawn(move || read_status(status, id, generation, &desk));
-        std::thread::spawn(move || copy_stderr(log, &file));
+        threads::spawn("output", move || copy_streams(output.body, stdout, stderr));
+        threads::spawn("status", move || read_status(status, id, generation, &desk));
+        threads::spawn("stderr", move || copy_stderr(log, &file));
         // Nobody listens any more only if the cluster is being taken down.
-        std::thread::spawn(move || sender.send(waiting.exit_code()));
+        threads::spawn("exit", move || sender.send(waiting.exit_code()));
         self.exit = Some(exit);
         self.pid = self.state().pid;
         if let Some(disk) = &mut self.disk {

@@ -16,6 +16,7 @@ use crate::interfaces::Answer;
 use crate::links::NodeId;
 use crate::node::call::{CallError, Connection};
 use crate::system::System;
+use crate::threads;
 use checkers::history::Outcome;
 use nix::sched::{CloneFlags, setns};
 use std::io;
@@ -63,7 +64,7 @@ impl Asker {
             let (MemberChange::Add(node) | MemberChange::Remove(node)) = change;
             asker.desk.tell(node, NodeEvent::Members { change, result });
         };
-        let begun = std::thread::Builder::new().name("members".to_owned()).spawn(ask).map(drop);
+        let begun = threads::try_spawn("members", ask);
         if begun.is_err() {
             self.under_way.fetch_sub(1, Ordering::Relaxed);
         }

@@ -61,6 +61,7 @@ use crate::hosts::Hosts;
 use crate::links::{Endpoint, LinkMatrix, NodeId};
 use crate::seed::Seed;
 use crate::system::System;
+use crate::threads::at_once;
 use bridge::{Bridge, Joined};
 use checkers::sorting::SharedSort;
 use clock::Which;
@@ -640,15 +641,6 @@ fn chosen<'a>(
 ) -> Vec<(NodeId, &'a mut Box<dyn Place>)> {
     let all = (0..).map(NodeId).zip(places.iter_mut());
     all.filter(|(node, _)| nodes.contains(node)).collect()
-}
-
-/// Does something with all of them at the same time: an engine takes a while for each container.
-fn at_once<T: Send, R: Send>(all: Vec<T>, act: impl Fn(T) -> R + Sync) -> Vec<R> {
-    let act = &act;
-    std::thread::scope(|scope| {
-        let threads: Vec<_> = all.into_iter().map(|one| scope.spawn(move || act(one))).collect();
-        threads.into_iter().map(|thread| thread.join().expect("it does not panic")).collect()
-    })
 }
 
 fn make_folder(folder: &Path) -> Result<(), BuildError> {

@@ -1,7 +1,9 @@
 //! The thread that forks nodes, with mounts of their own if it has entered some.
 
+use crate::threads;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
+use std::any::Any;
 use std::io;
 use std::sync::mpsc::{Sender, channel, sync_channel};
 
@@ -17,7 +19,7 @@ impl Nursery {
     /// Starts the thread.
     pub(super) fn open() -> io::Result<Self> {
         let (sender, receiver) = channel::<Job>();
-        std::thread::Builder::new().name("nursery".to_owned()).spawn(move || {
+        threads::try_spawn("nursery", move || {
             while let Ok(job) = receiver.recv() {
                 job();
             }
@@ -30,11 +32,12 @@ impl Nursery {
         &self,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> io::Result<T> {
-        let (reply, answer) = sync_channel(1);
+        // One type of channel serves all jobs: the code of a channel is large.
+        let (reply, answer) = sync_channel::<Box<dyn Any + Send>>(1);
         let gone = || io::Error::other("the thread that forks nodes has died");
         // Nobody waits for the answer only if the controller is going down.
-        self.0.send(Box::new(move || drop(reply.send(job())))).map_err(|_| gone())?;
-        answer.recv().map_err(|_| gone())
+        self.0.send(Box::new(move || drop(reply.send(Box::new(job()))))).map_err(|_| gone())?;
+        Ok(*answer.recv().map_err(|_| gone())?.downcast().expect("it is what the job gave"))
     }
 
     /// Gives nodes a `/proc` of the enclosure. In the outer one a program finds somebody else under

@@ -21,6 +21,7 @@ use super::sys;
 use crate::environment::{Clock, Disk, EnvironmentError, NodeEvent, ProcessSeen};
 use crate::links::NodeId;
 use crate::node::LOSES_POWER;
+use crate::threads;
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns};
 use nix::sys::prctl;
@@ -340,11 +341,11 @@ impl Place for Node {
         let streams = stdout.zip(stderr).ok_or_else(|| self.failed("start", "it has no pipes"))?;
         let log = self.folder.join("stderr.log");
         let (id, generation, desk) = (self.id, self.generation, Arc::clone(desk));
-        let reader = |name: &str| std::thread::Builder::new().name(format!("{id} {name}"));
-        let threads = reader("status")
-            .spawn(move || read_status(streams.0, id, generation, &desk))
-            .and_then(|_| reader("stderr").spawn(move || copy_stderr(streams.1, &log)));
-        if let Err(error) = threads {
+        let status = move || read_status(streams.0, id, generation, &desk);
+        let stderr = move || copy_stderr(streams.1, &log);
+        let readers = threads::try_spawn(&format!("{id} status"), status)
+            .and_then(|()| threads::try_spawn(&format!("{id} stderr"), stderr));
+        if let Err(error) = readers {
             // A node that nobody listens to would block on its full pipe.
             self.kill()?;
             return Err(self.failed("start", &format!("no thread for its output: {error}")));

@@ -14,6 +14,7 @@
 
 use crate::environment::NodeEvent;
 use crate::protocol::Note;
+use crate::threads;
 use nix::poll::{PollFd, PollFlags, PollTimeout};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -122,8 +123,8 @@ impl Reporter {
 /// there to read.
 pub(super) fn standard_output() -> std::io::Result<StatusSink> {
     let (lines, waiting) = mpsc::sync_channel(LINES_WAITING_MAX);
-    std::thread::Builder::new().name("status".into()).spawn(move || write_lines(&waiting))?;
-    std::thread::Builder::new().name("controller".into()).spawn(await_the_controllers_end)?;
+    threads::try_spawn("status", move || write_lines(&waiting))?;
+    threads::try_spawn("controller", await_the_controllers_end)?;
     Ok(Box::new(move |status| lines.try_send(status).is_ok()))
 }
 

@@ -17,6 +17,7 @@ use crate::docker::compose;
 use crate::docker::engine::Engine;
 use crate::links::NodeId;
 use crate::remote_client::ClientOptions;
+use crate::threads;
 use checkers::history::{Datum, Op, Outcome};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -103,7 +104,7 @@ impl Client for CommandClient {
         let command = op.value.to_json().as_str().unwrap_or_default().to_owned();
         let (plan, (sender, ended)) = (Arc::clone(&self.plan), oneshot::channel());
         // It may go on when nobody waits any more: an engine cannot end a command.
-        std::thread::spawn(move || sender.send(plan.run(&command)));
+        threads::spawn("command", move || sender.send(plan.run(&command)));
         match timeout(self.options.op_timeout, ended).await {
             Ok(Ok(outcome)) => outcome,
             Ok(Err(_)) => Outcome::Info("the thread that waited for it died".into()),

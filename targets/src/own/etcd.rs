@@ -1,6 +1,7 @@
 //! How etcd is asked: by HTTP, in JSON, with keys and values in base64.
 
 use super::description::{Ask, Description, Ready, Request};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// The requests for a register.
@@ -36,7 +37,7 @@ pub(super) fn complete(description: &mut Description) {
     let Some(address) = etcd.take_if(|_| http.is_none()) else { return };
     *http = Some(address);
     for (f, said) in [("read", read), ("write", write), ("cas", cas)] {
-        let usual = || serde_json::from_value::<Request>(request(f)).expect("it is one");
+        let usual = || Request::deserialize(&request(f)).expect("it is one");
         said.get_or_insert_with(usual);
     }
     description.system.ready.get_or_insert(Ready::Request("GET /health".to_owned()));

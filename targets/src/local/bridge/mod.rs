@@ -21,6 +21,7 @@ use super::switch::Directory;
 use crate::docker::compose::Services;
 use crate::docker::engine::{Engine, EngineError};
 use crate::links::NodeId;
+use crate::threads;
 use serde_json::Value;
 use std::fs::File;
 use std::io::{self, BufRead};
@@ -104,7 +105,7 @@ impl Bridge {
                 std::thread::sleep(ASK_EVERY);
             }
         };
-        std::thread::spawn(move || within(file, waits));
+        threads::spawn("readiness", move || within(file, waits));
         let probe = probe.map_err(|error| format!("its network namespace: {error}"))?;
         Ok((probe, port))
     }
@@ -188,7 +189,7 @@ fn listen(engine: &Engine, services: &Services) -> Result<Receiver<String>, Engi
     let answer = engine.watch(&filters)?;
     let (sender, events) = channel();
     let (nodes, network) = (services.nodes.clone(), services.network.clone());
-    std::thread::spawn(move || {
+    threads::spawn("events", move || {
         for line in answer.body.lines().map_while(Result::ok) {
             let event: Value = serde_json::from_str(&line).unwrap_or(Value::Null);
             let id = event["Actor"]["ID"].as_str().unwrap_or_default();

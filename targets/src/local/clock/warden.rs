@@ -19,6 +19,7 @@ use super::memory::{Layout, Memory};
 use super::sys::calls::{self, Call};
 use super::{NodeClocks, shown_ns};
 use crate::local::sys::between_fork_and_exec;
+use crate::threads;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::prctl;
@@ -44,7 +45,7 @@ pub(super) fn follow(clocks: &Arc<NodeClocks>, command: &mut Command) -> io::Res
             Warden { clocks, listener }.watch();
         }
     };
-    std::thread::Builder::new().name("clock warden".to_owned()).spawn(watch).map(drop)
+    threads::try_spawn("clock warden", watch)
 }
 
 struct Warden {

@@ -18,6 +18,7 @@ mod undo;
 use super::nursery::{Nursery, enter_own_mounts};
 use crate::environment::Disk;
 use crate::node::DISK_SOURCE as SOURCE;
+use crate::threads;
 use fuser::{Config, Session, SessionACL};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns, unshare};
@@ -153,7 +154,7 @@ impl NodeDisk {
             let _ = Session::from_fd(server, device, SessionACL::All, Config::default())
                 .and_then(Session::run);
         };
-        std::thread::Builder::new().name("disk".to_owned()).spawn(serve).map(drop)
+        threads::try_spawn("disk", serve)
     }
 
     /// Takes the power from the disk of a node that is dead. What comes from it still is refused.

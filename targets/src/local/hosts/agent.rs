@@ -12,6 +12,7 @@ use crate::local::nursery::Nursery;
 use crate::local::output::NewsDesk;
 use crate::local::process::{self, Node, Place, Program};
 use crate::node::parse_status;
+use crate::threads;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use std::ffi::OsString;
 use std::io::{self, Read, Write};
@@ -61,7 +62,7 @@ pub fn serve(with_links: bool) -> Result<(), String> {
     let mut agent = Agent { helper, seat: None };
     say(&ready);
     // A service may take long to start again: the host is heard all the same.
-    std::thread::spawn(|| {
+    threads::spawn("beat", || {
         loop {
             std::thread::sleep(LEASE / BEATS);
             say(&Said::Here);
@@ -110,7 +111,7 @@ fn lock(connection: Option<&str>) -> Result<UnixListener, String> {
             let since = std::time::SystemTime::now();
             let text = format!("{user}, from {from}");
             let ear = listener.try_clone().map_err(refuse)?;
-            std::thread::spawn(move || {
+            threads::spawn("claim", move || {
                 for caller in ear.incoming().flatten() {
                     let ago = since.elapsed().unwrap_or_default().as_secs();
                     let _ = (&caller).write_all(format!("{text}, for {ago} s").as_bytes());

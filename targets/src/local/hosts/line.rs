@@ -5,6 +5,7 @@ use super::words::{Answer, BEATS, Order, Said, Told, write_line};
 use crate::hosts::LEASE;
 use crate::links::NodeId;
 use crate::local::output::NewsDesk;
+use crate::threads;
 use std::collections::HashMap;
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::net::UnixStream;
@@ -59,9 +60,10 @@ impl Line {
         let (out, state, next) = (Mutex::new(wire), Mutex::new(state), AtomicU64::new(0));
         let line = Arc::new(Self { name, out, state, next });
         let (listener, beater) = (Arc::downgrade(&line), Arc::downgrade(&line));
-        let thread = |name: &str| std::thread::Builder::new().name(format!("{node} {name}"));
-        thread("line").spawn(move || listen(ear, &listener, node, &desk, &log))?;
-        thread("beat").spawn(move || beat(&beater))?;
+        threads::try_spawn(&format!("{node} line"), move || {
+            listen(ear, &listener, node, &desk, &log)
+        })?;
+        threads::try_spawn(&format!("{node} beat"), move || beat(&beater))?;
         Ok(line)
     }
 

@@ -2,6 +2,7 @@
 
 use super::words::Arrival;
 use crate::local::probe::{PROBE_BYTES, Probe};
+use crate::threads;
 use nix::time::{ClockId, clock_gettime};
 use std::collections::BTreeSet;
 use std::io;
@@ -53,7 +54,7 @@ impl Probes {
                 heard.take(&probe, now_ns);
             }
         };
-        std::thread::Builder::new().name("probes".to_owned()).spawn(listen)?;
+        threads::try_spawn("probes", listen)?;
         Ok(Self { socket, me, heard })
     }
 

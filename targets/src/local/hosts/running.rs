@@ -14,6 +14,7 @@ use crate::links::NodeId;
 use crate::local::clock::Which;
 use crate::local::output::NewsDesk;
 use crate::local::process::Place;
+use crate::threads;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -122,7 +123,7 @@ impl Place for Service {
         desk.born(self.id, self.generation);
         let (id, generation, address, desk) =
             (self.id, self.generation, self.address, desk.clone());
-        std::thread::spawn(move || {
+        threads::spawn("readiness", move || {
             while Arc::strong_count(&desk) > 1 {
                 if TcpStream::connect_timeout(&address, LOOK_EVERY * 10).is_ok() {
                     desk.add(id, generation, NodeEvent::Serving);
