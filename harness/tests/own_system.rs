@@ -38,12 +38,7 @@ fn main() -> ExitCode {
         }
         good
     };
-    // Hunts take most of the time, each on one core.
-    let (one, other) = TRIALS.split_at(TRIALS.len() - 1);
-    let all_good = std::thread::scope(|scope| {
-        let other = scope.spawn(|| other.iter().filter(|trial| !good(trial)).count());
-        one.iter().filter(|trial| !good(trial)).count() + other.join().unwrap_or(1) == 0
-    });
+    let all_good = !targets::threads::at_once(TRIALS.iter().collect(), good).contains(&false);
     if all_good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 

@@ -38,21 +38,3 @@ pub fn target(name: &str) -> Option<&'static Target> {
 pub fn example() -> &'static Target {
     TARGETS.iter().max_by_key(|target| target.bugs.len()).expect("there are targets")
 }
-
-#[cfg(test)]
-mod tests {
-    use super::TARGETS;
-
-    #[test]
-    fn targets_are_listed_by_name_and_their_options_and_bugs_have_different_names() {
-        assert!(TARGETS.is_sorted_by(|one, other| one.name < other.name));
-        for target in TARGETS {
-            let mut names: Vec<_> = target.options.iter().map(|option| option.name).collect();
-            names.extend(target.bugs.iter().map(|bug| bug.name));
-            let all = names.len();
-            names.sort_unstable();
-            names.dedup();
-            assert_eq!(names.len(), all, "{}", target.name);
-        }
-    }
-}

@@ -16,6 +16,7 @@
 //! counts for the type that it is called on, since the sources name no more than that.
 
 use proc_macro2::{TokenStream, TokenTree};
+use rayon::prelude::*;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use syn::visit::{self, Visit};
 use syn::{Attribute, Item, UseTree};
@@ -145,9 +146,9 @@ impl Crate {
             path.split('/').filter(|part| *part != "lib").map(str::to_owned).collect()
         };
         let product = |path: &str| path != "main.rs" && !path.ends_with("tests.rs");
-        let files = files.into_iter().filter(|(path, _)| product(path));
+        let files: Vec<_> = files.into_iter().filter(|(path, _)| product(path)).collect();
         let mut sources: BTreeMap<Module, Source> =
-            files.map(|(path, text)| (module(path), Source::read(text))).collect();
+            files.into_par_iter().map(|(path, text)| (module(path), Source::read(text))).collect();
         let of_tests: Vec<Module> = sources
             .iter()
             .flat_map(|(module, source)| {

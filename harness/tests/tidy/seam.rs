@@ -58,11 +58,14 @@ fn no_other_file_names_a_system_or_a_workload() {
         if !file.contains("/src/") || file.ends_with("tests.rs") || file.starts_with("checkers/") {
             continue;
         }
+        let mentions = |name| text.contains(name) || text.contains(&module(name));
+        let targets: Vec<_> = TARGETS.iter().filter(|target| mentions(target.name)).collect();
+        let workloads: Vec<_> = WORKLOADS.iter().filter(|work| mentions(work.name)).collect();
         for (number, line) in product_code(&text) {
             let mut complain = |kind, name| {
                 complaints.push(format!("{file}:{number}: names the {kind} {name}"));
             };
-            for target in TARGETS {
+            for target in &targets {
                 let own = file.starts_with(&format!("{SYSTEMS}/{}/", module(target.name)));
                 let says = line.contains(&format!("\"{}\"", target.name))
                     || takes_from(line, &module(target.name));
@@ -70,7 +73,7 @@ fn no_other_file_names_a_system_or_a_workload() {
                     complain("system", target.name);
                 }
             }
-            for workload in WORKLOADS {
+            for workload in &workloads {
                 // Most of their names are ordinary words, so a word alone proves nothing.
                 let says = takes_from(line, &format!("bundled::{}", module(workload.name)))
                     || takes_from(line, &format!("workloads::{}", module(workload.name)))

@@ -4,6 +4,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may panic, its helpers too")]
 
+mod catalogue;
 mod node_disk;
 mod node_network;
 mod node_support;

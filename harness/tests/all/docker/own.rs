@@ -27,7 +27,8 @@ impl Image {
 print("py=" + os.path.realpath(sys.executable), "lib=" + s.get_path("stdlib"))')
             needs=$( (ldd "$py"; ldd "$lib"/lib-dynload/*.so) 2>/dev/null | grep -o '/[^ :]*\.so[^ :]*' |
                 grep -v "^$lib" | sort -u)
-            tar -ch --exclude=__pycache__ --exclude=site-packages --exclude=test \
+            tar -ch --exclude='*.opt-?.pyc' --exclude=site-packages --exclude=test \
+                --exclude=idlelib --exclude=ensurepip --exclude=lib2to3 --exclude=tkinter \
                 --exclude='config-*' "$py" $needs "$lib" 2>/dev/null | docker import - "$0" >&2
             printf %s "$py""#;
         let made = Command::new("sh").args(["-c", script, &name]).stdin(Stdio::null()).output();

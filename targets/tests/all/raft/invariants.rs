@@ -12,8 +12,8 @@ use targets::raft::{Command, Entry, Index, Raft, Term};
 #[derive(Default)]
 pub(crate) struct Invariants {
     leaders: BTreeMap<Term, NodeId>,
-    /// Every entry that any log held.
-    written: BTreeMap<(Index, Term), Command>,
+    /// Every entry that any log held, by its index.
+    written: Vec<Vec<Entry>>,
     /// The committed log, from index one.
     committed: Vec<Entry>,
     /// A model of the state machine after each committed entry.
@@ -42,10 +42,16 @@ impl Invariants {
     fn check_node(&mut self, node: NodeId, raft: &Raft) -> Option<String> {
         for index in raft.commit() + 1..=raft.last().index {
             let entry = raft.entry(index)?;
-            let key = (index, entry.term);
-            let known = self.written.entry(key).or_insert_with(|| entry.command.clone());
-            if *known != entry.command {
-                return Some(format!("{node}: two entries {key:?}: {known:?} and {entry:?}"));
+            while self.written.len() <= index as usize {
+                self.written.push(Vec::new());
+            }
+            let written = &mut self.written[index as usize];
+            match written.iter().find(|known| known.term == entry.term) {
+                Some(known) if known.command != entry.command => {
+                    return Some(format!("{node}: two entries: {known:?} and {entry:?}"));
+                }
+                Some(_) => {}
+                None => written.push(entry.clone()),
             }
         }
         // A restarted node begins again at its snapshot.
