@@ -68,7 +68,12 @@ pub trait StateMachine: Clone + Debug + Send + 'static {
 
 /// The data of one copy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Store {
+#[serde(transparent)]
+pub struct Store(Box<Data>);
+
+/// It is in a box because every message and record is as large as the snapshot that it may hold.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Data {
     registers: BTreeMap<i64, i64>,
     lists: BTreeMap<i64, Vec<i64>>,
     sets: BTreeMap<i64, BTreeSet<i64>>,
@@ -84,10 +89,10 @@ impl Store {
     pub fn apply(&mut self, request: &Request) -> Reply {
         match request {
             Request::Kv(KvRequest::Write { key, value }) => {
-                self.registers.insert(*key, *value);
+                self.0.registers.insert(*key, *value);
                 Reply::Done
             }
-            Request::Kv(KvRequest::Cas { key, from, to }) => match self.registers.get_mut(key) {
+            Request::Kv(KvRequest::Cas { key, from, to }) => match self.0.registers.get_mut(key) {
                 Some(value) if value == from => {
                     *value = *to;
                     Reply::Done
@@ -98,31 +103,31 @@ impl Store {
                 Reply::Value(Value::List(steps.iter().map(|step| self.step(*step)).collect()))
             }
             Request::Set(SetRequest::Add { key, element }) => {
-                self.sets.entry(*key).or_default().insert(*element);
+                self.0.sets.entry(*key).or_default().insert(*element);
                 Reply::Done
             }
             Request::Counter(CounterRequest::Add { key, by }) => {
-                let sum = self.counters.entry(*key).or_default();
+                let sum = self.0.counters.entry(*key).or_default();
                 *sum = sum.saturating_add(*by);
                 Reply::Done
             }
             Request::Queue(QueueRequest::Enqueue { key, value }) => {
-                self.queues.entry(*key).or_default().push_back(*value);
+                self.0.queues.entry(*key).or_default().push_back(*value);
                 Reply::Done
             }
             Request::Queue(QueueRequest::Dequeue { key }) => {
-                let first = self.queues.get_mut(key).and_then(VecDeque::pop_front);
+                let first = self.0.queues.get_mut(key).and_then(VecDeque::pop_front);
                 Reply::Value(first.into())
             }
             Request::Log(LogRequest::Append { key, value }) => {
-                let log = self.logs.entry(*key).or_default();
+                let log = self.0.logs.entry(*key).or_default();
                 log.push(*value);
                 Reply::Value(Value::Int(log.len() as i64 - 1))
             }
-            Request::Lock(request) => self.locks.apply(request),
+            Request::Lock(request) => self.0.locks.apply(request),
             Request::Ids(IdsRequest) => {
-                self.last_id += 1;
-                Reply::Value(Value::Int(self.last_id))
+                self.0.last_id += 1;
+                Reply::Value(Value::Int(self.0.last_id))
             }
             other => self.look(other),
         }
@@ -131,19 +136,19 @@ impl Store {
     /// The answer to a request that changes nothing. Every other one is refused.
     pub fn look(&self, request: &Request) -> Reply {
         Reply::Value(match request {
-            Request::Kv(KvRequest::Read { key }) => self.registers.get(key).copied().into(),
+            Request::Kv(KvRequest::Read { key }) => self.0.registers.get(key).copied().into(),
             Request::Txn(TxnRequest(steps)) if request.only_looks() => {
                 Value::List(steps.iter().map(|step| step.done(self.read(step.key()))).collect())
             }
             Request::Set(SetRequest::Read { key }) => {
-                let elements = self.sets.get(key).into_iter().flatten();
+                let elements = self.0.sets.get(key).into_iter().flatten();
                 Value::List(elements.map(|element| Value::Int(*element)).collect())
             }
             Request::Counter(CounterRequest::Read { key }) => {
-                Value::Int(self.counters.get(key).copied().unwrap_or_default())
+                Value::Int(self.0.counters.get(key).copied().unwrap_or_default())
             }
             Request::Log(LogRequest::Poll { key, from }) => {
-                let log = self.logs.get(key).map_or(&[][..], Vec::as_slice);
+                let log = self.0.logs.get(key).map_or(&[][..], Vec::as_slice);
                 let begin = usize::try_from(*from).unwrap_or_default().min(log.len());
                 let next = log[begin..].iter().take(POLL_MAX).zip(begin as i64..);
                 let entry = |(value, offset): (&i64, i64)| {
@@ -157,46 +162,46 @@ impl Store {
 
     /// Who wants which lock.
     pub fn locks(&self) -> &LockQueues {
-        &self.locks
+        &self.0.locks
     }
 
     /// What these keys hold, as registers and as lists.
     pub fn part(&self, keys: impl Iterator<Item = i64>) -> Self {
         let mut part = Self::default();
         for key in keys {
-            part.registers.extend(self.registers.get(&key).map(|value| (key, *value)));
-            part.lists.extend(self.lists.get(&key).map(|list| (key, list.clone())));
+            part.0.registers.extend(self.0.registers.get(&key).map(|value| (key, *value)));
+            part.0.lists.extend(self.0.lists.get(&key).map(|list| (key, list.clone())));
         }
         part
     }
 
     /// Takes away what some keys hold, as registers and as lists.
     pub fn split_off(&mut self, is_taken: impl Fn(i64) -> bool) -> Self {
-        let registers = self.registers.extract_if(.., |key, _| is_taken(*key)).collect();
-        let lists = self.lists.extract_if(.., |key, _| is_taken(*key)).collect();
-        Self { registers, lists, ..Self::default() }
+        let registers = self.0.registers.extract_if(.., |key, _| is_taken(*key)).collect();
+        let lists = self.0.lists.extract_if(.., |key, _| is_taken(*key)).collect();
+        Self(Box::new(Data { registers, lists, ..Data::default() }))
     }
 
     /// Puts such a part in the place of what its keys held.
     pub fn absorb(&mut self, part: Self) {
-        self.registers.extend(part.registers);
-        self.lists.extend(part.lists);
+        self.0.registers.extend(part.0.registers);
+        self.0.lists.extend(part.0.lists);
     }
 
     fn step(&mut self, step: Micro) -> Value {
         match step {
             Micro::Read(key) => return step.done(self.read(key)),
-            Micro::Write(key, value) => _ = self.registers.insert(key, value),
-            Micro::Append(key, value) => self.lists.entry(key).or_default().push(value),
+            Micro::Write(key, value) => _ = self.0.registers.insert(key, value),
+            Micro::Append(key, value) => self.0.lists.entry(key).or_default().push(value),
         }
         step.done(Value::Nil)
     }
 
     /// What a transaction reads: a key is a register or a list, as it was used.
     fn read(&self, key: i64) -> Value {
-        match self.lists.get(&key) {
+        match self.0.lists.get(&key) {
             Some(list) => Value::List(list.iter().map(|value| Value::Int(*value)).collect()),
-            None => self.registers.get(&key).copied().into(),
+            None => self.0.registers.get(&key).copied().into(),
         }
     }
 }
@@ -218,11 +223,11 @@ impl StateMachine for Store {
     }
 
     fn size(&self) -> usize {
-        let lists = self.lists.values().chain(self.logs.values()).map(Vec::len);
-        let sets = self.sets.values().map(BTreeSet::len);
-        let queues = self.queues.values().map(VecDeque::len);
+        let lists = self.0.lists.values().chain(self.0.logs.values()).map(Vec::len);
+        let sets = self.0.sets.values().map(BTreeSet::len);
+        let queues = self.0.queues.values().map(VecDeque::len);
         let elements: usize = lists.chain(sets).chain(queues).sum();
-        self.registers.len() + self.counters.len() + self.locks.size() + elements
+        self.0.registers.len() + self.0.counters.len() + self.0.locks.size() + elements
     }
 
     fn dump(&self) -> Self {
@@ -236,7 +241,7 @@ impl StateMachine for Store {
     fn decide_early(&self, request: Request) -> Result<Request, Reply> {
         match request {
             Request::Kv(KvRequest::Cas { key, from, to }) => {
-                if self.registers.get(&key) == Some(&from) {
+                if self.0.registers.get(&key) == Some(&from) {
                     Ok(Request::Kv(KvRequest::Write { key, value: to }))
                 } else {
                     Err(Reply::Refused("mismatch".into()))

@@ -85,6 +85,7 @@ pub fn play(
     engine.hear(news);
     let scheduler = case.scheduler()?;
     let mut stage = Stage {
+        wake_ms: engine.wake_simulated_ms(),
         engine,
         main_ns: if scheduler.is_prepared() { u64::MAX } else { 0 },
         scheduler,
@@ -126,6 +127,8 @@ fn bring_up(world: &mut dyn Simulation, elects: bool) -> Result<Vec<NodeNews>, F
 /// A run in progress.
 struct Stage<'a> {
     engine: Engine<Box<dyn Simulation>>,
+    /// When the engine wants to be polled. That changes far less often than it is needed.
+    wake_ms: Option<u64>,
     scheduler: Scheduler,
     recorder: Recorder,
     /// The world's time when the run began.
@@ -209,10 +212,7 @@ impl Stage<'_> {
 
     /// Lets time pass until something happens, at most until then.
     fn advance(&mut self, until_ns: u64) {
-        let wake_ns = self
-            .engine
-            .wake_simulated_ms()
-            .map_or(u64::MAX, |ms| self.main_ns.saturating_add(ms * MS));
+        let wake_ns = self.wake_ms.map_or(u64::MAX, |ms| self.main_ns.saturating_add(ms * MS));
         let until_ns = until_ns.min(wake_ns);
         let world_ns = self.start_ns.saturating_add(until_ns);
         match self.engine.environment_mut().advance(world_ns) {
@@ -262,6 +262,7 @@ impl Stage<'_> {
                 self.scheduler.set_leader(leader);
             }
         }
+        self.wake_ms = self.engine.wake_simulated_ms();
     }
 
     fn phase(&mut self, phase: Phase, name: &'static str) {

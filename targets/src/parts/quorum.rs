@@ -1,5 +1,10 @@
 //! Majorities: any two of them have a node in common.
 
+use smallvec::SmallVec;
+
+/// One value for each node. Clusters of the usual sizes need no allocation.
+pub(crate) type PerNode<T> = SmallVec<[T; 8]>;
+
 /// How many of so many nodes make a majority.
 pub fn majority(nodes: usize) -> usize {
     nodes / 2 + 1
@@ -7,11 +12,12 @@ pub fn majority(nodes: usize) -> usize {
 
 /// The largest value that a majority has reached: this node and all others, with one value each.
 pub fn reached<T: Ord + Copy>(mine: T, others: impl Iterator<Item = T>) -> T {
-    reached_among(others.chain([mine]).collect())
+    reached_among(others.chain([mine]))
 }
 
 /// The same, of one value for each node that votes.
-pub fn reached_among<T: Ord + Copy>(mut values: Vec<T>) -> T {
+pub fn reached_among<T: Ord + Copy>(values: impl Iterator<Item = T>) -> T {
+    let mut values: PerNode<T> = values.collect();
     values.sort_unstable();
     values[values.len() - majority(values.len())]
 }

@@ -12,6 +12,7 @@ use super::speech::Speech;
 use crate::links::NodeId;
 use crate::protocol::{Context, Effect, Input, Protocol};
 use crate::service::Service;
+use crate::vec_map::VecMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::any::Any;
 use std::fmt;
@@ -135,7 +136,8 @@ impl<P: Service + Send + 'static> Kind for Config<P> {
         let records =
             records.into_iter().map(|parcel| parcel.look::<P::Record>().clone()).collect();
         let protocol = P::recover(me, self.0.clone(), records);
-        Boxed(Box::new(Live { protocol, timers: Vec::new(), effects: Vec::new() }))
+        let timers = TimerNumbers { timers: Vec::new(), numbers: VecMap::new() };
+        Boxed(Box::new(Live { protocol, timers, effects: Vec::new() }))
     }
 
     fn reads_wall_clock(&self) -> bool {
@@ -146,8 +148,7 @@ impl<P: Service + Send + 'static> Kind for Config<P> {
 /// A node that runs.
 struct Live<P: Protocol> {
     protocol: P,
-    /// The timers that it has set so far.
-    timers: Vec<P::Timer>,
+    timers: TimerNumbers<P::Timer>,
     /// Empty between two steps.
     effects: Vec<Effect<P>>,
 }
@@ -158,11 +159,18 @@ impl<P: Service + Send> Steps for Live<P> {
             Input::Start => Input::Start,
             Input::Message { from, message } => Input::Message { from, message: message.open() },
             Input::Request { id, request } => Input::Request { id, request: request.open() },
-            Input::Timer(number) => Input::Timer(self.timers[number]),
+            Input::Timer(number) => Input::Timer(self.timers.timers[number]),
         };
         self.protocol.step(context, input, &mut self.effects);
-        let timers = &mut self.timers;
-        effects.extend(self.effects.drain(..).map(|effect| packed(effect, timers)));
+        for effect in self.effects.drain(..) {
+            // Most effects are messages, and these are written straight to their place.
+            if let Effect::Send { to, message } = effect {
+                let message = Parcel::new(message);
+                effects.extend(std::iter::once_with(|| Effect::Send { to, message }));
+            } else {
+                effects.push(packed(effect, &mut self.timers));
+            }
+        }
     }
 
     fn describe(&self) -> String {
@@ -170,16 +178,28 @@ impl<P: Service + Send> Steps for Live<P> {
     }
 
     fn timer(&self, number: usize) -> String {
-        format!("{:?}", self.timers[number])
+        format!("{:?}", self.timers.timers[number])
     }
 }
 
-fn packed<P: Protocol>(effect: Effect<P>, timers: &mut Vec<P::Timer>) -> Effect<Boxed> {
-    let all = |records: Vec<P::Record>| records.into_iter().map(Parcel::new).collect();
+/// The timers that a node has set so far. It may set a new one for each request.
+struct TimerNumbers<T> {
+    timers: Vec<T>,
+    numbers: VecMap<T, usize>,
+}
+
+#[inline]
+fn packed<P: Protocol>(effect: Effect<P>, known: &mut TimerNumbers<P::Timer>) -> Effect<Boxed> {
+    let all = |records: Vec<P::Record>| {
+        // To collect would keep the larger memory of the records, or shrink it.
+        let mut parcels = Vec::with_capacity(records.len());
+        parcels.extend(records.into_iter().map(Parcel::new));
+        parcels
+    };
     let mut number = |timer| {
-        timers.iter().position(|set| *set == timer).unwrap_or_else(|| {
-            timers.push(timer);
-            timers.len() - 1
+        *known.numbers.entry(timer).or_insert_with(|| {
+            known.timers.push(timer);
+            known.timers.len() - 1
         })
     };
     match effect {

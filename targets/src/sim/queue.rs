@@ -81,9 +81,16 @@ impl PartialEq for Due {
 
 impl Eq for Due {}
 
+/// To plan moves at most so many things.
+const SOON_MAX: usize = 32;
+
 /// Everything that is planned.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
+    /// Arrivals and ends of work, the earliest last. They are few at a time and come up soon: in
+    /// the heap each would rise past all timers.
+    soon: Vec<Due>,
+    /// All the rest.
     heap: BinaryHeap<Due>,
     last: Ticket,
 }
@@ -92,12 +99,26 @@ impl Queue {
     /// Plans something.
     pub(super) fn plan(&mut self, at_ns: u64, what: What) -> Ticket {
         self.last += 1;
-        self.heap.push(Due { at_ns, ticket: self.last, what });
+        let due = Due { at_ns, ticket: self.last, what };
+        if self.soon.len() < SOON_MAX && matches!(what, What::Arrival { .. } | What::Done { .. }) {
+            let mut at = self.soon.len();
+            self.soon.push(due);
+            while at > 0 && self.soon[at - 1].at_ns <= at_ns {
+                self.soon[at] = self.soon[at - 1];
+                at -= 1;
+            }
+            self.soon[at] = due;
+        } else {
+            self.heap.push(due);
+        }
         self.last
     }
 
     /// Takes out the next thing that happens at `until_ns` or before.
     pub(super) fn next(&mut self, until_ns: u64) -> Option<Due> {
+        if self.soon.last() > self.heap.peek() {
+            return self.soon.pop_if(|due| due.at_ns <= until_ns);
+        }
         if self.heap.peek()?.at_ns > until_ns {
             return None;
         }
@@ -115,16 +136,21 @@ mod tests {
         fn things_come_up_by_time_and_then_as_planned(
             times in prop::collection::vec(0_u64..9, 0..80),
         ) {
+            let what = |number| match number % 3 {
+                0 => What::Patience { caller: number },
+                _ => What::Arrival { flight: number },
+            };
             let mut queue = Queue::default();
             let mut planned: Vec<(u64, u32)> = Vec::new();
             for (caller, at_ns) in (0..).zip(times) {
-                queue.plan(at_ns, What::Patience { caller });
+                queue.plan(at_ns, what(caller));
                 planned.push((at_ns, caller));
             }
             planned.sort_unstable();
             for (at_ns, caller) in planned {
+                prop_assert!(at_ns == 0 || queue.next(at_ns - 1).is_none());
                 let due = queue.next(9).expect("as much comes up as was planned");
-                prop_assert_eq!((due.at_ns, due.what), (at_ns, What::Patience { caller }));
+                prop_assert_eq!((due.at_ns, due.what), (at_ns, what(caller)));
             }
             prop_assert!(queue.next(u64::MAX).is_none());
         }

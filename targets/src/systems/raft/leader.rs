@@ -145,16 +145,13 @@ impl<Q> Leadership<Q> {
         mine: T,
         of: impl Fn(&Peer) -> T,
     ) -> T {
-        let values: Vec<T> = voters
-            .iter()
-            .map(|voter| {
-                if *voter == me {
-                    mine
-                } else {
-                    of(self.peers.get(voter).expect("every voter is a peer of the leader"))
-                }
-            })
-            .collect();
+        let values = voters.iter().map(|voter| {
+            if *voter == me {
+                mine
+            } else {
+                of(self.peers.get(voter).expect("every voter is a peer of the leader"))
+            }
+        });
         reached_among(values)
     }
 

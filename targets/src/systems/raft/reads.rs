@@ -57,9 +57,9 @@ impl<M: Replicated> Replica<M> {
         let knows = self.may_read();
         loop {
             let Role::Leader(leadership) = &mut self.role else { return };
-            let answered = |peer: &Peer| peer.answered.map_or(0, |stamp| stamp.sequence);
-            let confirmed = leadership.majority(self.log.voters(), self.me, u64::MAX, answered);
             if let Some((after, reads)) = leadership.reads_confirming.take() {
+                let answered = |peer: &Peer| peer.answered.map_or(0, |stamp| stamp.sequence);
+                let confirmed = leadership.majority(self.log.voters(), self.me, u64::MAX, answered);
                 if !knows || confirmed <= after {
                     leadership.reads_confirming = Some((after, reads));
                     return;

@@ -24,6 +24,7 @@ use super::{
     RELEASE_EVERY_HEARTBEATS, RaftTimer, Replica, Replicated, Role,
 };
 use crate::links::NodeId;
+use crate::parts::quorum::PerNode;
 
 impl<M: Replicated> Replica<M> {
     /// Appends an entry of this term, sends it, and has it written at the same time.
@@ -316,6 +317,9 @@ impl<M: Replicated> Replica<M> {
     fn advance_commit(&mut self, step: &mut Step<'_, M>) {
         let Role::Leader(leadership) = &self.role else { return };
         let last = self.log.last().index;
+        if last <= self.commit {
+            return;
+        }
         let everywhere = match self.config.bug {
             Some(Bug::EarlyAck) => last,
             _ => leadership.majority(self.log.voters(), self.me, last, |peer| peer.matched),
@@ -332,10 +336,10 @@ impl<M: Replicated> Replica<M> {
     }
 
     /// The nodes that this leader sends entries to, in order.
-    fn peers(&self) -> Vec<NodeId> {
+    fn peers(&self) -> PerNode<NodeId> {
         match &self.role {
             Role::Leader(leadership) => leadership.peers.keys().copied().collect(),
-            Role::Follower | Role::PreCandidate(_) | Role::Candidate(_) => Vec::new(),
+            Role::Follower | Role::PreCandidate(_) | Role::Candidate(_) => PerNode::new(),
         }
     }
 
