@@ -61,7 +61,7 @@ impl Line {
         let line = Arc::new(Self { name, out, state, next });
         let (listener, beater) = (Arc::downgrade(&line), Arc::downgrade(&line));
         threads::try_spawn(&format!("{node} line"), move || {
-            listen(ear, &listener, node, &desk, &log)
+            listen(ear, &listener, node, &desk, &log);
         })?;
         threads::try_spawn(&format!("{node} beat"), move || beat(&beater))?;
         Ok(line)
