@@ -17,6 +17,7 @@ mod recording;
 mod table;
 #[cfg(test)]
 mod tests;
+mod transfers;
 
 pub use model::{DataModel, WriteOrder};
 pub use table::count_lost_in_table;

@@ -1,5 +1,6 @@
 //! What each kind of object holds, and which acknowledged writes its contents lack.
 
+use super::transfers::{self, Transfer};
 use crate::history::Datum;
 use rustc_hash::FxHashSet;
 use serde_json::Value as Json;
@@ -241,7 +242,38 @@ impl KeyWrites {
                 _ => 0,
             }))
         });
-        Some(Loss { count: counts.max()?, writes: Vec::new() })
+        let count = match counts.max()? {
+            0 => usize::from(!self.may_explain_balances(before, after)?),
+            count => count,
+        };
+        Some(Loss { count, writes: Vec::new() })
+    }
+
+    /// Whether the acknowledged transfers and some of the others lead to these balances. Nothing if
+    /// the total or the accounts have changed, which the bank's own checker reports.
+    fn may_explain_balances(
+        &self,
+        before: &BTreeMap<i64, i64>,
+        after: &BTreeMap<i64, i64>,
+    ) -> Option<bool> {
+        let accounts: Vec<i64> = before.keys().copied().collect();
+        let change_of =
+            |account| Some(i128::from(*after.get(account)?) - i128::from(before[account]));
+        let mut change: Vec<i128> = accounts.iter().map(change_of).collect::<Option<_>>()?;
+        let mut indeterminate = Vec::new();
+        for write in &self.all {
+            let Effect::Transfer { from, to, amount } = write.effect else { continue };
+            let (from, to) =
+                (accounts.binary_search(&from).ok()?, accounts.binary_search(&to).ok()?);
+            let amount = i128::from(amount);
+            if write.ok_index.is_some() {
+                change[from] += amount;
+                change[to] -= amount;
+            } else {
+                indeterminate.push(Transfer { from, to, amount });
+            }
+        }
+        (change.iter().sum::<i128>() == 0).then(|| transfers::may_explain(indeterminate, change))
     }
 
     /// The fewest acknowledged amounts whose absence explains a sum, whatever became of the

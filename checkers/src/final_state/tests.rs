@@ -45,6 +45,7 @@ fn run(operations: &str) -> Builder {
 fn lost_writes_are_counted_in_every_data_model() {
     use DataModel as M;
     let bank = r#"read null {"0":9,"1":9}; transfer {"from":0,"to":1,"amount":4}"#;
+    let open = r#"transfer {"from":1,"to":0,"amount":7} ?"#;
     let appends = r#"txn [["append",1,1],["append",2,1]]; txn [["append",1,2]]"#;
     for (model, operations, lost) in [
         (M::Register, "write 1; write 2; cas [2,3]; |; read null 3", 0),
@@ -68,6 +69,8 @@ fn lost_writes_are_counted_in_every_data_model() {
         (M::Queue, "enqueue 1; |; dequeue null null; dequeue null ?", 1),
         (M::Bank, &format!(r#"{bank}; |; read null {{"0":5,"1":13}}"#), 0),
         (M::Bank, &format!(r#"{bank}; |; read null {{"0":9,"1":9}}"#), 1),
+        (M::Bank, &format!(r#"{bank}; {open}; |; read null {{"0":12,"1":6}}"#), 0),
+        (M::Bank, &format!(r#"{bank}; {open}; |; read null {{"0":9,"1":9}}"#), 1),
         (M::Transactions, &format!(r#"{appends}; |; txn [["r",1,null]] [["r",1,[1]]]"#), 1),
         (M::Transactions, r#"txn [["w",1,1],["w",1,2]]; |; txn [["r",1,null]] [["r",1,2]]"#, 0),
     ] {

@@ -34,6 +34,7 @@ const MATRIX: &str = "
     loses-late-writes   program    txn        serializable  durability
     loses-late-writes   http       kv         sequential    durability
     loses               maelstrom  set        -             durability
+    loses               program    bank       -             durability
     lags                maelstrom  set        -             -
     correct             maelstrom  broadcast  -             -
     correct             maelstrom  counter    -             -
