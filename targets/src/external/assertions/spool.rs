@@ -2,8 +2,9 @@
 //!
 //! Some SDKs truncate their file when a program starts, so a restarted node, or the second program
 //! of a script, would erase the failures before it. Each writer therefore gets a file of its own
-//! under the same name: a lease holds its `open` until a new file has taken the name. Where the
-//! file system has no leases, writers share a file, which is read often.
+//! under the same name: a lease holds its `open` until a new file has taken the name. Writers that
+//! arrive together are made to repeat their `open`. Where the file system has no leases, writers share
+//! a file, which is read often.
 
 use super::output::{FALLBACK_FILE, SDK_FILE};
 use super::records::Findings;
@@ -27,6 +28,12 @@ const KEPT_AT_LEAST: Duration = Duration::from_secs(1);
 
 /// How many replaced files of one name stay open. Beyond that, writers share a file.
 const REPLACED_MAX: usize = 64;
+
+/// How long writers that opened a file together may take to turn to the next one.
+const TURNED_WITHIN: Duration = Duration::from_secs(1);
+
+const SHARED_FILE: &str = "programs that started together shared the file of their assertions, and \
+                           may have overwritten each other; start them one after the other";
 
 /// Reads on a thread of its own, until it is dropped.
 #[derive(Debug)]
@@ -130,6 +137,8 @@ struct Spool {
     /// Whether the file system has leases, and new files can be created.
     can_replace: bool,
     replaced: Vec<(File, Tail, Instant)>,
+    /// Whether several writers are known to have opened one file since the last read.
+    is_shared: bool,
 }
 
 impl Spool {
@@ -148,7 +157,8 @@ impl Spool {
             }
         };
         let current = (current, Tail::default());
-        let mut spool = Self { directory, name, current, can_replace, replaced: Vec::new() };
+        let (replaced, is_shared) = (Vec::new(), false);
+        let mut spool = Self { directory, name, current, can_replace, replaced, is_shared };
         spool.replace_if_opened()?;
         Ok(spool)
     }
@@ -167,6 +177,7 @@ impl Spool {
         if !self.can_replace || sys::is_leased(&self.current.0) {
             return Ok(());
         }
+        self.is_shared |= self.replaced.len() >= REPLACED_MAX;
         let replaced = (self.replaced.len() < REPLACED_MAX).then(|| self.replace());
         if !matches!(replaced, Some(Ok(()))) {
             // The writer goes on in any case.
@@ -178,6 +189,10 @@ impl Spool {
     fn replace(&mut self) -> io::Result<()> {
         let (fresh, _) = Self::create(&self.directory, self.name)?;
         renameat(&self.directory, temporary(self.name).as_str(), &self.directory, self.name)?;
+        // Only the SDKs write without appending.
+        if self.name == SDK_FILE {
+            self.is_shared |= !send_writers_to_new_file(&self.current.0);
+        }
         self.switch_to(fresh);
         Ok(())
     }
@@ -212,6 +227,9 @@ impl Source for Spool {
             // Writers share the file from now on.
             self.can_replace = false;
         }
+        if std::mem::take(&mut self.is_shared) && self.name == SDK_FILE {
+            findings.note_unchecked(SHARED_FILE);
+        }
         self.current.1.read(&self.current.0, findings);
         self.replaced.retain_mut(|(file, tail, since)| {
             // A lease is granted only if no writer is left.
@@ -231,6 +249,23 @@ impl Source for Spool {
         }
         // The details of assertions may hold secrets, which a stored run must not.
         let _ = unlinkat(&self.directory, self.name, UnlinkatFlags::NoRemoveDir);
+    }
+}
+
+/// Leaves one of the writers that wait for a file which has lost its name, and makes the others open
+/// the name again. Says whether that worked.
+pub(super) fn send_writers_to_new_file(file: &File) -> bool {
+    let began = Instant::now();
+    loop {
+        // A writer that found the old name just in time needs a moment to begin waiting.
+        std::thread::sleep(Duration::from_millis(1));
+        let writers = sys::waiting_writers(file);
+        if writers.len() <= 1 || began.elapsed() > TURNED_WITHIN {
+            return writers.len() <= 1;
+        }
+        for writer in &writers[1..] {
+            sys::restart_system_call(writer);
+        }
     }
 }
 

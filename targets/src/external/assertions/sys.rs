@@ -5,6 +5,8 @@ use nix::libc;
 use nix::sys::signal::{SigSet, Signal};
 use std::fs::File;
 use std::os::fd::AsRawFd;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// Ignored by default, unlike `SIGIO`, so it is harmless if it reaches another thread.
@@ -38,6 +40,36 @@ pub(super) fn is_leased(file: &File) -> bool {
 pub(super) fn release(file: &File) {
     // SAFETY: the call takes numbers only.
     unsafe { libc::fcntl(file.as_raw_fd(), libc::F_SETLEASE, libc::F_UNLCK) };
+}
+
+/// The directories in `/proc` of the processes whose `open` waits for the lease on this file. The
+/// numbers there may be those of an outer PID namespace.
+pub(super) fn waiting_writers(file: &File) -> Vec<PathBuf> {
+    let (Ok(metadata), Ok(holder)) = (file.metadata(), std::fs::read_link("/proc/self")) else {
+        return Vec::new();
+    };
+    let locks = std::fs::read_to_string("/proc/locks").unwrap_or_default();
+    // `1: LEASE BREAKING READ 12 fe:00:345 0 EOF` is followed by `1: -> LEASE BREAKER WRITE 67 ...`.
+    let inode = format!(":{}", metadata.ino());
+    let is_ours = |words: &Vec<&str>| {
+        matches!(words[..], [_, "LEASE", _, _, pid, id, ..]
+            if Path::new(pid) == holder && id.ends_with(&inode))
+    };
+    let lines = locks.lines().map(|line| line.split_ascii_whitespace().collect::<Vec<_>>());
+    let following = lines.skip_while(|words| !is_ours(words)).skip(1);
+    let waiting = following.take_while(|words| words.get(1) == Some(&"->"));
+    waiting.filter_map(|words| Some(Path::new("/proc").join(words.get(5)?))).collect()
+}
+
+/// Makes a Go program repeat the system call that it waits in: its runtime handles this signal and
+/// restarts the call. Other programs ignore it.
+pub(super) fn restart_system_call(process: &Path) {
+    let Ok(process) = File::open(process) else { return };
+    let no_details = std::ptr::null::<libc::siginfo_t>();
+    // SAFETY: the call takes numbers, and a pointer that may be null.
+    unsafe {
+        libc::syscall(libc::SYS_pidfd_send_signal, process.as_raw_fd(), libc::SIGURG, no_details, 0)
+    };
 }
 
 /// Keeps the signals of broken leases for [`wait_for_writer`] on the calling thread.

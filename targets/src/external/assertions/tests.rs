@@ -1,14 +1,17 @@
 //! Assertions reach the verdict however programs open and write their files.
 
-use super::output::{FALLBACK_FILE, SDK_FILE};
+use super::output::{FALLBACK_FILE, OUTPUT_FILE, SDK_FILE};
 use super::records::Findings;
 use super::services::output_files;
-use super::spool::Collector;
+use super::spool::{Collector, send_writers_to_new_file};
+use super::sys;
 use super::tail::Tail;
+use crate::prerequisite::{Prerequisite, require_command};
 use checkers::assertions::Finding;
 use serde_json::json;
 use std::fs::{self, File};
 use std::io::Write;
+use std::process::Command;
 
 fn record(kind: &str, hit: bool, must_hit: bool, condition: bool, message: &str) -> String {
     let assertion = json!({
@@ -69,6 +72,45 @@ fn a_program_that_truncates_the_file_erases_no_failure_of_another() {
         ["before the run", "first", "large", "late", "second"]
     );
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn go_programs_that_start_together_get_a_file_each() {
+    if !require_command(Prerequisite::Go, &["go", "version"]) {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let program = directory.path().join("writer");
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/assertions/writer.go");
+    assert!(
+        Command::new("go")
+            .arg("build")
+            .arg("-o")
+            .arg(&program)
+            .arg(source)
+            .status()
+            .unwrap()
+            .success()
+    );
+    // With a lease of this thread, the writers are sure to wait together.
+    let (file, fresh) = (directory.path().join(SDK_FILE), directory.path().join("fresh"));
+    for path in [&file, &fresh] {
+        fs::write(path, "").unwrap();
+    }
+    let leased = File::open(&file).unwrap();
+    assert!(sys::lease(&leased));
+    let start = |message| Command::new(&program).arg(message).env(OUTPUT_FILE, &file).spawn();
+    let writers = ["one", "two"].map(|message| start(message).unwrap());
+    while sys::waiting_writers(&leased).len() < 2 {
+        std::thread::yield_now();
+    }
+    fs::rename(&fresh, &file).unwrap();
+    assert!(send_writers_to_new_file(&leased));
+    sys::release(&leased);
+    assert!(writers.map(|mut writer| writer.wait().unwrap().success()) == [true; 2]);
+    let mut texts = [std::io::read_to_string(leased).unwrap(), fs::read_to_string(file).unwrap()];
+    texts.sort();
+    assert_eq!(texts, ["one\n", "two\n"]);
 }
 
 #[test]
