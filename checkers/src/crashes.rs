@@ -12,6 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The `f` of a note whose value is a log line that matches one of the user's patterns.
 pub const LOG_MATCH_NOTE: &str = "log-match";
 
+/// The `f` of a note which says that some of a node's output could not be searched for them.
+pub const LOG_GAP_NOTE: &str = "log-gap";
+
 /// Begins the text of a `died` note if only the connection to the node's host is known to be gone.
 pub const CONTACT_LOST: &str = "contact lost: ";
 
@@ -62,13 +65,18 @@ pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judg
         scan.note(history, index as usize);
     }
     scan.add_nodes_that_stayed_down(history);
-    let Scan { findings, expected, unreachable, .. } = scan;
+    let Scan { findings, expected, unreachable, unsearched, .. } = scan;
     let figures = vec![
         ("crashes".to_owned(), findings.len().to_string()),
         ("stops under disk faults".to_owned(), expected.to_string()),
     ];
     let verdict = if let Some(evidence) = evidence(history, &findings) {
         Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
+    } else if let Some(node) = unsearched {
+        let node = quoted(&node, LINE_CHARS_MAX);
+        let why =
+            format!("the log of {node} is too large to be searched whole; lower its log level");
+        Verdict::Unknown { why }
     } else if unreachable.is_empty() {
         Verdict::Valid
     } else {
@@ -89,6 +97,7 @@ struct Scan<'a> {
     findings: Vec<Finding>,
     expected: usize,
     unreachable: BTreeSet<String>,
+    unsearched: Option<String>,
 }
 
 impl Scan<'_> {
@@ -122,6 +131,9 @@ impl Scan<'_> {
                 let line = quoted(line.as_str().unwrap_or_default(), LINE_CHARS_MAX);
                 let what = format!("logged a line that matches a log pattern: {line}");
                 self.findings.push(Finding { index, node, what, log: None });
+            }
+            None if history.text(event.f) == LOG_GAP_NOTE => {
+                self.unsearched = event.node.map(|node| history.text(node).to_owned());
             }
             _ => {}
         }

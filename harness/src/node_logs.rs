@@ -1,10 +1,13 @@
 //! What the logs of nodes add to a history: the lines before a crash, and lines that match the
 //! user's patterns.
 
+use checkers::crashes::{LOG_GAP_NOTE, LOG_MATCH_NOTE};
 use regex::bytes::Regex;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use targets::environments::cluster::{LOG_GAP, LogWatch};
 use targets::links::NodeId;
 
 /// So much of the end of a log is searched for the cause of a crash.
@@ -17,7 +20,7 @@ const LINE_CHARS_MAX: usize = 190;
 /// A longer line is matched in pieces.
 const LINE_BYTES_MAX: u64 = 1 << 20;
 
-/// So many matching lines of one log are recorded.
+/// So many matching lines of one node are recorded.
 const MATCHES_MAX: usize = 3;
 
 /// Words of the line that says why a program ends. A stack trace often follows it.
@@ -66,41 +69,87 @@ fn shorten(line: &str) -> String {
     line.trim().chars().take(LINE_CHARS_MAX).collect()
 }
 
-/// The first lines of each log that match a pattern, with the name of their node.
-pub(crate) fn matches(
-    directory: &Path,
-    nodes: u8,
-    patterns: &[Regex],
-) -> io::Result<Vec<(String, String)>> {
-    let mut found = Vec::new();
-    for node in (0..nodes).map(NodeId).filter(|_| !patterns.is_empty()) {
-        for log in logs_of(directory, node) {
-            let lines = matching_lines(BufReader::new(File::open(log)?), patterns)?;
-            found.extend(lines.into_iter().map(|line| (node.to_string(), line)));
-        }
-    }
-    Ok(found)
+/// Searches the output of all nodes for the user's patterns.
+pub(crate) struct PatternSearch {
+    directory: PathBuf,
+    patterns: Vec<Regex>,
+    nodes: Vec<(NodeId, Arc<Mutex<Streamed>>, LogWatch)>,
 }
 
-fn matching_lines(mut log: impl BufRead, patterns: &[Regex]) -> io::Result<Vec<String>> {
-    let (mut found, mut line) = (Vec::new(), Vec::new());
+/// What was seen of a node's output while it was written, which its log may lack.
+#[derive(Default)]
+struct Streamed {
+    has_lines: bool,
+    matches: Vec<String>,
+}
+
+impl PatternSearch {
+    /// Begins before the nodes start. `directory` holds their directories.
+    pub(crate) fn start(directory: PathBuf, nodes: u8, patterns: Vec<Regex>) -> Self {
+        let watch = |node: NodeId| {
+            let streamed = Arc::new(Mutex::new(Streamed::default()));
+            let (shared, patterns) = (Arc::clone(&streamed), patterns.clone());
+            let log = directory.join(node.to_string()).join("stderr.log");
+            let watch = LogWatch::new(&log, move |line| {
+                let mut streamed = shared.lock().unwrap_or_else(PoisonError::into_inner);
+                streamed.has_lines = true;
+                if streamed.matches.len() < MATCHES_MAX {
+                    streamed.matches.extend(matching_part(line, &patterns));
+                }
+            });
+            (node, streamed, watch)
+        };
+        let nodes = (0..nodes).map(NodeId).filter(|_| !patterns.is_empty()).map(watch).collect();
+        Self { directory, patterns, nodes }
+    }
+
+    /// The notes for the history, as `f`, node and text, once the logs are complete: the first
+    /// matching lines of each node, or that some of its output could not be searched.
+    pub(crate) fn finish(self) -> io::Result<Vec<(&'static str, String, String)>> {
+        let mut notes = Vec::new();
+        for (node, streamed, _) in &self.nodes {
+            let Streamed { has_lines, mut matches } =
+                std::mem::take(&mut *streamed.lock().unwrap_or_else(PoisonError::into_inner));
+            let mut has_gap = false;
+            // The log of an SSH host was not streamed, and a node may write a log itself.
+            for log in logs_of(&self.directory, *node) {
+                if !has_lines || !log.ends_with("stderr.log") {
+                    let log = BufReader::new(File::open(log)?);
+                    has_gap |= search(log, &self.patterns, &mut matches)?;
+                }
+            }
+            notes.extend(matches.into_iter().map(|line| (LOG_MATCH_NOTE, node.to_string(), line)));
+            notes.extend(has_gap.then(|| (LOG_GAP_NOTE, node.to_string(), String::new())));
+        }
+        Ok(notes)
+    }
+}
+
+/// Adds the matching lines of a log to `found`, and says whether output is missing from it.
+fn search(mut log: impl BufRead, patterns: &[Regex], found: &mut Vec<String>) -> io::Result<bool> {
+    let (mut line, mut has_gap) = (Vec::new(), false);
     while found.len() < MATCHES_MAX
         && log.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line)? > 0
     {
-        let text = line.trim_ascii_end();
-        if let Some(hit) = patterns.iter().find_map(|pattern| pattern.find(text)) {
-            // The match stays in view however long the line is.
-            let from = hit.start().saturating_sub(LINE_CHARS_MAX / 2);
-            found.push(shorten(&String::from_utf8_lossy(&text[from..])));
+        match line.trim_ascii_end() {
+            text if text == LOG_GAP.as_bytes() => has_gap = true,
+            text => found.extend(matching_part(text, patterns)),
         }
         line.clear();
     }
-    Ok(found)
+    Ok(has_gap)
+}
+
+/// The match stays in view however long the line is.
+fn matching_part(line: &[u8], patterns: &[Regex]) -> Option<String> {
+    let hit = patterns.iter().find_map(|pattern| pattern.find(line))?;
+    let from = hit.start().saturating_sub(LINE_CHARS_MAX / 2);
+    Some(shorten(&String::from_utf8_lossy(&line[from..])))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{excerpt, matching_lines};
+    use super::{LOG_GAP, LOG_GAP_NOTE, PatternSearch, excerpt, search};
     use regex::bytes::Regex;
 
     #[test]
@@ -114,7 +163,18 @@ mod tests {
     fn a_match_is_found_in_long_lines_binary_data_and_an_unfinished_line() {
         let mut log = vec![0xff; 5000];
         log.extend(b" ERROR one\r\nfine\nERROR two");
-        let found = matching_lines(&log[..], &[Regex::new("ERROR [a-z]+$").unwrap()]).unwrap();
+        let mut found = Vec::new();
+        search(&log[..], &[Regex::new("ERROR [a-z]+$").unwrap()], &mut found).unwrap();
         assert!(found.len() == 2 && found[0].ends_with("ERROR one"), "{found:?}");
+    }
+
+    #[test]
+    fn a_log_that_was_copied_in_part_is_not_called_free_of_matches() {
+        let nodes = tempfile::tempdir().unwrap();
+        let search =
+            PatternSearch::start(nodes.path().into(), 1, vec![Regex::new("large").unwrap()]);
+        std::fs::create_dir(nodes.path().join("n1")).unwrap();
+        std::fs::write(nodes.path().join("n1/stderr.log"), format!("{LOG_GAP}\nfine\n")).unwrap();
+        assert_eq!(search.finish().unwrap(), [(LOG_GAP_NOTE, "n1".to_owned(), String::new())]);
     }
 }

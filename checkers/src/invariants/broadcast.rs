@@ -33,6 +33,7 @@ use super::Complaints;
 use super::reading::{Dense, Done, Doubts, Names, Place, operations, spread};
 use super::shape::Item;
 use super::subject::{CHARS_MAX, show};
+use crate::crashes::{LOG_GAP_NOTE, LOG_MATCH_NOTE};
 use crate::history::notes::{FaultStep, Note, Phase};
 use crate::history::pairing::Operation;
 use crate::history::{EventType, History, Process, Value};
@@ -322,7 +323,7 @@ fn calm(history: &History) -> usize {
             Some(Note::Phase(Phase::FinalReads)) => calm = index,
             Some(Note::Fault(note)) if note.step != FaultStep::Skipped => calm = index,
             Some(_) => {}
-            None if history.text(event.f) == crate::crashes::LOG_MATCH_NOTE => {}
+            None if [LOG_MATCH_NOTE, LOG_GAP_NOTE].contains(&history.text(event.f)) => {}
             // Another harness's faults.
             None => calm = index,
         }

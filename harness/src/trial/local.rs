@@ -6,15 +6,13 @@ use crate::cluster::{self, Cluster};
 use crate::exit::Failure;
 use crate::greeting;
 use crate::judge;
-use crate::node_logs;
+use crate::node_logs::PatternSearch;
 use crate::progress::Progress;
-use crate::request::Request;
 use crate::runner::interrupt::Interrupts;
 use crate::runner::nemesis_thread::NemesisThread;
 use crate::runner::recorder::Recorder;
 use crate::runner::{Conductor, Recorded};
 use crate::store::RunDir;
-use checkers::crashes::LOG_MATCH_NOTE;
 use checkers::history::notes::text_note;
 use nemesis::engine::{Engine, EngineOptions};
 use nemesis::fault::Need;
@@ -44,6 +42,8 @@ pub(super) fn take_place(
     let needs = |need: Need| case.plan.iter().any(|planned| planned.does.needs().contains(&need));
     let interrupted = || interrupts.interrupted();
     let assertions = super::assertions::start(request, run)?;
+    let patterns = request.checks().log_patterns;
+    let search = PatternSearch::start(run.file("nodes"), request.args.nodes, patterns);
     let Cluster { environment, addresses, network, news } =
         cluster::start_with(request, run, deployment, tag, &needs, &interrupted)?;
     let book = environment.address_book();
@@ -94,7 +94,7 @@ pub(super) fn take_place(
     let environment: Option<Box<dyn Environment>> = nemesis.join();
     super::assertions::record(assertions, run, &mut recorded);
     drop(environment);
-    record_log_matches(request, run, &mut recorded);
+    record_log_matches(search, run, &mut recorded);
     let left = ledger::replay(&run.file("faults.jsonl"), Mode::Check);
     recorded.healed &= left.is_ok_and(|replay| !replay.leaves_faults());
     cluster::remove_data(request, run);
@@ -102,11 +102,10 @@ pub(super) fn take_place(
 }
 
 /// Adds the log lines that match the user's patterns to the history, once the logs are complete.
-fn record_log_matches(request: &Request, run: &RunDir, recorded: &mut Recorded) {
-    let patterns = request.checks().log_patterns;
-    match node_logs::matches(&run.file("nodes"), request.args.nodes, &patterns) {
-        Ok(lines) => late_notes::append(run, recorded, &lines, |(node, line), ns, symbols| {
-            text_note(LOG_MATCH_NOTE, Some((node, line)), ns, symbols)
+fn record_log_matches(search: PatternSearch, run: &RunDir, recorded: &mut Recorded) {
+    match search.finish() {
+        Ok(notes) => late_notes::append(run, recorded, &notes, |(f, node, text), ns, symbols| {
+            text_note(f, Some((node, text)), ns, symbols)
         }),
         Err(error) => {
             let why = format!("the logs of the nodes could not be searched: {error}");

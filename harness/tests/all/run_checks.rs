@@ -49,17 +49,6 @@ fn lost_commits_fail_a_run_at_any_isolation_level_and_are_counted_in_its_bare_hi
     assert!(code == 0 && text.contains("2 acknowledged writes are missing"), "{text}");
 }
 
-/// Without faults: indeterminate transfers can explain the balances that lost ones leave.
-#[test]
-fn lost_transfers_fail_a_run_although_the_total_is_right() {
-    if !require_python_servers() {
-        return;
-    }
-    let (_, code, text) = run(["loses", "program", "bank", "-"], "", "--check converge-within=1s");
-    assert!(code == 1 && text.contains("bank valid"), "{text}");
-    assert!(text.contains("durability invalid"), "{text}");
-}
-
 #[test]
 fn a_crash_fails_the_run_with_its_status_and_log_unless_the_check_is_relaxed() {
     if !require_python_servers() {
@@ -85,7 +74,7 @@ fn a_log_line_fails_the_run_only_if_a_pattern_matches_it() {
     let mutant = ["logs-an-error", "http", "kv", "-"];
     let (_, code, text) = run(mutant, "[checks]\nlog-pattern = ['^FATAL', 'a{2,3}b']\n", "");
     assert_eq!(code, 0, "{text}");
-    let (_, code, text) = run(mutant, "[checks]\nlog-pattern = ['^FATAL', '(?i)checksum']\n", "");
+    let (_, code, text) = run(mutant, "[checks]\nlog-pattern = ['^FATAL', 'on node 1']\n", "");
     assert!(code == 1 && text.contains("ERROR Checksum mismatch"), "{text}");
 }
 

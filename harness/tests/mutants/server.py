@@ -209,7 +209,9 @@ if defect == "cannot-restart" and os.path.exists(f"{data}/started"):
     crash("the lock file exists")
 Path(f"{data}/started").touch()
 if defect == "logs-an-error":
-    print("ERROR Checksum mismatch in block 7", flush=True)
+    if me == "1":
+        print(("x" * 1023 + "\n") * 17 * 1024)  # More than a log keeps.
+    print(f"ERROR Checksum mismatch on node {me}", ("y" * 1023 + "\n") * 256, flush=True)
 if len(sys.argv) > 5:
     host, port = sys.argv[5].split(":")
     Server((host, int(port)), Handler).serve_forever()

@@ -1,9 +1,10 @@
 //! Log files of nodes and client programs: masked before they are written, and bounded.
 //!
-//! A log stops growing at [`LOG_BYTES_MAX`], over all starts of its node, and its last line says
-//! so. The node can go on printing, which is read and thrown away, so that a full pipe never blocks
-//! it.
+//! A log stops growing at [`LOG_BYTES_MAX`], over all starts of its node, and a line says so. The
+//! node can go on printing, so that a full pipe never blocks it. Of that output only the end is kept,
+//! when the stream closes, and a [`LogWatch`](super::LogWatch) sees all of it.
 
+use super::log_watch::Watchers;
 use crate::secrets::{self, MaskingWriter};
 use crate::threads;
 use std::fs::{File, OpenOptions};
@@ -13,9 +14,15 @@ use std::process::Stdio;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
-/// The largest log.
+/// The size at which a log is full.
 const LOG_BYTES_MAX: u64 = 16 << 20;
-const LOG_ENDS: &[u8] = b"\n[the log is full: what follows is not kept]\n";
+
+/// So much of the end of each stream is added to a full log, until it has the second size.
+const TAIL_BYTES: usize = 64 << 10;
+const WITH_TAILS_BYTES_MAX: u64 = 20 << 20;
+
+/// The line that stands in a log where output is missing.
+pub const LOG_GAP: &str = "[tribunal: output was left out here, because the log is too large]";
 
 /// How long the last output of a dead process may take to reach its log.
 const DRAINED_WITHIN: Duration = Duration::from_secs(1);
@@ -23,24 +30,36 @@ const DRAINED_WITHIN: Duration = Duration::from_secs(1);
 /// Appends to a log, as one of possibly several writers. It never fails: a log that cannot be
 /// written, on a full disk, must not stop the node.
 #[derive(Debug)]
-pub(crate) struct LogFile(Option<File>);
+pub(crate) struct LogFile {
+    file: Option<File>,
+    /// The end of what did not fit.
+    tail: Vec<u8>,
+    watchers: Watchers,
+}
 
 impl LogFile {
-    fn append(file: &mut File, bytes: &[u8]) -> io::Result<()> {
+    fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let Some(file) = &mut self.file else { return Ok(()) };
         let room = LOG_BYTES_MAX.saturating_sub(file.metadata()?.len());
-        match usize::try_from(room).unwrap_or(usize::MAX) {
-            0 => Ok(()),
-            room if room > bytes.len() => file.write_all(bytes),
-            room => file.write_all(&[&bytes[..room], LOG_ENDS].concat()),
+        let room = usize::try_from(room).unwrap_or(usize::MAX);
+        if room > bytes.len() {
+            return file.write_all(bytes);
         }
+        self.tail.extend_from_slice(&bytes[room..]);
+        if self.tail.len() > 2 * TAIL_BYTES {
+            self.tail.drain(..self.tail.len() - TAIL_BYTES);
+        }
+        if room > 0 {
+            file.write_all(&[&bytes[..room], b"\n", LOG_GAP.as_bytes(), b"\n"].concat())?;
+        }
+        Ok(())
     }
 }
 
 impl Write for LogFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if let Some(file) = &mut self.0 {
-            let _ = Self::append(file, bytes);
-        }
+        let _ = self.append(bytes);
+        self.watchers.push(bytes);
         Ok(bytes.len())
     }
 
@@ -49,9 +68,21 @@ impl Write for LogFile {
     }
 }
 
+/// The last lines of a process usually say why it ended.
+impl Drop for LogFile {
+    fn drop(&mut self) {
+        if let Some(file) = &mut self.file
+            && file.metadata().is_ok_and(|metadata| metadata.len() < WITH_TAILS_BYTES_MAX)
+        {
+            let _ = file.write_all(&self.tail[self.tail.len().saturating_sub(TAIL_BYTES)..]);
+        }
+    }
+}
+
 /// A writer for one stream of output, which it appends to this log.
 pub(crate) fn open(path: &Path) -> MaskingWriter<LogFile> {
-    MaskingWriter::new(LogFile(open_for_append(path).ok()))
+    let file = open_for_append(path).ok();
+    MaskingWriter::new(LogFile { file, tail: Vec::new(), watchers: Watchers::of(path) })
 }
 
 fn open_for_append(path: &Path) -> io::Result<File> {
@@ -108,19 +139,41 @@ impl Copying {
 
 #[cfg(test)]
 mod tests {
-    use super::{LOG_BYTES_MAX, LOG_ENDS, open};
+    use super::{LOG_BYTES_MAX, LOG_GAP, TAIL_BYTES, WITH_TAILS_BYTES_MAX, open};
+    use crate::environments::cluster::LogWatch;
     use std::io::Write;
+    use std::sync::mpsc::channel;
 
     #[test]
-    fn a_log_is_bounded_over_all_starts_and_says_where_it_ends() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("stderr.log");
-        let chatter = vec![b'x'; LOG_BYTES_MAX as usize / 2 + 1];
-        for _ in 0..4 {
-            open(&path).write_all(&chatter).unwrap();
+    fn a_log_is_bounded_over_all_starts_and_says_where_output_is_missing() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("stderr.log");
+        open(&path).write_all(&vec![b'x'; LOG_BYTES_MAX as usize + 1]).unwrap();
+        for _ in 0..100 {
+            open(&path).write_all(&vec![b'x'; 3 * TAIL_BYTES]).unwrap();
         }
-        let log = std::fs::read(&path).unwrap();
-        assert_eq!(log.len() as u64, LOG_BYTES_MAX + LOG_ENDS.len() as u64);
-        assert!(log.ends_with(LOG_ENDS));
+        let log = std::fs::read_to_string(&path).unwrap();
+        assert!(log.len() as u64 <= WITH_TAILS_BYTES_MAX + TAIL_BYTES as u64);
+        assert_eq!(log.matches(LOG_GAP).count(), 1);
+    }
+
+    #[test]
+    fn a_full_log_keeps_the_last_words_and_its_watcher_sees_every_line() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("stderr.log");
+        let (sender, lines) = channel();
+        let _watch = LogWatch::new(&path, move |line| {
+            if line.starts_with(b"ERROR") {
+                sender.send(line.to_vec()).unwrap();
+            }
+        });
+        let chatter = "chatter\n".repeat(LOG_BYTES_MAX as usize / 8 + 1);
+        let mut log = open(&path);
+        for part in [&chatter, "ERR", "OR one\r\n", &chatter[..1 << 20], "ERROR two"] {
+            log.write_all(part.as_bytes()).unwrap();
+        }
+        drop(log);
+        assert_eq!(Vec::from_iter(lines.try_iter()), [b"ERROR one", b"ERROR two"]);
+        assert!(std::fs::read(&path).unwrap().ends_with(b"chatter\nERROR two"));
     }
 }

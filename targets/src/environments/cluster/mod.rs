@@ -6,7 +6,7 @@
 //!   process   the trait of one node, and a node that is a child process
 //!   network   the trait of the links, and links through the packet switch
 //!   output    status lines that nodes print
-//!   log       their logs, masked and bounded
+//!   log       their logs, masked and bounded      log_watch   their lines as they are written
 //!   members   requests that change who votes
 //! ```
 //!
@@ -14,12 +14,15 @@
 //! descriptor. After `kill -9` of the controller the kernel does the same.
 
 pub(crate) mod log;
+mod log_watch;
 mod members;
 pub(crate) mod network;
 pub(crate) mod output;
 pub(crate) mod process;
 mod spec;
 
+pub use log::LOG_GAP;
+pub use log_watch::LogWatch;
 pub use spec::{ClusterError, ClusterSpec, NODES_MAX, NodeFile};
 
 use crate::address_book::AddressBook;

@@ -6,6 +6,7 @@ use super::probes::{Probes, now_ns};
 use super::running::Service;
 use super::words::{Answer, BEATS, Order, Part, Said, Told, ear_of, say};
 use crate::environment::{EnvironmentError, NodeEvent};
+use crate::environments::cluster::LOG_GAP;
 use crate::environments::cluster::output::NewsDesk;
 use crate::environments::cluster::process::{self, Node, Place, Program};
 use crate::environments::linux::clock::{self, Which};
@@ -304,6 +305,9 @@ impl Seat {
             let length = file.metadata()?.len();
             io::Seek::seek(&mut file, io::SeekFrom::Start(length.saturating_sub(LOG_BYTES_MAX)))?;
             let mut text = Vec::new();
+            if length > LOG_BYTES_MAX {
+                text.extend(format!("{LOG_GAP}\n").bytes());
+            }
             file.take(LOG_BYTES_MAX).read_to_end(&mut text)?;
             Ok(text)
         };
