@@ -28,6 +28,7 @@ pub mod stats;
 #[cfg(test)]
 mod test_history;
 pub mod transactions;
+pub mod user_checker;
 pub mod vacuity;
 pub mod verdict;
 mod words;

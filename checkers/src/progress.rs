@@ -12,7 +12,7 @@
 //! slow machine can cause one too.
 
 use crate::history::notes::{FaultStep, Note, Phase};
-use crate::history::{EventType, History, Value};
+use crate::history::{Event, EventType, History, Value};
 use crate::invariants::evidence_at;
 use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
@@ -53,8 +53,34 @@ pub fn check(
     planned: u64,
     recovery_ms: Option<u64>,
 ) -> Judgement {
+    check_with(target, history, reads, planned, recovery_ms, |_| false)
+}
+
+/// The same for operations of a user's own domain, which a healthy system may refuse: a seat that
+/// is taken stays taken. After a first success, a conflict counts as one.
+pub fn check_with_conflicts(
+    target: &str,
+    history: &History,
+    reads: &[&str],
+    planned: u64,
+    recovery_ms: Option<u64>,
+) -> Judgement {
+    let is_conflict = |error: &str| {
+        ["answered 409", "answered 412"].contains(&error) || error.starts_with("conflict")
+    };
+    check_with(target, history, reads, planned, recovery_ms, is_conflict)
+}
+
+fn check_with(
+    target: &str,
+    history: &History,
+    reads: &[&str],
+    planned: u64,
+    recovery_ms: Option<u64>,
+    is_conflict: fn(&str) -> bool,
+) -> Judgement {
     let timeline = Timeline::of(history);
-    let classes = classify(history, reads, &timeline);
+    let classes = classify(history, reads, &timeline, is_conflict);
     let mut figures = Vec::new();
     for class in classes.iter().filter(|class| class.attempts > 0) {
         let longest = class.outages.iter().map(|outage| outage.span).max_by_key(|s| length(*s));
@@ -185,7 +211,12 @@ struct Class {
 }
 
 /// Goes through the operations in the order of their completions.
-fn classify(history: &History, reads: &[&str], timeline: &Timeline) -> [Class; 2] {
+fn classify(
+    history: &History,
+    reads: &[&str],
+    timeline: &Timeline,
+    is_conflict: fn(&str) -> bool,
+) -> [Class; 2] {
     let events = history.events();
     let mut invocations = vec![None; events.len()];
     for operation in history.operations() {
@@ -204,10 +235,10 @@ fn classify(history: &History, reads: &[&str], timeline: &Timeline) -> [Class; 2
             && !(Some(event.f) == txn && has_write_step(history, event.value));
         if event.time_ns > timeline.main.1 {
             if is_read && final_reads.acknowledged == 0 {
-                final_reads.record(history, invoke, complete);
+                final_reads.record(history, invoke, complete, is_conflict);
             }
         } else if event.time_ns >= timeline.main.0 {
-            classes[usize::from(!is_read)].record(history, invoke, complete);
+            classes[usize::from(!is_read)].record(history, invoke, complete, is_conflict);
         }
     }
     classes[0].after_heal = final_reads.outages.pop().or(final_reads.ongoing);
@@ -218,11 +249,20 @@ fn classify(history: &History, reads: &[&str], timeline: &Timeline) -> [Class; 2
 }
 
 impl Class {
-    fn record(&mut self, history: &History, invoke: usize, complete: usize) {
+    fn record(
+        &mut self,
+        history: &History,
+        invoke: usize,
+        complete: usize,
+        is_conflict: fn(&str) -> bool,
+    ) {
         let events = history.events();
         let (began_ns, now_ns) = (events[invoke].time_ns, events[complete].time_ns);
         self.attempts += 1;
-        if events[complete].kind == EventType::Ok {
+        let Event { kind, error, .. } = events[complete];
+        let is_conflict =
+            kind == EventType::Fail && error.is_some_and(|it| is_conflict(history.text(it)));
+        if kind == EventType::Ok || is_conflict && self.acknowledged > 0 {
             self.acknowledged += 1;
             self.last_ok_ns = now_ns;
             // The odd refusal between two successes is not worth a figure.

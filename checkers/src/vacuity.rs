@@ -173,7 +173,7 @@ fn unseen_faults(faults: &BTreeMap<u32, Fault>, reasons: &mut Vec<String>) {
     // Other faults cause elections, during which a leader fault finds no leader. It is not counted
     // as observed, but the run has tested something.
     if faults.values().any(|fault| fault.installed) {
-        unseen.retain(|fault| !fault.note.missed_leader());
+        unseen.retain(|fault| !fault.note.missed_leader() && !fault.note.was_left_out());
     }
     for fault in unseen.iter().take(FAULTS_NAMED_MAX) {
         let FaultNote { id, fault: name, text, .. } = &fault.note;

@@ -2,10 +2,12 @@
 
 pub use crate::compat::trial::{start, start_unless};
 
+use crate::cluster_steps::ClusterSteps;
 use crate::exit::Failure;
 use crate::request::Request;
 use crate::store::RunDir;
 use nemesis::fault::Need;
+use nemesis::scenario::Scenario;
 use nemesis::sweep;
 use nix::sys::statvfs::statvfs;
 use std::fs;
@@ -17,8 +19,9 @@ use targets::catalogue::Interface;
 use targets::client::AnyClient;
 use targets::environment::{Environment, NodeEvent, NodeNews};
 use targets::environments::cluster::{
-    ClientsNetwork, ClusterSpec, Deployment, NodeFile, RealCluster,
+    ClientsNetwork, ClusterSpec, Deployment, NodeFile, NodeSpec, RealCluster,
 };
+use targets::external::{CONFIG_DIRECTORY, TopologyNode};
 use targets::fresh_keys::FreshKeys;
 use targets::links::NodeId;
 use targets::node::NodeConfig;
@@ -45,9 +48,9 @@ pub struct Cluster {
     pub news: Vec<NodeNews>,
 }
 
-/// Builds the cluster, starts every node, and waits until all serve and one leads, or the run is
-/// `interrupted`. Nodes get disks that can fail and clocks that can skew only if a fault
-/// `needs` them.
+/// Builds the cluster, starts every node, waits until all serve and one leads, and sets a user's
+/// system up, unless the run is `interrupted`. Nodes get disks that can fail and clocks that can
+/// skew only if a fault `needs` them.
 pub(crate) fn start_with(
     request: &Request,
     run: &RunDir,
@@ -55,12 +58,14 @@ pub(crate) fn start_with(
     tag: &str,
     needs: &dyn Fn(Need) -> bool,
     interrupted: &dyn Fn() -> bool,
-) -> Result<Cluster, Failure> {
+) -> Result<(Cluster, Option<ClusterSteps>), Failure> {
+    check_support(request, deployment)?;
     let program = std::env::current_exe()
         .map_err(|error| Failure::SetUp(format!("the path of this program is unknown: {error}")))?;
     let (nodes, file) = (request.args.nodes, node_file(request));
     let mut spec = ClusterSpec::new(nodes, folder(run)?, program, file, request.seed);
     spec.args = vec!["node".into()];
+    spec.node_specs = node_specs(request);
     spec.environment = vec![(sweep::RUN_TAG.into(), tag.into())];
     let mut environment =
         deployment.build(spec).map_err(|error| Failure::SetUp(error.to_string()))?;
@@ -76,15 +81,50 @@ pub(crate) fn start_with(
         let network = environment.clients_network();
         threads::spawn("beside", move || network.enter().map(|()| beside()));
     }
+    let steps = ClusterSteps::new(request, run, &environment);
     let all: Vec<NodeId> = (0..request.args.nodes).map(NodeId).collect();
     for started in environment.start_together(&all) {
         started.map_err(|error| Failure::SetUp(error.to_string()))?;
     }
     let elects = request.target.elects && deployment.announces_leader();
-    let news = await_cluster(&mut environment, elects, run, interrupted)?;
+    let news = await_cluster(&mut environment, elects, request, run, interrupted)?;
+    steps.iter().try_for_each(|steps| steps.set_up(request, run, interrupted))?;
     let addresses = environment.addresses().into();
     let network = environment.clients_network();
-    Ok(Cluster { environment, addresses, network, news })
+    Ok((Cluster { environment, addresses, network, news }, steps))
+}
+
+/// Refuses steps that the environment cannot take, before anything starts.
+fn check_support(request: &Request, deployment: &dyn Deployment) -> Result<(), Failure> {
+    let (scenarios, capabilities) = (request.scenarios(), deployment.capabilities());
+    let has_commands = request.description().is_some_and(|it| it.description.has_commands());
+    let refusal = if !deployment.runs_commands()
+        && (has_commands || scenarios.iter().any(Scenario::stops_gracefully))
+    {
+        "commands on nodes and graceful stops are supported only with --on local and --on docker"
+            .to_owned()
+    } else if !deployment.upgrades_nodes() && scenarios.iter().any(Scenario::upgrades) {
+        "only nodes that have `start` or `image` can be upgraded".to_owned()
+    } else if let Some(why) = scenarios.iter().find_map(|scenario| scenario.missing(&capabilities))
+    {
+        format!("a fault is not supported here: {why}")
+    } else {
+        return Ok(());
+    };
+    Err(Failure::SetUp(refusal))
+}
+
+fn node_specs(request: &Request) -> Vec<NodeSpec> {
+    let Some(config) = request.description() else { return Vec::new() };
+    let (file, topology) = (&config.description, config.description.topology(request.args.nodes));
+    let spec = |(node, ready_port): (&TopologyNode, u16)| {
+        let mut spec = NodeSpec::default();
+        spec.image = file.image_of(&node.role, false);
+        spec.upgraded_image = file.image_of(&node.role, true);
+        spec.ready_port = ready_port;
+        spec
+    };
+    topology.nodes().iter().zip(config.ready_ports(&topology)).map(spec).collect()
 }
 
 /// Clients who find nothing that a former run has left. Only services that were there before, and
@@ -110,7 +150,9 @@ pub fn remove_data(request: &Request, run: &RunDir) {
     }
     for node in (0..request.args.nodes).map(NodeId) {
         // A folder that stays is a nuisance, and no reason to lose the verdict.
-        let _ = fs::remove_dir_all(run.file("nodes").join(node.to_string()).join("data"));
+        for directory in ["data", CONFIG_DIRECTORY] {
+            let _ = fs::remove_dir_all(run.file("nodes").join(node.to_string()).join(directory));
+        }
     }
 }
 
@@ -147,6 +189,7 @@ fn node_file(request: &Request) -> NodeFile {
 fn await_cluster(
     environment: &mut RealCluster,
     elects: bool,
+    request: &Request,
     run: &RunDir,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Vec<NodeNews>, Failure> {
@@ -167,7 +210,16 @@ fn await_cluster(
         if Instant::now() > deadline {
             let silent = serving.iter().position(|serves| !serves);
             let what = if silent.is_some() { "it does not serve" } else { "nobody leads" };
-            let how = format!("{what} after {SERVING_WITHIN:?}");
+            let mut how = format!("{what} after {SERVING_WITHIN:?}");
+            if let Some((node, spec)) =
+                silent.and_then(|at| Some((at, node_specs(request).into_iter().nth(at)?)))
+            {
+                let address = SocketAddr::new(environment.addresses()[node].ip(), spec.ready_port);
+                how += &format!(
+                    "\nit was awaited at {address}: `ready` names another port, and a role with \
+                     clients = false needs none"
+                );
+            }
             return Err(did_not_start(run, NodeId(silent.unwrap_or_default() as u8), &how));
         }
         std::thread::sleep(Duration::from_millis(2));

@@ -2,9 +2,9 @@
 //! hold stands beside them in an [`Invocation`]: the backend, and which flags were given.
 
 use crate::backends::{BACKENDS, Selection, SelectionError};
-use crate::checks;
-use crate::cli::{Cli, Command, On};
+use crate::cli::{Cli, Command, On, StoreArgs};
 use crate::colour::Color;
+use crate::{checks, scenario_option};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
@@ -17,7 +17,35 @@ pub(crate) const RESOLVED: &str = "resolved";
 /// A flag of `run`, `suite` and `merge`.
 pub(crate) const DENY_WARNINGS: &str = "deny-warnings";
 
+/// A flag of `run`.
+pub(crate) const DRY_RUN: &str = "dry-run";
+
 const CHECK: &str = "check";
+
+/// A command that the released [`Command`] has no variant for.
+#[derive(Debug)]
+pub(crate) enum Addition {
+    Scenario { run: String, store: StoreArgs },
+    SystemSchema,
+}
+
+impl Addition {
+    /// Nothing for every other command line, wrong ones included.
+    pub(crate) fn parse(words: &[OsString]) -> Option<Self> {
+        // Every node is started through this function, and building the parser takes a while.
+        words.iter().find(|word| *word == "scenario" || *word == "schema")?;
+        match parser().try_get_matches_from(words).ok()?.subcommand()? {
+            ("scenario", flags) => {
+                let run = flags.get_one::<String>("run")?.clone();
+                Some(Self::Scenario { run, store: StoreArgs::from_arg_matches(flags).ok()? })
+            }
+            ("schema", flags) if flags.get_raw("of")?.any(|it| it == "system") => {
+                Some(Self::SystemSchema)
+            }
+            _ => None,
+        }
+    }
+}
 
 /// A command line, parsed.
 #[derive(Debug)]
@@ -28,6 +56,7 @@ pub(crate) struct Invocation {
     pub(crate) environment: Option<Selection>,
     pub(crate) given: Given,
     pub(crate) deny_warnings: bool,
+    pub(crate) is_dry_run: bool,
 }
 
 /// The flags that a command line sets itself, which override those of a description.
@@ -51,26 +80,69 @@ impl Invocation {
         if let Command::Run(args) = &mut command {
             let settings = flags.get_many::<String>(CHECK).into_iter().flatten();
             args.options.extend(settings.map(|setting| format!("{}{setting}", checks::PREFIX)));
+            if let Some(scenario) = flags.get_one::<String>(scenario_option::FLAG) {
+                scenario_option::set(args, scenario);
+            }
         }
         let is_given = |id: &&str| flags.value_source(id) == Some(ValueSource::CommandLine);
         let ids = flags.ids().map(clap::Id::as_str).filter(is_given);
         let ids: Vec<String> = ids.map(str::to_owned).collect();
         let deny_warnings = ids.iter().any(|id| id == DENY_WARNINGS);
+        let is_dry_run = ids.iter().any(|id| id == DRY_RUN);
         let given = if ids.iter().any(|id| id == RESOLVED) { Given::All } else { Given::Only(ids) };
-        Ok(Self { command, color, environment: environment(flags), given, deny_warnings })
+        Ok(Self {
+            command,
+            color,
+            environment: environment(flags),
+            given,
+            deny_warnings,
+            is_dry_run,
+        })
     }
 }
 
 /// The whole command line, in which `--on` takes every backend.
 pub fn parser() -> clap::Command {
-    Cli::command().mut_subcommands(with_deny_warnings).mut_subcommands(|command| {
-        match command.get_name() {
+    Cli::command()
+        .subcommand(scenario_command())
+        .mut_subcommands(with_deny_warnings)
+        .mut_subcommands(|command| match command.get_name() {
             "run" => with_all_backends(command)
                 .arg(check_flag())
+                .args(scenario_flags())
                 .arg(Arg::new(RESOLVED).long(RESOLVED).action(ArgAction::SetTrue).hide(true)),
+            "schema" => command.mut_arg("of", |of| of.value_parser(schema_parser())),
             _ => with_all_backends(command),
-        }
-    })
+        })
+}
+
+/// `system` is taken by [`Addition`] before its value is looked at.
+fn schema_parser() -> impl TypedValueParser<Value = crate::cli::SchemaOf> {
+    let files = [
+        PossibleValue::new("suite").help("The file of `tribunal suite`"),
+        PossibleValue::new("system").help("The file that describes a system, tribunal.toml"),
+    ];
+    PossibleValuesParser::new(files).map(|_| crate::cli::SchemaOf::Suite)
+}
+
+fn scenario_command() -> clap::Command {
+    let run = Arg::new("run").value_name("RUN").default_value("latest").help("The stored run");
+    let command = <StoreArgs as clap::Args>::augment_args(clap::Command::new("scenario").arg(run));
+    command
+        .about("Print the faults of a stored run as a scenario, to edit and run again")
+        .long_about(None)
+}
+
+fn scenario_flags() -> [Arg; 2] {
+    let steps = "Inject these faults in place of random ones: steps such as \"isolate the leader; wait \
+                 for a new leader; heal\", or a file of them";
+    let scenario =
+        Arg::new(scenario_option::FLAG).long(scenario_option::FLAG).value_name("STEPS|FILE");
+    let dry_run = Arg::new(DRY_RUN).long(DRY_RUN).action(ArgAction::SetTrue);
+    [
+        scenario.overrides_with(scenario_option::FLAG).help(steps),
+        dry_run.help("Print the nodes and the planned faults, and start nothing"),
+    ]
 }
 
 fn with_deny_warnings(command: clap::Command) -> clap::Command {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use targets::catalogue::Interface;
 use targets::client::Client;
-use targets::external::clients::is_for_good;
+use targets::external::clients::{PROGRAM_CANNOT_START, is_for_good};
 use targets::external::is_missing_key;
 use targets::interfaces::topic::TopicRequest;
 use targets::links::NodeId;
@@ -56,11 +56,11 @@ pub fn greet(request: &Request, addresses: &Arc<[SocketAddr]>, log: &Path) -> Re
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|error| set_up(&error))?.block_on(async {
         let deadline = Instant::now() + ANSWERS_WITHIN;
-        let mut silent: Vec<NodeId> = (0..request.args.nodes).map(NodeId).collect();
+        let mut silent: Vec<NodeId> = (0..request.client_nodes()).map(NodeId).collect();
         let mut served = false;
         loop {
             let mut last = None;
-            for node in (0..request.args.nodes).map(NodeId) {
+            for node in (0..request.client_nodes()).map(NodeId) {
                 let outcome = clients[0].invoke(node, &op).await;
                 if !tap.take().is_empty() {
                     silent.retain(|other| *other != node);
@@ -75,9 +75,15 @@ pub fn greet(request: &Request, addresses: &Arc<[SocketAddr]>, log: &Path) -> Re
                 return Ok(());
             };
             // Neither a certificate nor a password changes by being looked at again.
-            if Instant::now() > deadline || is_for_good(&why) {
+            let has_no_program = why.starts_with(PROGRAM_CANNOT_START);
+            if Instant::now() > deadline || is_for_good(&why) || has_no_program {
+                let hint = match has_no_program && request.args.services.compose.is_some() {
+                    true => Some("client programs run in the container that `image` in [system] names".to_owned()),
+                    false => crate::cluster::log_end(log),
+                };
+                let hint = hint.map(|hint| format!("\n{hint}")).unwrap_or_default();
                 return Err(Failure::SetUp(format!(
-                    "{} runs and does not answer `{}` as the file says: {}\nsee what it says: \
+                    "{} runs and does not answer `{}` as the file says: {}{hint}\nsee what it says: \
                      tribunal try {}",
                     silent.first().unwrap_or(&node),
                     op.f,

@@ -30,6 +30,7 @@ use std::time::{Duration, Instant};
 use targets::catalogue::{self, Interface};
 use workloads::catalogue::{Settings, Workload};
 use workloads::eventual::{EVENTUAL, questions_left};
+use workloads::user_operations::are_used_by;
 
 /// A checker, for `tribunal list checkers`.
 #[derive(Clone, Copy, Debug)]
@@ -179,6 +180,7 @@ fn judge_with(
     let stats = stats::stats(history);
     let interface = claims.workload.interface.name();
     let claim = match claims.workload.interface == Interface::Commands {
+        true if are_used_by(claims.workload) => format!("{} passes its own checker", claims.target),
         true => format!("{} passes its own test commands", claims.target),
         false => format!("{} claims {} {interface}", claims.target, with_article(claims.claim)),
     };
@@ -395,7 +397,10 @@ pub fn judge_run(
     let claims = RunClaims {
         target: &record.facts.target,
         claim: &record.claim,
-        workload: request::workload(&record.facts.workload)?,
+        workload: match &request {
+            Some(request) if are_used_by(request.workload) => request.workload,
+            _ => request::workload(&record.facts.workload)?,
+        },
         final_reads: true,
         faults_planned: match record.facts.simulated || record.predates_checks() {
             true => record.plan.len(),

@@ -2,8 +2,8 @@
 //!
 //! | the system | in a group, such as `mixed` | named by `--faults` |
 //! |---|---|---|
-//! | a user's, whose leader is never known | left out, with a note | refused |
-//! | a bundled one | not observed if it hit a random node | `unknown` if all of that name did |
+//! | a user's that has no way to find its leader | left out, with a note | refused |
+//! | any other | not observed if it found no leader | `unknown` if none of that name did |
 
 use crate::exit::Failure;
 use crate::request::{Request, stands_for};
@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 /// what was left out.
 pub(crate) fn leave_out(request: &mut Request) -> Result<Warnings, Failure> {
     let mut said = Warnings::default();
-    if !request.target.system.is_a_program() {
+    if !request.target.system.is_a_program() || request.finds_leader() {
         return Ok(said);
     }
     let (left_out, kept): (Vec<&'static Entry>, Vec<&'static Entry>) =
@@ -32,7 +32,7 @@ pub(crate) fn leave_out(request: &mut Request) -> Result<Warnings, Failure> {
     if !named.is_empty() && !request.args.allow_missing_faults {
         let text = format!(
             "--faults {} is not supported: {why}, so it would hit a random node\n\
-             use a fault that chooses its own nodes, such as kill-one or partition-node\n\
+             add [leader] (docs/system-file.md), or use a fault such as kill-one\n\
              go on without it: --allow-missing-faults",
             named.join(",")
         );
@@ -45,14 +45,20 @@ pub(crate) fn leave_out(request: &mut Request) -> Result<Warnings, Failure> {
     Ok(said)
 }
 
-/// Makes a run vacuous in which a fault that `--faults` names only ever hit random nodes.
+/// Makes a run vacuous in which a fault that `--faults` names never reached a leader.
 pub(crate) fn require_named(judgements: &mut [Judgement], request: &Request, history: &History) {
     let (mut missed, mut observed) = (BTreeSet::new(), BTreeSet::new());
+    let needs_leader =
+        |name: &str| nemesis::catalogue::fault(name).is_some_and(Entry::needs_leader);
+    let is_users = request.target.system.is_a_program();
     for event in history.events() {
         let Some(Note::Fault(note)) = Note::from_event(history, event) else { continue };
         if note.step == FaultStep::Installed {
             observed.insert(note.fault);
-        } else if note.missed_leader() && request.args.faults.contains(&note.fault) {
+            continue;
+        }
+        let was_skipped = is_users && note.step == FaultStep::Skipped && needs_leader(&note.fault);
+        if (note.missed_leader() || was_skipped) && request.args.faults.contains(&note.fault) {
             missed.insert(note.fault);
         }
     }
@@ -62,7 +68,8 @@ pub(crate) fn require_named(judgements: &mut [Judgement], request: &Request, his
         && !never.is_empty()
     {
         let names = never.join(", ");
-        let why = format!("vacuous: {names} only hit random nodes, because no leader was known");
+        let did = if is_users { "was never injected" } else { "only hit random nodes" };
+        let why = format!("vacuous: {names} {did}, because no leader was known");
         vacuity.verdict = Verdict::Unknown { why };
     }
 }

@@ -30,6 +30,7 @@ pub mod cli_hunt;
 pub mod cli_services;
 pub mod cli_values;
 pub mod cluster;
+mod cluster_steps;
 pub mod colour;
 mod command_line;
 pub mod commands;
@@ -42,6 +43,7 @@ pub mod greeting;
 pub mod history_file;
 pub mod hunt;
 mod inert;
+mod injected;
 pub mod judge;
 mod leader_faults;
 pub mod needs;
@@ -53,16 +55,19 @@ pub mod progress;
 pub mod request;
 mod run_checks;
 pub mod runner;
+mod scenario_option;
 pub mod screen;
 pub mod scripted;
 pub mod shard;
 pub mod shell;
 pub mod shrink;
+mod signals;
 mod spec;
 pub mod store;
 pub mod suggest;
 pub mod suite;
 pub mod system_file;
+mod system_schema;
 pub mod testing;
 mod toml_error;
 pub mod trial;
@@ -74,9 +79,10 @@ pub use backends::ssh::inventory;
 pub use command_line::parser;
 pub use compat::raft_options;
 
-use command_line::Invocation;
+use command_line::{Addition, Invocation};
 use std::process::ExitCode;
 use targets::catalogue::{self, Target};
+use targets::environments::docker::gate;
 
 /// What a shell expects of wrong usage; clap's own 2 means "unknown" here.
 const USAGE: u8 = 64;
@@ -89,7 +95,17 @@ const USAGE: u8 = 64;
 /// When a system has the name of a bundled one.
 pub fn main_with(own: &'static [Target]) -> ExitCode {
     catalogue::add(own);
-    match Invocation::parse(std::env::args_os()) {
+    let words: Vec<_> = std::env::args_os().collect();
+    if let [_, flag, arguments @ ..] = &words[..]
+        && flag == gate::FLAG
+    {
+        output::tell(&format!("tribunal: the service cannot start: {}", gate::pass(arguments)));
+        return ExitCode::FAILURE;
+    }
+    if let Some(addition) = Addition::parse(&words) {
+        return commands::dispatch_addition(&addition);
+    }
+    match Invocation::parse(words) {
         Ok(invocation) => {
             invocation.color.choose();
             commands::dispatch(invocation)

@@ -61,12 +61,20 @@ pub fn of_suite(file: &Path) -> Result<Vec<Finding>, Failure> {
     })?;
     let tests = suite::read(&text).map_err(|bad| Failure::Usage(format!("{shown}:{bad}")))?;
     let mut all: BTreeMap<(String, Need), Vec<String>> = BTreeMap::new();
+    let mut others: BTreeMap<String, Finding> = BTreeMap::new();
     for test in tests {
         let words = ["tribunal", "run"].into_iter().chain(test.words.iter().map(String::as_str));
         let parsed = spec::parse_run(words);
         let (args, ..) = parsed.map_err(|error| Failure::Usage(format!("{shown}: {error}")))?;
         let system = SystemUnderTest::find(&args.target)?;
         let Some(Start { name, needs, .. }) = system.start() else { continue };
+        for (what, state) in requirements(&test) {
+            let finding = || Finding { program: what.clone(), systems: Vec::new(), state };
+            let systems = &mut others.entry(what.clone()).or_insert_with(finding).systems;
+            if !systems.contains(name) {
+                systems.push(name.clone());
+            }
+        }
         for (program, need) in needs {
             let systems = all.entry((program.clone(), need.clone())).or_default();
             if !systems.contains(name) {
@@ -78,7 +86,18 @@ pub fn of_suite(file: &Path) -> Result<Vec<Finding>, Failure> {
         let state = find(&program, &need);
         Finding { program, systems, state }
     };
-    Ok(all.into_iter().map(one).collect())
+    Ok(all.into_iter().map(one).chain(others.into_values()).collect())
+}
+
+/// What a test needs beside programs: faults that its environment supports, images, and Compose.
+fn requirements(test: &suite::Test) -> Vec<(String, Result<String, String>)> {
+    let words = test.words.iter().map(String::as_str);
+    match spec::RunOptions::parse(words).and_then(spec::RunOptions::resolve) {
+        Ok(spec) => spec.environment.backend.requirements(&spec.request),
+        Err(failure) => {
+            vec![(format!("test {}", test.name), Err(failure.to_string().replace('\n', "; ")))]
+        }
+    }
 }
 
 /// Looks for a program, as a shell would.

@@ -7,7 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
-use targets::environments::cluster::{LOG_GAP, LogWatch};
+use targets::environments::cluster::{LOG_GAP, LogWatch, without_stamp};
 use targets::links::NodeId;
 
 /// So much of the end of a log is searched for the cause of a crash.
@@ -53,7 +53,8 @@ fn read_tail(log: &Path) -> io::Result<String> {
 }
 
 fn excerpt(tail: &str) -> Vec<String> {
-    let lines: Vec<&str> = tail.lines().filter(|line| !line.trim().is_empty()).collect();
+    let lines = tail.lines().map(|line| &line[line.len() - without_stamp(line.as_bytes()).len()..]);
+    let lines: Vec<&str> = lines.filter(|line| !line.trim().is_empty()).collect();
     let (earlier, last) = lines.split_at(lines.len().saturating_sub(TAIL_LINES));
     // Frames of a stack trace are indented or end in an argument list, and may say `panic` too.
     let is_fatal = |line: &&&str| {

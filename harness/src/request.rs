@@ -3,16 +3,20 @@
 //! The command line is text; a [`Request`] names things that exist. Nothing is started before every
 //! name and number is known to be good.
 
+mod nodes;
+mod scenarios;
+
 use crate::checks::{self, Checks, ChecksError};
 use crate::claim;
 use crate::cli::{Fabric, On, RunArgs, StopOn};
 pub use crate::compat::run::target;
 use crate::exit::Failure;
 pub use crate::shell::quoted;
-use crate::suggest;
+use crate::{scenario_option, suggest};
 use checkers::liveness;
 use nemesis::catalogue::Entry;
-use nemesis::plan::{PlanError, PlanOptions, PlannedFault, expand_in, plan};
+use nemesis::plan::{PlanError, PlanOptions, PlannedFault, expand_in, plan_among};
+use nemesis::scenario::{Roster, is_scheduled_as_scenario};
 use std::path::Path;
 use std::time::Duration;
 use targets::catalogue::{Interface, PlantedBug, Target};
@@ -22,6 +26,7 @@ use targets::system::{Setup, SetupError};
 use workloads::catalogue::{self as work, Phases, Settings, Weights, Workload};
 use workloads::choice::{Balancing, NodeChoice, Policy};
 use workloads::eventual::EVENTUAL;
+use workloads::user_operations::UserOperations;
 
 /// A run that can be tried.
 #[derive(Clone, Debug)]
@@ -86,7 +91,9 @@ impl Request {
             Some(name) => claim::known(workload.interface, Some(name)).map_err(Failure::Usage)?,
             None => claim_with(target, workload.interface, &options).unwrap_or(claim),
         };
-        let faults = faults(&args.faults, args.nodes, &offered(supported, target))?;
+        let roster = nodes::roster(nodes::description(target, &config).as_ref(), &args);
+        scenarios::inline(&mut args, &roster)?;
+        let faults = faults(&args.faults, &roster, &offered(supported, target))?;
         let policy = match balancing(&args.ask)? {
             Balancing::Policy(policy) => policy,
             Balancing::ByKey | Balancing::LeastOpen => Policy::Random,
@@ -104,7 +111,7 @@ impl Request {
         of_services(&args, &options)?;
         of_another_workload(&args, workload)?;
         let seed = Seed(args.seed.unwrap_or_else(random_seed));
-        let request = Self {
+        let mut request = Self {
             args,
             seed,
             target,
@@ -119,8 +126,12 @@ impl Request {
         };
         // Whatever these refuse must be refused before anything is started.
         request.parse_checks().map_err(|error| Failure::Usage(error.to_string()))?;
+        request.check_scenarios(&offered(supported, target))?;
         request.choice()?;
         request.phases()?;
+        if let Ok(operations) = UserOperations::of(&request.settings()) {
+            request.workload = operations.describe(workload);
+        }
         Ok(request)
     }
 
@@ -139,7 +150,7 @@ impl Request {
                 write: self.args.mix.1,
                 cas: self.args.mix.2,
             },
-            nodes: self.args.nodes,
+            nodes: self.client_nodes(),
             options: self.workload_options.clone(),
             unserved: self.workload.functions.iter().copied().filter(|f| !has(f)).collect(),
             eventual: self.claim == EVENTUAL,
@@ -166,22 +177,27 @@ impl Request {
     /// The faults of the run, as drawn from the seed, among those that the environment offers.
     pub fn plan(&self, offered: &[&'static Entry]) -> Result<Vec<PlannedFault>, Failure> {
         let names: Vec<String> = offered.iter().map(|entry| entry.name.to_owned()).collect();
+        let (victims, main_phase_ms) = (self.roster().victims(), self.args.time.as_millis() as u64);
+        let mut stream = self.seed.stream("fault plan");
+        plan_among(&names, &victims, main_phase_ms, self.plan_options(), &mut stream)
+            .map_err(|error| Failure::Usage(format!("--time and --faults: {error}")))
+    }
+
+    fn plan_options(&self) -> PlanOptions {
         let ms = |duration: Duration| duration.as_millis() as u64;
-        let options = PlanOptions {
+        PlanOptions {
             interval_ms: self.args.fault_interval.map(ms),
             length_ms: self.args.fault_length.map(ms),
-        };
-        let main_phase_ms = self.args.time.as_millis() as u64;
-        let mut stream = self.seed.stream("fault plan");
-        plan(&names, self.args.nodes, main_phase_ms, options, &mut stream)
-            .map_err(|error| Failure::Usage(format!("--time and --faults: {error}")))
+        }
     }
 
     /// What `--faults` names and a run would not have if only these faults could be had. `mixed`
     /// and `all` stand for whatever there is, so nothing of them can be missing.
     pub fn missing_claims(&self, can_be_had: impl Fn(&Entry) -> bool) -> Vec<&str> {
         let claims = self.args.faults.iter().map(String::as_str);
+        let roster = self.roster();
         let claims = claims.filter(|name| !["mixed", "all", "none"].contains(name));
+        let claims = claims.filter(|name| !is_scheduled_as_scenario(name, &roster));
         let is_there = |name: &str| {
             self.faults.iter().any(|entry| stands_for(name, entry) && can_be_had(entry))
         };
@@ -191,7 +207,7 @@ impl Request {
     /// Who asks which node.
     pub fn choice(&self) -> Result<NodeChoice, Failure> {
         let stream = self.seed.stream("node choice");
-        NodeChoice::balanced(balancing(&self.args.ask)?, self.args.nodes, stream)
+        NodeChoice::balanced(balancing(&self.args.ask)?, self.client_nodes(), stream)
             .map_err(|error| Failure::Usage(format!("--ask {}: {error}", self.args.ask)))
     }
 
@@ -228,6 +244,9 @@ impl Request {
         flag("workload", self.workload.name.to_owned());
         flag("on", environment.to_owned());
         flag("faults", args.faults.join(","));
+        if let Some(steps) = scenario_option::get(args) {
+            flag(scenario_option::FLAG, steps.to_owned());
+        }
         flag("seed", self.seed.0.to_string());
         flag("time", millis(args.time));
         match &args.services.compose {
@@ -342,7 +361,7 @@ fn offered(supported: &Capabilities, target: &Target) -> Capabilities {
 /// The faults of these names, groups resolved; `none` is no fault at all.
 fn faults(
     names: &[String],
-    nodes: u8,
+    roster: &Roster,
     offered: &Capabilities,
 ) -> Result<Vec<&'static Entry>, Failure> {
     if names.len() > 1 && names.iter().any(|name| name == "none" || name.is_empty()) {
@@ -350,12 +369,14 @@ fn faults(
         let what = "\"none\" and an empty name go with no other fault";
         return Err(Failure::Usage(format!("--faults {text}: {what}")));
     }
-    let names: Vec<String> = names.iter().filter(|name| *name != "none").cloned().collect();
-    expand_in(&names, nodes, offered).map_err(|error| match error {
+    let is_planned = |name: &&String| *name != "none" && !is_scheduled_as_scenario(name, roster);
+    let names: Vec<String> = names.iter().filter(is_planned).cloned().collect();
+    expand_in(&names, roster.victims().len() as u8, offered).map_err(|error| match error {
         PlanError::Unknown { name } => {
             let faults = nemesis::catalogue::FAULTS.iter().map(|fault| fault.name);
             let groups = nemesis::catalogue::GROUPS.iter().map(|group| group.name);
-            let known = faults.chain(groups).chain(["none"]);
+            let known = faults.chain(groups).chain(["none", "restart", "upgrade"]);
+            let known = known.chain(roster.commands.keys().map(String::as_str));
             Failure::Usage(suggest::unknown("fault", &name, known, "tribunal list faults"))
         }
         other => Failure::Usage(format!("--faults {}: {other}", names.join(","))),
@@ -438,6 +459,7 @@ fn options(
     let list = format!("tribunal show {}, tribunal show {}", target.name, workload.name);
     let (mut of_target, mut of_workload) = (Vec::new(), Vec::new());
     let given = args.options.iter().filter(|option| !option.starts_with(checks::PREFIX));
+    let given = given.filter(|option| !option.starts_with(scenario_option::PREFIX));
     for setting in reads.chain(given.cloned()) {
         let Some((name, value)) = setting.split_once('=') else {
             let hint = "expected NAME=VALUE, such as reads=lease";

@@ -13,8 +13,6 @@ use checkers::{integrity, progress};
 use nemesis::fault::Fault;
 use nemesis::plan::PlannedFault;
 use std::collections::BTreeSet;
-use targets::catalogue::Interface;
-use targets::links::NodeId;
 use workloads::read_back;
 
 /// The consistency models under which no read may be stale.
@@ -35,18 +33,21 @@ pub(crate) fn judge(
     history: &History,
 ) -> Vec<Judgement> {
     let (target, workload) = (request.target.name, request.workload);
+    let plan = &[plan, &crate::injected::unplanned(history)].concat();
     let mut judgements = Vec::new();
     if let Some(requirements) = requirements(request, plan, checks) {
         let state = FinalState::of(history, requirements);
         judgements.extend([state.durability(target, history), state.convergence(target, history)]);
     }
-    judgements.push(crashes::check(target, history, &disk_faults(plan)));
+    judgements.push(crashes::check(target, history, &disk_faults(plan, &request.node_names())));
     // Test commands return no values, and run for as long as they like.
-    if workload.interface != Interface::Commands {
+    if !workloads::catalogue::runs_test_commands(workload) {
         let recovery_ms = checks.recover_within.map(|time| time.as_millis() as u64);
         judgements.push(integrity::check(history));
         let planned = script.map_or_else(|| planned_operations(request), |ops| ops.len() as u64);
-        judgements.push(progress::check(target, history, workload.looks, planned, recovery_ms));
+        let is_custom = workloads::user_operations::are_used_by(workload);
+        let check = if is_custom { progress::check_with_conflicts } else { progress::check };
+        judgements.push(check(target, history, workload.looks, planned, recovery_ms));
     }
     for judgement in judgements.iter_mut().filter(|one| !checks.enforces(&one.checker)) {
         relax(judgement);
@@ -74,7 +75,8 @@ pub(crate) fn requirements(
     requirements.reads_are_current = CURRENT_READS.contains(&request.claim);
     requirements.deadline_ms = checks.converge_within.as_millis() as u64;
     requirements.timeout_ms = request.args.op_timeout.as_millis() as u64 * 9 / 10;
-    requirements.nodes = (0..request.args.nodes).map(|node| NodeId(node).to_string()).collect();
+    requirements.nodes = request.node_names();
+    requirements.nodes.truncate(request.client_nodes().into());
     requirements.awaits_durability = checks.enforces("durability");
     requirements.awaits_convergence = checks.enforces("convergence");
     Some(requirements)
@@ -103,7 +105,7 @@ fn planned_operations(request: &Request) -> u64 {
     u64::from(rate_per_s) * request.args.time.as_millis() as u64 / 1000
 }
 
-fn disk_faults(plan: &[PlannedFault]) -> Vec<DiskFault> {
+fn disk_faults(plan: &[PlannedFault], names: &[String]) -> Vec<DiskFault> {
     let mut faults = Vec::new();
     for planned in plan {
         let (nodes, destroys_data) = match &planned.does {
@@ -112,7 +114,8 @@ fn disk_faults(plan: &[PlannedFault]) -> Vec<DiskFault> {
             _ => continue,
         };
         let fault = if destroys_data { DiskFault::lasting } else { DiskFault::transient };
-        faults.extend(nodes.iter().map(|node| fault(planned.id, node.to_string())));
+        let names = nodes.iter().filter_map(|node| names.get(usize::from(node.0)));
+        faults.extend(names.map(|name| fault(planned.id, name.clone())));
     }
     faults
 }

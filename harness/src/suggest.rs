@@ -7,12 +7,8 @@ pub fn unknown<'a>(
     known: impl IntoIterator<Item = &'a str>,
     list: &str,
 ) -> String {
-    let nearest = known
-        .into_iter()
-        .map(|candidate| (strsim::damerau_levenshtein(name, candidate), candidate))
-        .min_by_key(|(distance, _)| *distance)
-        .filter(|(distance, candidate)| *distance <= 1 + candidate.len().max(name.len()) / 3);
-    let hint = nearest.map_or(String::new(), |(_, n)| format!("; did you mean \"{n}\"?"));
+    let nearest = targets::user_input::nearest(name, known);
+    let hint = nearest.map_or(String::new(), |n| format!("; did you mean \"{n}\"?"));
     format!("unknown {kind} {name:?}{hint}\nsee: {list}")
 }
 

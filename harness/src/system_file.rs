@@ -12,8 +12,10 @@ pub use crate::compat::system_file::{
 use crate::claim;
 use crate::exit::Failure;
 use crate::suggest;
-use std::path::Path;
+use crate::toml_error::Location;
+use std::path::{Path, PathBuf};
 use targets::catalogue::{self, Target};
+use targets::external::clients::ConfigError;
 use targets::external::description::Start;
 use targets::external::{ExternalSystem, SystemConfig, SystemFile};
 
@@ -83,7 +85,7 @@ pub(crate) fn is_path(argument: &str) -> bool {
 
 /// Reads a description, or the one in a folder.
 pub(crate) fn load(path: &Path) -> Result<SystemConfig, Failure> {
-    let file = if path.is_dir() { path.join(FILE_NAME) } else { path.to_owned() };
+    let file = file_of(path);
     let shown = file.display();
     let text = std::fs::read_to_string(&file).map_err(|error| {
         Failure::Usage(format!(
@@ -94,19 +96,55 @@ pub(crate) fn load(path: &Path) -> Result<SystemConfig, Failure> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
     let description: SystemFile = toml::from_str(text).map_err(|error| {
         Failure::Usage(format!(
-            "{shown}: {}\nsee docs/your-system.md",
+            "{shown}: {}\nsee docs/system-file.md",
             crate::toml_error::describe(text, &error)
         ))
     })?;
     let folder = std::path::absolute(&file).map_err(|e| Failure::Usage(format!("{shown}: {e}")))?;
     let folder = folder.parent().unwrap_or(Path::new("/")).to_owned();
-    Ok(SystemConfig::new(folder, description))
+    let mut config = SystemConfig::new(folder, description);
+    config.read_files().map_err(|error| refusal(path, &error))?;
+    Ok(config)
+}
+
+fn refusal(path: &Path, error: &ConfigError) -> Failure {
+    let template = match error {
+        ConfigError::Placeholder(unknown) => {
+            Some(file_of(path).with_file_name(&unknown.text)).filter(|it| it.is_file())
+        }
+        _ => None,
+    };
+    let (file, subject) = (template.as_deref().unwrap_or(path), error.subject());
+    let place = subject.map(|subject| excerpt(file, &subject)).unwrap_or_default();
+    let message = crate::toml_error::shorten(&error.to_string());
+    Failure::Usage(format!("{}: {place}{message}\nsee docs/system-file.md", file.display()))
+}
+
+fn file_of(path: &Path) -> PathBuf {
+    if path.is_dir() { path.join(FILE_NAME) } else { path.to_owned() }
+}
+
+/// The first line of a file in which this word stands outside of a comment, with a mark below the
+/// word; empty if there is none.
+pub(crate) fn excerpt(path: &Path, word: &str) -> String {
+    let text = std::fs::read_to_string(file_of(path)).unwrap_or_default();
+    let is_of_word = |c: char| c.is_alphanumeric() || "-_".contains(c);
+    let is_it = |at: &usize| {
+        let before = text[..*at].rsplit('\n').next().unwrap_or_default();
+        let is_whole = (word.starts_with('{') || !before.ends_with(is_of_word))
+            && !text[at + word.len()..].starts_with(is_of_word);
+        is_whole && !before.trim_start().starts_with('#')
+    };
+    let found = text.match_indices(word).map(|(at, _)| at).find(is_it);
+    found.map(|at| Location::of(&text, at..at + word.len())).map_or_else(String::new, |it| {
+        format!("line {}, column {}\n{}\n", it.line, it.column, it.excerpt)
+    })
 }
 
 fn made_of(name: &str, configuration: SystemConfig) -> Result<SystemUnderTest, Failure> {
-    let refuse = |why: String| Failure::Usage(format!("{name}: {why}\nsee docs/your-system.md"));
+    let refuse = |why: String| Failure::Usage(format!("{name}: {why}\nsee docs/system-file.md"));
     let description = &configuration.description;
-    configuration.check().map_err(|error| refuse(error.to_string()))?;
+    configuration.check().map_err(|error| refusal(Path::new(name), &error))?;
     let interface = description.interface().map_err(|error| refuse(error.to_string()))?;
     let promise = claim::known(interface, description.promise()).map_err(refuse)?;
     let argument = String::leak(name.to_owned());

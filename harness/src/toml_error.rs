@@ -52,6 +52,15 @@ pub(crate) fn shorten(message: &str) -> String {
 
 /// What the parser says of this text, with a long line cut around the error.
 pub(crate) fn describe(text: &str, error: &toml::de::Error) -> String {
+    // serde says: unknown field `a`, expected one of `b`, `c`
+    let mut names = error.message().split('`').skip(1).step_by(2);
+    let unknown = names.next().filter(|_| error.message().starts_with("unknown "));
+    let nearest = unknown.and_then(|name| targets::user_input::nearest(name, names));
+    let hint = nearest.map(|name| format!("\ndid you mean `{name}`?")).unwrap_or_default();
+    located(text, error) + &hint
+}
+
+fn located(text: &str, error: &toml::de::Error) -> String {
     let message = shorten(error.message());
     match error.span().map(|place| Location::of(text, place)) {
         Some(Location { line, column, excerpt, is_cut })

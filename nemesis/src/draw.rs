@@ -16,9 +16,38 @@ use targets::seed::Stream;
 const PASSES_MAX: u32 = 12;
 
 impl Entry {
-    /// Draws the fault's parameters.
-    pub(crate) fn draw(&self, nodes: u8, stream: &mut Stream) -> Fault {
-        let mut order: Vec<NodeId> = (0..nodes).map(NodeId).collect();
+    /// Whether it can be confined to so many nodes of a larger cluster.
+    pub(crate) fn check_pool(&self, nodes: usize) -> Result<(), String> {
+        let everywhere =
+            matches!(self.kind, Kind::Links(_, Whose::All) | Kind::Answers(Whose::All));
+        if self.needs_leader() || everywhere || matches!(self.kind, Kind::Members(_)) {
+            return Err(format!("{} has its own target; use a fault of one node", self.name));
+        }
+        let divides = matches!(self.kind, Kind::Halves | Kind::Third | Kind::Ring | Kind::Bridge);
+        match divides && nodes < self.min_nodes.into() {
+            true => Err(format!("{} needs a target of {} nodes", self.name, self.min_nodes)),
+            false => Ok(()),
+        }
+    }
+
+    /// Draws the fault among these nodes. A partition leaves `others` on its larger side.
+    pub(crate) fn draw_among(
+        &self,
+        pool: &[NodeId],
+        others: &[NodeId],
+        stream: &mut Stream,
+    ) -> Fault {
+        match self.draw(pool, stream) {
+            Fault::Partition(Shape::Split { one, other }) => {
+                Fault::Partition(Shape::Split { one, other: sorted(&[&other, others].concat()) })
+            }
+            fault => fault,
+        }
+    }
+
+    /// Draws the fault's parameters, for a cluster of these nodes.
+    pub(crate) fn draw(&self, pool: &[NodeId], stream: &mut Stream) -> Fault {
+        let (nodes, mut order) = (pool.len() as u8, pool.to_vec());
         stream.shuffle(&mut order);
         let direction = if stream.below(2) == 0 { Direction::Deaf } else { Direction::Mute };
         match self.kind {
@@ -70,11 +99,13 @@ impl Entry {
                 Fault::AnswersLost { on: whose.scope(order[0]), after }
             }
             Kind::Rejoin => Fault::Rejoin { seed: stream.draw() },
+            Kind::Wipe if nodes < self.min_nodes => Fault::Wipe { on: vec![order[0]] },
             Kind::Wipe => {
                 // Never another node in the same run: a majority that has kept its disks is what
                 // the others can learn from.
                 let may = |node: &NodeId| may_be_wiped(*node, nodes.into());
-                let minority: Vec<NodeId> = (0..nodes).map(NodeId).filter(may).collect();
+                let positions = (0..nodes).map(NodeId).filter(may);
+                let minority: Vec<NodeId> = positions.map(|at| pool[usize::from(at.0)]).collect();
                 let all = stream.below(3) == 0;
                 let one = stream.pick(&minority).copied().into_iter().collect();
                 Fault::Wipe { on: if all { minority } else { one } }
@@ -120,7 +151,7 @@ impl Kind {
     }
 
     fn draw_disks(self, order: &[NodeId], stream: &mut Stream) -> Fault {
-        let minority = || sorted(&order[..(order.len() - 1) / 2]);
+        let minority = || sorted(&order[..((order.len() - 1) / 2).max(1)]);
         let works = Disk::default();
         let (on, disk, crash) = match self {
             Self::DiskCorrupt => {

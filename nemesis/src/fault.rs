@@ -267,6 +267,31 @@ impl Fault {
         missing(self.needs(), capabilities)
     }
 
+    /// The nodes that it names.
+    pub(crate) fn named_nodes(&self) -> Vec<NodeId> {
+        match self {
+            Self::Partition(Shape::Split { one, other }) => [&one[..], other].concat(),
+            Self::Partition(Shape::Bridge { one, bridge, other }) => {
+                [&one[..], &[*bridge], other].concat()
+            }
+            Self::Partition(Shape::Ring { order: nodes })
+            | Self::Wipe { on: nodes }
+            | Self::Disks { on: nodes, .. }
+            | Self::Kill { on: Victims::Nodes(nodes) }
+            | Self::Pause { on: Victims::Nodes(nodes) }
+            | Self::Power { on: Victims::Nodes(nodes), .. }
+            | Self::Pace { on: Victims::Nodes(nodes), .. } => nodes.clone(),
+            Self::Partition(Shape::OneWay { node, .. })
+            | Self::ClientsCut { node }
+            | Self::Links { on: Scope::Node(node), .. }
+            | Self::AnswersLost { on: Scope::Node(node), .. } => vec![*node],
+            Self::Clocks { clocks } | Self::WallClocks { clocks } => {
+                clocks.iter().map(|it| it.node).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
     /// Whether it lets a few packets pass before it cuts a link.
     pub fn counts_packets(&self) -> bool {
         match self {

@@ -98,6 +98,26 @@ impl Undo {
     }
 }
 
+/// A command that undoes a fault in a container that outlives the run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct UndoCommand {
+    pub(crate) container: String,
+    pub(crate) words: Vec<String>,
+}
+
+impl UndoCommand {
+    fn perform(&self, mode: Mode) -> Outcome {
+        if mode == Mode::Check {
+            return Outcome::Needed;
+        }
+        match targets::environments::docker::undo_in_container(&self.container, &self.words) {
+            Ok(true) => Outcome::Undone,
+            Ok(false) => Outcome::Gone,
+            Err(why) => Outcome::Failed(why),
+        }
+    }
+}
+
 /// A line of the ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
@@ -108,6 +128,9 @@ enum Line {
         fault: u32,
         text: String,
         undo: Undo,
+        /// Takes the place of `undo`, which has no variant for it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        command: Option<UndoCommand>,
     },
     Undone {
         undone: u32,
@@ -184,9 +207,20 @@ impl Ledger {
     ///
     /// It could not be written: the fault must not be applied.
     pub fn before(&mut self, fault: u32, text: &str, undo: Undo) -> Result<EntryId, LedgerError> {
+        self.before_command(fault, text, undo, None)
+    }
+
+    /// The same, with a command that a replay runs in place of `undo`.
+    pub(crate) fn before_command(
+        &mut self,
+        fault: u32,
+        text: &str,
+        undo: Undo,
+        command: Option<UndoCommand>,
+    ) -> Result<EntryId, LedgerError> {
         let entry = self.next;
         if self.file.is_some() {
-            self.write(&Line::Do { entry, fault, text: text.to_owned(), undo })?;
+            self.write(&Line::Do { entry, fault, text: text.to_owned(), undo, command })?;
         }
         self.next += 1;
         Ok(EntryId(entry))
@@ -235,6 +269,7 @@ struct Entry {
     fault: u32,
     text: String,
     undo: Undo,
+    command: Option<UndoCommand>,
 }
 
 #[derive(Debug, Default)]
@@ -249,8 +284,8 @@ fn parse(text: &str) -> Parsed {
     // A line that lacks nothing but its end counts: the next writer will end it.
     for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.is_empty()) {
         match serde_json::from_str(line) {
-            Ok(Line::Do { entry, fault, text, undo }) => {
-                parsed.entries.push(Entry { entry, fault, text, undo });
+            Ok(Line::Do { entry, fault, text, undo, command }) => {
+                parsed.entries.push(Entry { entry, fault, text, undo, command });
             }
             Ok(Line::Undone { undone }) => {
                 parsed.undone.insert(undone);
@@ -328,11 +363,11 @@ pub fn replay(path: &Path, mode: Mode) -> Result<Replay, LedgerError> {
     let parsed = parse(&read_bounded(&mut file, path)?);
     let mut ledger = if mode == Mode::Undo { Ledger::open(path).ok() } else { None };
     let mut replay = Replay { replayed: Vec::new(), unreadable_lines: parsed.unreadable };
-    for Entry { entry, fault, text, undo } in parsed.entries.into_iter().rev() {
+    for Entry { entry, fault, text, undo, command } in parsed.entries.into_iter().rev() {
         if parsed.undone.contains(&entry) {
             continue;
         }
-        let outcome = undo.perform(mode);
+        let outcome = command.map_or_else(|| undo.perform(mode), |command| command.perform(mode));
         if let (Some(ledger), false) = (&mut ledger, matches!(outcome, Outcome::Failed(_))) {
             // Not written, it is only undone once more the next time.
             let _ = ledger.undone(EntryId(entry));

@@ -8,6 +8,7 @@
 //!   draw       how their parameters are drawn (pure)
 //!   smaller    faults of which less is left, for shrinking
 //!   plan       which faults, when: drawn from the seed before the run begins (pure)
+//!   scenario   faults as steps that a person writes (pure)
 //!   engine     applies a plan to an environment, watches the effect, undoes it
 //!   script     faults in several steps that react to who leads (pure)
 //!   ledger     undo records, synced to disk before a fault is applied
@@ -24,6 +25,7 @@ pub mod fault;
 pub mod ledger;
 pub mod machine;
 pub mod plan;
+pub mod scenario;
 mod script;
 pub mod shape;
 mod smaller;

@@ -17,6 +17,7 @@ use crate::catalogue::{self, Class, Entry};
 use crate::fault::Fault;
 use serde::{Deserialize, Serialize};
 use targets::environment::Capabilities;
+use targets::links::NodeId;
 use targets::seed::{Seed, Stream};
 
 /// A fault with its window. Times count from the start of the main phase.
@@ -164,7 +165,22 @@ pub fn plan(
     options: PlanOptions,
     stream: &mut Stream,
 ) -> Result<Vec<PlannedFault>, PlanError> {
-    let entries = expand(names, nodes)?;
+    plan_among(names, &(0..nodes).map(NodeId).collect::<Vec<_>>(), main_phase_ms, options, stream)
+}
+
+/// As [`plan`], with only these nodes as victims.
+///
+/// # Errors
+///
+/// As of [`plan`].
+pub fn plan_among(
+    names: &[String],
+    nodes: &[NodeId],
+    main_phase_ms: u64,
+    options: PlanOptions,
+    stream: &mut Stream,
+) -> Result<Vec<PlannedFault>, PlanError> {
+    let entries = expand(names, nodes.len() as u8)?;
     if entries.is_empty() {
         return Ok(Vec::new());
     }
@@ -207,7 +223,7 @@ pub fn main_phase_for_ms(mean_ms: u64) -> u64 {
 }
 
 /// The windows of one class: at least one, none touching another.
-fn windows(
+pub(crate) fn windows(
     class: Class,
     main_phase_ms: u64,
     options: PlanOptions,

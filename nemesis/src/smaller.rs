@@ -222,7 +222,8 @@ mod tests {
             kept in prop::collection::btree_set(0_u8..7, 1..7),
         ) {
             let kept: Vec<NodeId> = kept.into_iter().map(NodeId).collect();
-            let fault = FAULTS[entry].draw(7, &mut Seed(seed).stream("draw"));
+            let all: Vec<NodeId> = (0..7).map(NodeId).collect();
+            let fault = FAULTS[entry].draw(&all, &mut Seed(seed).stream("draw"));
             let Some(left) = fault.among(&kept) else { return Ok(()) };
             let text = left.to_string().replace(':', " ");
             let gone = (kept.len() as u8..7).map(|node| NodeId(node).to_string());

@@ -65,10 +65,8 @@ impl Sides {
 fn sides(fault: &Fault) -> Option<[Vec<String>; 2]> {
     let (one, other) = fault.asked.strip_prefix("cut ")?.split_once(" | ")?;
     let nodes = |side: &str| side.split(' ').map(str::to_owned).collect::<Vec<_>>();
-    let is_node = |name: &String| {
-        let number = name.strip_prefix('n').unwrap_or_default();
-        !number.is_empty() && number.bytes().all(|digit| digit.is_ascii_digit())
-    };
+    let is_of_name = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+    let is_node = |name: &String| !name.is_empty() && name.chars().all(is_of_name);
     let both = [nodes(one), nodes(other)];
     both.iter().flatten().all(is_node).then_some(both)
 }

@@ -19,7 +19,8 @@ pub mod systems;
 pub use self::core::threads;
 pub use self::core::{
     address_book, client, environment, fresh_keys, interfaces, kv_client, links, machine, node,
-    parts, protocol, remote_client, secrets, seed, service, sys, tap, vec_map,
+    node_names, parts, protocol, remote_client, secrets, seed, service, sys, tap, user_input,
+    vec_map,
 };
 use self::core::{named, timers, unconnected};
 

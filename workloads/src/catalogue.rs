@@ -4,6 +4,7 @@ pub use crate::workload::{Phases, Settings, SettingsError, Weights, Workload, Wo
 
 use crate::bundled;
 use crate::templates;
+use crate::user_operations::{self, UserOperations};
 use checkers::history::History;
 use targets::catalogue::{Interface, Target};
 
@@ -27,7 +28,15 @@ pub fn that_fit(target: &Target) -> Vec<&'static Workload> {
 /// Whether the run with this history had anything to do after its faults. A template of test
 /// commands need not have.
 pub fn has_final_reads(workload: &Workload, settings: &Settings, history: &History) -> bool {
+    if user_operations::are_used_by(workload) {
+        return UserOperations::of(settings).is_ok_and(|operations| operations.has_final());
+    }
     workload.interface != Interface::Commands || templates::has_last_command(settings, history)
+}
+
+/// Whether the workload runs test commands, which check the system by themselves.
+pub fn runs_test_commands(workload: &Workload) -> bool {
+    workload.interface == Interface::Commands && !user_operations::are_used_by(workload)
 }
 
 /// The function that a workload cannot do without and the target does not serve, if there is one.

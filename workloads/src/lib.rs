@@ -32,6 +32,7 @@ pub mod read_back;
 pub mod simulate;
 mod templates;
 pub mod txns;
+pub mod user_operations;
 pub mod workload;
 
 // Former places of these modules, for programs that were written with them.

@@ -1,8 +1,9 @@
 //! Whether some of the indeterminate transfers add up to a change of all balances.
 //!
-//! Bounds on each account alone are far too generous: a transfer moves its whole amount or none, and
-//! changes two accounts at once. This is a subset-sum problem, decided by a depth-first search that
-//! takes large amounts first and prunes with the most that can flow across each cut of the accounts.
+//! Bounds on each account alone are far too generous: a transfer moves its whole amount or none,
+//! and changes two accounts at once. This is a subset-sum problem, decided by a depth-first search
+//! that takes large amounts first and prunes with the most that can flow across each cut of the
+//! accounts.
 
 use rustc_hash::FxHashSet;
 
@@ -118,7 +119,8 @@ mod tests {
             moves in vec((0..11_usize, 0..11_usize, 1..6_i128), 3..12),
             chosen in 0..4096_usize,
         ) {
-            let transfer = |(from, to, amount)| Transfer { from: from % accounts, to: to % accounts, amount };
+            let transfer =
+                |(from, to, amount)| Transfer { from: from % accounts, to: to % accounts, amount };
             let transfers: Vec<Transfer> = moves.into_iter().map(transfer).collect();
             let (change, open) = (change_of(&transfers, chosen, accounts), &transfers[3..]);
             let expected = (0..1 << open.len()).any(|set| change_of(open, set, accounts) == change);

@@ -69,6 +69,11 @@ impl FaultNote {
         self.step == FaultStep::Indeterminate && self.seen["missed_leader"] == true
     }
 
+    /// Whether the fault was left out because the cluster had nothing for it, such as a leader.
+    pub fn was_left_out(&self) -> bool {
+        self.step == FaultStep::Skipped && self.seen["left_out"] == true
+    }
+
     fn from_value(history: &History, value: Value) -> Option<Self> {
         let Value::Interned(symbol) = value else { return None };
         let text = history.text(symbol);

@@ -47,6 +47,7 @@ prerequisites! {
     Fuse = "fuse",
     Go = "go",
     Java = "java",
+    Mariadb = "mariadb",
     Namespaces = "namespaces",
     Node = "node",
     Openssl = "openssl",

@@ -66,6 +66,19 @@ pub(crate) trait Backend: Sync {
         argument.to_owned()
     }
 
+    /// `doctor --suite`: what a run needs here, each with its state or with what is wrong.
+    fn requirements(
+        &self,
+        _request: &crate::request::Request,
+    ) -> Vec<(String, Result<String, String>)> {
+        Vec::new()
+    }
+
+    /// Whether nodes are made from images.
+    fn uses_images(&self) -> bool {
+        false
+    }
+
     /// The environment-specific flags of `tribunal run` that it understands.
     fn flags(&self) -> &'static [&'static str] {
         &[]
@@ -121,6 +134,8 @@ pub(crate) struct Launch<'a> {
     pub(crate) run: &'a RunDir,
     /// Marks everything that belongs to the run.
     pub(crate) tag: &'a str,
+    /// Whether a fault of the run needs disks that can fail.
+    pub(crate) needs_disks: bool,
 }
 
 /// The result of preparing an environment.

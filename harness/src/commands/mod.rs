@@ -3,6 +3,7 @@
 mod check;
 mod compare;
 mod doctor;
+mod dry_run;
 mod export;
 mod heal;
 mod hunt;
@@ -17,6 +18,7 @@ mod replay;
 mod report;
 mod run;
 mod run_all;
+mod scenario;
 mod serve;
 mod show;
 mod shrink;
@@ -29,17 +31,22 @@ pub(crate) use run::run_with;
 
 use crate::backends::{Selection, ssh};
 use crate::cli::{Command, SchemaOf};
-use crate::command_line::{self, Invocation};
+use crate::command_line::{self, Addition, Invocation};
 use crate::exit::{Ending, Failure, conclude};
 use crate::screen::say;
+use crate::spec::RunOptions;
 use std::process::ExitCode;
 use targets::environments;
 
 /// Does what was asked and says how it ended.
 pub(crate) fn dispatch(invocation: Invocation) -> ExitCode {
-    let Invocation { command, environment, given, deny_warnings, .. } = invocation;
+    let Invocation { command, environment, given, deny_warnings, is_dry_run, .. } = invocation;
     let or_default = || environment.clone().unwrap_or_else(Selection::local);
     match command {
+        Command::Run(args) if is_dry_run => {
+            let spec = RunOptions::load(*args, or_default(), &given).and_then(RunOptions::resolve);
+            conclude(spec.and_then(dry_run::dry_run))
+        }
         Command::Run(args) => run::run(*args, or_default(), &given, deny_warnings),
         Command::Init(args) => conclude(init::init(&args)),
         Command::Try(args) => try_system::try_system(&args, environment),
@@ -95,6 +102,14 @@ pub(crate) fn dispatch(invocation: Invocation) -> ExitCode {
         }
         Command::Agent(args) => conclude(heal::agent(&args)),
     }
+}
+
+/// The same for a command that was added after the last release.
+pub(crate) fn dispatch_addition(addition: &Addition) -> ExitCode {
+    conclude(match addition {
+        Addition::Scenario { run, store } => scenario::scenario(run, &store.store),
+        Addition::SystemSchema => print_json(&crate::system_schema::schema()),
+    })
 }
 
 /// Prints one JSON document.

@@ -71,6 +71,13 @@ fn worth_it(run: &RunDir, record: &RunRecord) -> Result<(), Failure> {
             )));
         }
     }
+    if !record.facts.simulated && targets::catalogue::target(&record.facts.target).is_none() {
+        let path = shell::path(run.path());
+        return Err(Failure::Usage(format!(
+            "{name} tested a program of your own, and only simulated runs can be shrunk\n\
+             export its faults, remove some, and run the rest: tribunal scenario {path}"
+        )));
+    }
     if !record.facts.simulated {
         return Err(Failure::Usage(format!(
             "{name} took place on real processes, and only simulated runs can be shrunk: they are \

@@ -96,6 +96,7 @@ pub fn execute(command: Command) -> ExitCode {
             environment,
             given,
             deny_warnings: false,
+            is_dry_run: false,
         }),
     }
 }

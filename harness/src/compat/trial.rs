@@ -94,4 +94,5 @@ pub fn start_unless(
 ) -> Result<Cluster, Failure> {
     let needs = |need| request.faults.iter().any(|entry| entry.needs.contains(&need));
     cluster::start_with(request, run, &*fabric.deployment(), tag, &needs, interrupted)
+        .map(|(cluster, _)| cluster)
 }

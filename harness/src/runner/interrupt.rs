@@ -8,7 +8,8 @@
 
 use crate::output::tell;
 use crate::shell;
-use nix::sys::signal::{self, SigSet, SigmaskHow, sigprocmask};
+use crate::signals::heard;
+use nix::sys::signal::{self, SigmaskHow, sigprocmask};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -83,11 +84,6 @@ impl Interrupts {
     pub fn impatient(&self) -> bool {
         self.count.load(Ordering::Relaxed) >= 2
     }
-}
-
-/// The signals that end a run.
-fn heard() -> SigSet {
-    [signal::SIGINT, signal::SIGTERM, signal::SIGHUP].into_iter().collect()
 }
 
 /// Whether whoever started this process wants it to outlive the terminal, as nohup(1) does.

@@ -96,7 +96,7 @@ fn follow<E: Environment>(
     reports: &UnboundedSender<NemesisReport>,
     logs: Option<&Path>,
 ) -> E {
-    let mut deaths = 0;
+    let (mut deaths, mut leader) = (0, None);
     let mut main_start: Option<Instant> = None;
     let mut heal: Option<Heal> = None;
     loop {
@@ -115,6 +115,12 @@ fn follow<E: Environment>(
             continue;
         };
         for mut happened in engine.poll(start.elapsed()) {
+            // The leader of a user's system is confirmed several times a second.
+            if let Happened::Leader { node, term } = happened
+                && leader.replace((node, term)) == Some((node, term))
+            {
+                continue;
+            }
             if let (Happened::Died { node, how }, Some(logs)) = (&mut happened, logs)
                 && deaths < DEATHS_QUOTED_MAX
             {

@@ -94,6 +94,7 @@ fn simulate(
     let options = EngineOptions { calm_delay, ..EngineOptions::default() };
     let mut engine = Engine::new(world, case.plan.clone(), ledger, stream, options)
         .map_err(|error| Failure::Internal(error.to_string()))?;
+    engine.follow(request.scenarios(), request.roster(), None);
     engine.hear(news);
     let scheduler = case.scheduler()?;
     let mut stage = Stage {

@@ -4,17 +4,47 @@ use super::RunOptions;
 use crate::cli::RunArgs;
 use crate::command_line::{self, Given};
 use crate::exit::Failure;
-use crate::{checks, suggest, system_file};
+use crate::{checks, scenario_option, suggest};
 use clap::{ArgAction, Args, FromArgMatches};
 use serde_json::Value;
+use std::path::Path;
 use targets::external::SystemConfig;
+use targets::external::description::Start;
+use targets::external::user_workload::OPERATIONS_OPTION;
 
 impl RunOptions {
     /// Sets what the description says and the command line does not.
     pub(crate) fn apply_description(&mut self, given: &Given) -> Result<(), Failure> {
         match given {
             Given::All => Ok(()),
-            Given::Only(ids) => self.apply_flags(|id| !ids.iter().any(|given| given == id)),
+            Given::Only(ids) => {
+                let is_wanted = |id: &str| !ids.iter().any(|given| given == id);
+                self.apply_flags(is_wanted)?;
+                // A scenario takes the place of the faults, unless the command line names those.
+                if is_wanted("faults") {
+                    self.apply_scenario();
+                }
+                Ok(())
+            }
+        }
+    }
+
+    fn apply_scenario(&mut self) {
+        let of_file = self.system.configuration.and_then(|config| {
+            let steps = match config.description.test.get(scenario_option::FLAG)? {
+                Value::Array(steps) => steps.iter().flat_map(texts).collect::<Vec<_>>().join("\n"),
+                one => texts(one).concat(),
+            };
+            let file = config.folder.join(&steps).to_string_lossy().into_owned();
+            Some(if scenario_option::is_path(&steps) || Path::new(&file).is_file() {
+                file
+            } else {
+                steps
+            })
+        });
+        if let Some(scenario) = scenario_option::get(&self.args).map(str::to_owned).or(of_file) {
+            scenario_option::set(&mut self.args, &scenario);
+            self.args.faults = vec!["none".to_owned()];
         }
     }
 
@@ -25,11 +55,16 @@ impl RunOptions {
         let parser = overrides_parser();
         let mut words = Vec::new();
         for (name, values) in flags(configuration) {
+            if name == scenario_option::FLAG {
+                continue;
+            }
             let Some(flag) = parser.get_arguments().find(|flag| flag.get_long() == Some(&name))
             else {
                 let flags = parser.get_arguments().filter_map(clap::Arg::get_long);
+                let flags = flags.chain([scenario_option::FLAG]);
                 let what = suggest::unknown("flag", &name, flags, "tribunal run --help");
-                return Err(Failure::Usage(format!("{file}: [test] {what}")));
+                let place = crate::system_file::excerpt(Path::new(file), &name);
+                return Err(Failure::Usage(format!("{file}: {place}[test] {what}")));
             };
             if name == "set" {
                 // Options are set one by one, and so they are overridden one by one.
@@ -70,7 +105,20 @@ fn overrides_parser() -> clap::Command {
 /// Every flag that the description sets, by its long name.
 fn flags(configuration: &SystemConfig) -> Vec<(String, Vec<String>)> {
     let SystemConfig { folder, description, .. } = configuration;
-    let mut flags = system_file::nodes(&description.system, folder);
+    let names =
+        description.topology(description.system.nodes).labels().into_iter().map(|it| it.name);
+    let names: Vec<String> = names.collect();
+    let mut system = description.system.clone();
+    if description.names_nodes() {
+        system.nodes = names.len() as u8;
+    }
+    let mut flags = crate::system_file::nodes(&Start { services: names, ..system }, folder);
+    let mut images =
+        description.roles.values().map(|role| &role.image).chain([&description.system.image]);
+    if images.any(Option::is_some) && !description.test.contains_key("on") {
+        let backend = crate::backends::BACKENDS.iter().find(|backend| backend.uses_images());
+        flags.extend(backend.map(|backend| ("on".to_owned(), vec![backend.name().to_owned()])));
+    }
     let of_claim = description.flags().into_iter();
     let of_claim = of_claim.map(|(name, value)| (name.to_owned(), vec![value.to_owned()]));
     let (options, of_claim): (Vec<_>, Vec<_>) = of_claim.partition(|(name, _)| name == "set");
@@ -80,6 +128,9 @@ fn flags(configuration: &SystemConfig) -> Vec<(String, Vec<String>)> {
     flags.extend(description.test.iter().map(|(name, value)| (name.clone(), texts(value))));
     // Of two values for one option, the first counts.
     flags.extend(options);
+    let operations =
+        description.workload.iter().map(|it| format!("{OPERATIONS_OPTION}={}", it.option()));
+    flags.extend(operations.map(|option| ("set".to_owned(), vec![option])));
     flags
 }
 

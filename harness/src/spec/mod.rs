@@ -84,6 +84,7 @@ impl RunOptions {
     /// Validates the run and draws its seed if it has none. Nothing is started.
     pub(crate) fn resolve(self) -> Result<RunSpec, Failure> {
         let Self { system, environment, args } = self.configure()?;
+        check_nodes(system, &args)?;
         let request = Request::validate(system.target, args, &environment.capabilities())?;
         let has_logs =
             !environment.is_simulated() && system.start().is_none_or(|s| s.runs.is_none());
@@ -157,6 +158,12 @@ impl RunSpec {
     pub(crate) fn portable_words(&self) -> Vec<String> {
         let mut request = self.request.clone();
         request.args.store = RunArgs::defaults(self.system.argument).store;
+        if let (Some(file), Ok(here)) =
+            (&mut request.args.services.compose, std::env::current_dir())
+            && let Ok(relative) = file.strip_prefix(here)
+        {
+            *file = relative.to_owned();
+        }
         request.words_on(&self.environment.to_string())
     }
 
@@ -175,6 +182,7 @@ impl RunSpec {
         run: &RunDir,
         body: impl FnOnce(&Site) -> Result<Ending, Failure>,
     ) -> ExitCode {
+        self.request.install_node_names();
         let launch = Launch {
             argument: self.environment.argument(),
             system: self.system,
@@ -182,6 +190,7 @@ impl RunSpec {
             run,
             // It names the process that the user started, so it is taken before any fork.
             tag: &sweep::tag(&run.name()),
+            needs_disks: self.request.needs(nemesis::fault::Need::Disk),
         };
         let (ending, finish) = match self.environment.backend.prepare(&launch) {
             Ok(Preparation::Delegated(code)) => return code,
@@ -196,6 +205,23 @@ impl RunSpec {
         }
         conclude(ending)
     }
+}
+
+/// Refuses other nodes than the roles of a description make.
+fn check_nodes(system: SystemUnderTest, args: &RunArgs) -> Result<(), Failure> {
+    let Some(file) = system.configuration.map(|config| &config.description) else { return Ok(()) };
+    let topology = file.topology(args.nodes);
+    let is_fixed = !file.roles.is_empty() || topology.nodes().iter().any(|node| node.is_proxy);
+    let names: Vec<String> = topology.labels().into_iter().map(|label| label.name).collect();
+    let is_same = names.len() == usize::from(args.nodes)
+        && (args.services.names.is_empty() || args.services.names == names);
+    if is_fixed && !is_same {
+        let (file, names) = (system.argument, names.join(", "));
+        return Err(Failure::Usage(format!(
+            "{file} has the nodes {names}: change `count` of a role, not --nodes"
+        )));
+    }
+    Ok(())
 }
 
 /// Parses `tribunal run ...`.

@@ -45,6 +45,30 @@ impl Source<'_> {
         }
     }
 
+    /// Seeds, with ranges written out. Both ends belong to a range.
+    fn seeds(&self, items: &[Item<'_>]) -> Result<Vec<String>, BadSuite> {
+        let mut seeds = Vec::new();
+        for item in items {
+            let text = self.scalar(item)?;
+            let Some((first, last)) = text.split_once("..") else {
+                seeds.push(text);
+                continue;
+            };
+            let range = first
+                .parse::<u64>()
+                .ok()
+                .zip(last.parse().ok())
+                .filter(|(first, last)| first <= last);
+            let (first, last) =
+                range.ok_or_else(|| self.bad(item.span(), "expected a range such as \"1..20\""))?;
+            if last - first >= RUNS_MAX.saturating_sub(seeds.len()) as u64 {
+                return Err(self.bad(item.span(), format!("expected at most {RUNS_MAX} runs")));
+            }
+            seeds.extend((first..=last).map(|seed| seed.to_string()));
+        }
+        Ok(seeds)
+    }
+
     /// The words that a key and its value stand for on a command line.
     fn words(&self, key: &Key, item: &Item<'_>) -> Result<Vec<String>, BadSuite> {
         let (name, bad) = (&key.name, |problem: &str| self.bad(item.span(), problem));
@@ -62,7 +86,8 @@ impl Source<'_> {
                 .collect(),
             (Takes::Value, DeValue::Array(items)) => {
                 let items: Result<Vec<_>, _> = items.iter().map(|item| self.scalar(item)).collect();
-                Ok(vec![format!("--{name}={}", items?.join(","))])
+                let separator = if name == crate::scenario_option::FLAG { "; " } else { "," };
+                Ok(vec![format!("--{name}={}", items?.join(separator))])
             }
             (Takes::Value, _) => Ok(vec![format!("--{name}={}", self.scalar(item)?)]),
             _ => Err(bad("expected the values of a flag or of target")),
@@ -93,6 +118,11 @@ impl Draft {
     ) -> Result<(), BadSuite> {
         let (axes, plain): (Vec<_>, Vec<_>) =
             table.iter().partition(|(key, _)| key.get_ref() == "matrix");
+        // A scenario takes the place of the faults of earlier tables.
+        if table.iter().any(|(key, _)| key.get_ref() == crate::scenario_option::FLAG) {
+            self.flags.retain(|(flag, _)| flag != "faults");
+            self.matrix.retain(|(axis, _)| axis != "faults");
+        }
         // The values of a matrix go before a single one beside them.
         for (key, item) in plain.into_iter().chain(axes) {
             let key = source.key(key)?;
@@ -120,11 +150,13 @@ impl Draft {
             }
             (Takes::Truth, DeValue::Boolean(may)) => self.may_fail = *may,
             (Takes::Truth, _) => return Err(bad("expected true or false")),
-            (Takes::Seeds, DeValue::Array(seeds)) => {
-                let seeds = seeds.iter().map(|seed| source.scalar(seed));
-                self.seeds = seeds.collect::<Result<_, _>>()?;
+            (Takes::Seeds, DeValue::Array(seeds)) => self.seeds = source.seeds(seeds)?,
+            (Takes::Seeds, DeValue::String(_)) => {
+                self.seeds = source.seeds(std::slice::from_ref(item))?;
             }
-            (Takes::Seeds, _) => return Err(bad("expected a list of numbers")),
+            (Takes::Seeds, _) => {
+                return Err(bad("expected a list of numbers, or a range such as \"1..20\""));
+            }
             (Takes::Matrix, DeValue::Table(axes)) => {
                 for (axis, item) in axes {
                     let values = item.get_ref().as_array().filter(|values| !values.is_empty());

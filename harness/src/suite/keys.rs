@@ -6,8 +6,16 @@ use crate::command_line;
 pub(super) const VERDICTS: [&str; 3] = ["valid", "invalid", "unknown"];
 
 /// Flags that the suite gives by itself.
-const TAKEN: [&str; 7] =
-    ["store", "progress", "help", "seed", "json", "color", command_line::DENY_WARNINGS];
+const TAKEN: [&str; 8] = [
+    "store",
+    "progress",
+    "help",
+    "seed",
+    "json",
+    "color",
+    command_line::DENY_WARNINGS,
+    command_line::DRY_RUN,
+];
 
 /// The keys that are no flags.
 const OWN: [(&str, Takes, &str); 7] = [
@@ -19,7 +27,11 @@ const OWN: [(&str, Takes, &str); 7] = [
     ),
     ("expect", Takes::Verdict, "The verdict that the run should have"),
     ("may-fail", Takes::Truth, "Whether the suite stays green if the verdict is another one"),
-    ("seeds", Takes::Seeds, "Seeds, of which each makes a run"),
+    (
+        "seeds",
+        Takes::Seeds,
+        "Seeds, of which each makes a run: numbers, or ranges such as \"1..20\"",
+    ),
     ("matrix", Takes::Matrix, "Lists of values by their keys; every combination makes a run"),
     ("profile", Takes::Profiles, "Other values for tribunal suite --profile NAME"),
 ];

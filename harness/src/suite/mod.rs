@@ -179,6 +179,16 @@ mod tests {
     }
 
     #[test]
+    fn a_range_of_seeds_includes_both_ends() {
+        let test = |seeds: &str| format!("[[test]]\nname = 'a'\ntarget = 'raft'\nseeds = {seeds}");
+        assert_eq!(lines(&test("'3..5'")), lines(&test("[3, 4, 5]")));
+        assert_eq!(lines(&test("[1, '3..4']")), lines(&test("[1, 3, 4]")));
+        for wrong in ["'5..3'", "'1..'", "'0..18446744073709551615'"] {
+            assert!(read(&test(wrong)).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
     fn every_combination_of_a_matrix_and_of_seeds_is_a_run_with_a_name_of_its_own() {
         let text = "[[test]]\nname = \"a\"\ntarget = \"raft\"\nseeds = [1, 2]\n\
                     matrix.on = [\"sim\", \"local\"]\nmatrix.set = [{ reads = \"lease\" }, { reads = \"log\" }]\n";

@@ -43,7 +43,9 @@ fn property(key: &Key, keys: &Keys) -> Value {
         ] }),
         Takes::Verdict => json!({ "enum": VERDICTS }),
         Takes::Truth | Takes::Switch => json!({ "type": "boolean" }),
-        Takes::Seeds => json!({ "type": "array", "items": { "type": ["integer", "string"] } }),
+        Takes::Seeds => {
+            json!({ "type": ["array", "string"], "items": { "type": ["integer", "string"] } })
+        }
         Takes::Matrix => {
             let axes = keys.all().iter().filter(|key| key.is_of_a_run());
             let axes = axes.map(|key| {

@@ -9,7 +9,6 @@ use checkers::assertions::Finding;
 use serde::Deserialize;
 use targets::external::SystemConfig;
 use targets::external::assertions::{Assertions, services_without_output};
-use targets::interfaces::Interface;
 
 /// Starts to collect, before the nodes start. Bundled systems have no such assertions.
 pub(super) fn start(request: &Request, run: &RunDir) -> Result<Option<Assertions>, Failure> {
@@ -25,7 +24,7 @@ pub(super) fn start(request: &Request, run: &RunDir) -> Result<Option<Assertions
 
 /// Names the services whose assertions cannot be collected, if test commands check the system.
 pub(super) fn warning(request: &Request) -> Option<String> {
-    if request.workload.interface != Interface::Commands {
+    if !workloads::catalogue::runs_test_commands(request.workload) {
         return None;
     }
     let SystemConfig { folder, description, .. } =

@@ -3,6 +3,7 @@
 use super::late_notes;
 use crate::case::Case;
 use crate::cluster::{self, Cluster};
+use crate::cluster_steps::ClusterSteps;
 use crate::exit::Failure;
 use crate::greeting;
 use crate::judge;
@@ -27,30 +28,38 @@ use targets::system::ClientSeat;
 /// machine both take milliseconds; on a busy one a shorter wait would call what is healed broken.
 const HEALED_WITHIN: Duration = Duration::from_secs(20);
 
-/// Brings the cluster up, carries the run out, and takes the cluster down again.
+/// Brings the cluster up, carries the run out, and takes the cluster down again. Also gives the
+/// warnings about its teardown.
 pub(super) fn take_place(
     case: &Case,
     run: &RunDir,
     deployment: &dyn Deployment,
     tag: &str,
     interrupts: &Interrupts,
-) -> Result<Recorded, Failure> {
+) -> Result<(Recorded, Vec<String>), Failure> {
     let request = &case.request;
     let history = super::create_history(run)?;
     let ledger = Ledger::open(&run.file("faults.jsonl"))
         .map_err(|error| Failure::SetUp(error.to_string()))?;
-    let needs = |need: Need| case.plan.iter().any(|planned| planned.does.needs().contains(&need));
+    let scenarios = request.scenarios();
+    let needs = |need: Need| {
+        case.plan.iter().any(|planned| planned.does.needs().contains(&need))
+            || scenarios.iter().any(|scenario| scenario.needs(need))
+    };
     let interrupted = || interrupts.interrupted();
     let assertions = super::assertions::start(request, run)?;
     let patterns = request.checks().log_patterns;
     let search = PatternSearch::start(run.file("nodes"), request.args.nodes, patterns);
-    let Cluster { environment, addresses, network, news } =
-        cluster::start_with(request, run, deployment, tag, &needs, &interrupted)?;
+    let started = cluster::start_with(request, run, deployment, tag, &needs, &interrupted);
+    // Configuration files may hold secrets.
+    let (Cluster { environment, addresses, network, news }, steps) =
+        started.inspect_err(|_| cluster::remove_data(request, run))?;
     let book = environment.address_book();
     let stream = request.seed.stream("nemesis engine");
     let options = EngineOptions { serving_deadline: HEALED_WITHIN, ..EngineOptions::default() };
     let mut engine = Engine::new(environment, case.plan.clone(), ledger, stream, options)
         .map_err(|error| Failure::SetUp(error.to_string()))?;
+    engine.follow(scenarios, request.roster(), steps.as_ref().map(ClusterSteps::command_runner));
     engine.hear(news);
 
     let (sender, reports) = tokio::sync::mpsc::unbounded_channel();
@@ -79,26 +88,37 @@ pub(super) fn take_place(
         progress: Progress::new(request.args.progress),
     };
     // The driver has a thread of its own because it lives in the clients' network namespace.
-    let mut recorded = std::thread::scope(|scope| {
+    let recorded = std::thread::scope(|scope| {
         let driver = std::thread::Builder::new().name("driver".into()).spawn_scoped(scope, || {
             network.enter().map_err(|error| Failure::SetUp(error.to_string()))?;
             if request.target.system.is_a_program() {
                 greeting::greet(request, &addresses, &log)?;
             }
+            steps.iter().try_for_each(|steps| steps.await_leader(&interrupted).map(drop))?;
             conductor.conduct()
         });
         let driver =
             driver.map_err(|error| Failure::SetUp(format!("no driver thread: {error}")))?;
         driver.join().unwrap_or_else(|_| Err(Failure::Internal("the driver panicked".into())))
-    })?;
+    });
     let environment: Option<Box<dyn Environment>> = nemesis.join();
+    let warnings = steps.map(|steps| steps.tear_down()).unwrap_or_default();
+    let mut recorded = match recorded {
+        Ok(recorded) => recorded,
+        Err(failure) => {
+            drop(environment);
+            cluster::remove_data(request, run);
+            return Err(failure);
+        }
+    };
     super::assertions::record(assertions, run, &mut recorded);
     drop(environment);
     record_log_matches(search, run, &mut recorded);
+    super::user_checker::record(request, run, &mut recorded, &|| interrupts.impatient());
     let left = ledger::replay(&run.file("faults.jsonl"), Mode::Check);
     recorded.healed &= left.is_ok_and(|replay| !replay.leaves_faults());
     cluster::remove_data(request, run);
-    Ok(recorded)
+    Ok((recorded, warnings))
 }
 
 /// Adds the log lines that match the user's patterns to the history, once the logs are complete.

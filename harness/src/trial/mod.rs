@@ -15,6 +15,7 @@ mod assertions;
 mod late_notes;
 mod local;
 pub mod simulated;
+mod user_checker;
 pub(crate) mod warnings;
 
 pub use crate::compat::trial::{Environment, EnvironmentKind, hold, hold_again};
@@ -41,6 +42,7 @@ use checkers::history::trace::Trace;
 use checkers::linearizable::Violation;
 use checkers::verdict::Judgement;
 use nemesis::catalogue::{Entry, fault};
+use nemesis::scenario::Scenario;
 use reports::{RunFacts, Warnings};
 use std::fs::File;
 
@@ -165,7 +167,7 @@ impl Trial<'_> {
             let opening = screen::opening(&facts, &run.path().display().to_string(), &record.claim);
             say(&(opening + &screen::warnings(&self.warnings)));
         }
-        let recorded = match &self.site.nodes {
+        let (recorded, of_teardown) = match &self.site.nodes {
             Nodes::Real { deployment, tag } => {
                 local::take_place(self.case, run, &**deployment, tag, &interrupts)?
             }
@@ -173,7 +175,7 @@ impl Trial<'_> {
                 let history = create_history(run)?;
                 let stop = || interrupts.interrupted();
                 let mut progress = Progress::new(request.args.progress);
-                simulated::take_place(self.case, history, &stop, &mut progress)?
+                (simulated::take_place(self.case, history, &stop, &mut progress)?, Vec::new())
             }
         };
         note_what_was_recorded(&mut record, &recorded);
@@ -189,7 +191,8 @@ impl Trial<'_> {
             Spend::time(request.args.check_budget),
             cancelled,
         )?;
-        let later = warnings::of_history(self.case, &recorded);
+        let mut later = warnings::of_history(self.case, &recorded);
+        later.warnings.extend(of_teardown);
         if !request.args.json && !later.is_empty() {
             say(screen::warnings(&later).trim_start());
         }
@@ -247,11 +250,16 @@ fn facts(
     case: &Case,
     run: &RunDir,
     site: &Site,
-    faults: Vec<String>,
+    mut faults: Vec<String>,
     repeat_command: String,
 ) -> RunFacts {
     let request = &case.request;
     let args = &request.args;
+    for name in request.scenarios().iter().flat_map(Scenario::fault_names) {
+        if !faults.iter().any(|known| known == name) {
+            faults.push(name.to_owned());
+        }
+    }
     let own = [
         ("rate", format!("{} operations/s", request.rate_per_s())),
         ("node choice", args.ask.clone()),

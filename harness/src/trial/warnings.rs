@@ -32,6 +32,7 @@ pub(super) fn of_site(case: &Case, site: &Site, dropped: &[&'static Entry]) -> W
     }
     found.warnings.extend(beyond_clock_bounds(case));
     found.warnings.extend(true_deadlines(case, site));
+    found.warnings.extend(unlisted_services(case, site));
     found.warnings.extend(assertions::warning(&case.request));
     found
 }
@@ -52,6 +53,21 @@ fn beyond_clock_bounds(case: &Case) -> Option<String> {
             beyond.join(", ")
         )
     })
+}
+
+/// Services that every node still reaches during a partition, so that it may cause no failover.
+fn unlisted_services(case: &Case, site: &Site) -> Option<String> {
+    let Nodes::Real { deployment, .. } = &site.nodes else { return None };
+    // The other services of an Antithesis project are its clients.
+    if !case.request.needs(Need::Links) || case.request.args.antithesis {
+        return None;
+    }
+    let services = Some(deployment.unlisted_services().join(", ")).filter(|it| !it.is_empty())?;
+    Some(format!(
+        "partitions leave out these running services: {services}\n\
+         if they coordinate the nodes, a partition causes no failover; add them as [roles.NAME] \
+         with clients = false, and also faults = false to leave them out on purpose"
+    ))
 }
 
 /// Clock faults where a program's absolute deadlines keep to the true clock.
@@ -100,8 +116,12 @@ pub(super) fn of_history(case: &Case, recorded: &Recorded) -> Warnings {
     let history = &recorded.history;
     let (mut installed_ns, mut lasted_ms) = (BTreeMap::new(), BTreeMap::new());
     let (mut missed, mut deaths, mut begun) = (Vec::new(), 0, BTreeSet::new());
+    let mut left_out = BTreeMap::<String, Vec<String>>::new();
     for event in history.events() {
         match Note::from_event(history, event) {
+            Some(Note::Fault(note)) if note.was_left_out() => {
+                left_out.entry(note.text).or_default().push(note.fault);
+            }
             Some(Note::Fault(note)) if note.missed_leader() => missed.push(note.fault),
             Some(Note::Fault(note)) if note.step == FaultStep::Installed => {
                 installed_ns.insert(note.id, event.time_ns);
@@ -120,6 +140,15 @@ pub(super) fn of_history(case: &Case, recorded: &Recorded) -> Warnings {
     if !recorded.interrupted && recorded.violation.is_none() {
         found.warnings.extend(cut_short(case, &lasted_ms));
         found.append(of_dropped_faults(case, &begun));
+    }
+    for (why, mut names) in left_out {
+        let count = names.len();
+        names.sort_unstable();
+        names.dedup();
+        found.notes.push(format!(
+            "faults that were left out because {why}: {count} ({})",
+            names.join(", ")
+        ));
     }
     if !missed.is_empty() {
         let names: BTreeSet<&str> = missed.iter().map(String::as_str).collect();

@@ -119,6 +119,13 @@ fn run_row(row: &str, flags: &[&str]) -> (String, Option<String>) {
     let [defect, client, interface, model, checker] = fields[..] else { panic!("{row}") };
     let directory = tempfile::tempdir().unwrap();
     describe(directory.path(), [defect, client, interface, model]);
+    // Lost transfers show only where they outweigh the indeterminate ones, which takes the default
+    // rate.
+    let rate = flags
+        .iter()
+        .position(|flag| *flag == "--rate")
+        .filter(|_| [defect, interface] == ["loses", "bank"]);
+    let flags = &flags[..rate.unwrap_or(flags.len())];
     let output = tribunal(directory.path(), &[&["run", "--json"], flags].concat());
     let result: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
     let judgements = result["judgements"].as_array().into_iter().flatten();

@@ -19,10 +19,10 @@ const PASSWORD: &str = "open@sesame%41/?#:now";
 
 /// A copy of the descriptions of one system. Root runs PostgreSQL as another user, who may not be
 /// able to enter the repository.
-struct Descriptions(TempDir);
+pub(crate) struct Descriptions(pub(crate) TempDir);
 
 impl Descriptions {
-    fn of(system: &str) -> Self {
+    pub(crate) fn of(system: &str) -> Self {
         let copy = tempfile::tempdir().unwrap();
         fs::set_permissions(copy.path(), Permissions::from_mode(0o755)).unwrap();
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../suites").join(system);
@@ -33,8 +33,15 @@ impl Descriptions {
         Self(copy)
     }
 
-    fn write(&self, file: &str, text: &str) {
+    pub(crate) fn write(&self, file: &str, text: &str) {
         fs::write(self.0.path().join(file), text).unwrap();
+    }
+
+    /// Replaces a text in a file.
+    pub(crate) fn edit(&self, file: &str, old: &str, new: &str) {
+        let text = fs::read_to_string(self.0.path().join(file)).unwrap();
+        assert!(text.contains(old), "{file} has no {old}");
+        self.write(file, &text.replace(old, new));
     }
 
     /// Creates `NAME.pem` and `NAME.pem.key` for the name `db.test`, readable by any user.
@@ -46,7 +53,7 @@ impl Descriptions {
 
     /// Runs a description, asserts the exit code, and returns the output. The machine's default
     /// authority is `server.pem`, which must not make a client trust it.
-    fn expect(&self, expected: i32, file: &str, flags: &str) -> String {
+    pub(crate) fn expect(&self, expected: i32, file: &str, flags: &str) -> String {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
         command.args(["run", file]).args(flags.split(' ')).current_dir(&self.0);
         command.env("PASSWORD", PASSWORD).env("SSL_CERT_FILE", self.0.path().join("server.pem"));
@@ -58,11 +65,11 @@ impl Descriptions {
     }
 }
 
-fn require_etcd() -> bool {
+pub(crate) fn require_etcd() -> bool {
     require_command(Prerequisite::Etcd, &["etcd", "--version"]) && require_namespaces()
 }
 
-fn require_redis() -> bool {
+pub(crate) fn require_redis() -> bool {
     require_command(Prerequisite::Redis, &["redis-server", "--version"]) && require_namespaces()
 }
 
@@ -151,16 +158,14 @@ fn a_redis_cluster_executes_transactions() {
         return;
     }
     let redis = Descriptions::of("redis");
-    redis.write(
-        "txn.toml",
-        "[system]\nname = \"cluster\"\nnodes = 6\nserves = \"txn\"\n\
-         start = \"sh cluster.sh {ip} {nodes:{ip}} {data}\"\n\
-         [client]\nredis = \"redis://{ip}/0\"\n",
-    );
+    redis.edit("cluster.toml", "\"set\"\nclaims = \"eventual\"", "\"txn\"");
     // A short node timeout would let a busy machine cause a failover, which loses writes.
-    let script = fs::read_to_string(redis.0.path().join("cluster.sh")).unwrap();
-    redis.write("cluster.sh", &script.replace("node-timeout 1000", "node-timeout 15000"));
-    redis.expect(0, "txn.toml", "--workload list-append --faults none --time 3s --rate 200");
+    redis.edit("cluster.toml", "node-timeout 1000", "node-timeout 15000");
+    let flags = "--workload list-append --faults none --time 3s --rate 200 --ask random";
+    redis.expect(0, "cluster.toml", flags);
+    let (_, history) =
+        crate::support::tribunal(redis.0.path(), &["export", "latest", "--format", "jsonl"]);
+    assert!(history.contains("append") && !history.contains("MOVED"), "{history:.2000}");
 }
 
 #[test]
@@ -290,4 +295,24 @@ fn stale_reads_of_zookeeper_are_caught() {
     let load = "--seed 3 --ask fixed --clients 6 --rate 500 --mix 20,2,1";
     let flags = format!("{load} {partition} {UNTIL_VIOLATION}");
     Descriptions::of("zookeeper").expect(1, "get.toml", &flags);
+}
+
+#[test]
+fn the_mysql_client_finds_what_each_isolation_level_of_mariadb_allows() {
+    let find = "PATH=$PATH:/usr/sbin mariadbd --version";
+    if !require_command(Prerequisite::Mariadb, &["sh", "-c", find]) || !require_namespaces() {
+        return;
+    }
+    let mariadb = Descriptions::of("mariadb");
+    let load = "--faults none --settle 100ms --op-timeout 5s";
+    mariadb.expect(0, "serializable.toml", &format!("{load} --rate 200 --time 4s"));
+    mariadb.expect(1, "repeatable-read.toml", &format!("{load} {UNTIL_VIOLATION}"));
+    for serves in ["kv", "bank"] {
+        let file = fs::read_to_string(mariadb.0.path().join("serializable.toml")).unwrap();
+        mariadb.write(
+            "other.toml",
+            &file.replace("nodes = 1", &format!("nodes = 1\nserves = {serves:?}")),
+        );
+        mariadb.expect(0, "other.toml", &format!("{load} --rate 200 --time 2s"));
+    }
 }

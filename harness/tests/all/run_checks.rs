@@ -91,6 +91,18 @@ fn an_outage_is_unknown_and_with_a_recovery_deadline_a_violation() {
 }
 
 #[test]
+fn corrupt_packets_do_not_reach_the_clients_of_a_users_system() {
+    if !require_python_servers() {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    describe(directory.path(), ["correct", "http", "set", "-"]);
+    let steps = "corrupt-all; corrupt-node on n1; corrupt-node on n2; corrupt-node on n3";
+    let (code, text) = tribunal(directory.path(), &["run", "--scenario", steps, "--time", "10s"]);
+    assert!(code == 0 && text.contains("4 observed"), "{text}");
+}
+
+#[test]
 fn a_matrix_does_not_pass_a_system_whose_runs_are_unknown() {
     if !require_python_servers() {
         return;

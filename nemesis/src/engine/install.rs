@@ -5,7 +5,9 @@ use super::members::Changes;
 use super::nodes::{NodeState, Taken};
 use super::observe::{Observation, When};
 use super::undo::describe;
-use super::{Active, Aim, Engine, LEADER_PATIENCE_MS, Stage, Step, Unseen, vanishes};
+use super::{
+    Active, Aim, ELECTION_PATIENCE_MS, Engine, LEADER_PATIENCE_MS, Stage, Step, Unseen, vanishes,
+};
 use crate::fault::{Fault, NodeClock, Victims};
 use crate::ledger::{LedgerError, Undo};
 use crate::plan::PlannedFault;
@@ -14,9 +16,10 @@ use crate::script::members::Members;
 use crate::script::rejoin::Rejoin;
 use crate::script::storm::Storm;
 use crate::script::{Action, Script, View};
+use crate::shape::Shape;
 use serde_json::{Map, Value, json};
 use targets::environment::{Environment, EnvironmentError};
-use targets::links::{Link, LinkMatrix, NodeId};
+use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
 
 /// When a node of a script that did not start is tried again.
 const RETRY_MS: u64 = 100;
@@ -41,31 +44,37 @@ impl<E: Environment> Engine<E> {
                 return;
             };
             let window = json!({ "window_ms": [planned.start_ms, planned.stop_ms] });
-            self.report_step(&planned, Step::Asked, planned.does.to_string(), window);
-            if planned.stop_ms <= self.now_ms {
-                let text = "its window was over before it could begin".to_owned();
-                self.report_step(&planned, Step::Skipped, text, Value::Null);
-                continue;
-            }
-            if let Some(reason) = planned.does.missing(&self.environment.capabilities()) {
-                self.report_step(&planned, Step::Skipped, reason, Value::Null);
-                continue;
-            }
-            if planned.does.counts_packets() && !self.environment.counts_packets() {
-                let text = "packets are not counted here".to_owned();
-                self.report_step(&planned, Step::Skipped, text, Value::Null);
-                continue;
-            }
-            let left_ms = planned.stop_ms - self.now_ms;
-            let leader_until_ms = self.now_ms + LEADER_PATIENCE_MS.min(left_ms / 2);
-            // What is left of the window has to be worth it.
-            let latest_ms = planned.stop_ms - HOLD_MS_MIN.min(left_ms / 2);
-            let aim = Aim { leader_until_ms, latest_ms, lot: None, crowded: false };
-            self.activate(planned, Stage::Aiming(aim));
+            self.begin(planned, window);
         }
     }
 
-    fn activate(&mut self, planned: PlannedFault, stage: Stage) {
+    /// Reports a fault as asked for, with `seen`, and lets it be applied if it can be.
+    pub(super) fn begin(&mut self, mut planned: PlannedFault, seen: Value) {
+        self.report_step(&planned, Step::Asked, planned.does.to_string(), seen);
+        let obstacle = if planned.stop_ms <= self.now_ms {
+            Some("its window was over before it could begin".to_owned())
+        } else {
+            let is_uncounted = planned.does.counts_packets() && !self.environment.counts_packets();
+            let missing = planned.does.missing(&self.environment.capabilities());
+            missing.or_else(|| is_uncounted.then(|| "packets are not counted here".to_owned()))
+        };
+        if let Some(text) = obstacle {
+            return self.report_step(&planned, Step::Skipped, text, Value::Null);
+        }
+        let left_ms = planned.stop_ms - self.now_ms;
+        let leader_until_ms = self.now_ms + LEADER_PATIENCE_MS.min(left_ms / 2);
+        // What is left of the window has to be worth it.
+        let latest_ms = planned.stop_ms - HOLD_MS_MIN.min(left_ms / 2);
+        let mut aim =
+            Aim { leader_until_ms, latest_ms, lot: None, crowded: false, length_ms: None };
+        if self.roster.is_users_system && planned.does.needs_leader() {
+            planned.stop_ms = self.now_ms + ELECTION_PATIENCE_MS;
+            (aim.leader_until_ms, aim.length_ms) = (u64::MAX, Some(left_ms));
+        }
+        self.activate(planned, Stage::Aiming(aim));
+    }
+
+    pub(super) fn activate(&mut self, planned: PlannedFault, stage: Stage) {
         let at = self.active.partition_point(|active| active.planned.id < planned.id);
         let active = Active {
             planned,
@@ -102,7 +111,8 @@ impl<E: Environment> Engine<E> {
             };
             if self.now_ms < aim.latest_ms + POSTPONE_MS_MAX && self.would_not_be_felt(&fault) {
                 let is_late = self.now_ms >= aim.latest_ms;
-                let Some(other) = is_late.then(|| self.on_another_clock(&fault)).flatten() else {
+                let may_move = is_late && id <= self.planned_ids;
+                let Some(other) = may_move.then(|| self.on_another_clock(&fault)).flatten() else {
                     if let Stage::Aiming(aim) = &mut self.active[index].stage {
                         aim.crowded = true;
                     }
@@ -111,7 +121,9 @@ impl<E: Environment> Engine<E> {
                 self.active[index].planned.does = other.clone();
                 fault = other;
             }
-            if aim.crowded {
+            if let Some(length_ms) = aim.length_ms {
+                self.active[index].planned.stop_ms = self.now_ms + length_ms;
+            } else if aim.crowded {
                 let stop_ms = self.now_ms + HOLD_MS_MIN;
                 self.active[index].planned.stop_ms = planned.stop_ms.max(stop_ms);
             }
@@ -135,7 +147,11 @@ impl<E: Environment> Engine<E> {
                 (node, format!("no leader is known, {node} was taken by lot; "))
             }
         };
-        Some((fault.aimed_at(target, self.environment.nodes()), words))
+        let mut fault = fault.aimed_at(target, self.environment.nodes());
+        if let Fault::Partition(Shape::Split { other, .. }) = &mut fault {
+            other.retain(|node| !self.roster.spared.contains(node));
+        }
+        Some((fault, words))
     }
 
     /// Whether other faults leave nothing for this one now: its nodes are dead or starting, and no
@@ -155,7 +171,17 @@ impl<E: Environment> Engine<E> {
             Fault::Clocks { clocks } | Fault::WallClocks { clocks } => {
                 // A program that is being started has clocks that cannot be set yet.
                 let starts = |node| matches!(self.state(node), NodeState::Starting { .. });
+                // Real nodes can take so long to start that the fault before still has the clocks.
+                let has_clocks = |other: &Active| {
+                    matches!(other.stage, Stage::Holding)
+                        && matches!(
+                            other.planned.does,
+                            Fault::Clocks { .. } | Fault::WallClocks { .. }
+                        )
+                        && other.planned.id <= self.planned_ids
+                };
                 clocks.iter().all(|one| self.has_no_clock(one.node) || starts(one.node))
+                    || self.environment.is_in_real_time() && self.active.iter().any(has_clocks)
             }
             _ => fault.layer(self.environment.nodes()).is_some_and(|layer| {
                 let others = self.effective();
@@ -183,9 +209,10 @@ impl<E: Environment> Engine<E> {
     }
 
     pub(super) fn by_lot(&mut self) -> NodeId {
+        let all: Vec<NodeId> =
+            self.all_nodes().filter(|it| !self.roster.spared.contains(it)).collect();
         let running: Vec<NodeId> =
-            self.all_nodes().filter(|node| self.state(*node) == NodeState::Up).collect();
-        let all: Vec<NodeId> = self.all_nodes().collect();
+            all.iter().copied().filter(|node| self.state(*node) == NodeState::Up).collect();
         let chosen = self.stream.pick(if running.is_empty() { &all } else { &running });
         *chosen.expect("a cluster has nodes")
     }
@@ -239,9 +266,26 @@ impl<E: Environment> Engine<E> {
             }
             links => {
                 let layer = links.layer(self.environment.nodes());
-                self.install_layer(index, layer, &format!("{words}{text}"));
+                match layer.map(|layer| self.without_corruption_of_clients(layer)) {
+                    Some(None) => self.leave_out(id, "there is no link between nodes".to_owned()),
+                    layer => self.install_layer(index, layer.flatten(), &format!("{words}{text}")),
+                }
             }
         }
+    }
+
+    /// HTTP and most other protocols rely on TCP's checksum, so a client would record a flipped bit
+    /// as the system's response. Nothing if no link is left.
+    fn without_corruption_of_clients(&self, mut layer: LinkMatrix) -> Option<LinkMatrix> {
+        if !self.roster.is_users_system || layer.touched().all(|(.., link)| link.corrupt_ppm == 0) {
+            return Some(layer);
+        }
+        for node in self.all_nodes().map(Endpoint::Node) {
+            layer.link_mut(Endpoint::Clients, node).corrupt_ppm = 0;
+            layer.link_mut(node, Endpoint::Clients).corrupt_ppm = 0;
+        }
+        let has_links = layer.touched().next().is_some();
+        has_links.then_some(layer)
     }
 
     /// Lets the environment begin to kill several nodes at once.
@@ -267,7 +311,11 @@ impl<E: Environment> Engine<E> {
             taken.push((*node, take(self, id, *node)));
         }
         let skipped = |(_, taken): &(NodeId, Taken)| matches!(taken, Taken::Skipped(_));
-        if taken.iter().all(skipped) && self.nodes.contains(&NodeState::Up) {
+        // A step of a scenario means its own target.
+        if id <= self.planned_ids
+            && taken.iter().all(skipped)
+            && self.nodes.contains(&NodeState::Up)
+        {
             let other = self.by_lot();
             taken.push((other, take(self, id, other)));
         }
@@ -294,6 +342,15 @@ impl<E: Environment> Engine<E> {
         if let Some(index) = self.index_of(id) {
             let active = self.close(index);
             self.report_step(&active.planned, Step::Skipped, text, Value::Null);
+        }
+    }
+
+    /// Skips a fault that the cluster has nothing for. Unlike other skips, this does not make a run
+    /// vacuous in which another fault was observed.
+    pub(super) fn leave_out(&mut self, id: u32, text: String) {
+        if let Some(index) = self.index_of(id) {
+            let active = self.close(index);
+            self.report_step(&active.planned, Step::Skipped, text, json!({ "left_out": true }));
         }
     }
 

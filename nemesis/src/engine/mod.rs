@@ -33,22 +33,29 @@
 //!
 //! **The leader** is whoever was last to say so in the highest term. A fault that goes for the
 //! leader waits a moment for one to be known, and then takes a node by lot. It has not done
-//! what its name says then, so it is indeterminate, with `missed_leader` in its evidence.
+//! what its name says then, so it is indeterminate, with `missed_leader` in its evidence. In a
+//! user's system it waits for the election instead, and is skipped if there is none.
 
+mod commands;
 mod install;
 mod machines;
 mod members;
 mod nodes;
 mod observe;
 mod postpone;
+mod restart;
+mod scenarios;
 mod undo;
 mod wake;
 mod watch;
+
+pub use commands::CommandRunner;
 
 use crate::fault::Fault;
 use crate::ledger::{EntryId, Ledger, LedgerError, Undo};
 use crate::machine::Machine;
 use crate::plan::PlannedFault;
+use crate::scenario::Roster;
 use crate::script::Script;
 use machines::Wishes;
 use members::Changes;
@@ -65,6 +72,9 @@ use targets::seed::Stream;
 
 /// How long a fault that goes for the leader waits for one to be known.
 const LEADER_PATIENCE_MS: u64 = 500;
+
+/// The same in a user's system, whose failover may take that long.
+const ELECTION_PATIENCE_MS: u64 = 30_000;
 
 /// How long a window stays open for an effect that takes a while to be seen.
 const SEEN_WITHIN_MS: u64 = 2500;
@@ -177,6 +187,8 @@ struct Aim {
     lot: Option<NodeId>,
     /// Whether it waits for others to leave room. Its window stays open meanwhile.
     crowded: bool,
+    /// How long it lasts once it has found the leader, if its window began anew then.
+    length_ms: Option<u64>,
 }
 
 /// How far the heal is.
@@ -267,6 +279,14 @@ pub struct Engine<E> {
     waiting: VecDeque<PlannedFault>,
     /// When the last window of the plan ends.
     plan_end_ms: u64,
+    /// The last number of the plan. Faults of scenarios get later ones.
+    planned_ids: u32,
+    last_id: u32,
+    scenarios: Vec<scenarios::Progress>,
+    roster: Roster,
+    runner: Option<std::panic::AssertUnwindSafe<Box<dyn CommandRunner>>>,
+    commands: Vec<commands::ActiveCommand>,
+    stopping: Vec<restart::Stopping>,
     active: Vec<Active>,
     nodes: Vec<NodeState>,
     /// For each node, the ledger's entry of a process that could outlive the run.
@@ -307,12 +327,20 @@ impl<E: Environment> Engine<E> {
     ) -> Result<Self, LedgerError> {
         plan.sort_by_key(|planned| (planned.start_ms, planned.id));
         let nodes = usize::from(environment.nodes());
+        let planned_ids = plan.iter().map(|planned| planned.id).max().unwrap_or(0);
         let mut engine = Self {
             environment,
             ledger,
             stream,
             options,
             plan_end_ms: plan.iter().map(|planned| planned.stop_ms).max().unwrap_or(0),
+            planned_ids,
+            last_id: planned_ids,
+            scenarios: Vec::new(),
+            roster: Roster::default(),
+            runner: None,
+            commands: Vec::new(),
+            stopping: Vec::new(),
             waiting: plan.into(),
             active: Vec::new(),
             nodes: vec![NodeState::Up; nodes],
@@ -351,6 +379,7 @@ impl<E: Environment> Engine<E> {
         self.run_scripts();
         self.postpone_for_victims();
         self.start_due();
+        self.progress_scenarios();
         self.aim_due();
         self.look_for_effects();
         self.stop_due();
@@ -362,7 +391,9 @@ impl<E: Environment> Engine<E> {
     /// Whether a fault still waits for its window, holds, or is being undone.
     pub fn is_busy(&self) -> bool {
         let failed = |active: &Active| matches!(active.stage, Stage::Failed);
-        !self.waiting.is_empty() || self.active.iter().any(|active| !failed(active))
+        !self.waiting.is_empty()
+            || self.follows_steps()
+            || self.active.iter().any(|active| !failed(active))
     }
 
     /// The environment, which a simulated world must be driven through.

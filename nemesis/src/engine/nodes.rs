@@ -71,7 +71,7 @@ impl<E: Environment> Engine<E> {
         self.gone(node, by);
     }
 
-    fn gone(&mut self, node: NodeId, by: Option<u32>) {
+    pub(super) fn gone(&mut self, node: NodeId, by: Option<u32>) {
         self.set_state(node, NodeState::Dead { by });
         if self.leader.is_some_and(|(leader, _)| leader == node) {
             self.leader = None;

@@ -44,6 +44,7 @@ impl<E: Environment> Engine<E> {
     pub(super) fn heal(&mut self) {
         self.stirred = true;
         self.waiting.clear();
+        self.end_scenarios();
         // Disks first: whoever is started should be able to read its records.
         let disks = |active: &&Active| matches!(active.planned.does, Fault::Disks { .. });
         let (first, then): (Vec<&Active>, Vec<&Active>) = self.active.iter().partition(disks);
@@ -65,7 +66,10 @@ impl<E: Environment> Engine<E> {
             return;
         };
         let undoing = |stage: &Stage| matches!(stage, Stage::Undoing { .. });
-        let busy = self.active.iter().any(|active| undoing(&active.stage));
+        let is_due = |active: &Active| matches!(active.stage, Stage::Holding);
+        let busy = self.follows_steps()
+            || self.active.iter().any(is_due)
+            || self.active.iter().any(|active| undoing(&active.stage));
         let strays = self.strays();
         // Every fault that is being undone has a deadline of its own.
         if !busy && (strays.is_empty() || self.now_ms > deadline_ms) {
@@ -117,6 +121,10 @@ impl<E: Environment> Engine<E> {
         };
         let active = &self.active[index];
         if let Stage::Aiming(aim) = active.stage {
+            // A step of a scenario has to happen.
+            if aim.length_ms.is_some() && id <= self.planned_ids {
+                return self.leave_out(id, "no leader was known".to_owned());
+            }
             let text = match aim.crowded {
                 true => "the run ended before other faults left room for it",
                 false => "its window was over before a leader was known",

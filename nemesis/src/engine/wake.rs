@@ -5,6 +5,9 @@ use super::{Active, Engine, Healing, Stage};
 use crate::script::Script;
 use targets::environment::Environment;
 
+/// How often scenarios are looked at.
+const STEPS_EVERY_MS: u64 = 5;
+
 impl<E: Environment> Engine<E> {
     /// The next moment, since the main phase began, at which [`Engine::poll`] has something to do
     /// without news; nothing if it only waits for news, or for nothing at all.
@@ -24,7 +27,13 @@ impl<E: Environment> Engine<E> {
             Some(Healing::Going { retry_ms, deadline_ms }) => Some(retry_ms.min(deadline_ms + 1)),
             _ => None,
         };
-        active.chain(start_ms).chain(heal_ms).min().map(|wake_ms| wake_ms.max(soon_ms))
+        let step_ms = self.follows_steps().then_some(self.now_ms + STEPS_EVERY_MS);
+        active
+            .chain(start_ms)
+            .chain(heal_ms)
+            .chain(step_ms)
+            .min()
+            .map(|wake_ms| wake_ms.max(soon_ms))
     }
 
     /// The same of one fault.

@@ -167,6 +167,11 @@ impl SuiteFacts {
 }
 
 impl TestFacts {
+    /// The output of a run that ended without a verdict, relative to the suite's directory.
+    fn error_log(&self) -> Option<String> {
+        (self.outcome == Outcome::Error).then(|| format!("runs/{:04}/log.txt", self.number))
+    }
+
     pub(crate) fn time(&self) -> String {
         format!("{:.1} s", self.seconds)
     }

@@ -263,6 +263,25 @@ pub trait Environment: Send {
     /// Kills a node at once (SIGKILL) and waits until it is gone. A paused node dies too.
     fn kill(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError>;
 
+    /// Asks a node to shut down (SIGTERM), without waiting. Its end is then not reported as a
+    /// death.
+    fn begin_stop(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        let _ = node;
+        Err(unsupported("stopping a node gracefully"))
+    }
+
+    /// How a node has ended after [`Environment::begin_stop`]; nothing while it runs.
+    fn has_stopped(&mut self, node: NodeId) -> Option<String> {
+        let _ = node;
+        None
+    }
+
+    /// Makes a node that does not run start as its second version from now on.
+    fn upgrade(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        let _ = node;
+        Err(unsupported("upgrading a node"))
+    }
+
     /// Empties the disk of a node that does not run: it returns under its name and knows nothing.
     fn wipe(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
         let _ = node;
@@ -408,6 +427,18 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
         (**self).kill(node)
     }
 
+    fn begin_stop(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        (**self).begin_stop(node)
+    }
+
+    fn has_stopped(&mut self, node: NodeId) -> Option<String> {
+        (**self).has_stopped(node)
+    }
+
+    fn upgrade(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        (**self).upgrade(node)
+    }
+
     fn wipe(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
         (**self).wipe(node)
     }
@@ -502,6 +533,6 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
 }
 
 fn unsupported(what: &'static str) -> EnvironmentError {
-    let reason = "this environment does not offer it; the simulated world does (--on sim)".into();
+    let reason = "this environment does not support it".into();
     EnvironmentError::Unsupported { what, reason }
 }

@@ -12,6 +12,7 @@
 //!   client       invoke(op) -> outcome; remote_client, address_book, fresh_keys, tap
 //!   environment  the primitives that faults are built from; links; simulation; node_clock
 //!   secrets      masks the values of `{env:NAME}` in what a system says
+//!   node_names   the names that a user gave to nodes; user_input: durations, mistyped names
 //!   seed         one seed per run, one named stream per component
 //!   sys          the allocator: large pages for long histories, a block cache for simulations
 //! ```
@@ -27,6 +28,7 @@ pub mod machine;
 pub(crate) mod named;
 pub mod node;
 pub(crate) mod node_clock;
+pub mod node_names;
 pub mod parts;
 pub mod protocol;
 pub mod remote_client;
@@ -41,4 +43,5 @@ pub mod tap;
 pub mod threads;
 pub(crate) mod timers;
 pub(crate) mod unconnected;
+pub mod user_input;
 pub mod vec_map;

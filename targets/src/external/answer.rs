@@ -19,9 +19,6 @@ use checkers::history::{Datum, Op, Outcome};
 use checkers::integrity;
 use serde_json::Value;
 
-/// What the places of a result stand for.
-const RESULT_PLACES: &[&str] = &["body", "body:/PLACE", "decode:/PLACE", "value"];
-
 /// The unreadable part of a longer body is recorded first, so that it is not cut off.
 const SHORT_BODY_BYTES_MAX: usize = 160;
 
@@ -55,6 +52,18 @@ impl Table {
 
     /// What an answer means.
     pub fn outcome(&self, interface: Interface, op: &Op, heard: Heard<'_>) -> Outcome {
+        self.outcome_with(interface, op, heard, &|_| None, &|text| text)
+    }
+
+    /// The same, given the response's headers and what decodes a result.
+    pub(super) fn outcome_with(
+        &self,
+        interface: Interface,
+        op: &Op,
+        heard: Heard<'_>,
+        header: &dyn Fn(&str) -> Option<String>,
+        decode: &dyn Fn(String) -> String,
+    ) -> Outcome {
         let status = heard.status;
         let text = String::from_utf8_lossy(heard.body);
         let json = exact_json::parse(&text).ok();
@@ -64,20 +73,12 @@ impl Table {
             Meaning::Open => return silence(interface, op, format!("answered {status}")),
             Meaning::Unreadable => return unreadable(interface, op, &text),
         };
-        if !shape::has_result(op.f) {
+        if !shape::has_result(op.f) && interface != Interface::Commands {
             return Outcome::Ok(op.value.clone());
         }
-        let given = rule.result.as_deref().unwrap_or("{body}");
-        let given = template::fill(given, RESULT_PLACES, &|name, place| match (name, place) {
-            ("body", place) => found(&text, json.as_ref(), place.unwrap_or_default()),
-            ("decode", Some(place)) => {
-                let bytes = BASE64.decode(found(&text, json.as_ref(), place)?).ok()?;
-                Some(String::from_utf8_lossy(&bytes).into_owned())
-            }
-            ("value", None) => Some(op.value.to_json().to_string()),
-            _ => None,
-        });
-        success(interface, op, given.ok().map(|given| value(&given)).as_ref(), &text)
+        let given =
+            extract(rule.result.as_deref().unwrap_or("{body}"), op, (&text, json.as_ref()), header);
+        success(interface, op, given.map(|given| value(&decode(given))).as_ref(), &text)
     }
 
     /// What the lists say of an answer.
@@ -129,6 +130,26 @@ impl Table {
             _ => true,
         })
     }
+}
+
+/// Fills in a text such as `{body:/value}` or `{header:ETag}` from a response.
+pub(super) fn extract(
+    wanted: &str,
+    op: &Op,
+    (text, json): (&str, Option<&Value>),
+    header: &dyn Fn(&str) -> Option<String>,
+) -> Option<String> {
+    let filled = template::fill(wanted, &[], &|name, place| match (name, place) {
+        ("body", place) => found(text, json, place.unwrap_or_default()),
+        ("decode", Some(place)) => {
+            let bytes = BASE64.decode(found(text, json, place)?).ok()?;
+            Some(String::from_utf8_lossy(&bytes).into_owned())
+        }
+        ("header", Some(name)) => header(name),
+        ("value", None) => Some(op.value.to_json().to_string()),
+        _ => None,
+    });
+    filled.ok()
 }
 
 fn is_success(status: u16) -> bool {
@@ -189,6 +210,13 @@ pub fn result(interface: Interface, f: &str, value: &Value) -> Option<Datum> {
 
 /// The outcome of a successful response. `given` is the result that the client found in `body`.
 pub(super) fn success(interface: Interface, op: &Op, given: Option<&Value>, body: &str) -> Outcome {
+    // Only the user's checker knows what an operation of `[workload]` may return.
+    if interface == Interface::Commands {
+        let text = given.filter(|given| *given != "").map(Value::to_string).unwrap_or_default();
+        let masked = secrets::mask(&text);
+        let result = if text.is_empty() { Value::Null } else { value(&masked) };
+        return Outcome::Ok(Datum::from_json(result));
+    }
     if !shape::has_result(op.f) {
         return Outcome::Ok(op.value.clone());
     }
@@ -212,7 +240,10 @@ pub fn unreadable(interface: Interface, op: &Op, body: &str) -> Outcome {
 /// The outcome of a successful response that exceeds the client's limit, given its beginning. Only
 /// a collection can be that long and correct.
 pub(super) fn oversized(interface: Interface, op: &Op, beginning: &str) -> Outcome {
-    if shape::has_result(op.f) && !shape::is_collection(interface, op.f) {
+    if shape::has_result(op.f)
+        && !shape::is_collection(interface, op.f)
+        && interface != Interface::Commands
+    {
         return unreadable(interface, op, beginning);
     }
     silence(interface, op, "the response is too long".to_owned())

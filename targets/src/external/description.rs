@@ -12,7 +12,6 @@
 //! The two questions are independent. This module has the parts of the file; the keys of `[client]`
 //! belong to the drivers in [`clients`](super::clients).
 
-use super::template;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -258,16 +257,7 @@ impl Start {
                 self.name
             ));
         }
-        self.has_one_beginning()?;
-        let words = if self.start.is_missing() { Vec::new() } else { self.start.words()? };
-        for word in words.iter().chain(self.environment.values()) {
-            template::fill(word, NODE_PLACES, &|name, _| {
-                let known = |place: &&str| place.split(':').next() == Some(name);
-                NODE_PLACES.iter().any(known).then(String::new)
-            })
-            .map_err(|error| error.to_string())?;
-        }
-        Ok(())
+        self.has_one_beginning()
     }
 
     /// A system is started by a command, or runs already.
@@ -289,8 +279,9 @@ impl Start {
             }
         }
         let wrong = match (&self.compose, self.start.is_missing()) {
+            (None, true) if self.image.is_some() && self.services.is_empty() => return Ok(()),
             (None, true) => {
-                "[system] says not how nodes start: start = \"./kv --id={id}\", or \
+                "[system] needs a way to start nodes: start = \"./kv --id={id}\", [roles.NAME], or \
                  compose = \"compose.yml\" with services = [\"a\", \"b\", \"c\"]"
             }
             (None, false) if !self.services.is_empty() => {
@@ -328,19 +319,6 @@ pub fn without_password(address: &str) -> String {
 }
 
 impl Request {
-    pub(super) fn check(&self) -> Result<(), String> {
-        let (method, path) = self.parts()?;
-        for text in [method, path].into_iter().chain(self.body.as_deref()) {
-            template::fill(text, REQUEST_PLACES, &|name, _| {
-                let known = |place: &&str| place.split(':').next() == Some(name);
-                REQUEST_PLACES.iter().any(known).then(String::new)
-            })
-            .map_err(|error| error.to_string())?;
-        }
-        self.ok.rules()?;
-        self.fail.rules().map(drop)
-    }
-
     /// The method and the path.
     ///
     /// # Errors

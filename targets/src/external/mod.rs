@@ -3,6 +3,9 @@
 //! ```text
 //!   file          the whole file                     description   its parts
 //!   clients       a driver for each client protocol, and the table of them
+//!   roles         the kinds of nodes                 steps         set-up, leader probe, faults
+//!   operator      runs those steps                   leader        follows who leads
+//!   supervisor    several processes on one node      user_workload operations of the user's own
 //!   launch        a node's command                   start         when a node is ready
 //!   template      places that are filled in          seat          what they stand for at a node
 //!   answer        what answers mean                  diagnosis     why an answer is none, for `try`
@@ -22,15 +25,26 @@ pub mod diagnosis;
 mod exact_json;
 mod file;
 mod launch;
+mod leader;
 mod maelstrom;
+mod operator;
+mod roles;
 mod seat;
 mod shape;
 mod start;
+mod steps;
+mod supervisor;
 pub mod template;
+pub mod user_workload;
 mod workload;
 
 pub use file::SystemFile;
+pub use leader::LeaderWatch;
 pub use maelstrom::is_missing_key;
+pub use operator::{Operator, StepError};
+pub use roles::{Role, Topology, TopologyNode, Upgrade};
+pub use seat::CONFIG_DIRECTORY;
+pub use steps::{ClusterSteps, FaultCommand, LeaderProbe, Step, Timeout};
 pub use workload::Workload;
 
 use crate::address_book::AddressBook;
@@ -45,6 +59,8 @@ use clients::{ConfigError, Connection, StorableHeaders};
 use description::{Ready, Speaks};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use std::collections::BTreeMap;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 /// The protocol that a node's file names if its system is one of these: all that there is to know
@@ -62,7 +78,13 @@ pub struct SystemConfig {
     /// The headers of the readiness request, since a node's description has none.
     #[serde(default, skip_serializing_if = "StorableHeaders::is_empty")]
     ready_headers: StorableHeaders,
+    /// The templates of `{file:PATH}`, since a node may not have the description's directory.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    files: BTreeMap<String, String>,
 }
+
+/// The largest template of a configuration file.
+const TEMPLATE_BYTES_MAX: u64 = 1 << 20;
 
 impl SystemConfig {
     /// What a description in this folder says, with what follows from it.
@@ -70,7 +92,43 @@ impl SystemConfig {
         if let Ok(driver) = description.driver() {
             driver.expand(&mut description.system, &mut description.client);
         }
-        Self { folder, description, ready_headers: StorableHeaders::new() }
+        Self { folder, description, ready_headers: StorableHeaders::new(), files: BTreeMap::new() }
+    }
+
+    /// Reads the templates that the description and its templates name with `{file:PATH}`.
+    ///
+    /// # Errors
+    /// One is unreadable, too large, or has an unknown placeholder.
+    pub fn read_files(&mut self) -> Result<(), ConfigError> {
+        let named = |text: &str| seat::files_in(text).map(str::to_owned).collect::<Vec<_>>();
+        let mut paths = named(&serde_json::to_string(&self.description).unwrap_or_default());
+        while let Some(path) = paths.pop() {
+            if self.files.contains_key(&path) {
+                continue;
+            }
+            let mut text = String::new();
+            std::fs::File::open(self.folder.join(&path))
+                .and_then(|file| file.take(TEMPLATE_BYTES_MAX + 1).read_to_string(&mut text))
+                .map_err(|error| format!("{{file:{path}}} cannot be read: {error}"))?;
+            if text.len() as u64 > TEMPLATE_BYTES_MAX {
+                return Err(format!("{{file:{path}}} is larger than 1 MiB").into());
+            }
+            let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+            self.description.check_template(&path, &text)?;
+            paths.extend(named(&text));
+            self.files.insert(path, text);
+        }
+        Ok(())
+    }
+
+    /// For each node, the port that accepts connections once it is ready; 0 if it has none.
+    pub fn ready_ports(&self, topology: &Topology) -> Vec<u16> {
+        start::ready_ports(&self.description, topology)
+    }
+
+    /// Every text that may name an environment variable.
+    fn texts(&self) -> String {
+        serde_json::to_string(&(&self.description, &self.files)).unwrap_or_default()
     }
 
     /// Looks for mistakes that can be seen without starting anything.
@@ -80,7 +138,7 @@ impl SystemConfig {
     pub fn check(&self) -> Result<(), ConfigError> {
         self.description.check()?;
         let driver = self.description.driver()?;
-        let addresses = driver.addresses(&self.description.client);
+        let addresses = driver.addresses(&self.description.direct_client());
         addresses.iter().try_for_each(|address| driver.check_address(address))
     }
 
@@ -96,7 +154,7 @@ impl SystemConfig {
 
     /// The environment variables that the description names.
     pub fn variables(&self) -> Vec<String> {
-        let text = serde_json::to_string(&self.description).unwrap_or_default();
+        let text = self.texts();
         let mut names: Vec<String> = secrets::variables_in(&text).map(str::to_owned).collect();
         names.sort();
         names.dedup();
@@ -112,7 +170,7 @@ impl ExternalSystem {
     /// The system of a configuration that passed [`SystemConfig::check`]. From now on, this process
     /// masks the values of its `{env:NAME}` placeholders.
     pub fn new(config: SystemConfig) -> Self {
-        secrets::register_named_in(&serde_json::to_string(&config.description).unwrap_or_default());
+        secrets::register_named_in(&config.texts());
         Self(config)
     }
 
@@ -135,9 +193,12 @@ pub fn run(file: &Path, config: &NodeConfig) -> Result<(), NodeError> {
     let configuration = read.map_err(refuse)?;
     let system = &configuration.description.system;
     Err(match system.speaks {
-        Some(Speaks::Maelstrom) => {
-            maelstrom::become_node(file, config, system, &configuration.folder)
-        }
+        Some(Speaks::Maelstrom) => maelstrom::become_node(
+            file,
+            config,
+            system,
+            (&configuration.folder, &configuration.files),
+        ),
         None => start::become_node(file, config, &configuration),
     })
 }
@@ -151,7 +212,17 @@ impl System for ExternalSystem {
         // Nothing that is stored may hold a secret.
         let mut configuration = self.0.clone();
         configuration.description.client = self.0.description.client.redacted();
-        if let Some(Ready::Request(_)) = self.0.description.system.ready {
+        if let Some(LeaderProbe { client: Some(client), .. }) =
+            &mut configuration.description.leader
+        {
+            *client = client.redacted();
+        }
+        let SystemFile { system, roles, cluster, leader, .. } = &self.0.description;
+        let mut ready = roles.values().map(|role| &role.ready).chain([&system.ready]);
+        let mut steps = cluster.all().cloned().chain(leader.iter().filter_map(LeaderProbe::step));
+        if ready.any(|it| matches!(it, Some(Ready::Request(_))))
+            || steps.any(|it| it.request.is_some())
+        {
             configuration
                 .ready_headers
                 .extend(clients::storable_headers(&self.0.description.client));
@@ -209,7 +280,7 @@ impl System for ExternalSystem {
     ) -> Result<Vec<AnyClient>, String> {
         let ClientSeat { interface, options, log, tap, .. } = *seat;
         let SystemConfig { folder, description, .. } = &self.0;
-        let SystemFile { system, client, .. } = description;
+        let (system, client) = (&description.system, &description.whole_client());
         let connection =
             Connection { folder, system, client, interface, book, options, log, tap, count };
         let clients = description.driver().and_then(|driver| driver.connect(&connection));

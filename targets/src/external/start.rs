@@ -12,13 +12,17 @@ use super::SystemConfig;
 use super::clients::{self, ClientDriver, HttpProbe};
 use super::description::Ready;
 use super::file::SystemFile;
-use super::launch::{command, data_folder};
+use super::launch::{command, data_folder, write_files};
+use super::roles::{Role, Topology, TopologyNode};
 use super::seat::Seat;
+use super::steps::RequestLine;
+use super::supervisor::supervise;
 use crate::environments::cluster::NODE_PORT;
-use crate::environments::linux::sys::leave_behind;
+use crate::environments::cluster::process::UPGRADED;
+use crate::environments::linux::sys::{exit_now, leave_behind};
 use crate::node::{NodeConfig, NodeError, Status};
 use nix::errno::Errno;
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::{Pid, getpid};
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -43,26 +47,40 @@ pub(super) fn become_node(
     configuration: &SystemConfig,
 ) -> NodeError {
     let refuse = |reason: String| NodeError::Config { path: file.to_owned(), reason };
-    let SystemConfig { folder, description, ready_headers } = configuration;
-    let begin = || -> Result<Command, String> {
+    let SystemConfig { folder, description, ready_headers, files } = configuration;
+    let begin = || -> Result<Vec<(String, Command)>, String> {
         let data = data_folder(node)?;
-        let seat = Seat { me: usize::from(node.me.0), nodes: &node.nodes, data: &data };
-        let command = command(&description.system, folder, seat)?;
-        let asked = question(description, seat)?;
+        let topology = description.topology(node.nodes.len() as u8);
+        let (me, labels) = (usize::from(node.me.0), topology.labels());
+        let seat = Seat { data: &data, labels: &labels, ..Seat::new(me, &node.nodes) };
+        write_files(files, seat)?;
+        let own = &topology.nodes()[me];
+        let beside =
+            description.roles.iter().filter(|(_, it)| it.with.as_ref() == Some(&own.label.role));
+        let is_upgraded = std::env::var_os(UPGRADED).is_some();
+        let (mut commands, mut asked) = (Vec::new(), Vec::new());
+        for (name, role) in [(&own.label.role, &own.role)].into_iter().chain(beside) {
+            let start = role.over(&description.system, is_upgraded);
+            commands.push((name.clone(), command(&start, role, folder, seat)?));
+            asked.extend(question(description, role, seat)?);
+        }
         let http = HttpProbe::new(folder, &description.client, ready_headers);
         let http = http.map_err(|error| error.to_string())?;
+        // The controller holds back these signals, and a graceful stop needs them.
+        SigSet::all().thread_unblock().map_err(|errno| errno.to_string())?;
         // No child of the node, which may be a program that waits for its children.
         let node = getpid();
-        leave_behind(|| watch(node, &asked, &http))
+        leave_behind(|| watch(node, asked, &http))
             .map_err(|errno| format!("no process can be made: {errno}"))?;
-        Ok(command)
+        Ok(commands)
     };
-    match begin() {
-        Ok(mut command) => {
+    match begin().map(<[_; 1]>::try_from) {
+        Ok(Ok([(_, mut command)])) => {
             let program = command.get_program().to_string_lossy().into_owned();
             let error = command.exec();
             refuse(format!("{program} cannot be started: {error}"))
         }
+        Ok(Err(several)) => supervise(several).map_or_else(refuse, |code| exit_now(code)),
         Err(reason) => refuse(reason),
     }
 }
@@ -80,51 +98,69 @@ struct Question {
 /// The port that shows whether a node is ready, if the description says one.
 pub(super) fn port(description: &SystemFile) -> Option<u16> {
     let anywhere = [SocketAddr::from((Ipv4Addr::UNSPECIFIED, NODE_PORT))];
-    let asked = question(description, Seat { me: 0, nodes: &anywhere, data: "" });
-    asked.ok().map(|question| question.address.port())
+    let asked = question(description, &Role::default(), Seat::new(0, &anywhere));
+    asked.ok().flatten().map(|question| question.address.port())
+}
+
+/// The same for each node; 0 if it has none.
+pub(super) fn ready_ports(description: &SystemFile, topology: &Topology) -> Vec<u16> {
+    let labels = topology.labels();
+    let anywhere = vec![SocketAddr::from((Ipv4Addr::UNSPECIFIED, NODE_PORT)); labels.len()];
+    let port = |(me, node): (usize, &TopologyNode)| {
+        let seat = Seat { labels: &labels, ..Seat::new(me, &anywhere) };
+        question(description, &node.role, seat).ok().flatten().map_or(0, |it| it.address.port())
+    };
+    topology.nodes().iter().enumerate().map(port).collect()
 }
 
 /// The port that clients use, if the nodes' own is [`NODE_PORT`].
 pub(super) fn client_port(description: &SystemFile) -> Option<u16> {
     let anywhere = [SocketAddr::from((Ipv4Addr::UNSPECIFIED, NODE_PORT))];
-    let seat = Seat { me: 0, nodes: &anywhere, data: "" };
-    clients::port(&description.system, &description.client, seat).ok()
+    clients::port(&description.system, &description.direct_client(), Seat::new(0, &anywhere)).ok()
 }
 
-/// By default a node is ready when it listens where clients ask it.
-fn question(description: &SystemFile, seat: Seat<'_>) -> Result<Question, String> {
-    let port = clients::port(&description.system, &description.client, seat);
+/// By default a process is ready when it listens where clients ask it. One that has neither clients
+/// nor a port is ready at once.
+fn question(
+    description: &SystemFile,
+    role: &Role,
+    seat: Seat<'_>,
+) -> Result<Option<Question>, String> {
+    let port = clients::port(&description.system, &description.direct_client(), seat);
     let port = port.map_err(|error| error.to_string())?;
-    let mut address = SocketAddr::new(seat.nodes[seat.me].ip(), port);
-    let path = match &description.system.ready {
-        Some(Ready::Port(port)) => {
-            address.set_port(*port);
-            None
-        }
+    let ready = role.over(&description.system, false).ready;
+    let own_port = role.port.filter(|_| !role.serves_clients());
+    let (given_port, path) = match &ready {
+        Some(Ready::Port(port)) => (Some(*port), None),
         Some(Ready::Request(request)) => {
-            let path = request.strip_prefix("GET ").filter(|path| path.starts_with('/'));
+            let line = RequestLine::parse(request).filter(|line| line.method == "GET");
             let hint = "expected a port, or a request such as GET /health";
-            Some(path.ok_or(format!("ready = {request:?}: {hint}"))?.to_owned())
+            let line = line.ok_or(format!("ready = {request:?}: {hint}"))?;
+            (line.port, Some(line.path.to_owned()))
         }
-        None => None,
+        None if !role.serves_clients() && own_port.is_none() => return Ok(None),
+        None => (None, None),
     };
-    let driver = description.driver().ok().filter(|_| description.system.ready.is_none());
-    Ok(Question { address, path, driver })
+    let address =
+        SocketAddr::new(seat.nodes[seat.me].ip(), given_port.or(own_port).unwrap_or(port));
+    let driver = description.driver().ok().filter(|_| ready.is_none() && role.serves_clients());
+    Ok(Some(Question { address, path, driver }))
 }
 
 /// Asks until the node is ready, says so, and ends; it ends, too, when the node does.
-fn watch(node: Pid, question: &Question, http: &HttpProbe) {
+fn watch(node: Pid, mut questions: Vec<Question>, http: &HttpProbe) {
     let begun = Instant::now();
     let mut hinted = false;
     // Who has become another user may not be sent anything, and is there all the same.
     while kill(node, None::<Signal>) != Err(Errno::ESRCH) {
-        if is_ready(question, http) {
+        questions.retain(|question| !is_ready(question, http));
+        let Some(question) = questions.first() else {
             let serving = Status::Serving { pid: getpid().as_raw().unsigned_abs(), boot: 0 };
             let mut line = serde_json::to_vec(&serving).unwrap_or_default();
             line.push(b'\n');
             let _ = io::stdout().write_all(&line).and_then(|()| io::stdout().flush());
             break;
-        }
+        };
         if !hinted && begun.elapsed() > HINT_AFTER {
             hinted = true;
             eprintln!("{}", hint(question));
@@ -181,7 +217,7 @@ fn is_ready(question: &Question, http: &HttpProbe) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{Question, Seat, listeners, question};
+    use super::{Question, Role, Seat, listeners, question};
     use serde_json::json;
     use std::net::SocketAddr;
 
@@ -204,7 +240,7 @@ mod tests {
             let description = serde_json::from_value(description).unwrap();
             let nodes = nodes();
             let Question { address, path, .. } =
-                question(&description, Seat { me: 0, nodes: &nodes, data: "" }).unwrap();
+                question(&description, &Role::default(), Seat::new(0, &nodes)).unwrap().unwrap();
             (address.port(), path)
         };
         let http = || json!({"http": "http://{ip}:8080/v1"});

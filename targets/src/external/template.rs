@@ -20,7 +20,13 @@ fn in_words(name: &str, text: &str, known: &str) -> String {
     if name == "env" && known.contains("{env:") {
         return format!("an environment variable in {text:?} is not set");
     }
-    format!("nobody knows what {{{name}}} stands for in {text:?}; there is {known}")
+    let names = known.split(", ").filter_map(|one| one.get(1..)?.split([':', '}']).next());
+    match crate::user_input::nearest(name, names).filter(|nearest| *nearest != name) {
+        Some(nearest) => {
+            format!("unknown placeholder {{{name}}} in {text:?}; did you mean {{{nearest}}}?")
+        }
+        None => format!("unknown placeholder {{{name}}} in {text:?}; expected one of {known}"),
+    }
 }
 
 /// What a place is called, and what stands behind its colon.
@@ -60,6 +66,7 @@ pub fn fill(text: &str, known: &[&str], fill: Fill<'_>) -> Result<String, Unknow
 fn place(text: &str) -> Option<(&str, Option<&str>, usize)> {
     let inside = text.strip_prefix('{')?;
     let name_end = inside.find(|c: char| !c.is_ascii_lowercase())?;
+    let name_end = name_end + list_options(inside.split_at(name_end)).unwrap_or(0);
     let (name, rest) = inside.split_at(name_end);
     if name.is_empty() {
         return None;
@@ -74,6 +81,47 @@ fn place(text: &str) -> Option<(&str, Option<&str>, usize)> {
         depth == 0
     })?;
     Some((name, Some(&argument[..end]), name_end + 3 + end))
+}
+
+/// The placeholders that list nodes.
+pub(super) const LISTS: [&str; 3] = ["nodes", "peers", "each"];
+
+/// The length of what may follow the name of a list: `.ROLE`, `(SEPARATOR)`, or both.
+fn list_options((name, rest): (&str, &str)) -> Option<usize> {
+    if !LISTS.contains(&name) {
+        return None;
+    }
+    let is_of_name = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
+    let role =
+        rest.strip_prefix('.').map_or(Some(0), |role| Some(1 + role.find(|c| !is_of_name(c))?))?;
+    match rest[role..].starts_with('(') {
+        true => Some(role + rest[role..].find("):")? + 1),
+        false => Some(role),
+    }
+}
+
+/// Whether a text is one placeholder `{each...}` and nothing else.
+pub(super) fn is_each(text: &str) -> bool {
+    place(text).is_some_and(|(name, _, length)| name.starts_with("each") && length == text.len())
+}
+
+/// A configuration file in which braces that its own language uses are doubled: those of `${NAME}`
+/// and of YAML's `{key: value}`.
+pub(super) fn escape_foreign_braces(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    let mut rest = text;
+    while let Some(at) = rest.find('{') {
+        let after = &rest[at + 1..];
+        let after_word = after.trim_start_matches(|c: char| c.is_ascii_lowercase());
+        let is_mapping = after_word.strip_prefix(':').is_some_and(|it| it.starts_with([' ', '\n']));
+        let is_doubled = after.starts_with('{');
+        escaped.push_str(&rest[..=at]);
+        if is_doubled || is_mapping || rest[..at].ends_with('$') {
+            escaped.push('{');
+        }
+        rest = &after[usize::from(is_doubled)..];
+    }
+    escaped + rest
 }
 
 #[cfg(test)]
@@ -108,6 +156,15 @@ mod tests {
     #[test]
     fn an_unknown_place_is_named_with_what_there_is() {
         let said = filled("GET /{kye}").unwrap_err();
-        assert!(said.contains("{kye}") && said.contains("{key}, {peers:...}"), "{said}");
+        assert!(said.contains("{kye}") && said.ends_with("did you mean {key}?"), "{said}");
+        let said = filled("GET /{something}").unwrap_err();
+        assert!(said.ends_with("{key}, {peers:...}"), "{said}");
+    }
+
+    #[test]
+    fn a_configuration_file_keeps_the_braces_of_its_own_language() {
+        let text = "a: {listen: \"{key}\", b: {key: 1}}\nhome=${home} {{key}";
+        let wanted = "a: {listen: \"7\", b: {key: 1}}\nhome=${home} {key}";
+        assert_eq!(filled(&super::escape_foreign_braces(text)).as_deref(), Ok(wanted));
     }
 }

@@ -41,4 +41,5 @@ workloads! {
     commit
     bank
     commands
+    custom
 }

@@ -3,6 +3,9 @@
 
 pub mod antithesis;
 mod overlay;
+mod owner;
+mod project;
+mod requirements;
 
 use super::{Backend, Launch, LeftOver, Preparation, Site};
 use crate::cli::{RunArgs, ServiceArgs};
@@ -13,9 +16,10 @@ use crate::shell;
 use crate::store::RunDir;
 use crate::system_file::SystemUnderTest;
 use nemesis::ledger::Mode;
-use nemesis::sweep::{self, Owner};
+use nemesis::sweep;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::{Pid, chown, getgid, getuid};
+use project::Project;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io::Read;
@@ -29,7 +33,8 @@ use targets::environments::cluster::Deployment;
 use targets::environments::docker::compose::{self, ComposeError};
 use targets::environments::docker::engine::{Engine, EngineError};
 use targets::environments::docker::outer::{Controller, Ended, Errand};
-use targets::environments::docker::{Own, Prepared, RUN_LABEL, doctor, end_own_run, end_run};
+use targets::environments::docker::{self, Own, Prepared, RUN_LABEL, doctor, end_own_run, end_run};
+use targets::external::SystemFile;
 use targets::threads;
 
 /// How long a run that nobody waits for may take to end by itself.
@@ -59,6 +64,17 @@ impl Backend for Docker {
 
     fn diagnose(&self, _: Option<&str>) -> Result<Ending, Failure> {
         Ok(diagnose())
+    }
+
+    fn requirements(
+        &self,
+        request: &crate::request::Request,
+    ) -> Vec<(String, Result<String, String>)> {
+        requirements::requirements(request)
+    }
+
+    fn uses_images(&self) -> bool {
+        true
     }
 
     fn flags(&self) -> &'static [&'static str] {
@@ -91,7 +107,14 @@ fn inside(prepared: Prepared) -> Preparation {
     let prepared: &'static Prepared = Box::leak(Box::new(prepared));
     let (name, deployment): (_, Arc<dyn Deployment>) = match &prepared.services {
         None => ("docker (a container for each node)", Arc::new(prepared)),
-        Some(services) => ("docker (services of a compose file)", Arc::new(services)),
+        Some(services) => {
+            compose::select_project(&services.project);
+            let name = match services.is_temporary() {
+                true => "docker (a Compose project started for this run)",
+                false => "docker (services of a compose file)",
+            };
+            (name, Arc::new(services))
+        }
     };
     let finish = move || {
         give_away(&prepared.run, prepared.owner);
@@ -108,8 +131,11 @@ pub(crate) fn container_needs(system: SystemUnderTest) -> Result<Option<Own>, Fa
     let Some(configuration) = system.configuration else { return Ok(None) };
     let program = std::env::current_exe()
         .map_err(|error| Failure::SetUp(format!("the path of this program is unknown: {error}")))?;
+    let SystemFile { system, roles, .. } = &configuration.description;
+    // Client programs and checkers run in the controller's container.
+    let of_role = || roles.values().find_map(|role| role.image.clone());
     Ok(Some(Own {
-        image: configuration.description.system.image.clone(),
+        image: system.image.clone().or_else(of_role),
         program,
         folder: configuration.folder.clone(),
         variables: configuration.variables(),
@@ -158,11 +184,14 @@ fn give_away(path: &Path, owner: (u32, u32)) {
 }
 
 fn outside(launch: &Launch<'_>) -> ExitCode {
-    let Launch { args, run, system, .. } = launch;
+    let Launch { args, run, system, needs_disks, .. } = launch;
+    // Removed after the controller, which is in its network.
+    let mut _project = None;
     let ended = errand(launch).and_then(|mut errand| {
         let engine = Engine::find().map_err(|error| set_up(&error))?;
         sweep_left_overs(&engine);
         if let ServiceArgs { compose: Some(file), names, .. } = &args.services {
+            _project = Project::start_unless_running(file, &args.store.store, names, *needs_disks)?;
             let found = compose::find(&engine, file, names).map_err(|error| no_services(&error));
             let mut services = found?;
             services.port = system.port();
@@ -230,11 +259,15 @@ fn errand(launch: &Launch<'_>) -> Result<Errand, Failure> {
     let store = run.ancestors().nth(2).unwrap_or(&run).to_owned();
     let words = std::env::args_os().skip(1).map(OsString::into_string);
     let words = words.collect::<Result<Vec<String>, _>>();
-    let words = words.map_err(|word| {
+    let mut words = words.map_err(|word| {
         Failure::Usage(format!("{}: an argument that is not UTF-8", word.to_string_lossy()))
     })?;
+    // The controller does not see the file of a scenario, and the last flag counts.
+    if words.first().is_some_and(|command| command == "run") {
+        words.extend(crate::scenario_option::get(args).map(|text| format!("--scenario={text}")));
+    }
     let owner = (getuid().as_raw(), getgid().as_raw());
-    let (nodes, services, tag) = (args.nodes, None, tag.to_owned());
+    let (nodes, services, tag) = (args.nodes, None, owner::tag(tag));
     let own = container_needs(system)?;
     Ok(Errand { nodes, services, own, tag, run, store, owner, words })
 }
@@ -255,8 +288,17 @@ fn pass_on_signals(controller: Arc<Controller>) {
 fn sweep_left_overs(engine: &Engine) -> Vec<(String, Result<(), EngineError>)> {
     let Ok(containers) = engine.labelled(RUN_LABEL) else { return Vec::new() };
     let tags: BTreeSet<String> = containers.into_iter().map(|(_, tag)| tag).collect();
-    let left = tags.into_iter().filter(|tag| sweep::owner(tag) == Owner::Gone);
-    left.map(|tag| (tag.clone(), end_run(engine, &tag).map(drop))).collect()
+    let left = tags.into_iter().filter(|tag| owner::is_gone(engine, tag));
+    let mut swept: Vec<_> =
+        left.map(|tag| (tag.clone(), end_run(engine, &tag).map(drop))).collect();
+    let mut projects = docker::project::registered(engine).unwrap_or_default();
+    projects.retain(|(_, tag)| owner::is_gone(engine, tag));
+    swept.extend(
+        projects
+            .into_iter()
+            .map(|(name, _)| (name.clone(), docker::project::remove(engine, &name))),
+    );
+    swept
 }
 
 fn diagnose() -> Ending {

@@ -1,40 +1,118 @@
-//! A second Compose file that gives every service a directory for its assertions.
+//! A second Compose file for a project that a run starts. It gives every service a directory for
+//! its assertions, and nodes whose disks can fail a gate.
 
 use serde_json::{Map, Value, json};
 use std::fs::{self, DirBuilder, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use targets::environments::docker::project::Volume;
+use targets::environments::docker::{HostPaths, gate};
 use targets::external::assertions::{MOUNT_POINT, variables};
 
 /// The file and the directories. Dropped, it removes them.
 #[derive(Debug)]
 pub(super) struct Overlay {
     root: PathBuf,
+    /// Compose 1 merges only files of the same version.
+    version: String,
+    services: Map<String, Value>,
 }
 
 impl Overlay {
-    /// Creates it below `parent`, for the services of the Compose file with the text `base`.
-    pub(super) fn create(parent: &Path, base: &str, services: &[&str]) -> io::Result<Self> {
+    /// Creates an empty one below `parent`, for the Compose file `base`.
+    pub(super) fn create(parent: &Path, base: &Path) -> io::Result<Self> {
+        let base = fs::read_to_string(base)?;
+        let version = base.lines().find(|line| line.starts_with("version:")).unwrap_or_default();
         fs::create_dir_all(parent)?;
         let now = jiff::Timestamp::now().as_microsecond();
         let name = format!(".assertions-{}-{now}", std::process::id());
         let root = fs::canonicalize(parent)?.join(name);
         DirBuilder::new().mode(0o700).create(&root)?;
-        let overlay = Self { root };
-        let mounted = overlay.root.join("services");
-        for directory in services.iter().map(|service| mounted.join(service)) {
-            fs::create_dir_all(&directory)?;
-            // Services run as any user; other users of this machine cannot enter `root`.
-            fs::set_permissions(directory, Permissions::from_mode(0o777))?;
-        }
-        fs::set_permissions(&mounted, Permissions::from_mode(0o755))?;
-        fs::write(overlay.file(), text(base, services, &mounted.to_string_lossy()))?;
-        Ok(overlay)
+        Ok(Self { root, version: version.to_owned(), services: Map::new() })
     }
 
-    pub(super) fn file(&self) -> PathBuf {
-        self.root.join("assertions.yaml")
+    /// Its file, once it has something to say.
+    pub(super) fn file(&self) -> Option<PathBuf> {
+        (!self.services.is_empty()).then(|| self.scratch_file("overlay.yaml"))
+    }
+
+    pub(super) fn scratch_file(&self, name: &str) -> PathBuf {
+        self.root.join(name)
+    }
+
+    /// Gives these services their directories, and writes the file.
+    pub(super) fn add_services(&mut self, services: &[String]) -> io::Result<()> {
+        let mounted = self.directory("services", 0o755)?;
+        for service in services {
+            // Services run as any user; other users of this machine cannot enter `root`.
+            self.directory(&format!("services/{service}"), 0o777)?;
+            let environment = variables(&format!("{MOUNT_POINT}/{service}"));
+            let environment = environment.map(|(name, value)| format!("{name}={value}"));
+            self.services
+                .insert(service.clone(), json!({ "environment": environment, "volumes": [] }));
+            // `z` lets several containers use it under SELinux.
+            self.mount(service, &mounted, MOUNT_POINT, "z");
+        }
+        self.write()
+    }
+
+    /// If this program runs in a container, the engine knows the files that a service mounts under
+    /// other paths than Compose does.
+    pub(super) fn translate_mounts(&mut self, service: &str, container: &Value) {
+        for mount in container["Mounts"].as_array().into_iter().flatten() {
+            let source = Path::new(mount["Source"].as_str().unwrap_or_default());
+            let target = mount["Destination"].as_str().unwrap_or_default();
+            let is_ours = mount["Type"] == "bind" && target != MOUNT_POINT && source.exists();
+            if is_ours && HostPaths::current().container().is_some() {
+                self.mount(service, source, target, if mount["RW"] == true { "rw" } else { "ro" });
+            }
+        }
+    }
+
+    /// Puts the gate before the command of a service that has volumes.
+    pub(super) fn add_gate(
+        &mut self,
+        service: &str,
+        container: &Value,
+        volumes: &[Volume],
+    ) -> io::Result<()> {
+        if volumes.is_empty() {
+            return Ok(());
+        }
+        let directory = self.directory(&format!("gate-{service}"), 0o755)?;
+        self.mount(service, &directory, gate::DIRECTORY, "z");
+        self.mount(service, &std::env::current_exe()?, gate::PROGRAM, "ro");
+        let own = [gate::PROGRAM, gate::FLAG].into_iter().chain(volumes.iter().map(Volume::target));
+        let arguments = container["Args"].as_array().into_iter().flatten();
+        let command = [&container["Path"]].into_iter().chain(arguments).filter_map(Value::as_str);
+        if let Some(entry) = self.services.get_mut(service) {
+            entry["entrypoint"] = own.chain(["--"]).map(escape).collect();
+            entry["command"] = command.map(escape).collect();
+        }
+        Ok(())
+    }
+
+    pub(super) fn write(&self) -> io::Result<()> {
+        let text = format!("{}\nservices: {}\n", self.version, json!(self.services));
+        self.file().map_or(Ok(()), |file| fs::write(file, text))
+    }
+
+    fn directory(&self, name: &str, mode: u32) -> io::Result<PathBuf> {
+        let directory = self.root.join(name);
+        fs::create_dir_all(&directory)?;
+        fs::set_permissions(&directory, Permissions::from_mode(mode))?;
+        Ok(directory)
+    }
+
+    fn mount(&mut self, service: &str, source: &Path, target: &str, options: &str) {
+        let source = HostPaths::current().on_host(source);
+        let volume = Value::from(escape(&format!("{}:{target}:{options}", source.display())));
+        let volumes = self.services.get_mut(service).and_then(|it| it["volumes"].as_array_mut());
+        // A service may have several containers.
+        if let Some(volumes) = volumes.filter(|volumes| !volumes.contains(&volume)) {
+            volumes.push(volume);
+        }
     }
 }
 
@@ -45,16 +123,7 @@ impl Drop for Overlay {
     }
 }
 
-fn text(base: &str, services: &[&str], mounted: &str) -> String {
-    // Compose 1 merges only files of the same version.
-    let version = base.lines().find(|line| line.starts_with("version:")).unwrap_or_default();
-    // `z` lets several containers use it under SELinux; `$$` is Compose's `$`.
-    let volume = format!("{}:{MOUNT_POINT}:z", mounted.replace('$', "$$"));
-    let service = |name: &&str| {
-        let environment = variables(&format!("{MOUNT_POINT}/{name}"));
-        let environment = environment.map(|(name, value)| format!("{name}={value}"));
-        ((*name).to_owned(), json!({ "environment": environment, "volumes": [volume] }))
-    };
-    let services: Map<String, Value> = services.iter().map(service).collect();
-    format!("{version}\nservices: {}\n", Value::Object(services))
+/// `$$` is Compose's `$`.
+fn escape(text: &str) -> String {
+    text.replace('$', "$$")
 }

@@ -52,6 +52,23 @@ pub(super) fn judge(args: &CheckArgs, question: &Question, input: &str) -> Resul
     Ok(answer)
 }
 
+/// Without `--model`, `--consistency` is about the transactions of the stored runs that are named.
+pub(super) fn with_model_of_runs(args: &CheckArgs) -> CheckArgs {
+    let model_of = |input: &String| {
+        let workload = RunDir::find(&args.store.store, input).ok()?.record().ok()?.facts.workload;
+        checkers::transactions::Kind::from_name(&workload).map(|_| workload)
+    };
+    let mut completed = args.clone();
+    if args.model.is_none() && !args.consistency.is_empty() {
+        let mut models: Vec<_> = args.inputs.iter().map(model_of).collect();
+        models.dedup();
+        if let [model] = &models[..] {
+            completed.model.clone_from(model);
+        }
+    }
+    completed
+}
+
 /// Judges a file. `final_from` is where its final reads begin, if another file marks that.
 fn judge_file(
     args: &CheckArgs,

@@ -40,6 +40,7 @@ use std::path::Path;
 
 /// Judges everything that was named, even when some of it cannot be read.
 pub(super) fn check(args: &CheckArgs) -> Result<Ending, Failure> {
+    let args = &input::with_model_of_runs(args);
     let question = question::question(args, Semantics::default())?;
     unused::refuse(args, &question)?;
     if args.stream {
@@ -71,6 +72,7 @@ pub(super) struct Checked {
 
 /// Judges the only input, and gives its history as the checkers saw it.
 pub(super) fn one(args: &CheckArgs) -> Result<Checked, Failure> {
+    let args = &input::with_model_of_runs(args);
     let question = question::question(args, Semantics::default())?;
     unused::refuse(args, &question)?;
     let answer = input::judge(args, &question, &args.inputs[0])?;

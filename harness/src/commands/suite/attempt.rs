@@ -7,7 +7,10 @@ use crate::shell;
 use crate::spec::RunOptions;
 use crate::trial::warnings;
 use reports::Warnings;
+use std::fs;
 use std::path::Path;
+
+const LOG: &str = "log.txt";
 
 /// The exit codes of a run that another attempt may help: the set-up failed, or control was lost.
 const PASSING: [i32; 2] = [10, 11];
@@ -30,9 +33,14 @@ pub(super) struct Attempt {
 pub(super) fn attempt(options: &RunOptions, store: &Path, cancelled: &dyn Fn() -> bool) -> Attempt {
     let spec = match options.clone().resolve() {
         Ok(spec) => spec,
-        Err(failure) => return Attempt { why: Some(failure.to_string()), ..Attempt::default() },
+        Err(failure) => {
+            // The index links this file. The reason is in the results in any case.
+            let _ = fs::create_dir_all(store)
+                .and_then(|()| fs::write(store.join(LOG), format!("{failure}\n")));
+            return Attempt { why: Some(failure.to_string()), ..Attempt::default() };
+        }
     };
-    let output = Output::Logged { store, log: "log.txt" };
+    let output = Output::Logged { store, log: LOG };
     let Execution { ending, tried, run, last_lines } =
         match executor::execute(&spec, output, cancelled) {
             Ok(execution) => execution,

@@ -7,6 +7,7 @@ mod talk;
 use crate::backends::{Nodes, Selection, Site};
 use crate::cli::TryArgs;
 use crate::cluster::{self, Cluster};
+use crate::cluster_steps::ClusterSteps;
 use crate::exit::{Ending, Failure, conclude};
 use crate::needs;
 use crate::request::Request;
@@ -23,8 +24,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use talk::Talk;
 use targets::environment::{Environment as _, NodeEvent, NodeNews};
-use targets::environments::cluster::{ClientsNetwork, Deployment};
+use targets::environments::cluster::{ClientsNetwork, Deployment, RealCluster};
 use targets::external::SystemFile;
+use targets::external::user_workload::OPERATIONS_OPTION;
 use targets::links::NodeId;
 
 /// When somebody who waits is told why. By then the log of a node says what it listens on.
@@ -73,7 +75,7 @@ fn prepare(args: &TryArgs, environment: Option<Selection>) -> Result<Tried, Fail
     options.args.op_timeout = OP_TIMEOUT;
     options.apply_flags(|id| ["nodes", "compose", "op_timeout", "on"].contains(&id))?;
     // They belong to the workload of the description, and this is no run of it.
-    options.args.options.clear();
+    options.args.options.retain(|option| option.starts_with(OPERATIONS_OPTION));
     options.environment = environment.unwrap_or(options.environment);
     let spec = options.resolve()?;
     needs::check_installed(spec.system, &spec.environment)?;
@@ -92,13 +94,30 @@ fn talk(tried: &Tried, site: &Site) -> Result<Ending, Failure> {
         if begun.elapsed() > WAITS_IN_SILENCE && !explained.replace(true) {
             explain_wait(request, run);
         }
-        false
+        crate::signals::is_pending_within(Duration::ZERO)
     };
-    let Cluster { mut environment, addresses, network, .. } =
+    let (Cluster { mut environment, addresses, network, .. }, steps) =
         cluster::start_with(request, run, &**deployment, tag, &|_| false, &explain)?;
+    if crate::signals::is_pending_within(Duration::ZERO) {
+        return Ok(Ending::Interrupted);
+    }
     say(&format!("all are ready after {:.1} s", begun.elapsed().as_secs_f64()));
-    let ready = Instant::now();
     let clients = Clients { request, asks, deployment: &**deployment, addresses, run, network };
+    let ending = examine(&clients, &mut environment, steps.as_ref());
+    for failed in steps.iter().flat_map(ClusterSteps::tear_down) {
+        say(&format!("WARNING: {failed}"));
+    }
+    ending
+}
+
+/// Asks every node, and then measures a failover.
+fn examine(
+    clients: &Clients<'_>,
+    environment: &mut RealCluster,
+    steps: Option<&ClusterSteps>,
+) -> Result<Ending, Failure> {
+    let Clients { request, run, .. } = *clients;
+    let ready = Instant::now();
     let mut findings = clients.talk(Talk::all_nodes)?;
     std::thread::sleep(GOES_WITHIN.saturating_sub(ready.elapsed()));
     for NodeNews { node, what } in environment.news() {
@@ -113,9 +132,17 @@ fn talk(tried: &Tried, site: &Site) -> Result<Ending, Failure> {
     if !findings.is_empty() {
         return Err(Failure::SetUp(format!("{findings}\nsee docs/your-system.md")));
     }
-    if request.args.nodes > 1 {
-        environment.kill(NodeId(0)).map_err(|error| Failure::SetUp(error.to_string()))?;
-        clients.talk(Talk::failover)?;
+    let leader = steps.map(|steps| steps.await_leader(&|| false)).transpose()?.flatten();
+    say(&leader.map_or("\nno leader is known: leader faults need [leader]".to_owned(), |it| {
+        format!("\nthe leader is {it}")
+    }));
+    let candidates = request.roster().candidates;
+    if let [first, _, ..] = candidates[..] {
+        let victim = leader.unwrap_or(first);
+        environment.kill(victim).map_err(|error| Failure::SetUp(error.to_string()))?;
+        clients.talk(|talk| talk.failover(victim))?;
+        // Teardown steps may need it.
+        let _ = environment.start(victim);
     }
     let file = crate::shell::quoted(&request.args.target);
     say(&format!("\nit answers as the file says. Put it on trial: tribunal run {file}"));

@@ -9,6 +9,8 @@ use crate::request::Request;
 use crate::screen::{harmless, harmless_sentence, say};
 use crate::store::RunDir;
 use checkers::history::{Datum, Op, Outcome};
+use checkers::integrity::is_unreadable;
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,19 +20,24 @@ use targets::client::{AnyClient, Client};
 use targets::environments::cluster::Deployment;
 use targets::external::SystemFile;
 use targets::external::answer::Heard;
-use targets::external::clients::ClientDriver;
-use targets::external::diagnosis;
+use targets::external::clients::{ClientDriver, is_for_good};
+use targets::external::{diagnosis, is_missing_key};
 use targets::interfaces::topic::TopicRequest;
 use targets::links::NodeId;
 use targets::remote_client::ClientOptions;
+use targets::seed::Stream;
 use targets::system::ClientSeat;
 use targets::tap::Tap;
+use workloads::user_operations::UserOperations;
 
 /// How long a cluster may refuse everything: a new one has a leader to elect.
-const REFUSES_MAX: Duration = Duration::from_secs(5);
+const REFUSES_MAX: Duration = Duration::from_secs(30);
+
+/// The same if it fails in a way that waiting seldom mends.
+const FAILS_MAX: Duration = Duration::from_secs(5);
 
 /// How long the others may take to do without a node that is gone.
-const FAILOVER_MAX: Duration = Duration::from_secs(20);
+const FAILOVER_MAX: Duration = Duration::from_secs(40);
 
 /// When a value that is missing is looked for again, to tell a late copy from a wrong answer.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_secs(1);
@@ -38,12 +45,25 @@ const LOOK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// The key that is written and read.
 const KEY: i64 = 1;
 
+/// A value with which every comparison must fail.
+const NEVER_WRITTEN: i64 = 999;
+
 /// What is asked of every node: something that changes, and something that shows it.
 fn questions(interface: Interface, node: NodeId) -> Vec<Op> {
     let value = i64::from(node.0) + 1;
     let (int, pair) = (Datum::Int(value), |text: String| Datum::from_json_text(&text));
     let ops: Vec<(&'static str, Datum)> = match interface {
-        Interface::Kv => vec![("write", int), ("read", Datum::Nil)],
+        Interface::Kv => {
+            let (swap, never) =
+                (Datum::Pair(value, value + 100), Datum::Pair(NEVER_WRITTEN, value + 200));
+            vec![
+                ("write", int),
+                ("read", Datum::Nil),
+                ("cas", swap),
+                ("cas", never),
+                ("read", Datum::Nil),
+            ]
+        }
         Interface::Set | Interface::Counter => vec![("add", int), ("read", Datum::Nil)],
         Interface::Queue => vec![("enqueue", int), ("dequeue", Datum::Nil)],
         Interface::Log => vec![("append", int), ("poll", Datum::Int(0))],
@@ -56,9 +76,13 @@ fn questions(interface: Interface, node: NodeId) -> Vec<Op> {
             let txn = TopicRequest::Txn { polls: true, sends: vec![(KEY, value)] };
             return vec![txn.op(), TopicRequest::Read { key: KEY }.op()];
         }
-        Interface::Bank | Interface::Commit | Interface::Commands => vec![],
+        Interface::Bank => {
+            vec![("transfer", pair("{\"from\":0,\"to\":1,\"amount\":1}".to_owned()))]
+        }
+        Interface::Commit | Interface::Commands => vec![],
     };
-    let key = (!matches!(interface, Interface::Txn | Interface::Broadcast)).then_some(KEY);
+    let key = (!matches!(interface, Interface::Txn | Interface::Broadcast | Interface::Bank))
+        .then_some(KEY);
     let ops = ops.into_iter().map(|(f, value)| Op { f, key, value });
     ops.chain(greeting::look(interface).filter(|_| interface == Interface::Bank)).collect()
 }
@@ -67,6 +91,10 @@ fn questions(interface: Interface, node: NodeId) -> Vec<Op> {
 pub(super) struct Talk<'a> {
     interface: Interface,
     nodes: u8,
+    /// Whether the consistency model forbids stale reads.
+    is_strict: bool,
+    user_operations: Option<UserOperations>,
+    stream: Stream,
     run: &'a RunDir,
     asks: &'a SystemFile,
     timeout: Duration,
@@ -105,7 +133,10 @@ impl<'a> Talk<'a> {
         let runtime = runtime.map_err(|error| Failure::SetUp(error.to_string()))?;
         Ok(Self {
             interface,
-            nodes: request.args.nodes,
+            nodes: request.client_nodes(),
+            is_strict: request.claim == "linearizable",
+            user_operations: UserOperations::of(&request.settings()).ok(),
+            stream: request.seed.stream("try"),
             run,
             asks,
             timeout,
@@ -123,21 +154,22 @@ impl<'a> Talk<'a> {
 
     /// Asks every node, shows what was said, and says what is wrong.
     pub(super) fn all_nodes(mut self) -> Findings {
+        let serving = self.await_service();
         if self.interface == Interface::Kv {
-            self.look_for_old_data();
+            self.look_for_old_data(serving);
         }
         for node in (0..self.nodes).map(NodeId) {
-            for op in questions(self.interface, node) {
-                if !self.is_mute {
-                    self.ask_and_tell(node, &op);
-                }
+            let mut ops = VecDeque::from(self.questions(node));
+            while let Some(op) = ops.pop_front().filter(|_| !self.is_mute) {
+                let result = self.ask_and_tell(node, &op);
+                ops.extend(result.into_iter().flat_map(|result| self.follow_up(&op, &result)));
             }
         }
         for (node, f) in &self.refused {
             if !self.done.contains(f) {
                 let cause = format!(
-                    "{f} is refused by every node, with an answer that is listed under fail: nobody \
-                     leads, or that answer means something else"
+                    "{f} is refused by every node: nobody leads, or an answer that is listed under \
+                     fail means something else"
                 );
                 self.findings.add(*node, cause, None);
             }
@@ -145,12 +177,38 @@ impl<'a> Talk<'a> {
         self.findings
     }
 
+    /// The operations for a node, of those that the system has.
+    fn questions(&mut self, node: NodeId) -> Vec<Op> {
+        let mut ops = match &mut self.user_operations {
+            Some(operations) => operations.one_of_each(&mut self.stream),
+            None => questions(self.interface, node),
+        };
+        ops.retain(|op| self.asks.has(op.f));
+        ops
+    }
+
+    /// The operations that need the result of this one: those of a lock's holder.
+    fn follow_up(&self, op: &Op, result: &Datum) -> Vec<Op> {
+        let (Interface::Lock, "acquire", Datum::Pair(token, _)) = (self.interface, op.f, result)
+        else {
+            return Vec::new();
+        };
+        let held = [
+            ("write", Datum::Pair(*token, 1)),
+            ("read", Datum::Nil),
+            ("renew", Datum::Int(*token)),
+            ("release", Datum::Int(*token)),
+        ];
+        held.into_iter()
+            .filter(|(f, _)| self.asks.has(f))
+            .map(|(f, value)| Op { f, key: op.key, value })
+            .collect()
+    }
+
     /// A key that nobody has written is read first: what it holds is old, and how the server says
     /// that there is nothing has to stand in the file.
-    fn look_for_old_data(&mut self) {
-        let node = NodeId(0);
+    fn look_for_old_data(&mut self, node: NodeId) {
         let look = Op { f: "read", key: Some(KEY), value: Datum::Nil };
-        self.await_service(node, &look);
         if let Some(found) = self.ask_and_tell(node, &look)
             && found != Datum::Nil
         {
@@ -164,18 +222,45 @@ impl<'a> Talk<'a> {
         }
     }
 
-    /// Waits as long as the server says that it cannot serve yet.
-    fn await_service(&mut self, node: NodeId, op: &Op) {
+    /// Waits while the cluster forms, and gives a node that serves; the first one if none does.
+    fn await_service(&mut self) -> NodeId {
+        let Some(look) = greeting::look(self.interface) else { return NodeId(0) };
         let begun = Instant::now();
-        while begun.elapsed() < REFUSES_MAX {
-            let outcome = self.ask(node, op);
-            let said = self.tap.take();
-            let status = said.last().and_then(|(_, heard)| status(heard)).map(|(status, _)| status);
-            if matches!(outcome, Outcome::Ok(_)) || status.is_some_and(|status| status < 500) {
-                break;
+        loop {
+            let mut patience = Duration::ZERO;
+            for node in (0..self.nodes).map(NodeId) {
+                let outcome = self.ask(node, &look);
+                let said = self.tap.take();
+                let heard = said.last().map(|(_, heard)| heard.as_str());
+                let (Outcome::Fail(why) | Outcome::Info(why)) = outcome else { return node };
+                patience = patience.max(match heard.map(status) {
+                    _ if is_for_good(&why) || is_unreadable(&why) || is_missing_key(&why) => {
+                        Duration::ZERO
+                    }
+                    Some(Some((..500, _)))
+                        if self.asks.client.request(look.f).is_some()
+                            && !self.is_listed_as_fail(&look, heard) =>
+                    {
+                        Duration::ZERO
+                    }
+                    Some(Some((500, _))) if self.nodes == 1 => FAILS_MAX,
+                    Some(_) => REFUSES_MAX,
+                    None => FAILS_MAX,
+                });
+            }
+            if begun.elapsed() >= patience {
+                return NodeId(0);
             }
             std::thread::sleep(Duration::from_millis(50));
         }
+    }
+
+    fn is_listed_as_fail(&self, op: &Op, heard: Option<&str>) -> bool {
+        let answered = self.asks.client.request(op.f).zip(heard.and_then(status));
+        answered.is_some_and(|(request, (status, body))| {
+            let heard = Heard { status, body: body.as_bytes() };
+            diagnosis::of_answer(self.interface, request, op, heard, None).is_none()
+        })
     }
 
     fn ask(&mut self, node: NodeId, op: &Op) -> Outcome {
@@ -194,31 +279,50 @@ impl<'a> Talk<'a> {
             let shown = |text: &str| harmless(text.trim());
             say(&format!("\n{node}  --> {}\n    <-- {}", shown(sent), shown(heard)));
         }
-        let writes = self.interface == Interface::Kv && op.f == "write";
-        if writes && !matches!(outcome, Outcome::Fail(_)) {
-            self.written.push(op.value.clone());
+        let stored = match (self.interface, op.f, &op.value) {
+            (Interface::Kv, "write", value) => Some(value.clone()),
+            (Interface::Kv, "cas", Datum::Pair(_, to)) => Some(Datum::Int(*to)),
+            _ => None,
+        };
+        if let Some(stored) = stored.filter(|_| !matches!(outcome, Outcome::Fail(_))) {
+            self.written.push(stored.clone());
             if matches!(outcome, Outcome::Ok(_)) {
                 self.held.clear();
             }
-            self.held.push(op.value.clone());
+            self.held.push(stored);
         }
-        let (word, why) = match outcome {
+        let (word, why) = match &outcome {
             Outcome::Ok(found) => {
-                say(&format!("    {} {} is ok: {}", op.f, op.value, harmless(&found.to_string())));
-                self.done.push(op.f);
-                let reads = self.interface == Interface::Kv && op.f == "read";
-                if reads && !self.held.contains(&found) && self.written.len() > 1 {
-                    let cause = self.wrong_value(node, op, &found);
+                let argument =
+                    if op.value == Datum::Nil { String::new() } else { format!(" {}", op.value) };
+                say(&format!("    {}{argument} is ok: {}", op.f, harmless(&found.to_string())));
+                if op.f == "cas" && matches!(op.value, Datum::Pair(NEVER_WRITTEN, _)) {
+                    let cause = "cas succeeds although the key holds another value: its request does \
+                                 not compare, or `ok` also matches the response to a failed comparison";
                     self.findings.add(node, cause, None);
                 }
-                return Some(found);
+                self.done.push(op.f);
+                let is_allowed = !self.is_strict && self.written.contains(found);
+                let reads = self.interface == Interface::Kv && op.f == "read";
+                if reads && !is_allowed && !self.held.contains(found) && self.written.len() > 1 {
+                    let cause = self.wrong_value(node, op, found);
+                    self.findings.add(node, cause, None);
+                }
+                return Some(found.clone());
             }
             Outcome::Fail(why) => ("failed", why),
             Outcome::Info(why) => ("has an unknown outcome", why),
         };
-        say(&format!("    {} {word}: {}", op.f, harmless_sentence(&why)));
+        say(&format!("    {} {word}: {}", op.f, harmless_sentence(why)));
         let heard = said.last().map(|(_, heard)| heard.as_str());
-        match (self.asks.client.request(op.f), heard.and_then(status)) {
+        let of_workload =
+            self.asks.workload.as_ref().and_then(|it| it.operations.get(op.f)?.request());
+        let is_refusal = matches!(outcome, Outcome::Fail(_))
+            && heard.is_some()
+            && !is_unreadable(why)
+            && !is_for_good(why);
+        match (of_workload.as_ref().or(self.asks.client.request(op.f)), heard.and_then(status)) {
+            _ if is_refusal && why == "mismatch" => self.refused.push((node, op.f)),
             (Some(request), Some((status, body))) => {
                 let heard = Heard { status, body: body.as_bytes() };
                 let wanted = match self.held.last() {
@@ -233,6 +337,9 @@ impl<'a> Talk<'a> {
                     None => self.refused.push((node, op.f)),
                 }
             }
+            // A replica, or a node of another shard.
+            _ if is_refusal && !is_late && self.nodes > 1 => self.refused.push((node, op.f)),
+            _ if is_refusal && op.f == "cas" => self.refused.push((node, op.f)),
             _ if is_late => {
                 self.is_mute = self.starts_processes();
                 let cause = format!(
@@ -243,7 +350,7 @@ impl<'a> Talk<'a> {
                 self.findings.add(node, cause, Some(self.log_of(node)));
             }
             _ => {
-                let cause = format!("{} {word}: {}", op.f, harmless_sentence(&why));
+                let cause = format!("{} {word}: {}", op.f, harmless_sentence(why));
                 self.findings.add(node, cause, Some(self.log_of(node)));
             }
         }
@@ -284,17 +391,17 @@ impl<'a> Talk<'a> {
         }
     }
 
-    /// How long the others take to do without the first node.
-    pub(super) fn failover(mut self) {
+    /// How long the others take to do without a node that was killed.
+    pub(super) fn failover(mut self, victim: NodeId) {
         let begun = Instant::now();
-        let ops = questions(self.interface, NodeId(0));
+        let ops = self.questions(NodeId(0));
         let Some(op) = ops.first() else { return };
         while begun.elapsed() < FAILOVER_MAX {
-            for node in (1..self.nodes).map(NodeId) {
+            for node in (0..self.nodes).map(NodeId).filter(|node| *node != victim) {
                 if let Outcome::Ok(_) = self.ask(node, op) {
                     let seconds = begun.elapsed().as_secs_f64();
                     return say(&format!(
-                        "\nn1 was killed; the others went on after {seconds:.1} s. Faults should \
+                        "\n{victim} was killed; the others went on after {seconds:.1} s. Faults should \
                          last longer than that (--fault-length)"
                     ));
                 }
@@ -302,7 +409,7 @@ impl<'a> Talk<'a> {
             std::thread::sleep(Duration::from_millis(20));
         }
         say(&format!(
-            "\nn1 was killed; the others did nothing without it for {} s. A run will say so",
+            "\n{victim} was killed; the others did nothing without it for {} s. A run will say so",
             FAILOVER_MAX.as_secs()
         ));
     }

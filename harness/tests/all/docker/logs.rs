@@ -69,7 +69,7 @@ fn both_streams_of_a_service_are_kept_for_this_run_and_masked() {
     // After one run, the services have certainly printed their first line.
     let (_, output) = (run(), run());
     compose(path, &["down", "--timeout", "0"]);
-    for node in ["n1", "n2"] {
+    for node in ["plain", "terminal"] {
         let log = fs::read_to_string(path.join(format!("store/latest/nodes/{node}/stderr.log")));
         let log = log.unwrap_or_else(|error| panic!("{error}: {}", said(&output)));
         assert!(log.contains("on stdout: ***") && log.contains("request <***>"), "{node}: {log}");

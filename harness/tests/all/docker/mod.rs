@@ -5,6 +5,7 @@ mod assertions;
 mod leftovers;
 mod logs;
 mod own;
+mod projects;
 
 use crate::prerequisite::{Prerequisite, require, require_command, why_command_fails};
 use crate::support::machine::{require_fuse, require_root};
@@ -144,9 +145,9 @@ fn the_compose_file_of_the_manual_is_put_on_trial_and_left_as_it_was() {
     );
     assert_eq!(taken.0, 10, "{}", taken.1);
     assert!(taken.1.contains(&name) && taken.1.contains("another run has it"), "{}", taken.1);
-    let missing = run("a,b", "none");
-    assert_eq!(missing.0, 10, "{}", missing.1);
-    assert!(missing.1.contains("docker compose -f compose.yml up -d"), "{}", missing.1);
+    let (code, text, _) = run("a,b,c", "none");
+    assert!(code == 0 && text.contains("a Compose project started for this run"), "{text}");
+    assert_eq!(running(), Some(0), "the user's own project stays down");
 }
 
 #[test]

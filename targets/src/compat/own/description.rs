@@ -129,7 +129,7 @@ impl From<Description> for SystemFile {
         let Description { system, client, test } = description;
         let client = serde_json::to_value(client).and_then(ClientConfig::deserialize);
         let client = client.expect("a bundled driver declares each released key");
-        Self { system, client, test, checks: BTreeMap::new() }
+        Self { test, ..Self::new(system, client) }
     }
 }
 

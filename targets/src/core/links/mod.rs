@@ -15,9 +15,20 @@ use serde::{Deserialize, Serialize};
 #[serde(transparent)]
 pub struct NodeId(pub u8);
 
+impl NodeId {
+    /// The nodes that have this name or role.
+    pub fn select(labels: &[crate::node_names::NodeLabel], name: &str) -> Vec<Self> {
+        let numbered = (0..).map(Self).zip(labels);
+        numbered.filter(|(_, label)| label.matches(name)).map(|(node, _)| node).collect()
+    }
+}
+
 impl std::fmt::Display for NodeId {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "n{}", u32::from(self.0) + 1)
+        match crate::node_names::installed().get(usize::from(self.0)) {
+            Some(label) => f.write_str(&label.name),
+            None => write!(f, "n{}", u32::from(self.0) + 1),
+        }
     }
 }
 

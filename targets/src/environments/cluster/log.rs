@@ -1,8 +1,8 @@
 //! Log files of nodes and client programs: masked before they are written, and bounded.
 //!
 //! A log stops growing at [`LOG_BYTES_MAX`], over all starts of its node, and a line says so. The
-//! node can go on printing, so that a full pipe never blocks it. Of that output only the end is kept,
-//! when the stream closes, and a [`LogWatch`](super::LogWatch) sees all of it.
+//! node can go on printing, so that a full pipe never blocks it. Of that output only the end is
+//! kept, when the stream closes, and a [`LogWatch`](super::LogWatch) sees all of it.
 
 use super::log_watch::Watchers;
 use crate::secrets::{self, MaskingWriter};
@@ -35,6 +35,18 @@ pub(crate) struct LogFile {
     /// The end of what did not fit.
     tail: Vec<u8>,
     watchers: Watchers,
+    stamps: Stamps,
+    is_in_line: bool,
+}
+
+/// Whether the lines of a log begin with their time. Watchers never see it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stamps {
+    None,
+    /// The time of writing is added.
+    Added,
+    /// The stream has them.
+    Included,
 }
 
 impl LogFile {
@@ -58,8 +70,25 @@ impl LogFile {
 
 impl Write for LogFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let _ = self.append(bytes);
-        self.watchers.push(bytes);
+        if self.stamps == Stamps::None {
+            let _ = self.append(bytes);
+            self.watchers.push(bytes);
+            return Ok(bytes.len());
+        }
+        let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S%.6fZ ").to_string();
+        let mut stamped = Vec::with_capacity(bytes.len());
+        for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+            let begins_line = !std::mem::replace(&mut self.is_in_line, !part.ends_with(b"\n"));
+            let mut text = part;
+            match self.stamps {
+                Stamps::Added if begins_line => stamped.extend(now.bytes()),
+                Stamps::Included if begins_line => text = without_stamp(part),
+                _ => {}
+            }
+            stamped.extend(part);
+            self.watchers.push(text);
+        }
+        let _ = self.append(&stamped);
         Ok(bytes.len())
     }
 
@@ -79,10 +108,22 @@ impl Drop for LogFile {
     }
 }
 
+/// A line of a log without the time before it.
+pub fn without_stamp(line: &[u8]) -> &[u8] {
+    let end = line.iter().position(|byte| *byte == b' ').unwrap_or(0);
+    let is_stamp = end > 20 && line[10] == b'T' && line[end - 1] == b'Z' && line[4] == b'-';
+    if is_stamp { &line[end + 1..] } else { line }
+}
+
 /// A writer for one stream of output, which it appends to this log.
 pub(crate) fn open(path: &Path) -> MaskingWriter<LogFile> {
-    let file = open_for_append(path).ok();
-    MaskingWriter::new(LogFile { file, tail: Vec::new(), watchers: Watchers::of(path) })
+    open_with(path, Stamps::None)
+}
+
+/// The same, with times or without.
+pub(crate) fn open_with(path: &Path, stamps: Stamps) -> MaskingWriter<LogFile> {
+    let (file, watchers) = (open_for_append(path).ok(), Watchers::of(path));
+    MaskingWriter::new(LogFile { file, tail: Vec::new(), watchers, stamps, is_in_line: false })
 }
 
 fn open_for_append(path: &Path) -> io::Result<File> {

@@ -7,7 +7,8 @@
 //!   network   the trait of the links, and links through the packet switch
 //!   output    status lines that nodes print
 //!   log       their logs, masked and bounded      log_watch   their lines as they are written
-//!   members   requests that change who votes
+//!   members   requests that change who votes      names   host names of nodes
+//!   shell     commands on a node
 //! ```
 //!
 //! Tear-down is `Drop`: nodes are killed, the switch stops, and the namespaces go with the last
@@ -16,14 +17,17 @@
 pub(crate) mod log;
 mod log_watch;
 mod members;
+pub(crate) mod names;
 pub(crate) mod network;
 pub(crate) mod output;
 pub(crate) mod process;
+pub(crate) mod shell;
 mod spec;
 
-pub use log::LOG_GAP;
+pub use log::{LOG_GAP, without_stamp};
 pub use log_watch::LogWatch;
-pub use spec::{ClusterError, ClusterSpec, NODES_MAX, NodeFile};
+pub(crate) use shell::{NodeCommand, NodeShell};
+pub use spec::{ClusterError, ClusterSpec, NODES_MAX, NodeFile, NodeSpec};
 
 use crate::address_book::AddressBook;
 use crate::environment::{
@@ -33,13 +37,16 @@ use crate::environment::{
 use crate::environments::linux::clock::Which;
 use crate::environments::linux::nursery::{self, Nursery};
 use crate::links::{Endpoint, LinkMatrix, NodeId};
+use crate::protocol::Note;
 use crate::system::System;
 use crate::threads::at_once;
 use members::Asker;
+use names::NameFile;
 use network::Network;
 use nix::sched::{CloneFlags, setns};
 use output::NewsDesk;
 use process::{NO_DISKS, Place};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
@@ -68,6 +75,21 @@ pub trait Deployment: std::fmt::Debug + Send + Sync {
     /// Whether the nodes ran before this run, and so may hold data of earlier runs.
     fn outlives_run(&self) -> bool {
         false
+    }
+
+    /// Whether commands can run on nodes, and nodes can be stopped gracefully.
+    fn runs_commands(&self) -> bool {
+        false
+    }
+
+    /// Whether a node can be started with another command or image.
+    fn upgrades_nodes(&self) -> bool {
+        false
+    }
+
+    /// Services that run beside the nodes, and that partitions do not cut off.
+    fn unlisted_services(&self) -> Vec<String> {
+        Vec::new()
     }
 
     /// Whether a run can wait for a node to announce that it leads.
@@ -111,11 +133,27 @@ pub struct RealCluster {
     has_disks: bool,
     networks: Arc<[Option<Arc<OwnedFd>>]>,
     members: Option<Asker>,
+    names: Option<NameFile>,
+    /// The nodes that were asked to stop, with how each has ended once it has.
+    stopping: BTreeMap<NodeId, Option<String>>,
 }
+
+/// Reports what was found out about nodes as if they had said it.
+#[derive(Clone, Debug)]
+pub struct Announcer(Arc<NewsDesk>);
+
+impl Announcer {
+    pub(crate) fn announce(&self, node: NodeId, note: Note) {
+        self.0.tell(node, NodeEvent::Note(note));
+    }
+}
+
+/// The ends of a process that are crashes even while it shuts down.
+const FATAL_SIGNALS: [&str; 5] = ["signal 4", "signal 6", "signal 7", "signal 8", "signal 11"];
 
 /// The network in which clients live. Threads that enter it open their sockets there.
 #[derive(Clone, Debug)]
-pub struct ClientsNetwork(Option<Arc<OwnedFd>>);
+pub struct ClientsNetwork(Option<Arc<OwnedFd>>, Option<NameFile>);
 
 impl ClientsNetwork {
     /// Moves the calling thread there, for good. Sockets that it opened before stay where they are.
@@ -124,6 +162,8 @@ impl ClientsNetwork {
     /// # Errors
     /// What setns(2) says; not if the controller is enclosed.
     pub fn enter(&self) -> std::io::Result<()> {
+        // Where mounts are refused, clients still reach nodes by their addresses.
+        let _ = self.1.as_ref().map(NameFile::mount);
         match &self.0 {
             Some(namespace) => Ok(setns(namespace, CloneFlags::CLONE_NEWNET)?),
             None => Ok(()),
@@ -145,7 +185,24 @@ impl RealCluster {
             children,
             has_disks: false,
             members: None,
+            names: None,
+            stopping: BTreeMap::new(),
         }
+    }
+
+    /// Lets clients resolve the names of nodes through this file.
+    pub(crate) fn with_names(mut self, names: Option<NameFile>) -> Self {
+        self.names = names;
+        self
+    }
+
+    pub(crate) fn shells(&self) -> Vec<Option<Arc<dyn NodeShell>>> {
+        self.nodes.iter().map(|node| node.shell()).collect()
+    }
+
+    /// Where the leader of a user's system is reported.
+    pub fn announcer(&self) -> Announcer {
+        Announcer(Arc::clone(&self.desk))
     }
 
     /// Gives every node a disk that can fail. To be called before the first start; a node that
@@ -200,7 +257,7 @@ impl RealCluster {
 
     /// The network in which clients have to be, so that their links can be cut too.
     pub fn clients_network(&self) -> ClientsNetwork {
-        ClientsNetwork(self.network.clients_namespace())
+        ClientsNetwork(self.network.clients_namespace(), self.names.clone())
     }
 
     /// Packets that the switch lost although no fault asked for it, because the machine was too
@@ -250,8 +307,17 @@ impl RealCluster {
         let mut lost = Vec::new();
         for (number, node) in self.nodes.iter_mut().enumerate() {
             if let Some(death) = node.death() {
-                self.desk.add(NodeId(number as u8), node.generation(), death);
-                lost.push(NodeId(number as u8));
+                let id = NodeId(number as u8);
+                lost.push(id);
+                if let (Some(ended @ None), NodeEvent::Died { how }) =
+                    (self.stopping.get_mut(&id), &death)
+                {
+                    *ended = Some(how.clone());
+                    if !FATAL_SIGNALS.contains(&how.as_str()) {
+                        continue;
+                    }
+                }
+                self.desk.add(id, node.generation(), death);
             }
         }
         for node in lost {
@@ -311,8 +377,26 @@ impl Environment for RealCluster {
     fn kill(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {
         self.notice_deaths();
         let seen = self.node(node)?.kill()?;
+        self.stopping.remove(&node);
         self.network.lose(node);
         Ok(seen)
+    }
+
+    fn begin_stop(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.notice_deaths();
+        self.node(node)?.terminate()?;
+        self.stopping.insert(node, None);
+        Ok(())
+    }
+
+    fn has_stopped(&mut self, node: NodeId) -> Option<String> {
+        self.notice_deaths();
+        self.stopping.get(&node)?.as_ref()?;
+        self.stopping.remove(&node)?
+    }
+
+    fn upgrade(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.node(node)?.upgrade()
     }
 
     fn wipe(&mut self, node: NodeId) -> Result<(), EnvironmentError> {

@@ -15,6 +15,7 @@
 
 use super::log::Copying;
 use super::output::{NewsDesk, read_status};
+use super::shell::{LocalShell, NodeShell};
 use crate::environment::{Clock, Disk, EnvironmentError, NodeEvent, ProcessSeen};
 use crate::environments::linux::clock::{NodeClocks, Which};
 use crate::environments::linux::disk::NodeDisk;
@@ -25,11 +26,11 @@ use crate::links::NodeId;
 use crate::node::LOSES_POWER;
 use crate::threads;
 use nix::errno::Errno;
-use nix::sched::{CloneFlags, setns};
+use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::prctl;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
-use nix::unistd::{Pid, getpid, getppid, setsid};
+use nix::unistd::{Pid, getpid, getppid, sethostname, setsid};
 use std::ffi::OsString;
 use std::io;
 use std::os::fd::OwnedFd;
@@ -50,6 +51,9 @@ pub(crate) struct Program {
     pub(crate) args: Vec<OsString>,
     pub(crate) environment: Vec<(OsString, OsString)>,
 }
+
+/// The environment variable that tells a node to start as its second version.
+pub(crate) const UPGRADED: &str = "TRIBUNAL_UPGRADED";
 
 /// Why a node cannot be slowed down.
 pub(crate) const NO_PACE: &str = "only containers that the run creates can be given a CPU limit";
@@ -75,6 +79,23 @@ pub(crate) trait Place: std::fmt::Debug + Send {
 
     /// Kills the node and waits until it is gone.
     fn kill(&mut self) -> Result<ProcessSeen, EnvironmentError>;
+
+    /// Asks the node to shut down, without waiting. [`Place::death`] reports its end.
+    fn terminate(&mut self) -> Result<(), EnvironmentError> {
+        let reason = "only local processes and containers can be".to_owned();
+        Err(EnvironmentError::Unsupported { what: "stopping a node gracefully", reason })
+    }
+
+    /// Lets the node start as its second version from now on.
+    fn upgrade(&mut self) -> Result<(), EnvironmentError> {
+        let reason = "the run does not choose this node's program".to_owned();
+        Err(EnvironmentError::Unsupported { what: "upgrading a node", reason })
+    }
+
+    /// What runs commands on the node, if anything can.
+    fn shell(&self) -> Option<Arc<dyn NodeShell>> {
+        None
+    }
 
     /// Takes away everything that the node has written into folders of its own. Its configuration
     /// and its logs stay.
@@ -158,6 +179,7 @@ pub(crate) struct Node {
     nursery: Arc<Nursery>,
     clocks: Arc<NodeClocks>,
     follows_clocks: bool,
+    is_upgraded: bool,
     disk: Option<NodeDisk>,
     state: State,
     how_gone: String,
@@ -184,6 +206,7 @@ impl Node {
             nursery,
             clocks: Arc::default(),
             follows_clocks: false,
+            is_upgraded: false,
             disk: None,
             state,
             how_gone,
@@ -334,7 +357,9 @@ impl Place for Node {
             command.env(LOSES_POWER, "1");
         }
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        prepare_child(&mut command, self.network.clone());
+        command.envs(self.is_upgraded.then_some((UPGRADED, "1")));
+        let label = crate::node_names::installed().get(usize::from(self.id.0));
+        prepare_child(&mut command, self.network.clone(), label.map(|label| label.name.as_str()));
         self.clocks.begin();
         if self.follows_clocks {
             let followed = self.clocks.follow(&mut command);
@@ -379,6 +404,25 @@ impl Place for Node {
         let status = self.await_status("kill", pid, WaitPidFlag::WEXITED)?;
         self.with_relatives("kill", pid, Signal::SIGKILL)?;
         Ok(ProcessSeen::Gone { how: self.bury(status) })
+    }
+
+    fn terminate(&mut self) -> Result<(), EnvironmentError> {
+        let pid = self.pid().ok_or_else(|| self.failed("stop", "it does not run"))?;
+        kill(pid, Signal::SIGTERM).map_err(|errno| self.failed("stop", errno.desc()))
+    }
+
+    fn upgrade(&mut self) -> Result<(), EnvironmentError> {
+        self.is_upgraded = true;
+        Ok(())
+    }
+
+    fn shell(&self) -> Option<Arc<dyn NodeShell>> {
+        Some(Arc::new(LocalShell {
+            directory: self.folder.clone(),
+            network: self.network.clone(),
+            nursery: Arc::downgrade(&self.nursery),
+            environment: self.program.environment.clone(),
+        }))
     }
 
     fn wipe(&mut self) -> Result<(), EnvironmentError> {
@@ -455,11 +499,19 @@ pub(crate) fn node_file(folder: &Path) -> PathBuf {
 }
 
 /// What happens in a child between fork and exec: system calls only.
-fn prepare_child(command: &mut Command, network: Option<Arc<OwnedFd>>) {
+fn prepare_child(
+    command: &mut Command,
+    network: Option<Arc<OwnedFd>>,
+    host_name: Option<&'static str>,
+) {
     let parent = getpid();
     sys::between_fork_and_exec(command, move || {
         if let Some(namespace) = &network {
             setns(namespace, CloneFlags::CLONE_NEWNET)?;
+            // Never without a namespace of its own: that would rename the machine.
+            if let Some(name) = host_name.filter(|_| unshare(CloneFlags::CLONE_NEWUTS).is_ok()) {
+                sethostname(name)?;
+            }
         }
         setsid()?;
         sys::drop_capabilities();

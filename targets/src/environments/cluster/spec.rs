@@ -1,5 +1,6 @@
 //! What a cluster is built from, and why it may not be built.
 
+use super::names::NameFile;
 use super::output::NewsDesk;
 use super::process;
 use crate::environment::NodeEvent;
@@ -36,6 +37,20 @@ pub struct ClusterSpec {
     pub parse_status: fn(&str) -> Option<NodeEvent>,
     /// The run's seed, from which links draw.
     pub seed: Seed,
+    /// For a user's system, what differs between its nodes; otherwise empty.
+    pub node_specs: Vec<NodeSpec>,
+}
+
+/// What an environment has to know of one node of a user's system.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct NodeSpec {
+    /// Its image, if it is a container.
+    pub image: Option<String>,
+    /// Its image after an upgrade.
+    pub upgraded_image: Option<String>,
+    /// The port that accepts connections once it is ready; 0 if it has none.
+    pub ready_port: u16,
 }
 
 impl ClusterSpec {
@@ -48,7 +63,17 @@ impl ClusterSpec {
         seed: Seed,
     ) -> Self {
         let (args, environment, parse_status) = (Vec::new(), Vec::new(), crate::node::parse_status);
-        Self { nodes, run_dir, program, args, environment, node_file, parse_status, seed }
+        Self {
+            nodes,
+            run_dir,
+            program,
+            args,
+            environment,
+            node_file,
+            parse_status,
+            seed,
+            node_specs: Vec::new(),
+        }
     }
 
     pub(crate) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
@@ -70,6 +95,18 @@ impl ClusterSpec {
                 .map_err(|error| ClusterError::Directory { path, error })?;
         }
         Ok(Arc::new(NewsDesk::new(self.nodes, self.parse_status)))
+    }
+
+    /// Writes the host names of the nodes of a user's system. Bundled nodes use addresses.
+    pub(crate) fn write_hosts(
+        &self,
+        addresses: &[SocketAddr],
+    ) -> Result<Option<NameFile>, ClusterError> {
+        let hosts =
+            (!self.node_specs.is_empty()).then(|| NameFile::hosts(&self.run_dir, addresses));
+        hosts
+            .transpose()
+            .map_err(|error| ClusterError::Directory { path: self.run_dir.clone(), error })
     }
 
     /// Writes every node's file into its directory, and returns the contents.

@@ -109,13 +109,23 @@ impl Execution {
         command: &str,
         environment: &[String],
     ) -> Result<Option<Self>, EngineError> {
-        let Some(started_at) = started_at(engine, container)? else { return Ok(None) };
         let program = Path::new(FOLDER).join(command);
         let folder = program.parent().unwrap_or(Path::new(FOLDER));
-        let spec = json!({
-            "AttachStdout": true, "AttachStderr": true, "Env": environment,
-            "WorkingDir": folder, "Cmd": [program],
-        });
+        Self::of(
+            engine,
+            container,
+            json!({ "Env": environment, "WorkingDir": folder, "Cmd": [program] }),
+        )
+    }
+
+    /// The same for any command, as the engine's API describes one.
+    pub(super) fn of(
+        engine: &Engine,
+        container: &str,
+        mut spec: Value,
+    ) -> Result<Option<Self>, EngineError> {
+        let Some(started_at) = started_at(engine, container)? else { return Ok(None) };
+        (spec["AttachStdout"], spec["AttachStderr"]) = (true.into(), true.into());
         let path = format!("/containers/{container}/exec");
         let made = match engine.call(RUN_A_COMMAND, "POST", &path, &spec) {
             Ok(made) => made,

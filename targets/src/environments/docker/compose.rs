@@ -20,15 +20,35 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
-const SERVICE: &str = "com.docker.compose.service";
-const PROJECT: &str = "com.docker.compose.project";
+/// The label that names the service of a container.
+pub const SERVICE: &str = "com.docker.compose.service";
+pub(super) const PROJECT: &str = "com.docker.compose.project";
 const FOLDER: &str = "com.docker.compose.project.working_dir";
 const FILES: &str = "com.docker.compose.project.config_files";
 const NUMBER: &str = "com.docker.compose.container-number";
 const ONE_OFF: &str = "com.docker.compose.oneoff";
 /// The environment variable with which Compose, too, is told which project is meant.
 const PROJECT_WANTED: &str = "COMPOSE_PROJECT_NAME";
+
+/// Begins the name of a project that a run has started.
+pub(super) const TEMPORARY_PREFIX: &str = "tribunal-run-";
+
+static SELECTED: OnceLock<String> = OnceLock::new();
+
+/// From now on, this process means this project by its file. Other runs may have started the same
+/// file.
+pub fn select_project(name: &str) {
+    let _ = SELECTED.set(name.to_owned());
+}
+
+impl Services {
+    /// Whether the project was started for this run, and is removed with it.
+    pub fn is_temporary(&self) -> bool {
+        self.project.starts_with(TEMPORARY_PREFIX)
+    }
+}
 
 /// The nodes of a run that are services of somebody else, and the network that joins them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -126,8 +146,7 @@ struct Found<'a> {
 /// Finds the containers of these services. A service with several containers stands for the one
 /// that is named: `db-2`.
 pub fn find(engine: &Engine, file: &Path, names: &[String]) -> Result<Services, ComposeError> {
-    let at = |error| ComposeError::File { file: file.to_owned(), error };
-    let whole = std::fs::canonicalize(file).map_err(at)?;
+    let whole = resolve(file)?;
     let list = engine.containers(SERVICE)?;
     let (project, found) = of_file(&list, file, &whole)?;
     let chosen: Vec<&Found<'_>> =
@@ -152,8 +171,7 @@ pub fn find(engine: &Engine, file: &Path, names: &[String]) -> Result<Services, 
 
 /// The running container of each service of a file. Of several, the first one stands for them.
 pub fn running(engine: &Engine, file: &Path) -> Result<BTreeMap<String, String>, ComposeError> {
-    let at = |error| ComposeError::File { file: file.to_owned(), error };
-    let whole = std::fs::canonicalize(file).map_err(at)?;
+    let whole = resolve(file)?;
     let list = engine.containers(SERVICE)?;
     let (_, mut found) = of_file(&list, file, &whole)?;
     found.retain(|one| one.container["State"] == "running");
@@ -162,17 +180,28 @@ pub fn running(engine: &Engine, file: &Path) -> Result<BTreeMap<String, String>,
     Ok(found.iter().map(|one| (one.service.to_owned(), id(one))).collect())
 }
 
-/// The running containers of the project that are not nodes, as (`service-number`, id).
+/// The real path of a Compose file. A controller knows its project by name, and may not see the
+/// file.
+fn resolve(file: &Path) -> Result<PathBuf, ComposeError> {
+    match std::fs::canonicalize(file) {
+        Err(_) if SELECTED.get().is_some() => Ok(file.to_owned()),
+        whole => whole.map_err(|error| ComposeError::File { file: file.to_owned(), error }),
+    }
+}
+
+/// The containers of the project that are not nodes, as (`service-number`, id).
 pub(super) fn others(
     engine: &Engine,
     services: &Services,
+    with_stopped: bool,
 ) -> Result<Vec<(String, String)>, EngineError> {
     let list = engine.containers(&format!("{PROJECT}={}", services.project))?;
     let other = |container: &Value| {
         let id = container["Id"].as_str()?.to_owned();
         // A container that is merely made from an image of the project has no number.
         let number: u32 = label(container, NUMBER).parse().ok()?;
-        let is_other = container["State"] == "running" && !services.nodes.contains(&id);
+        let is_other =
+            (with_stopped || container["State"] == "running") && !services.nodes.contains(&id);
         is_other.then(|| (format!("{}-{number}", label(container, SERVICE)), id))
     };
     Ok(list.iter().filter_map(other).collect())
@@ -180,8 +209,7 @@ pub(super) fn others(
 
 /// Whether a container of a file has a health check that has said nothing yet.
 pub fn is_starting(engine: &Engine, file: &Path) -> Result<bool, ComposeError> {
-    let at = |error| ComposeError::File { file: file.to_owned(), error };
-    let whole = std::fs::canonicalize(file).map_err(at)?;
+    let whole = resolve(file)?;
     let list = engine.containers(SERVICE)?;
     let (_, found) = of_file(&list, file, &whole)?;
     let status = |one: &Found<'_>| one.container["Status"].as_str().map(str::to_owned);
@@ -199,10 +227,17 @@ fn of_file<'a>(
     whole: &Path,
 ) -> Result<(String, Vec<Found<'a>>), ComposeError> {
     let wanted = std::env::var(PROJECT_WANTED).ok().filter(|name| !name.is_empty());
+    let wanted = SELECTED.get().cloned().or(wanted);
     let mut projects: BTreeMap<&str, Vec<Found<'a>>> = BTreeMap::new();
-    for container in list.iter().filter(|container| is_of(container, whole)) {
+    // The controller may not see the path under which Compose knows the file.
+    let is_selected = |container: &Value| {
+        SELECTED.get().is_some()
+            && label(container, ONE_OFF) != "True"
+            && !label(container, NUMBER).is_empty()
+    };
+    for container in list.iter().filter(|it| is_selected(it) || is_of(it, whole)) {
         let project = label(container, PROJECT);
-        if wanted.as_ref().is_none_or(|wanted| wanted == project) {
+        if wanted.as_ref().map_or(!project.starts_with(TEMPORARY_PREFIX), |it| it == project) {
             let (service, number) = (label(container, SERVICE), label(container, NUMBER));
             projects.entry(project).or_default().push(Found { container, service, number });
         }
@@ -222,7 +257,10 @@ fn is_of(container: &Value, file: &Path) -> bool {
     let is_it = |one: &str| {
         // Older versions say the path as it was given, from a folder that they do not say.
         let beside = Path::new(one).file_name().map(|name| folder.join(name));
-        folder.join(one) == file || beside.is_some_and(|beside| beside == file)
+        // Compose keeps symbolic links in these paths.
+        let is_file =
+            |path: PathBuf| path == file || path.canonicalize().is_ok_and(|it| it == file);
+        is_file(folder.join(one)) || beside.is_some_and(is_file)
     };
     label(container, FILES).split(',').any(is_it) && label(container, ONE_OFF) != "True"
 }
@@ -321,6 +359,12 @@ mod tests {
         let both = "/home/me/shop/base.yml,/home/me/shop/compose.yml";
         assert!(is_of(&container("/home/me/shop", both), file), "version 2");
         assert!(!is_of(&container("/home/me/other", "compose.yml"), file));
+        let directory = tempfile::tempdir().unwrap();
+        let (real, link) = (directory.path().join("compose.yml"), directory.path().join("link"));
+        std::fs::write(&real, "").unwrap();
+        std::os::unix::fs::symlink(directory.path(), &link).unwrap();
+        let linked = container(link.to_str().unwrap(), "compose.yml");
+        assert!(is_of(&linked, &real.canonicalize().unwrap()), "through a link");
         let mut command = container("/home/me/shop", "compose.yml");
         command["Labels"]["com.docker.compose.oneoff"] = "True".into();
         assert!(!is_of(&command, file), "docker compose run");

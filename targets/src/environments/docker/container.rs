@@ -11,15 +11,18 @@
 use crate::environment::{Clock, Disk, EnvironmentError, NodeEvent, ProcessSeen};
 use crate::environments::cluster::log::Copying;
 use crate::environments::cluster::output::{NewsDesk, read_status};
-use crate::environments::cluster::process::{NO_DISKS, NODE_FILE, Place, empty};
-use crate::environments::docker::engine::{Engine, EngineError};
+use crate::environments::cluster::process::{NO_DISKS, Place, empty};
+use crate::environments::cluster::shell::NodeShell;
+use crate::environments::docker::engine::{Engine, EngineError, encoded};
+use crate::environments::docker::inside::ContainerView;
 use crate::environments::docker::logs::Output;
-use crate::environments::docker::outer::STOP_SIGNAL;
-use crate::environments::docker::{self, Prepared, RUN_LABEL, compose};
+use crate::environments::docker::project::Volume;
+use crate::environments::docker::recipe::{FOLDER_INSIDE, Recipe};
+use crate::environments::docker::shell::ContainerShell;
+use crate::environments::docker::{compose, gate};
 use crate::environments::linux::clock::{NodeClocks, Which};
 use crate::environments::linux::disk::NodeDisk;
 use crate::links::NodeId;
-use crate::node::{DISK_COMES, LOSES_POWER};
 use crate::protocol::Note;
 use crate::threads;
 use checkers::crashes::KILLED_AGAIN;
@@ -29,8 +32,6 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError, channel};
 use std::time::Duration;
 
-/// Where a node finds its folder.
-const FOLDER_INSIDE: &str = "/node";
 /// What a node works on an input, roughly: raft at 3000 operations a second.
 const INPUT_US: i64 = 50;
 /// The least that the kernel grants at a time, its usual period, and the longest.
@@ -40,12 +41,12 @@ const PERIOD_US_MAX: i64 = 1_000_000;
 /// How long the engine may take to report a death that was ordered.
 const DEATH_WAIT: Duration = Duration::from_secs(20);
 
-/// Why the disks of services are left alone.
-pub(crate) const NO_DISKS_OF_SERVICES: &str = "the volumes of a service are its own";
+/// Why the disks and clocks of services are left alone.
+pub(crate) const PROJECT_OUTLIVES_RUN: &str = "the Compose project was running already, and the damage would outlive the run; stop it, and \
+     the run starts a project of its own";
 
-/// Why the clocks of services are left alone.
-pub(crate) const NO_CLOCKS: &str = "services outlive the run, and a clock that is wrong would, too; \
-                                    the bundled systems have it with --on local and --on docker";
+/// How long a service may take to shut down before it gets its disks.
+const STOP_WITHIN_S: u32 = 10;
 
 /// One node's container.
 #[derive(Debug)]
@@ -59,15 +60,24 @@ pub(crate) struct Container {
     how_gone: String,
     generation: u64,
     wanted: Wanted,
-    /// It is somebody else's.
-    is_borrowed: bool,
+    origin: Origin,
     /// Its first process when it was started last.
     pid: i32,
     clocks: NodeClocks,
-    /// The name and the description that it was made from, if it is ours.
-    made_from: Option<(String, Value)>,
-    disk: Option<NodeDisk>,
+    /// Each with the directory that it is mounted on.
+    disks: Vec<(String, NodeDisk)>,
     log: Option<Copying>,
+}
+
+/// Whose a container is.
+#[derive(Debug)]
+enum Origin {
+    /// The run has created it.
+    Own(Box<Recipe>),
+    /// It is a service of a project that was started for the run.
+    TemporaryService(Vec<Volume>),
+    /// It is a service that outlives the run.
+    Service,
 }
 
 /// What the run wants a container to do.
@@ -75,6 +85,8 @@ pub(crate) struct Container {
 enum Wanted {
     Run,
     Stand,
+    /// It was asked to shut down.
+    Stop,
     BeDead,
 }
 
@@ -88,60 +100,26 @@ struct State {
 
 impl Container {
     /// A node that has never run; its folder holds its file.
-    pub(crate) fn new(
-        id: NodeId,
-        folder: PathBuf,
-        prepared: &Prepared,
-        args: &[String],
-    ) -> Result<Self, EngineError> {
+    pub(super) fn new(id: NodeId, folder: PathBuf, recipe: Recipe) -> Result<Self, EngineError> {
         let engine = Engine::find()?;
-        let (sandbox, _) = &prepared.sandboxes[usize::from(id.0)];
-        let file = format!("{FOLDER_INSIDE}/{NODE_FILE}");
-        let mut entrypoint = vec!["/tribunal".to_owned()];
-        entrypoint.extend(args.iter().cloned().chain([file]));
-        let mut spec = json!({
-            "Image": prepared.image,
-            "Entrypoint": entrypoint,
-            "WorkingDir": FOLDER_INSIDE,
-            "Labels": { RUN_LABEL: prepared.tag },
-            "StopSignal": STOP_SIGNAL,
-            "AttachStdout": true,
-            "AttachStderr": true,
-            "HostConfig": {
-                "NetworkMode": format!("container:{sandbox}"),
-                "CapDrop": ["ALL"],
-                "CapAdd": ["DAC_OVERRIDE"],
-                "ReadonlyRootfs": true,
-                "LogConfig": { "Type": "none" },
-                "Mounts": [{ "Type": "bind", "Source": folder, "Target": FOLDER_INSIDE }],
-            },
-        });
-        if let Some(own) = &prepared.own {
-            own.furnish(&mut spec);
-            // What somebody's own program needs of the system is not known.
-            spec["User"] = "0:0".into();
-            for rule in ["CapDrop", "CapAdd", "ReadonlyRootfs"] {
-                spec["HostConfig"][rule] = Value::Null;
-            }
-        }
-        let name = format!("tribunal-{}-{id}", &sandbox[..12]);
-        let container = engine.create(&name, &spec)?;
-        let made = Self::of(id, engine, container, folder, false);
-        Ok(Self { made_from: Some((name, spec)), ..made })
+        let container = recipe.create(&engine)?;
+        Ok(Self::of(id, engine, container, folder, Origin::Own(Box::new(recipe))))
     }
 
-    /// A service that runs already. Its log goes to the folder.
-    pub(crate) fn borrowed(id: NodeId, engine: Engine, container: &str, folder: PathBuf) -> Self {
-        Self::of(id, engine, container.to_owned(), folder, true)
-    }
-
-    fn of(
+    /// A service that runs already. Its log goes to the folder. It has `volumes` if its project was
+    /// started for the run.
+    pub(super) fn borrowed(
         id: NodeId,
         engine: Engine,
-        container: String,
+        container: &str,
         folder: PathBuf,
-        is_borrowed: bool,
+        volumes: Option<Vec<Volume>>,
     ) -> Self {
+        let origin = volumes.map_or(Origin::Service, Origin::TemporaryService);
+        Self::of(id, engine, container.to_owned(), folder, origin)
+    }
+
+    fn of(id: NodeId, engine: Engine, container: String, folder: PathBuf, origin: Origin) -> Self {
         Self {
             id,
             engine,
@@ -151,13 +129,52 @@ impl Container {
             how_gone: String::new(),
             generation: 0,
             wanted: Wanted::BeDead,
-            is_borrowed,
+            origin,
             pid: 0,
             clocks: NodeClocks::default(),
-            made_from: None,
-            disk: None,
+            disks: Vec::new(),
             log: None,
         }
+    }
+
+    fn is_service(&self) -> bool {
+        !matches!(self.origin, Origin::Own(_))
+    }
+
+    /// Replaces a container of the run's own: its environment and image cannot be changed.
+    fn recreate(
+        &mut self,
+        what: &'static str,
+        change: impl FnOnce(&mut Recipe),
+    ) -> Result<(), EnvironmentError> {
+        let Origin::Own(recipe) = &mut self.origin else {
+            let reason = "a Compose file says how its services start".to_owned();
+            return Err(EnvironmentError::Unsupported { what, reason });
+        };
+        change(recipe);
+        let made = self.engine.remove(&self.container).and_then(|()| recipe.create(&self.engine));
+        self.container = made.map_err(|error| self.failed(what, &error))?;
+        Ok(())
+    }
+
+    /// Its disks, of which a fault needs one at least.
+    fn disks(
+        &mut self,
+        what: &str,
+    ) -> Result<impl Iterator<Item = &mut NodeDisk> + use<'_>, EnvironmentError> {
+        if self.disks.is_empty() {
+            let reason = if self.is_service() { "it has no volume of its own" } else { NO_DISKS };
+            return Err(self.failed(what, &reason));
+        }
+        Ok(self.disks.iter_mut().map(|(_, disk)| disk))
+    }
+
+    /// Stops a service, so that it finds its disks when it starts again.
+    fn close_gate(&self) -> std::io::Result<()> {
+        gate::close(&ContainerView::of(&self.engine, &self.container)?)?;
+        self.engine
+            .act(&self.container, &format!("stop?t={STOP_WITHIN_S}"))
+            .map_err(std::io::Error::other)
     }
 
     fn drain_log(&mut self) {
@@ -203,11 +220,14 @@ impl Place for Container {
         if self.exit.is_some() {
             return Err(self.failed("start", &"it runs already"));
         }
-        let runs = self.is_borrowed && self.state().runs;
+        let runs = self.is_service() && self.state().runs;
         let output = Output::attach(&self.engine, &self.container);
         let mut output = output.map_err(|error| self.failed("start", &error))?;
         if runs && self.generation == 0 {
             output.recall_earlier(&self.engine, &self.container);
+        }
+        if matches!(self.origin, Origin::TemporaryService(_)) && self.generation == 0 {
+            output.recall_start_up(&self.engine, &self.container);
         }
         // Asked before the start, so that no death is missed.
         let (engine, container) = (self.engine.clone(), self.container.clone());
@@ -223,18 +243,15 @@ impl Place for Container {
         let (status, stdout) = std::io::pipe().map_err(|error| self.failed("start", &error))?;
         let (id, generation, desk) = (self.id, self.generation, Arc::clone(desk));
         threads::spawn("status", move || read_status(status, id, generation, &desk));
-        // The standard output of a node that the run made holds nothing but status lines.
-        let copying = output.copy(&self.folder.join("stderr.log"), self.is_borrowed, stdout);
+        let copying = output.copy(&self.folder.join("stderr.log"), self.is_service(), stdout);
         self.log = Some(copying.map_err(|error| self.failed("start", &error))?);
         // Nobody listens any more only if the cluster is being taken down.
         threads::spawn("exit", move || sender.send(waiting.exit_code()));
         self.exit = Some(exit);
         self.pid = self.state().pid;
-        if let Some(disk) = &mut self.disk {
-            // The node waits for it.
-            let mounted = disk.mount_in(self.pid, FOLDER_INSIDE);
-            mounted.map_err(|error| self.failed("mount the disk of", &error))?;
-        }
+        // The node waits for them.
+        let mounted = self.disks.iter_mut().try_for_each(|(at, disk)| disk.mount_in(self.pid, at));
+        mounted.map_err(|error| self.failed("mount the disk of", &error))?;
         self.clocks.begin();
         let applied = self.clocks.apply(self.pid);
         applied.map_err(|error| self.failed("set the clock of", &error))?;
@@ -261,50 +278,91 @@ impl Place for Container {
         }
     }
 
+    fn terminate(&mut self) -> Result<(), EnvironmentError> {
+        let signal = match &self.origin {
+            Origin::Own(recipe) => recipe.stop_signal(&self.engine),
+            _ => self
+                .engine
+                .inspect(&self.container)
+                .ok()
+                .and_then(|it| it["Config"]["StopSignal"].as_str().map(String::from)),
+        };
+        self.act(
+            "stop",
+            &format!("kill?signal={}", encoded(signal.as_deref().unwrap_or("SIGTERM"))),
+        )?;
+        self.wanted = Wanted::Stop;
+        Ok(())
+    }
+
+    fn upgrade(&mut self) -> Result<(), EnvironmentError> {
+        self.recreate("upgrade", |recipe| recipe.is_upgraded = true)
+    }
+
+    fn shell(&self) -> Option<Arc<dyn NodeShell>> {
+        let (container, data_directory) = match &self.origin {
+            Origin::Own(recipe) => (recipe.name(), Some(format!("{FOLDER_INSIDE}/data"))),
+            _ => (self.container.clone(), None),
+        };
+        let (engine, outlives_run) = (self.engine.clone(), matches!(self.origin, Origin::Service));
+        Some(Arc::new(ContainerShell { engine, container, data_directory, outlives_run }))
+    }
+
     fn wipe(&mut self) -> Result<(), EnvironmentError> {
-        if self.is_borrowed {
-            return Err(self.failed("empty the disk of", &NO_DISKS_OF_SERVICES));
-        }
-        if self.exit.is_some() {
-            return Err(self.failed("empty the disk of", &"it runs"));
-        }
-        let forget = |disk: &mut NodeDisk| disk.forget();
-        let emptied = empty(&self.folder).and_then(|()| self.disk.as_mut().map_or(Ok(()), forget));
-        emptied.map_err(|error| self.failed("empty the disk of", &error))
+        let what = "empty the disk of";
+        let emptied = match &self.origin {
+            _ if self.exit.is_some() => return Err(self.failed(what, &"it runs")),
+            Origin::Own(_) => empty(&self.folder),
+            Origin::TemporaryService(volumes) if !volumes.is_empty() => {
+                volumes.iter().try_for_each(Volume::empty)
+            }
+            Origin::TemporaryService(_) => {
+                return Err(self.failed(what, &"it has no volume of its own"));
+            }
+            Origin::Service => return Err(self.failed(what, &PROJECT_OUTLIVES_RUN)),
+        };
+        let emptied =
+            emptied.and_then(|()| self.disks.iter_mut().try_for_each(|(_, disk)| disk.forget()));
+        emptied.map_err(|error| self.failed(what, &error))
     }
 
     fn add_disk(&mut self) -> Result<(), EnvironmentError> {
-        let Some((name, spec)) = &mut self.made_from else {
-            let reason = NO_DISKS_OF_SERVICES.to_owned();
-            return Err(EnvironmentError::Unsupported { what: "making a disk fail", reason });
+        let what = "make a disk for";
+        let directories = match &self.origin {
+            Origin::TemporaryService(volumes) if volumes.is_empty() => return Ok(()),
+            Origin::TemporaryService(volumes) => {
+                self.close_gate().map_err(|error| self.failed(what, &error))?;
+                volumes
+                    .iter()
+                    .map(|volume| (volume.target.clone(), volume.source.clone()))
+                    .collect()
+            }
+            _ => {
+                self.recreate(what, |recipe| recipe.has_disk = true)?;
+                vec![(FOLDER_INSIDE.to_owned(), self.folder.clone())]
+            }
         };
-        // What a program finds in its environment is settled when its container is made.
-        let found = [format!("{LOSES_POWER}=1"), format!("{DISK_COMES}=1")];
-        docker::extend(&mut spec["Env"], found.map(Value::from));
-        let made = self.engine.remove(&self.container);
-        let made = made.and_then(|()| self.engine.create(name, spec));
-        self.container = made.map_err(|error| self.failed("make a disk for", &error))?;
-        let disk = NodeDisk::new(&self.folder);
-        self.disk = Some(disk.map_err(|error| self.failed("make a disk for", &error))?);
+        let disks = directories.into_iter().map(|(at, source)| Ok((at, NodeDisk::new(&source)?)));
+        self.disks =
+            disks.collect::<std::io::Result<_>>().map_err(|error| self.failed(what, &error))?;
         Ok(())
     }
 
     fn set_disk(&mut self, disk: &Disk) -> Result<(), EnvironmentError> {
-        match &mut self.disk {
-            Some(own) => own.set(disk),
-            None => return Err(self.failed("set the disk of", &NO_DISKS)),
+        for own in self.disks("set the disk of")? {
+            own.set(disk);
         }
         Ok(())
     }
 
     fn power_off(&mut self, torn: Option<u64>) -> Result<ProcessSeen, EnvironmentError> {
+        let what = "take the power from";
+        // A node without a disk stays up, since nobody would know to start it again.
+        drop(self.disks(what)?);
         let seen = self.kill()?;
         // Where it was mounted is gone with the container's process.
-        let lost = match &mut self.disk {
-            Some(disk) => disk.lose(torn),
-            None => return Err(self.failed("take the power from", &NO_DISKS)),
-        };
-        lost.map_err(|error| self.failed("take the power from", &error))?;
+        let lost = self.disks(what)?.try_for_each(|disk| disk.lose(torn));
+        lost.map_err(|error| self.failed(what, &error))?;
         Ok(seen)
     }
 
@@ -332,8 +390,8 @@ impl Place for Container {
     }
 
     fn set_clock(&mut self, which: Which, clock: &Clock) -> Result<(), EnvironmentError> {
-        if self.is_borrowed {
-            let reason = NO_CLOCKS.to_owned();
+        if let Origin::Service = self.origin {
+            let reason = PROJECT_OUTLIVES_RUN.to_owned();
             return Err(EnvironmentError::Unsupported { what: "setting a clock", reason });
         }
         let set = self.clocks.set(which, clock, self.exit.as_ref().map(|_| self.pid));
@@ -361,11 +419,12 @@ impl Place for Container {
 
     fn look_after(&mut self, desk: &Arc<NewsDesk>) -> bool {
         let state = self.state();
-        if !self.is_borrowed || !state.runs {
+        if !self.is_service() || !state.runs {
             return false;
         }
         match self.wanted {
-            Wanted::BeDead => {
+            Wanted::Stop if state.pid == self.pid => false,
+            Wanted::BeDead | Wanted::Stop => {
                 let again = self.act("kill", "kill").map_or_else(|e| e.to_string(), |()| "".into());
                 let how = format!("{KILLED_AGAIN} while a fault held it down {again}");
                 let died = NodeEvent::Died { how: how.trim_end().to_owned() };
@@ -395,9 +454,9 @@ impl Place for Container {
 
     fn let_go(&mut self) {
         // Whoever started this process looks after it, too, and says what could not be done.
-        let _ = match self.is_borrowed {
-            true => compose::set_right(&self.engine, &self.container).map_err(|_| ()),
-            false => self.kill().map(|_| self.drain_log()).map_err(|_| ()),
+        let _ = match self.origin {
+            Origin::Service => compose::set_right(&self.engine, &self.container).map_err(|_| ()),
+            _ => self.kill().map(|_| self.drain_log()).map_err(|_| ()),
         };
     }
 }

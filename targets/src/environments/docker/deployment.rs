@@ -2,10 +2,13 @@
 
 use super::Prepared;
 use super::bridge::{Bridge, Joined};
-use super::compose::Services;
-use super::container::{Container, NO_CLOCKS, NO_DISKS_OF_SERVICES};
-use super::engine::Engine;
+use super::compose::{self, Services};
+use super::container::{Container, PROJECT_OUTLIVES_RUN};
+use super::engine::{Engine, EngineError};
+use super::project::{self, Volume};
+use super::recipe::Recipe;
 use crate::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
+use crate::environments::cluster::names::NameFile;
 use crate::environments::cluster::network::{Cabled, Network, SwitchedNetwork};
 use crate::environments::cluster::process::{NO_PACE, Place};
 use crate::environments::cluster::{
@@ -44,9 +47,19 @@ impl Deployment for &'static Prepared {
         spec.write_node_files(&addresses)?;
         let words = spec.args.iter().map(|word| word.to_string_lossy().into_owned());
         let words: Vec<String> = words.collect();
-        let directories = spec.node_ids().map(|id| (id, spec.node_dir(id))).collect();
-        let containers = at_once(directories, |(id, directory)| {
-            let container = Container::new(id, directory, self, &words);
+        let hosts = spec.write_hosts(&addresses)?;
+        let recipe = |node: NodeId| Recipe {
+            node,
+            directory: spec.node_dir(node),
+            prepared: self,
+            arguments: words.clone(),
+            images: spec.node_specs.get(usize::from(node.0)).cloned().unwrap_or_default(),
+            hosts: hosts.clone(),
+            has_disk: false,
+            is_upgraded: false,
+        };
+        let containers = at_once(spec.node_ids().map(recipe).collect(), |recipe| {
+            let container = Container::new(recipe.node, recipe.directory.clone(), recipe);
             Ok(Box::new(container.map_err(ClusterError::environment)?) as Box<dyn Place>)
         });
         Ok(RealCluster::assemble(Parts {
@@ -57,36 +70,75 @@ impl Deployment for &'static Prepared {
             namespaces,
             children: None,
             capabilities: self.capabilities(),
-        }))
+        })
+        .with_names(hosts))
+    }
+
+    fn runs_commands(&self) -> bool {
+        true
+    }
+
+    fn upgrades_nodes(&self) -> bool {
+        true
     }
 }
 
 /// The nodes are services that a bridge of the machine joins already.
 impl Deployment for &'static Services {
     fn capabilities(&self) -> Capabilities {
-        Capabilities {
-            clock: Err(NO_CLOCKS.to_owned()),
-            disk: Err(NO_DISKS_OF_SERVICES.to_owned()),
-            pace: Err(NO_PACE.to_owned()),
-            ..Capabilities::ALL
-        }
+        let (clock, disk) = match volumes(self) {
+            Ok(Some(volumes)) if volumes.iter().all(Vec::is_empty) => {
+                let reason = "no node has a volume of its own; keep its data on a named volume";
+                (clock::missing(), Some(reason.to_owned()))
+            }
+            Ok(Some(_)) => (clock::missing(), disk::missing()),
+            Ok(None) => {
+                (Some(PROJECT_OUTLIVES_RUN.to_owned()), Some(PROJECT_OUTLIVES_RUN.to_owned()))
+            }
+            Err(error) => (clock::missing(), Some(error.to_string())),
+        };
+        let (clock, disk) = (clock.map_or(Ok(()), Err), disk.map_or(Ok(()), Err));
+        Capabilities { clock, disk, pace: Err(NO_PACE.to_owned()), ..Capabilities::ALL }
+    }
+
+    fn translates_deadlines(&self) -> bool {
+        false
+    }
+
+    fn runs_commands(&self) -> bool {
+        true
+    }
+
+    fn unlisted_services(&self) -> Vec<String> {
+        let others = Engine::find().and_then(|engine| compose::others(&engine, self, false));
+        let mut names: Vec<String> =
+            others.unwrap_or_default().into_iter().map(|it| it.0).collect();
+        names.sort();
+        names
     }
 
     fn build(&self, spec: ClusterSpec) -> Result<RealCluster, ClusterError> {
         let desk = spec.begin()?;
         let nodes = self.nodes.len() as u8;
         super::logs::keep_other_services(self, &spec.run_dir.join("services"));
-        let Joined { bridge, taps, clients, probe } = Bridge::join(self)?;
+        let Joined { bridge, taps, clients, probe } =
+            Bridge::join(self, spec.node_specs.iter().map(|it| it.ready_port).collect())?;
         let switch =
             Switch::start(Box::new(taps), nodes, spec.seed).map_err(ClusterError::Thread)?;
         let mut prober = Prober::new((0..=nodes).map(|_| None).collect(), nodes);
         prober.set(usize::from(nodes), Some(probe));
         let (clients, matrix) = (Arc::new(clients), LinkMatrix::clear(nodes));
         let switched = SwitchedNetwork { switch, prober, clients, matrix };
+        let volumes = volumes(self).map_err(ClusterError::environment)?;
+        let resolver = NameFile::docker_resolver(&spec.run_dir);
+        let resolver = resolver
+            .map_err(|error| ClusterError::Directory { path: spec.run_dir.clone(), error })?;
         let borrow = |id: NodeId| {
             let engine = Engine::find().map_err(ClusterError::environment)?;
             let container = &self.nodes[usize::from(id.0)];
-            Ok(Box::new(Container::borrowed(id, engine, container, spec.node_dir(id))) as _)
+            let volumes = volumes.as_ref().map(|volumes| volumes[usize::from(id.0)].clone());
+            Ok(Box::new(Container::borrowed(id, engine, container, spec.node_dir(id), volumes))
+                as _)
         };
         Ok(RealCluster::assemble(Parts {
             nodes: spec.node_ids().map(borrow).collect::<Result<_, ClusterError>>()?,
@@ -97,17 +149,30 @@ impl Deployment for &'static Services {
             namespaces: Vec::new(),
             children: None,
             capabilities: self.capabilities(),
-        }))
+        })
+        .with_names(Some(resolver)))
     }
 
     fn outlives_run(&self) -> bool {
-        true
+        !self.is_temporary()
     }
 
     fn announces_leader(&self) -> bool {
         // They elected one long ago.
         false
     }
+}
+
+/// The volumes of each node, if the project was started for the run.
+fn volumes(services: &Services) -> Result<Option<Vec<Vec<Volume>>>, EngineError> {
+    if !services.is_temporary() {
+        return Ok(None);
+    }
+    let engine = Engine::find()?;
+    let containers = project::containers(&engine, &services.project)?;
+    Ok(Some(
+        services.nodes.iter().map(|id| project::own_volumes(&engine, &containers, id)).collect(),
+    ))
 }
 
 /// The switch takes links from the bridge, and has to learn every change of an address.

@@ -9,8 +9,14 @@ use serde_json::{Value, json};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
-const VERSION: &str = "v1.40";
+/// The minor version of the API that is used if the engine has it: Docker 29.0 accepts none below.
+const MINOR_VERSION: u32 = 44;
+/// The oldest one that has all that is needed.
+const MINOR_VERSION_MIN: u32 = 40;
+pub(super) const NOT_FOUND: u16 = 404;
+const CONFLICT: u16 = 409;
 /// The longest answer that is read; a list of some thousand containers.
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
 /// The most that is quoted of an engine's complaint, in characters.
@@ -52,6 +58,8 @@ pub enum EngineError {
 #[derive(Clone, Debug)]
 pub struct Engine {
     socket: PathBuf,
+    /// Agreed on with the first request.
+    minor_version: Arc<OnceLock<u32>>,
 }
 
 /// An answer whose body is still to come.
@@ -70,22 +78,31 @@ impl Answer {
 }
 
 impl Engine {
-    /// The engine that `docker` would use: that of `DOCKER_HOST`, or the machine's own.
+    /// The engine that `docker` would use: that of `DOCKER_HOST`, of the current context, or the
+    /// machine's own.
     ///
     /// # Errors
-    /// `DOCKER_HOST` names an engine that is not on this machine.
+    /// That engine is not on this machine, or the context does not exist.
     pub fn find() -> Result<Self, EngineError> {
-        let Ok(host) = std::env::var("DOCKER_HOST") else {
-            return Ok(Self { socket: "/var/run/docker.sock".into() });
-        };
-        match host.strip_prefix("unix://") {
-            Some(socket) => Ok(Self { socket: socket.into() }),
-            None => Err(EngineError::Refused {
-                what: format!("be reached at DOCKER_HOST={host}"),
-                complaint: "only an engine of this machine will do: unix:///var/run/docker.sock"
-                    .to_owned(),
-            }),
+        let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
+        let socket = super::context::socket(&variable);
+        let socket = socket.map_err(|error| refused("be reached", &error.to_string()))?;
+        Ok(Self { socket, minor_version: Arc::default() })
+    }
+
+    /// The newest version that both sides have.
+    fn minor_version(&self) -> io::Result<u32> {
+        if let Some(known) = self.minor_version.get() {
+            return Ok(*known);
         }
+        let mut stream = UnixStream::connect(&self.socket)?;
+        stream.write_all(b"GET /_ping HTTP/1.0\r\nHost: docker\r\n\r\n")?;
+        let lines = BufReader::new(stream.take(ANSWER_BYTES_MAX)).lines().map_while(Result::ok);
+        let offered = lines.take_while(|line| !line.is_empty()).find_map(|line| {
+            line.to_ascii_lowercase().strip_prefix("api-version: 1.")?.trim().parse::<u32>().ok()
+        });
+        let agreed = offered.unwrap_or(0).clamp(MINOR_VERSION_MIN, MINOR_VERSION);
+        Ok(*self.minor_version.get_or_init(|| agreed))
     }
 
     /// Its socket.
@@ -101,6 +118,28 @@ impl Engine {
         path: &str,
         body: &Value,
     ) -> Result<Value, EngineError> {
+        self.exchange(what, method, path, body)?.1
+    }
+
+    /// As [`Self::call`]; nothing if the engine answers with one of these statuses.
+    pub(super) fn call_unless(
+        &self,
+        statuses: &[u16],
+        what: &str,
+        method: &str,
+        path: &str,
+    ) -> Result<Option<Value>, EngineError> {
+        let (status, result) = self.exchange(what, method, path, &Value::Null)?;
+        if statuses.contains(&status) { Ok(None) } else { result.map(Some) }
+    }
+
+    fn exchange(
+        &self,
+        what: &str,
+        method: &str,
+        path: &str,
+        body: &Value,
+    ) -> Result<(u16, Result<Value, EngineError>), EngineError> {
         let text = if body.is_null() { String::new() } else { body.to_string() };
         let mut answer = self.send(what, method, path, "application/json", text.as_bytes())?;
         let mut bytes = Vec::new();
@@ -108,12 +147,12 @@ impl Engine {
         read.map_err(|error| self.unreachable(error))?;
         let value: Value = serde_json::from_slice(&bytes).unwrap_or(Value::Null);
         if answer.is_fine() {
-            return Ok(value);
+            return Ok((answer.status, Ok(value)));
         }
         let complaint = value["message"]
             .as_str()
             .map_or_else(|| String::from_utf8_lossy(&bytes).into_owned(), str::to_owned);
-        Err(refused(what, &complaint))
+        Ok((answer.status, Err(refused(what, &complaint))))
     }
 
     /// Sends a request and reads the head of its answer.
@@ -126,11 +165,12 @@ impl Engine {
         body: &[u8],
     ) -> Result<Answer, EngineError> {
         let exchange = || -> io::Result<Answer> {
+            let minor = self.minor_version()?;
             let mut stream = UnixStream::connect(&self.socket)?;
             let length = body.len();
             write!(
                 stream,
-                "{method} /{VERSION}{path} HTTP/1.0\r\nHost: docker\r\nContent-Type: {kind}\r\n\
+                "{method} /v1.{minor}{path} HTTP/1.0\r\nHost: docker\r\nContent-Type: {kind}\r\n\
                  Content-Length: {length}\r\n\r\n"
             )?;
             stream.write_all(body)?;
@@ -157,13 +197,11 @@ impl Engine {
     /// Makes a container that does not run yet; says its id.
     pub(crate) fn create(&self, name: &str, spec: &Value) -> Result<String, EngineError> {
         let path = format!("/containers/create?name={}", encoded(name));
-        let made = self.call(&format!("make the container {name}"), "POST", &path, spec);
-        let made = made.map_err(|error| match error {
-            EngineError::Refused { complaint, .. } if complaint.contains("already in use by") => {
-                EngineError::Taken { name: name.to_owned() }
-            }
-            other => other,
-        })?;
+        let made =
+            match self.exchange(&format!("make the container {name}"), "POST", &path, spec)? {
+                (CONFLICT, _) => return Err(EngineError::Taken { name: name.to_owned() }),
+                (_, made) => made?,
+            };
         let id = made["Id"].as_str().map(str::to_owned);
         id.ok_or_else(|| refused("make a container", "it gave no id"))
     }
@@ -195,10 +233,29 @@ impl Engine {
 
     /// What the engine knows of a container, if there is one.
     pub(crate) fn inspect_if_there(&self, id: &str) -> Result<Option<Value>, EngineError> {
-        match self.inspect(id) {
-            Err(EngineError::Refused { complaint, .. }) if is_gone(&complaint) => Ok(None),
-            other => other.map(Some),
-        }
+        self.call_unless(
+            &[NOT_FOUND],
+            "inspect a container",
+            "GET",
+            &format!("/containers/{id}/json"),
+        )
+    }
+
+    /// Whether the engine has an image.
+    ///
+    /// # Errors
+    /// The engine does not answer.
+    pub fn has_image(&self, name: &str) -> Result<bool, EngineError> {
+        let path = format!("/images/{}/json", encoded(name));
+        Ok(self.call_unless(&[NOT_FOUND], "inspect an image", "GET", &path)?.is_some())
+    }
+
+    /// Whether a container exists and runs.
+    ///
+    /// # Errors
+    /// The engine does not answer.
+    pub fn is_running(&self, id: &str) -> Result<bool, EngineError> {
+        Ok(self.inspect_if_there(id)?.is_some_and(|known| known["State"]["Running"] == true))
     }
 
     /// What the engine knows of a network, with the containers that are in it.
@@ -234,11 +291,8 @@ impl Engine {
     /// Removes a container, running or not, with its volumes. One that is gone already is fine.
     pub fn remove(&self, id: &str) -> Result<(), EngineError> {
         let path = format!("/containers/{id}?force=1&v=1");
-        let removed = self.call("remove a container", "DELETE", &path, &Value::Null);
-        match removed {
-            Err(EngineError::Refused { complaint, .. }) if is_gone(&complaint) => Ok(()),
-            other => other.map(drop),
-        }
+        // With `force`, the only conflict is a removal that is under way.
+        self.call_unless(&[NOT_FOUND, CONFLICT], "remove a container", "DELETE", &path).map(drop)
     }
 
     /// Removes every container with this label and value.
@@ -283,11 +337,6 @@ impl Exit {
         let ended: Value = serde_json::from_str(&text).unwrap_or(Value::Null);
         ended["StatusCode"].as_i64().unwrap_or(137)
     }
-}
-
-/// Whether a complaint is about a container that is gone, or about to be.
-fn is_gone(complaint: &str) -> bool {
-    complaint.contains("No such container") || complaint.contains("already in progress")
 }
 
 fn refused(what: &str, complaint: &str) -> EngineError {
@@ -335,7 +384,31 @@ pub(crate) fn copy_streams(
 
 #[cfg(test)]
 mod tests {
-    use super::{copy_streams, encoded};
+    use super::{Engine, Value, copy_streams, encoded};
+    use std::io::{BufRead, BufReader, Write};
+
+    #[test]
+    fn the_version_of_the_api_is_one_that_the_engine_has() {
+        for (offered, used) in [("1.52", "/v1.44/"), ("1.41", "/v1.41/")] {
+            let directory = tempfile::tempdir().unwrap();
+            let socket = directory.path().join("docker.sock");
+            let listener = std::os::unix::net::UnixListener::bind(&socket).unwrap();
+            let server = std::thread::spawn(move || {
+                let answer = |stream: std::io::Result<_>| {
+                    let mut stream: std::os::unix::net::UnixStream = stream.unwrap();
+                    let head = BufReader::new(&stream).lines().map(Result::unwrap);
+                    let head: Vec<String> = head.take_while(|line| !line.is_empty()).collect();
+                    write!(stream, "HTTP/1.0 404 -\r\nApi-Version: {offered}\r\n\r\nno such")
+                        .unwrap();
+                    head[0].clone()
+                };
+                listener.incoming().take(2).map(answer).last().unwrap()
+            });
+            let engine = Engine { socket, minor_version: std::sync::Arc::default() };
+            assert_eq!(engine.inspect_if_there("a").unwrap(), None::<Value>);
+            assert!(server.join().unwrap().contains(used));
+        }
+    }
 
     #[test]
     fn an_address_keeps_nothing_that_has_a_meaning_there() {

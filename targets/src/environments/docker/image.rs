@@ -2,6 +2,7 @@
 //! build; in compose files of others it is `tribunal`, which is the newest.
 
 use super::engine::{Engine, EngineError, encoded};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use std::fmt::Write;
@@ -12,6 +13,46 @@ const REPOSITORY: &str = "tribunal";
 const NEWEST: &str = "latest";
 /// Where the program lies in its image.
 pub(super) const PROGRAM: &str = "/tribunal";
+
+/// What a user's image says about its process. A node's first process is this program, which
+/// applies it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct ImageDefaults {
+    pub(crate) user: String,
+    pub(crate) entrypoint: Vec<String>,
+    pub(crate) command: Vec<String>,
+    pub(crate) directory: String,
+    pub(super) stop_signal: Option<String>,
+}
+
+impl ImageDefaults {
+    const VARIABLE: &str = "TRIBUNAL_IMAGE";
+
+    pub(super) fn of(engine: &Engine, image: &str) -> Result<Self, EngineError> {
+        let what = format!("show the image {image}, which has to be built or pulled first");
+        let known = engine.call(&what, "GET", &format!("/images/{image}/json"), &Value::Null)?;
+        let field = |name: &str| &known["Config"][name];
+        let text = |name: &str| field(name).as_str().unwrap_or_default().to_owned();
+        let words = |name: &str| Vec::deserialize(field(name)).unwrap_or_default();
+        Ok(Self {
+            user: text("User"),
+            entrypoint: words("Entrypoint"),
+            command: words("Cmd"),
+            directory: text("WorkingDir"),
+            stop_signal: field("StopSignal").as_str().map(str::to_owned),
+        })
+    }
+
+    /// `NAME=VALUE` for a node's container.
+    pub(super) fn variable(&self) -> String {
+        format!("{}={}", Self::VARIABLE, serde_json::to_string(self).unwrap_or_default())
+    }
+
+    /// Those of the image that this process runs in; empty outside of one.
+    pub(crate) fn of_this_container() -> Self {
+        serde_json::from_str(&std::env::var(Self::VARIABLE).unwrap_or_default()).unwrap_or_default()
+    }
+}
 
 /// Makes sure that the engine has the image of this program, and says its name.
 ///

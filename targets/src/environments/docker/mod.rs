@@ -18,21 +18,32 @@
 //!
 //! `engine` talks to the engine's socket, `image` makes the image of this program, `compose` finds
 //! services, `commands` runs programs in them, `logs` keeps their output, `outer` is what happens
-//! outside, `tidy` takes it away again.
+//! outside, `tidy` takes it away again. `context` chooses the engine, `host_paths` translates paths
+//! if the outer process is in a container, `project` and `gate` are for Compose projects that a run
+//! starts, and `shell` runs the commands of a system's file.
 
 pub(crate) mod bridge;
 pub mod commands;
 pub mod compose;
 pub(crate) mod container;
+mod context;
 mod deployment;
 pub mod doctor;
 pub mod engine;
+pub mod gate;
+mod host_paths;
 mod image;
 pub(crate) mod inside;
 mod logs;
 pub mod outer;
+pub mod project;
+mod recipe;
+mod shell;
 mod tidy;
 
+pub use host_paths::HostPaths;
+pub(crate) use image::ImageDefaults;
+pub use shell::undo_in_container;
 pub use tidy::{end_own_run, end_run};
 
 use compose::Services;
@@ -113,6 +124,11 @@ pub(crate) fn extend(list: &mut Value, more: impl IntoIterator<Item = Value>) {
 
 /// A folder or a file of the machine, as a container sees it.
 fn mount(from: &Path, to: &Path, read_only: bool) -> Value {
+    mount_of_host(&HostPaths::current().on_host(from), to, read_only)
+}
+
+/// The same for a path that the engine has named.
+fn mount_of_host(from: &Path, to: &Path, read_only: bool) -> Value {
     json!({ "Type": "bind", "Source": from, "Target": to, "ReadOnly": read_only })
 }
 

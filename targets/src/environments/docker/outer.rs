@@ -4,8 +4,8 @@
 use super::compose::Services;
 use super::engine::{self, Engine, EngineError};
 use super::{
-    CONTROLLER_LABEL, INSIDE, NAMESPACES_INSIDE, Own, Prepared, RUN_LABEL, SERVICES_LABEL,
-    SOCKET_INSIDE, end_run, image, mount,
+    CONTROLLER_LABEL, HostPaths, INSIDE, NAMESPACES_INSIDE, Own, Prepared, RUN_LABEL,
+    SERVICES_LABEL, SOCKET_INSIDE, end_run, image, mount, mount_of_host, project,
 };
 use crate::links::NodeId;
 use crate::threads;
@@ -162,7 +162,10 @@ impl Controller {
     ) -> Result<Vec<(String, String)>, EngineError> {
         let one = |node: NodeId| {
             let name = format!("tribunal-{}-{node}-network", short(&errand.tag));
-            let id = self.engine.create(&name, &sandbox(image, &errand.tag, "none"))?;
+            let mut spec = sandbox(image, &errand.tag, "none");
+            // A node has the host name of the container whose network it shares.
+            spec["Hostname"] = node.to_string().into();
+            let id = self.engine.create(&name, &spec)?;
             self.engine.act(&id, "start")?;
             let known = self.engine.inspect(&id)?;
             let key = known["NetworkSettings"]["SandboxKey"].as_str().unwrap_or_default();
@@ -188,13 +191,16 @@ impl Controller {
             mount(&errand.store, &errand.store, false),
             mount(self.engine.socket(), Path::new(SOCKET_INSIDE), false),
         ];
-        let network = match errand.services {
+        let network = match &errand.services {
             None => {
-                mounts.push(mount(namespaces, Path::new(NAMESPACES_INSIDE), true));
+                mounts.push(mount_of_host(namespaces, Path::new(NAMESPACES_INSIDE), true));
                 "none"
             }
             // Their bridge is in the machine's own network.
-            Some(_) => "host",
+            Some(services) => {
+                mounts.extend(self.volume_mounts(services)?);
+                "host"
+            }
         };
         let entrypoint: Vec<&str> = std::iter::once(image::PROGRAM)
             .chain(errand.words.iter().map(String::as_str))
@@ -202,7 +208,9 @@ impl Controller {
         let mut spec = json!({
             "Image": prepared.image,
             "Entrypoint": entrypoint,
-            "Env": [format!("{INSIDE}={inside}")],
+            "Env": [format!("{INSIDE}={inside}"), HostPaths::current().variable()],
+            // Whatever the user's image says.
+            "User": "0:0",
             "WorkingDir": folder,
             "Labels": { RUN_LABEL: errand.tag, CONTROLLER_LABEL: "" },
             "StopSignal": STOP_SIGNAL,
@@ -222,11 +230,26 @@ impl Controller {
         if let Some(own) = &errand.own {
             own.furnish(&mut spec);
         }
-        // Services have volumes of their own.
-        if errand.services.is_none() {
-            let_mount_disks(&mut spec);
-        }
+        let_mount_disks(&mut spec);
+        // Clients get the names of nodes through a mount, too.
+        spec["HostConfig"]["SecurityOpt"] = json!(["apparmor=unconfined"]);
         Ok(spec)
+    }
+
+    /// The directories around the volumes of a project that the run has started. A disk keeps its
+    /// undo log beside its directory.
+    fn volume_mounts(&self, services: &Services) -> Result<Vec<Value>, EngineError> {
+        if !services.is_temporary() {
+            return Ok(Vec::new());
+        }
+        let containers = project::containers(&self.engine, &services.project)?;
+        let volumes = services
+            .nodes
+            .iter()
+            .flat_map(|id| project::own_volumes(&self.engine, &containers, id));
+        Ok(volumes
+            .filter_map(|it| it.source.parent().map(|it| mount_of_host(it, it, false)))
+            .collect())
     }
 }
 

@@ -82,8 +82,8 @@ pub(crate) fn between_fork_and_exec(
     command: &mut Command,
     prepare: impl FnMut() -> io::Result<()> + Send + Sync + 'static,
 ) {
-    // SAFETY: the callers (`process::prepare_child`, `clock::warden::follow`) make system calls and
-    // nothing else.
+    // SAFETY: the callers (`process::prepare_child`, `shell::LocalShell`, `clock::warden::follow`)
+    // make system calls and nothing else.
     unsafe {
         command.pre_exec(prepare);
     }

@@ -40,6 +40,14 @@ impl Deployment for Loopback {
         }
     }
 
+    fn runs_commands(&self) -> bool {
+        true
+    }
+
+    fn upgrades_nodes(&self) -> bool {
+        true
+    }
+
     fn build(&self, spec: ClusterSpec) -> Result<RealCluster, ClusterError> {
         let desk = spec.begin()?;
         let ports = spec.node_ids().map(reserve_port).collect::<Result<(Vec<_>, Vec<_>), _>>();

@@ -54,7 +54,12 @@ impl Deployment for Namespaces {
         spec.write_node_files(&addresses)?;
         let nursery = Arc::new(Nursery::open().map_err(ClusterError::Thread)?);
         nursery.show_own_processes().map_err(ClusterError::Thread)?;
-        Ok(RealCluster::assemble(Parts {
+        let hosts = spec.write_hosts(&addresses)?;
+        if let Some(hosts) = hosts.clone() {
+            // Where mounts are refused, nodes still reach each other by their addresses.
+            let _ = nursery.run(move || hosts.mount());
+        }
+        let cluster = RealCluster::assemble(Parts {
             nodes: child_processes(&spec, &namespaces, &nursery),
             desk,
             addresses,
@@ -62,7 +67,16 @@ impl Deployment for Namespaces {
             namespaces,
             children: Some(Children { nursery, inherits_orphans: true }),
             capabilities: self.capabilities(),
-        }))
+        });
+        Ok(cluster.with_names(hosts))
+    }
+
+    fn runs_commands(&self) -> bool {
+        true
+    }
+
+    fn upgrades_nodes(&self) -> bool {
+        true
     }
 }
 

@@ -3,8 +3,8 @@
 //! Some SDKs truncate their file when a program starts, so a restarted node, or the second program
 //! of a script, would erase the failures before it. Each writer therefore gets a file of its own
 //! under the same name: a lease holds its `open` until a new file has taken the name. Writers that
-//! arrive together are made to repeat their `open`. Where the file system has no leases, writers share
-//! a file, which is read often.
+//! arrive together are made to repeat their `open`. Where the file system has no leases, writers
+//! share a file, which is read often.
 
 use super::output::{FALLBACK_FILE, SDK_FILE};
 use super::records::Findings;
@@ -252,8 +252,8 @@ impl Source for Spool {
     }
 }
 
-/// Leaves one of the writers that wait for a file which has lost its name, and makes the others open
-/// the name again. Says whether that worked.
+/// Leaves one of the writers that wait for a file which has lost its name, and makes the others
+/// open the name again. Says whether that worked.
 pub(super) fn send_writers_to_new_file(file: &File) -> bool {
     let began = Instant::now();
     loop {

@@ -49,7 +49,8 @@ pub(super) fn waiting_writers(file: &File) -> Vec<PathBuf> {
         return Vec::new();
     };
     let locks = std::fs::read_to_string("/proc/locks").unwrap_or_default();
-    // `1: LEASE BREAKING READ 12 fe:00:345 0 EOF` is followed by `1: -> LEASE BREAKER WRITE 67 ...`.
+    // `1: LEASE BREAKING READ 12 fe:00:345 0 EOF` is followed by `1: -> LEASE BREAKER WRITE 67
+    // ...`.
     let inode = format!(":{}", metadata.ino());
     let is_ours = |words: &Vec<&str>| {
         matches!(words[..], [_, "LEASE", _, _, pid, id, ..]

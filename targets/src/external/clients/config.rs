@@ -1,6 +1,7 @@
 //! The `[client]` table of a system's file. Drivers declare its keys, so it has no field for any.
 
 use super::error::ConfigError;
+use super::request::Operation;
 use super::{ClientDriver, all};
 use crate::external::description::{OPERATIONS, Request, without_password};
 use serde::de::{self, DeserializeOwned, DeserializeSeed, MapAccess, Visitor};
@@ -70,7 +71,7 @@ pub struct ClientConfig {
     #[serde(flatten)]
     values: BTreeMap<&'static str, Value>,
     #[serde(flatten)]
-    requests: BTreeMap<&'static str, Request>,
+    requests: BTreeMap<&'static str, Operation>,
 }
 
 impl ClientConfig {
@@ -87,12 +88,20 @@ impl ClientConfig {
 
     /// The table of an operation, such as `[client.read]`.
     pub fn request(&self, operation: &str) -> Option<&Request> {
-        self.requests.get(operation)
+        Some(&self.requests.get(operation)?.request)
+    }
+
+    pub(super) fn operations(&self) -> &BTreeMap<&'static str, Operation> {
+        &self.requests
     }
 
     /// Every operation that has a table.
     pub fn requests(&self) -> impl Iterator<Item = (&'static str, &Request)> {
         OPERATIONS.iter().filter_map(|operation| Some((*operation, self.request(operation)?)))
+    }
+
+    pub(in crate::external) fn set(&mut self, key: &'static str, value: Value) {
+        self.values.insert(key, value);
     }
 
     /// Moves a value to another key, for [`ClientDriver::expand`].
@@ -104,7 +113,7 @@ impl ClientConfig {
 
     /// Gives an operation a table unless it has one, for [`ClientDriver::expand`].
     pub fn default_request(&mut self, operation: &'static str, request: Request) {
-        self.requests.entry(operation).or_insert(request);
+        self.requests.entry(operation).or_insert(request.into());
     }
 
     /// The same without secrets: what may be stored or shown.
@@ -117,6 +126,7 @@ impl ClientConfig {
             }
             !has(Secrecy::Secret)
         });
+        redacted.requests.values_mut().for_each(|operation| operation.headers.clear());
         redacted
     }
 
@@ -149,9 +159,19 @@ impl ClientConfig {
 
     /// Validates the operation tables.
     pub(super) fn check_requests(&self) -> Result<(), ConfigError> {
-        self.requests().try_for_each(|(name, request)| {
-            request.check().map_err(|error| format!("[client.{name}] {error}").into())
-        })
+        for (name, operation) in &self.requests {
+            let has_version = self.requests.get("read").is_some_and(|read| read.version.is_some());
+            let checked = match *name {
+                "read" if operation.needs_version() => Err("cannot use {version}, which it fetches".into()),
+                _ if operation.needs_version() && !has_version => {
+                    Err("uses {version}, so [client.read] needs version = \"{header:ETag}\" or the like".into())
+                }
+                name if name != "read" && operation.version.is_some() => Err("version belongs in [client.read]".into()),
+                _ => operation.check(),
+            };
+            checked.map_err(|error: ConfigError| error.within(&format!("[client.{name}]")))?;
+        }
+        Ok(())
     }
 }
 

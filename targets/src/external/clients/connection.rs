@@ -55,7 +55,7 @@ impl Connection<'_> {
     /// # Errors
     /// An unknown placeholder, or a variable that is not set.
     pub fn fill(&self, text: &str, node: NodeId) -> Result<String, ConfigError> {
-        Ok(Seat { me: usize::from(node.0), nodes: &self.book.all(), data: "" }.fill(text)?)
+        Ok(Seat::new(usize::from(node.0), &self.book.all()).fill(text)?)
     }
 
     /// The port of a node: the one in the driver's address, or its default.
@@ -63,7 +63,6 @@ impl Connection<'_> {
     /// # Errors
     /// As [`Self::fill`].
     pub fn port(&self, node: NodeId) -> Result<u16, ConfigError> {
-        let seat = Seat { me: usize::from(node.0), nodes: &self.book.all(), data: "" };
-        super::port(self.system, self.client, seat)
+        super::port(self.system, self.client, Seat::new(usize::from(node.0), &self.book.all()))
     }
 }

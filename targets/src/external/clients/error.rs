@@ -54,9 +54,51 @@ pub enum ConfigError {
     /// A text has an unknown placeholder, or names a variable that is not set.
     #[error(transparent)]
     Placeholder(#[from] UnknownPlace),
+    /// The same in a table of which there may be several.
+    #[error("{table} {unknown}")]
+    InTable {
+        /// Its heading.
+        table: String,
+        /// The placeholder.
+        unknown: UnknownPlace,
+    },
+    /// A name that the file does not define.
+    #[error("{}", crate::user_input::unknown_name(kind, name, known))]
+    UnknownName {
+        /// What it should name.
+        kind: &'static str,
+        /// What the file says.
+        name: String,
+        /// What it may say.
+        known: Vec<String>,
+    },
     /// Any other mistake, with what to write instead.
     #[error("{0}")]
     Invalid(String),
+}
+
+impl ConfigError {
+    /// The text of the file that the error is about, if it is known.
+    pub fn subject(&self) -> Option<String> {
+        match self {
+            Self::UnknownName { name, .. } | Self::UnknownInterface { name, .. } => {
+                Some(name.clone())
+            }
+            Self::Placeholder(unknown) | Self::InTable { unknown, .. } => {
+                Some(format!("{{{}", unknown.name))
+            }
+            _ => None,
+        }
+    }
+
+    /// The same with the table that it is in.
+    pub(in crate::external) fn within(self, table: &str) -> Self {
+        match self {
+            Self::Invalid(message) => Self::Invalid(format!("{table} {message}")),
+            Self::Placeholder(unknown) => Self::InTable { table: table.to_owned(), unknown },
+            other => other,
+        }
+    }
 }
 
 impl From<String> for ConfigError {

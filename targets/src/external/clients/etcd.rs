@@ -8,11 +8,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// The requests for a register.
-fn request(f: &str) -> Value {
-    let key = "{encode:k{key}}";
+fn request(f: &str, has_prefix: bool) -> Value {
+    let key = if has_prefix { "{encode:{key}}" } else { "{encode:k{key}}" };
     match f {
         "read" => json!({
-            "send": "POST /v3/kv/range",
+            "send": http::ETCD_READ,
             "body": json!({ "key": key }).to_string(),
             // etcd omits `count` for a missing key. An empty body is unreadable, and not nil.
             "ok": { "200 /count=1": "{decode:/kvs/0/value}", "200 =": "{body}", "200": "nil" },
@@ -52,7 +52,8 @@ impl ClientDriver for Driver {
     fn expand(&self, system: &mut Start, client: &mut ClientConfig) {
         client.rename(self.name(), http::DRIVER.name());
         for f in ["read", "write", "cas"] {
-            client.default_request(f, Request::deserialize(&request(f)).expect("it is one"));
+            let request = request(f, client.has("key-prefix"));
+            client.default_request(f, Request::deserialize(&request).expect("it is one"));
         }
         system.ready.get_or_insert(Ready::Request("GET /health".to_owned()));
     }

@@ -5,6 +5,7 @@
 //!   connection   what a driver needs to create clients      error   why a file is refused
 //!   serves       the interface that `serves` or the operations select
 //!   address      the URL of a node                          transport, tls   a connection to it
+//!   encoding     key prefixes and string values             request   an operation over HTTP
 //!   wire         a client with one connection to each node, for binary protocols
 //! ```
 //!
@@ -14,7 +15,9 @@
 mod address;
 mod config;
 mod connection;
+mod encoding;
 mod error;
+mod request;
 mod serves;
 #[cfg(feature = "tls")]
 mod tls;
@@ -27,6 +30,7 @@ mod wire;
 pub use commands::CommandClient;
 pub use config::{ClientConfig, Key};
 pub use connection::{Connection, login_refused};
+pub(super) use encoding::Encoding;
 pub use error::ConfigError;
 pub use http::HttpClient;
 pub(super) use http::{HttpProbe, StorableHeaders, storable_headers};
@@ -58,6 +62,7 @@ drivers! {
     etcd
     http
     maelstrom
+    mysql
     postgres
     program
     redis
@@ -145,11 +150,20 @@ pub trait ClientDriver: Debug + Sync {
         Vec::new()
     }
 
+    /// Whether its clients answer the operation [`LEADER`].
+    fn finds_leader(&self, _client: &ClientConfig) -> bool {
+        false
+    }
+
     /// Whether its clients are child processes, whose errors are in [`Connection::log`].
     fn starts_processes(&self) -> bool {
         false
     }
 }
+
+/// The function with which a client is asked whether its node leads. The result is nil if it does
+/// not. Otherwise it is a rank, such as a term: of several nodes that say so, the highest leads.
+pub const LEADER: &str = "tribunal-leader";
 
 static ADDED: OnceLock<&'static [&'static dyn ClientDriver]> = OnceLock::new();
 
@@ -164,6 +178,16 @@ pub fn add(drivers: &'static [&'static dyn ClientDriver]) {
         assert!(keys.all(|key| key.name() != name), "a bundled client has the key {name}");
     }
     assert!(ADDED.set(drivers).is_ok(), "client drivers are added once");
+}
+
+/// Every key that `[client]` may have, beside `timeout` and the tables of operations.
+pub fn key_names() -> Vec<&'static str> {
+    all().flat_map(ClientDriver::keys).map(Key::name).collect()
+}
+
+/// The operations that may have a table in `[client]`.
+pub fn operation_names() -> &'static [&'static str] {
+    super::description::OPERATIONS
 }
 
 /// Every driver: the bundled ones, then those that were added.
@@ -234,6 +258,9 @@ fn check_tls_keys(client: &ClientConfig, cause: &str) -> Result<(), ConfigError>
 pub fn is_for_good(why: &str) -> bool {
     why == NOT_TRUSTED || why.starts_with(connection::LOGIN_REFUSED)
 }
+
+/// How the error of a client program that cannot be started begins.
+pub const PROGRAM_CANNOT_START: &str = "the client program cannot start";
 
 #[cfg(test)]
 mod tests;

@@ -1,10 +1,10 @@
 //! A client that asks servers in a language of their own: one connection to each node, opened again
-//! only for the next operation. Nothing is sent twice, and nobody else is asked: a driver that
-//! helps itself would hide what is on trial.
+//! only for the next operation. Nothing is sent twice, and only a redirect that the user wants
+//! followed leads to another node: a driver that helps itself would hide what is under test.
 
-use super::Connection;
 use super::tls::Tls;
 use super::transport::{Transport, connect, secure};
+use super::{Connection, LEADER};
 use crate::address_book::AddressBook;
 use crate::client::{AnyClient, Client};
 use crate::external::answer::unreadable;
@@ -12,7 +12,7 @@ use crate::interfaces::{Answer, Interface, Reply, Request};
 use crate::links::NodeId;
 use crate::remote_client::ClientOptions;
 use crate::tap::Tap;
-use checkers::history::{Op, Outcome};
+use checkers::history::{Datum, Op, Outcome};
 use futures_util::FutureExt;
 use std::fmt::Debug;
 use std::io;
@@ -57,6 +57,19 @@ pub(super) trait Dialect: Debug + Send + Sync + 'static {
     fn looks_apart(&self) -> bool {
         false
     }
+
+    /// The node that a definite error names as the one to ask, if clients follow such errors.
+    fn redirect(&self, _error: &str, _nodes: &[SocketAddr]) -> Option<usize> {
+        None
+    }
+
+    /// Whether [`Self::rank`] needs a new connection without a session.
+    fn ranks_without_session(&self) -> bool {
+        false
+    }
+
+    /// The answer to [`LEADER`].
+    fn rank(&self, wire: &mut Wire) -> impl Future<Output = Result<Option<i64>, NoReply>> + Send;
 
     /// Begins a conversation. If that fails, nothing was asked yet.
     fn begin(
@@ -115,7 +128,24 @@ struct WireClient<D: Dialect> {
 
 impl<D: Dialect> Client for WireClient<D> {
     async fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
-        let outcome = self.perform(usize::from(node.0), op).await;
+        let (node, deadline) = (usize::from(node.0), Instant::now() + self.options.op_timeout);
+        if op.f == LEADER {
+            let rank = timeout_at(deadline, self.rank(node, deadline))
+                .await
+                .unwrap_or(Err("timeout".to_owned()));
+            return rank.map_or_else(
+                |why| Outcome::Fail(why.into()),
+                |it| Outcome::Ok(it.map_or(Datum::Nil, Datum::Int)),
+            );
+        }
+        let mut outcome = self.perform(node, op, deadline).await;
+        for _ in 0..self.options.redirects_max {
+            let Outcome::Fail(error) = &outcome else { break };
+            let Some(next) = self.plan.dialect.redirect(error, &self.plan.book.all()) else {
+                break;
+            };
+            outcome = self.perform(next, op, deadline).await;
+        }
         // After an unknown outcome the history continues with a new process.
         if matches!(outcome, Outcome::Info(_)) {
             self.process = D::Process::default();
@@ -125,13 +155,31 @@ impl<D: Dialect> Client for WireClient<D> {
 }
 
 impl<D: Dialect> WireClient<D> {
-    async fn perform(&mut self, me: usize, op: &Op) -> Outcome {
+    async fn rank(&mut self, me: usize, deadline: Instant) -> Result<Option<i64>, String> {
+        let plan = Arc::clone(&self.plan);
+        if plan.dialect.ranks_without_session() {
+            let stream = connect(plan.dialect.address(me, &plan.book.all())?, deadline).await?;
+            return plan
+                .dialect
+                .rank(&mut BufReader::new(Box::new(stream)))
+                .await
+                .map_err(|it| it.to_string());
+        }
+        let (mut wire, session) = match self.wires[2 * me].take() {
+            Some(kept) => kept,
+            None => self.open(me, deadline).await?,
+        };
+        let rank = plan.dialect.rank(&mut wire).await.map_err(|error| error.to_string())?;
+        self.wires[2 * me] = Some((wire, session));
+        Ok(rank)
+    }
+
+    async fn perform(&mut self, me: usize, op: &Op, deadline: Instant) -> Outcome {
         let plan = Arc::clone(&self.plan);
         let request = plan.interface.request(op).filter(|request| plan.dialect.has(request));
         let Some(request) = request else {
             return Outcome::Fail("the system is not asked for this".into());
         };
-        let deadline = Instant::now() + self.options.op_timeout;
         let at = 2 * me + usize::from(plan.dialect.looks_apart() && request.only_looks());
         let (mut wire, mut session) = match self.wires[at].take_if(|(wire, _)| is_quiet(wire)) {
             Some(kept) => kept,

@@ -9,6 +9,7 @@
 //! (zxid) that it has seen, so this one remembers it. The libraries that there are connect again by
 //! themselves, so this one speaks the few words that it needs.
 
+use super::encoding::{self, Encoding};
 use super::wire::{self, Dialect, NoReply, Wire};
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, database_interface};
 use crate::client::AnyClient;
@@ -74,7 +75,15 @@ impl ClientDriver for Driver {
     }
 
     fn keys(&self) -> &'static [Key] {
-        const { &[Key::new::<String>("zookeeper"), Key::new::<bool>("sync")] }
+        const {
+            &[
+                Key::new::<String>("zookeeper"),
+                Key::new::<bool>("sync"),
+                encoding::KEY_PREFIX,
+                encoding::VALUES,
+                encoding::VALUE_SIZE,
+            ]
+        }
     }
 
     fn check_address(&self, template: &str) -> std::result::Result<(), ConfigError> {
@@ -87,6 +96,10 @@ impl ClientDriver for Driver {
         _: &ClientConfig,
     ) -> std::result::Result<Interface, ConfigError> {
         database_interface(system, &[Interface::Kv])
+    }
+
+    fn finds_leader(&self, _: &ClientConfig) -> bool {
+        true
     }
 
     fn default_port(&self, _: &Start, _: &ClientConfig) -> Option<u16> {
@@ -107,7 +120,8 @@ impl ClientDriver for Driver {
         connection: &Connection<'_>,
     ) -> std::result::Result<Vec<AnyClient>, ConfigError> {
         let address = connection.client.get(self.name()).unwrap_or_default();
-        Ok(wire::clients(ZooKeeper { address, syncs: syncs(connection.client) }, None, connection))
+        let (syncs, encoding) = (syncs(connection.client), Encoding::of(connection.client));
+        Ok(wire::clients(ZooKeeper { address, syncs, encoding }, None, connection))
     }
 }
 
@@ -122,6 +136,7 @@ struct ZooKeeper {
     address: String,
     /// Whether a server catches up before it is read.
     syncs: bool,
+    encoding: Encoding,
 }
 
 /// A request in the making. Numbers begin with their highest byte.
@@ -208,14 +223,14 @@ impl Conversation<'_> {
         self.ask(GET, path, watches_not).await
     }
 
-    async fn set(&mut self, path: &str, value: i64, version: i32) -> Result<Answered> {
-        let data = Packet::default().bytes(value.to_string().as_bytes());
+    async fn set(&mut self, path: &str, value: &str, version: i32) -> Result<Answered> {
+        let data = Packet::default().bytes(value.as_bytes());
         self.ask(SET, path, data.int(version)).await
     }
 
-    async fn create(&mut self, path: &str, value: i64) -> Result<Answered> {
+    async fn create(&mut self, path: &str, value: &str) -> Result<Answered> {
         const ALL_RIGHTS: i32 = 31;
-        let data = Packet::default().bytes(value.to_string().as_bytes());
+        let data = Packet::default().bytes(value.as_bytes());
         let everybody = data.int(1).int(ALL_RIGHTS).bytes(b"world").bytes(b"anyone");
         self.ask(CREATE, path, everybody.int(0)).await
     }
@@ -239,10 +254,11 @@ impl Conversation<'_> {
 }
 
 /// What a node holds, and its version.
-fn node(answer: &[u8]) -> Result<(i64, i32)> {
+fn node(answer: &[u8], encoding: &Encoding) -> Result<(i64, i32)> {
     let length = usize::try_from(int(answer, 0)?).unwrap_or(0);
     let data = answer.get(4..4 + length).ok_or_else(|| malformed(answer))?;
     let text = String::from_utf8_lossy(data);
+    let text = encoding.decode(&text);
     // A server returns the bytes that were written, so `+7` and `007` are not 7.
     let value = text.parse().ok().filter(|value: &i64| value.to_string() == text);
     let value = value.ok_or_else(|| NoReply::Unreadable(text.into_owned()))?;
@@ -266,11 +282,13 @@ impl ZooKeeper {
     fn check(template: &str) -> std::result::Result<(), String> {
         let anywhere = SocketAddr::from(([127, 0, 0, 1], PORT));
         let (address, syncs) = (template.to_owned(), false);
-        Self { address, syncs }.address(0, &[anywhere]).map(drop)
+        Self { address, syncs, encoding: Encoding::default() }.address(0, &[anywhere]).map(drop)
     }
 
     async fn carry_out(&self, server: &mut Conversation<'_>, request: KvRequest) -> Result<Reply> {
-        let path = |key: i64| format!("/tribunal-{key}");
+        let path = |key: i64| {
+            format!("/{}{key}", self.encoding.prefix("tribunal-").trim_start_matches('/'))
+        };
         match request {
             KvRequest::Read { key } => {
                 if self.syncs {
@@ -281,19 +299,19 @@ impl ZooKeeper {
                     return Ok(Reply::Refused("the server is behind this client".into()));
                 }
                 match server.get(&path(key)).await? {
-                    Ok(found) => Ok(Reply::Value(Value::Int(node(&found)?.0))),
+                    Ok(found) => Ok(Reply::Value(Value::Int(node(&found, &self.encoding)?.0))),
                     Err(NO_NODE) => Ok(Reply::Value(Value::Nil)),
                     Err(code) => classify(code),
                 }
             }
             KvRequest::Write { key, value } => loop {
                 // Somebody else may make the node in between.
-                match server.set(&path(key), value, ANY_VERSION).await? {
+                match server.set(&path(key), &self.encoding.value(value), ANY_VERSION).await? {
                     Ok(_) => return Ok(Reply::Done),
                     Err(NO_NODE) => {}
                     Err(code) => return classify(code),
                 }
-                match server.create(&path(key), value).await? {
+                match server.create(&path(key), &self.encoding.value(value)).await? {
                     Ok(_) => return Ok(Reply::Done),
                     Err(NODE_EXISTS) => {}
                     Err(code) => return classify(code),
@@ -301,14 +319,14 @@ impl ZooKeeper {
             },
             KvRequest::Cas { key, from, to } => {
                 let (value, version) = match server.get(&path(key)).await? {
-                    Ok(found) => node(&found)?,
+                    Ok(found) => node(&found, &self.encoding)?,
                     Err(code) => return classify(code),
                 };
                 if value != from {
                     return Ok(Reply::Refused("mismatch".into()));
                 }
                 server
-                    .set(&path(key), to, version)
+                    .set(&path(key), &self.encoding.value(to), version)
                     .await?
                     .map_or_else(classify, |_| Ok(Reply::Done))
             }
@@ -321,7 +339,7 @@ impl Dialect for ZooKeeper {
     type Session = Zxid;
 
     fn address(&self, me: usize, nodes: &[SocketAddr]) -> std::result::Result<SocketAddr, String> {
-        let filled = Seat { me, nodes, data: "" }.fill(&self.address).map_err(|e| e.to_string())?;
+        let filled = Seat::new(me, nodes).fill(&self.address).map_err(|e| e.to_string())?;
         let whole = if filled.contains(':') { filled } else { format!("{filled}:{PORT}") };
         let address = whole.parse::<SocketAddr>().ok().filter(|at| at.ip() == nodes[me].ip());
         address.ok_or_else(|| {
@@ -332,6 +350,23 @@ impl Dialect for ZooKeeper {
 
     fn has(&self, request: &Request) -> bool {
         matches!(request, Request::Kv(_))
+    }
+
+    fn ranks_without_session(&self) -> bool {
+        true
+    }
+
+    /// `srvr` is the one four-letter command that servers allow by default. The epoch is the upper
+    /// half of a zxid.
+    async fn rank(&self, wire: &mut Wire) -> Result<Option<i64>> {
+        wire.get_mut().write_all(b"srvr").await?;
+        let mut answer = Vec::new();
+        wire.take(4096).read_to_end(&mut answer).await?;
+        let text = String::from_utf8_lossy(&answer);
+        let field = |name: &str| text.lines().find_map(|line| line.strip_prefix(name));
+        let zxid = field("Zxid: 0x").and_then(|zxid| i64::from_str_radix(zxid, 16).ok());
+        Ok(matches!(field("Mode: "), Some("leader" | "standalone"))
+            .then(|| zxid.unwrap_or(0) >> 32))
     }
 
     /// A new session takes a leader, and looks take none.
@@ -379,6 +414,7 @@ impl Dialect for ZooKeeper {
 #[cfg(test)]
 mod tests {
     use super::{Conversation, KvRequest, NoReply, Packet, Reply, Value, ZooKeeper, Zxid, node};
+    use crate::external::clients::Encoding;
     use tokio::io::{AsyncWriteExt, BufReader};
 
     /// Performs a request, after the client has seen zxid 20 elsewhere, against a server whose
@@ -395,7 +431,9 @@ mod tests {
             server.shutdown().await.unwrap();
             let wire = &mut BufReader::new(Box::new(client) as _);
             let mut server = Conversation { wire, seen: &mut Zxid(20), applied: &mut Zxid(3) };
-            ZooKeeper { address: String::new(), syncs: false }.carry_out(&mut server, request).await
+            ZooKeeper { address: String::new(), syncs: false, encoding: Encoding::default() }
+                .carry_out(&mut server, request)
+                .await
         })
     }
 
@@ -434,6 +472,7 @@ mod tests {
 
     #[test]
     fn a_node_is_read_with_its_version_or_not_at_all() {
+        let node = |bytes: &[u8]| node(bytes, &Encoding::default());
         let stat = Packet::default().bytes(b"-42").long(1).long(1).long(0).long(0).int(7).int(0);
         assert_eq!(node(&stat.0).unwrap(), (-42, 7));
         for length in 0..stat.0.len() - 4 {

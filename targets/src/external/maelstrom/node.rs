@@ -6,7 +6,8 @@
 use super::names::Names;
 use super::{LINE_BYTES_MAX, SERVICES, services};
 use crate::external::description::Start;
-use crate::external::launch::{command, data_folder};
+use crate::external::launch::{Templates, command, data_folder, write_files};
+use crate::external::roles::Role;
 use crate::external::seat::Seat;
 use crate::external::workload::Workload;
 use crate::node::{NodeConfig, NodeError, Status};
@@ -84,7 +85,7 @@ pub(in crate::external) fn become_node(
     file: &Path,
     node: &NodeConfig,
     system: &Start,
-    folder: &Path,
+    files: (&Path, &Templates),
 ) -> NodeError {
     let refuse = |reason: String| NodeError::Config { path: file.to_owned(), reason };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -92,17 +93,22 @@ pub(in crate::external) fn become_node(
         Ok(runtime) => runtime,
         Err(error) => return NodeError::Runtime(error),
     };
-    let served = runtime.block_on(LocalSet::new().run_until(serve(node, system, folder)));
+    let served = runtime.block_on(LocalSet::new().run_until(serve(node, system, files)));
     refuse(served.err().unwrap_or_else(|| "its program has ended".to_owned()))
 }
 
-async fn serve(node: &NodeConfig, system: &Start, folder: &Path) -> Result<(), String> {
+async fn serve(
+    node: &NodeConfig,
+    system: &Start,
+    (folder, templates): (&Path, &Templates),
+) -> Result<(), String> {
     let me = usize::from(node.me.0);
     let listener = TcpListener::bind(node.nodes[me]).await;
     let listener = listener.map_err(|error| format!("{}: {error}", node.nodes[me]))?;
     let data = data_folder(node)?;
-    let seat = Seat { me, nodes: &node.nodes, data: &data };
-    let mut command = Command::from(command(system, folder, seat)?);
+    let seat = Seat { data: &data, ..Seat::new(me, &node.nodes) };
+    write_files(templates, seat)?;
+    let mut command = Command::from(command(system, &Role::default(), folder, seat)?);
     // What the program keeps is kept where the node's disk is.
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
     let mut program = command.spawn().map_err(|error| format!("its program: {error}"))?;

@@ -49,6 +49,8 @@ pub(crate) struct BridgeError {
 pub(crate) struct Bridge {
     engine: Engine,
     services: &'static Services,
+    /// By node, where they differ from the port of `services`.
+    ready_ports: Vec<u16>,
     directory: Directory,
     /// Containers to which something has happened, and the network if somebody has joined it.
     events: Receiver<String>,
@@ -67,7 +69,10 @@ pub(crate) struct Joined {
 
 impl Bridge {
     /// Joins the network of these services. Where they are is learned when they are started.
-    pub(crate) fn join(services: &'static Services) -> Result<Joined, ClusterError> {
+    pub(crate) fn join(
+        services: &'static Services,
+        ready_ports: Vec<u16>,
+    ) -> Result<Joined, ClusterError> {
         let engine = Engine::find().map_err(ClusterError::environment)?;
         let refused =
             |why| ClusterError::environment(BridgeError { bridge: services.bridge.clone(), why });
@@ -75,7 +80,7 @@ impl Bridge {
         let events = listen(&engine, services).map_err(ClusterError::environment)?;
         let taps = Taps::open(&services.bridge, services.subnet, endpoints).map_err(refused)?;
         let directory = Directory { endpoints: vec![None; endpoints], others: Vec::new() };
-        let mut bridge = Self { engine, services, directory, events };
+        let mut bridge = Self { engine, services, ready_ports, directory, events };
         let (address, pid) =
             bridge.whereabouts(&services.clients).map_err(ClusterError::environment)?;
         *bridge.directory.endpoints.last_mut().expect("the clients are one") = Some(address);
@@ -93,8 +98,9 @@ impl Bridge {
         node: NodeId,
         serves: impl FnOnce() + Send + 'static,
     ) -> Result<(Socket, u16), String> {
-        let port = self.services.port.unwrap_or(NODE_PORT);
         let position = usize::from(node.0);
+        let port =
+            self.ready_ports.get(position).copied().or(self.services.port).unwrap_or(NODE_PORT);
         let container = &self.services.nodes[position];
         let (address, pid) = self.whereabouts(container).map_err(|error| error.to_string())?;
         self.directory.endpoints[position] = Some(address);

@@ -131,14 +131,15 @@ impl NodeDisk {
 
     /// Mounts the disk over this folder in the mounts of a process, as its container has them. It
     /// goes with them.
-    pub(crate) fn mount_in(&mut self, process: i32, folder: &'static str) -> io::Result<()> {
+    pub(crate) fn mount_in(&mut self, process: i32, folder: &str) -> io::Result<()> {
         self.is_stale = false;
+        let folder = folder.to_owned();
         let mounted = std::thread::spawn(move || {
             let (device, mounts) = (device()?, File::open(format!("/proc/{process}/ns/mnt"))?);
             // A thread has to have a root of its own to go there.
             unshare(CloneFlags::CLONE_FS)?;
             setns(mounts, CloneFlags::CLONE_NEWNS)?;
-            mount_over(device, Path::new(folder))
+            mount_over(device, Path::new(&folder))
         });
         let device = mounted.join().map_err(|_| io::Error::other("a thread has died"))??;
         self.serve(device)

@@ -113,6 +113,10 @@ pub(super) async fn send(
 }
 
 impl Response {
+    pub(super) fn header(&self, name: &str) -> Option<String> {
+        Some(self.headers.get(name)?.to_str().ok()?.to_owned())
+    }
+
     /// Whether the body may be the beginning of a longer one, given the server's death.
     pub(super) fn may_be_truncated(&self) -> bool {
         let json = || serde_json::from_slice::<serde::de::IgnoredAny>(&self.body);

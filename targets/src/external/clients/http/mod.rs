@@ -17,15 +17,17 @@ pub(in crate::external) use headers::{StorableHeaders, storable_headers};
 pub(in crate::external) use readiness::HttpProbe;
 
 use super::address::NodeUrl;
+use super::encoding::{self, Encoding};
+use super::request::Operation;
 use super::serves::by_operations;
 use super::tls::Tls;
-use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, check_tls_keys};
+use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, LEADER, check_tls_keys};
 use crate::address_book::AddressBook;
 use crate::client::{AnyClient, Client};
-use crate::external::answer::{Heard, Meaning, Table, oversized, silence};
-use crate::external::description::{REQUEST_PLACES, Request, Start, without_password};
+use crate::external::answer::{Heard, Meaning, Table, extract, oversized, silence};
+use crate::external::description::{Start, without_password};
 use crate::external::seat::Seat;
-use crate::external::template;
+use crate::external::{exact_json, template};
 use crate::interfaces::Interface;
 use crate::links::NodeId;
 use crate::remote_client::ClientOptions;
@@ -37,6 +39,8 @@ use checkers::history::{Datum, Op, Outcome};
 use checkers::integrity::is_unreadable;
 use exchange::{BodyEnd, Failed, Response, Sender, Target};
 use hyper::header::HeaderMap;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -52,7 +56,16 @@ const KEYS: &[Key] = &[
     Key::new::<String>("server-name").tolerated(),
     Key::new::<String>("certificate").tolerated(),
     Key::new::<String>("key").tolerated(),
+    encoding::KEY_PREFIX,
+    encoding::VALUES,
+    encoding::VALUE_SIZE,
 ];
+
+/// The longest version that is sent back.
+const VERSION_BYTES_MAX: usize = 1024;
+
+/// The read of etcd's gateway, by which etcd is known however its table was written.
+pub(super) const ETCD_READ: &str = "POST /v3/kv/range";
 
 pub(super) const DRIVER: Driver = Driver;
 
@@ -88,6 +101,10 @@ impl ClientDriver for Driver {
         client.request(function).is_some()
     }
 
+    fn finds_leader(&self, client: &ClientConfig) -> bool {
+        client.request("read").is_some_and(|read| read.send == ETCD_READ)
+    }
+
     fn default_port(&self, _: &Start, client: &ClientConfig) -> Option<u16> {
         Some(if is_encrypted(client) { 443 } else { 80 })
     }
@@ -110,8 +127,8 @@ fn tls_of(folder: &Path, client: &ClientConfig) -> Result<Option<Tls>, ConfigErr
 #[derive(Debug)]
 struct Plan {
     interface: Interface,
-    client: ClientConfig,
-    tables: Vec<(&'static str, Table)>,
+    tables: Vec<(&'static str, Table, Operation)>,
+    encoding: Encoding,
     headers: HeaderMap,
     /// Where the nodes are; only the port at which each is asked stands below.
     book: AddressBook,
@@ -126,25 +143,62 @@ struct Plan {
 impl Plan {
     fn new(connection: &Connection<'_>) -> Result<Self, ConfigError> {
         let Connection { folder, client, interface, book, tap, .. } = *connection;
-        let tables = client.requests().map(|(f, request)| Ok((f, Table::new(request)?)));
+        let tables = client
+            .operations()
+            .iter()
+            .map(|(f, it)| Ok((*f, Table::new(&it.request)?, it.clone())));
         let tables = tables.collect::<Result<_, String>>()?;
         let headers = headers::resolve(client)?;
         let base = client.get::<String>("http").ok_or("[client] has no http")?;
         let addresses = book.all();
-        let node = |me| address(&base, Seat { me, nodes: &addresses, data: "" });
+        let node = |me| address(&base, Seat::new(me, &addresses));
         let nodes = (0..addresses.len()).map(node).collect::<Result<_, _>>()?;
         let (book, tls) = (book.clone(), tls_of(folder, client)?);
-        let (client, tap) = (client.clone(), tap.cloned());
-        Ok(Self { interface, client, tables, headers, book, nodes, tls, tap })
+        let (encoding, tap) = (Encoding::of(client), tap.cloned());
+        Ok(Self { interface, tables, encoding, headers, book, nodes, tls, tap })
     }
 
-    /// The path below a node's prefix, and the body.
-    fn fill(request: &Request, op: &Op) -> Option<(String, Bytes)> {
-        let fill = |text: &str| {
-            template::fill(text, REQUEST_PLACES, &|name, argument| place(op, name, argument)).ok()
+    fn table(&self, f: &str) -> Option<(&Table, &Operation)> {
+        self.tables
+            .iter()
+            .find(|table| table.0 == f)
+            .map(|(_, table, operation)| (table, operation))
+    }
+
+    /// The request for an operation. The version comes from the system, so it is escaped.
+    fn fill<'a>(&self, operation: &'a Operation, op: &Op, version: &str) -> Option<Message<'a>> {
+        let fill = |text: &str, version: &str| self.fill_text(text, op, version);
+        let (method, path) = operation.request.parts().ok()?;
+        let quoted = serde_json::Value::from(version).to_string();
+        let body = fill(
+            operation.request.body.as_deref().unwrap_or_default(),
+            &quoted[1..quoted.len() - 1],
+        )?;
+        let path = fill(path, &utf8_percent_encode(version, NON_ALPHANUMERIC).to_string())?;
+        let header = |(name, value): (&String, &String)| {
+            Some((name.parse().ok()?, fill(value, version)?.parse().ok()?))
         };
-        let body = fill(request.body.as_deref().unwrap_or_default())?;
-        Some((fill(request.parts().ok()?.1)?, body.into()))
+        let headers = operation.headers.iter().map(header).collect::<Option<_>>()?;
+        Some(Message { method, path, headers, body: body.into() })
+    }
+
+    fn fill_text(&self, text: &str, op: &Op, version: &str) -> Option<String> {
+        let plain = |json: &serde_json::Value| {
+            json.as_str().map_or_else(|| json.to_string(), str::to_owned)
+        };
+        let place = |name: &str, argument: Option<&str>| match (name, &op.value) {
+            ("key", _) => op.key.map(|key| format!("{}{key}", self.encoding.prefix(""))),
+            ("value", value) => {
+                let value = self.encoding.argument(op.f, value.to_json());
+                value.pointer(argument.unwrap_or_default()).map(plain)
+            }
+            ("from", Datum::Pair(from, _)) => Some(self.encoding.value(*from)),
+            ("to", Datum::Pair(_, to)) => Some(self.encoding.value(*to)),
+            ("version", _) => Some(version.to_owned()),
+            ("encode", _) => Some(BASE64.encode(self.fill_text(argument?, op, version)?)),
+            _ => headers::environment(name, argument),
+        };
+        template::fill(text, &[], &place).ok()
     }
 
     /// The node and path that a response redirects to, if it does.
@@ -179,6 +233,15 @@ fn address(base: &str, seat: Seat<'_>) -> Result<(u16, String), ConfigError> {
     Ok((url.socket(80).port(), url.url.path().trim_end_matches('/').to_owned()))
 }
 
+/// A request, with its path below a node's prefix.
+struct Message<'a> {
+    method: &'a str,
+    path: String,
+    /// Beside those of every request.
+    headers: HeaderMap,
+    body: Bytes,
+}
+
 /// A client that asks one thing at a time.
 #[derive(Debug)]
 pub struct HttpClient {
@@ -196,14 +259,14 @@ impl HttpClient {
     /// Sends a request and reads the whole answer.
     async fn exchange(
         &mut self,
-        method: &str,
+        Message { method, headers, body, .. }: &Message<'_>,
         Target { node, path }: &Target,
-        body: &Bytes,
         deadline: Instant,
     ) -> Result<Response, Failed> {
         let mut connection = self.connected(*node, deadline).await?;
         let to = (self.plan.address(*node), path.as_str());
-        let request = exchange::request(method, to, &self.plan.headers, body.clone())?;
+        let mut request = exchange::request(method, to, &self.plan.headers, body.clone())?;
+        request.headers_mut().extend(headers.clone());
         // A connection on which an answer is still to come is dropped here.
         let response = timeout_at(deadline, exchange::send(&mut connection, request)).await;
         let response = response.map_err(|_| Failed::Open("timeout"))??;
@@ -246,7 +309,9 @@ impl Plan {
                 _ => silence(self.interface, op, "the response is too long".to_owned()),
             };
         }
-        let outcome = table.outcome(self.interface, op, heard);
+        let decode = |text: String| self.encoding.decode(&text).into_owned();
+        let outcome =
+            table.outcome_with(self.interface, op, heard, &|name| response.header(name), &decode);
         // Without a declared length, only the server's survival shows that the body is complete.
         if matches!(&outcome, Outcome::Fail(error) | Outcome::Info(error) if is_unreadable(error))
             && response.may_be_truncated()
@@ -260,46 +325,103 @@ impl Plan {
 
 impl Client for HttpClient {
     async fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
-        let plan = Arc::clone(&self.plan);
-        let table = plan.tables.iter().find(|(f, _)| *f == op.f);
-        let Some(((_, table), request)) = table.zip(plan.client.request(op.f)) else {
-            return Outcome::Fail("the system is not asked for this".into());
-        };
-        let (Ok((method, _)), Some((path, body))) = (request.parts(), Plan::fill(request, op))
-        else {
-            return Outcome::Fail("the operation makes no request".into());
-        };
-        let deadline = Instant::now() + self.options.op_timeout;
-        let node = usize::from(node.0);
-        let mut target = Target { node, path: format!("{}{path}", plan.nodes[node].1) };
-        for _ in 0..=self.options.redirects_max {
-            let response = match self.exchange(method, &target, &body, deadline).await {
-                Ok(response) => response,
-                Err(Failed::NotSent(why)) => return Outcome::Fail(why.into()),
-                Err(Failed::Open(why)) => return silence(plan.interface, op, why.to_owned()),
-            };
-            let Some(next) = plan.redirect(&target, &response) else {
-                let address = plan.address(target.node);
-                return plan.outcome((table, op), &response, address, self.options).await;
-            };
-            target = next;
+        let (node, deadline) = (usize::from(node.0), Instant::now() + self.options.op_timeout);
+        if op.f == LEADER {
+            return self.etcd_status(node, deadline).await;
         }
-        Outcome::Fail("too many redirects".into())
+        let mut version = String::new();
+        if self.plan.table(op.f).is_some_and(|(_, operation)| operation.needs_version()) {
+            match self.read_version(node, op, deadline).await {
+                Ok(read) => version = read,
+                Err(why) => return Outcome::Fail(why),
+            }
+        }
+        self.perform(node, op, &version, deadline).await.0
     }
 }
 
-/// What a place of a request stands for.
-fn place(op: &Op, name: &str, argument: Option<&str>) -> Option<String> {
-    match (name, &op.value) {
-        ("key", _) => op.key.map(|key| key.to_string()),
-        ("value", value) => Some(value.to_json().to_string()),
-        ("from", Datum::Pair(from, _)) => Some(from.to_string()),
-        ("to", Datum::Pair(_, to)) => Some(to.to_string()),
-        ("encode", _) => {
-            let fill = |name: &str, argument: Option<&str>| place(op, name, argument);
-            Some(BASE64.encode(template::fill(argument?, REQUEST_PLACES, &fill).ok()?))
+impl HttpClient {
+    async fn perform(
+        &mut self,
+        node: usize,
+        op: &Op,
+        version: &str,
+        deadline: Instant,
+    ) -> (Outcome, Option<Response>) {
+        let plan = Arc::clone(&self.plan);
+        let Some((table, operation)) = plan.table(op.f) else {
+            return (Outcome::Fail("the system is not asked for this".into()), None);
+        };
+        let Some(message) = plan.fill(operation, op, version) else {
+            return (Outcome::Fail("the operation makes no request".into()), None);
+        };
+        let mut target = Target { node, path: format!("{}{}", plan.nodes[node].1, message.path) };
+        for _ in 0..=self.options.redirects_max {
+            let response = match self.exchange(&message, &target, deadline).await {
+                Ok(response) => response,
+                Err(Failed::NotSent(why)) => return (Outcome::Fail(why.into()), None),
+                Err(Failed::Open(why)) => {
+                    return (silence(plan.interface, op, why.to_owned()), None);
+                }
+            };
+            let Some(next) = plan.redirect(&target, &response) else {
+                let address = plan.address(target.node);
+                return (
+                    plan.outcome((table, op), &response, address, self.options).await,
+                    Some(response),
+                );
+            };
+            target = next;
         }
-        _ => headers::environment(name, argument),
+        (Outcome::Fail("too many redirects".into()), None)
+    }
+
+    /// The first step of a conditional write. Nothing has been changed if it fails.
+    async fn read_version(
+        &mut self,
+        node: usize,
+        op: &Op,
+        deadline: Instant,
+    ) -> Result<String, Cow<'static, str>> {
+        let read = Op { f: "read", key: op.key, value: Datum::Nil };
+        let (found, response) = match self.perform(node, &read, "", deadline).await {
+            (Outcome::Ok(found), response) => (found, response),
+            (Outcome::Fail(why) | Outcome::Info(why), _) => return Err(why),
+        };
+        if matches!(op.value, Datum::Pair(from, _) if op.f == "cas" && found != Datum::Int(from)) {
+            return Err("mismatch".into());
+        }
+        let version = || {
+            let (response, wanted) = (response?, self.plan.table("read")?.1.version.as_ref()?);
+            let text = String::from_utf8_lossy(&response.body);
+            let json = exact_json::parse(&text).ok();
+            extract(wanted, &read, (&text, json.as_ref()), &|name| response.header(name))
+        };
+        let version = version().filter(|version| version.len() <= VERSION_BYTES_MAX);
+        version.ok_or("the response to the read has no version".into())
+    }
+
+    /// Whether an etcd member leads, with its term as the rank.
+    async fn etcd_status(&mut self, node: usize, deadline: Instant) -> Outcome {
+        let path = format!("{}/v3/maintenance/status", self.plan.nodes[node].1);
+        let message = Message {
+            method: "POST",
+            path: path.clone(),
+            headers: HeaderMap::new(),
+            body: "{}".into(),
+        };
+        let response = self.exchange(&message, &Target { node, path }, deadline).await.ok();
+        let status =
+            response.and_then(|it| serde_json::from_slice::<serde_json::Value>(&it.body).ok());
+        let status = status.unwrap_or_default();
+        let term = status["raftTerm"].as_str().and_then(|term| term.parse().ok());
+        match term {
+            Some(term) if status["leader"] == status["header"]["member_id"] => {
+                Outcome::Ok(Datum::Int(term))
+            }
+            Some(_) => Outcome::Ok(Datum::Nil),
+            None => Outcome::Fail("no status".into()),
+        }
     }
 }
 

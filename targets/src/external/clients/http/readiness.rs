@@ -2,7 +2,7 @@
 
 use super::super::tls::Tls;
 use super::super::{ClientConfig, ConfigError};
-use super::exchange::{self, Target};
+use super::exchange::{self, Response, Target};
 use super::headers::{StorableHeaders, resolve_one};
 use super::tls_of;
 use bytes::Bytes;
@@ -47,28 +47,45 @@ impl HttpProbe {
         path: &str,
         patience: Duration,
     ) -> bool {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let Ok(runtime) = runtime else { return false };
-        let status = runtime.block_on(async {
-            let deadline = Instant::now() + patience;
-            timeout_at(deadline, self.status(address, path, deadline)).await.ok().flatten()
-        });
+        let status = self.fetch("GET", address, path, patience).map(|(status, _)| status);
         let accepted = if self.lacks_header { 200..500 } else { 200..300 };
         status.is_some_and(|status| accepted.contains(&status))
     }
 
-    async fn status(&self, address: SocketAddr, path: &str, deadline: Instant) -> Option<u16> {
+    /// The status and the body of the response, if one comes in time.
+    pub(in crate::external) fn fetch(
+        &self,
+        method: &str,
+        address: SocketAddr,
+        path: &str,
+        patience: Duration,
+    ) -> Option<(u16, Vec<u8>)> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+        let response = runtime.block_on(async {
+            let deadline = Instant::now() + patience;
+            timeout_at(deadline, self.send(method, address, path, deadline)).await.ok().flatten()
+        })?;
+        Some((response.status, response.body))
+    }
+
+    async fn send(
+        &self,
+        method: &str,
+        address: SocketAddr,
+        path: &str,
+        deadline: Instant,
+    ) -> Option<Response> {
         let mut target = Target { node: 0, path: path.to_owned() };
         for _ in 0..=REDIRECTS_MAX {
             let mut sender = exchange::open(address, self.tls.as_ref(), deadline).await.ok()?;
             let request =
-                exchange::request("GET", (address, &target.path), &self.headers, Bytes::new());
+                exchange::request(method, (address, &target.path), &self.headers, Bytes::new());
             let response = exchange::send(&mut sender, request.ok()?).await.ok()?;
             // Another node's answer says nothing about this one.
             let next = response.redirect(&target, &[address], self.tls.is_some(), &self.headers);
-            match next.filter(|_| REDIRECTS.contains(&response.status)) {
+            match next.filter(|_| method == "GET" && REDIRECTS.contains(&response.status)) {
                 Some(next) => target = next,
-                None => return Some(response.status),
+                None => return Some(response),
             }
         }
         None

@@ -76,7 +76,7 @@ impl Address {
 
     /// Where this node is asked.
     pub(super) fn of(template: &str, me: usize, nodes: &[SocketAddr]) -> Result<Self, String> {
-        Self::read(template, NodeUrl::of(template, SCHEMES, Seat { me, nodes, data: "" }))
+        Self::read(template, NodeUrl::of(template, SCHEMES, Seat::new(me, nodes)))
     }
 
     fn read(template: &str, url: Result<NodeUrl, AddressError>) -> Result<Self, String> {

@@ -6,7 +6,7 @@
 
 use super::super::tls::Tls;
 use super::super::transport::connect;
-use super::super::{ConfigError, Connection};
+use super::super::{ConfigError, Connection, LEADER};
 use super::address::{Address, SslMode};
 use super::errors::Refusal;
 use super::schema::NO_TABLE;
@@ -19,7 +19,7 @@ use crate::interfaces::{Answer, Interface, Request};
 use crate::links::NodeId;
 use crate::remote_client::ClientOptions;
 use crate::tap::Tap;
-use checkers::history::{Op, Outcome};
+use checkers::history::{Datum, Op, Outcome};
 use std::sync::Arc;
 use tokio::time::{Instant, timeout_at};
 
@@ -64,11 +64,14 @@ struct PostgresClient {
 
 impl Client for PostgresClient {
     async fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
+        if op.f == LEADER {
+            return self.rank(node).await.map_or_else(|why| Outcome::Fail(why.into()), Outcome::Ok);
+        }
         let Some(request) = self.plan.interface.request(op) else {
             return Outcome::Fail("the system is not asked for this".into());
         };
         let deadline = Instant::now() + self.options.op_timeout;
-        let session = match self.connected(node, deadline).await {
+        let session = match self.connected(node, deadline, true).await {
             Ok(session) => session,
             Err(why) => return Outcome::Fail(why.into()),
         };
@@ -76,7 +79,7 @@ impl Client for PostgresClient {
         let done = timeout_at(deadline, session.carry_out(&request, &mut progress)).await;
         let (answer, said) = match done {
             Ok(Ok(reply)) => {
-                let said = format!("{reply:?}");
+                let said = "committed".to_owned();
                 self.sessions[usize::from(node.0)] = Some(session);
                 (request.answer(op, reply), said)
             }
@@ -119,8 +122,22 @@ fn outcome(request: &Request, progress: Progress, refusal: &Refusal) -> Outcome 
 }
 
 impl PostgresClient {
+    async fn rank(&mut self, node: NodeId) -> Result<Datum, String> {
+        let deadline = Instant::now() + self.options.op_timeout;
+        let session = self.connected(node, deadline, false).await?;
+        let timeline = timeout_at(deadline, session.timeline()).await.map_err(|_| "timeout")?;
+        let timeline = timeline.map_err(|refusal| refusal.text().to_owned())?;
+        self.sessions[usize::from(node.0)] = Some(session);
+        Ok(timeline.map_or(Datum::Nil, Datum::Int))
+    }
+
     /// The session on a node, opened if need be. Whatever goes wrong here, nothing was asked yet.
-    async fn connected(&mut self, node: NodeId, deadline: Instant) -> Result<Session, String> {
+    async fn connected(
+        &mut self,
+        node: NodeId,
+        deadline: Instant,
+        needs_tables: bool,
+    ) -> Result<Session, String> {
         let kept = self.sessions[usize::from(node.0)].take();
         if let Some(session) = kept.filter(|session| !session.is_closed()) {
             return Ok(session);
@@ -131,7 +148,8 @@ impl PostgresClient {
         let stream = connect(address.socket, until).await?;
         let stream = timeout_at(deadline, negotiate(stream, address.socket.ip(), tls.as_ref()));
         let stream = stream.await.map_err(|_| "no login in time")??;
-        let opened = timeout_at(deadline, Session::open(stream, &address, *isolation)).await;
+        let opened =
+            timeout_at(deadline, Session::open(stream, &address, *isolation, needs_tables)).await;
         opened.map_err(|_| "no login in time".to_owned())?.map_err(|refusal| {
             if let Some(tap) = tap {
                 tap.note("login".to_owned(), refusal.text().to_owned());

@@ -71,6 +71,10 @@ impl ClientDriver for Driver {
         Some(PORT)
     }
 
+    fn finds_leader(&self, _: &ClientConfig) -> bool {
+        true
+    }
+
     fn is_ready(&self, stream: TcpStream) -> io::Result<bool> {
         readiness::lets_in(stream)
     }

@@ -73,6 +73,7 @@ impl Session {
         socket: Transport,
         address: &Address,
         isolation: Isolation,
+        needs_tables: bool,
     ) -> Result<Self, Refusal> {
         let (stream, ration) = Stream::new(socket);
         let (client, connection) = address.config.connect_raw(stream, NoTls).await?;
@@ -88,6 +89,9 @@ impl Session {
         };
         let begin = format!("BEGIN ISOLATION LEVEL {level}");
         let mut session = Self { client, ration, begin, connection };
+        if !needs_tables {
+            return Ok(session);
+        }
         for setting in PLANNER_SETTINGS {
             let tried = session.client.batch_execute(&format!("BEGIN; {setting}; ROLLBACK")).await;
             match tried {
@@ -104,6 +108,14 @@ impl Session {
 
     pub(super) fn is_closed(&self) -> bool {
         self.client.is_closed()
+    }
+
+    /// The timeline of a primary, which each promotion increases; nothing on a standby.
+    pub(super) async fn timeline(&self) -> Result<Option<i64>, Refusal> {
+        self.ration.renew();
+        let query = "SELECT CASE WHEN pg_is_in_recovery() THEN -1 ELSE \
+                     ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::bigint END";
+        Ok(Some(self.query(query).await?.integer()?).filter(|timeline| *timeline >= 0))
     }
 
     /// Ends a transaction that has failed.

@@ -12,6 +12,7 @@
 
 mod process;
 
+use super::encoding::{self, Encoding};
 use super::serves::by_operations;
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key};
 use crate::address_book::AddressBook;
@@ -19,6 +20,7 @@ use crate::client::{AnyClient, Client};
 use crate::environments::cluster::log;
 use crate::external::answer::{oversized, program_outcome, silence};
 use crate::external::description::{self, Start};
+use crate::external::exact_json;
 use crate::external::seat::Seat;
 use crate::interfaces::Interface;
 use crate::links::NodeId;
@@ -26,6 +28,7 @@ use crate::remote_client::ClientOptions;
 use crate::tap::Tap;
 use checkers::history::{Op, Outcome};
 use process::Process;
+use std::borrow::Cow;
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -37,6 +40,9 @@ const KEYS: &[Key] = &[
     Key::new::<Vec<String>>("functions").tolerated(),
     // Whether one process of the program serves all clients of a node.
     Key::new::<bool>("shared"),
+    encoding::KEY_PREFIX,
+    encoding::VALUES,
+    encoding::VALUE_SIZE,
 ];
 
 pub(super) const DRIVER: Driver = Driver;
@@ -81,6 +87,7 @@ impl ClientDriver for Driver {
         let Connection { folder, client, interface, book, options, log, tap, .. } = *connection;
         let plan = Arc::new(Plan {
             interface,
+            encoding: Encoding::of(client),
             words: words(client)?,
             folder: folder.to_owned(),
             book: book.clone(),
@@ -106,6 +113,7 @@ fn words(client: &ClientConfig) -> Result<Vec<String>, String> {
 #[derive(Debug)]
 struct Plan {
     interface: Interface,
+    encoding: Encoding,
     /// The program and its arguments, places not filled in.
     words: Vec<String>,
     /// The folder of the description.
@@ -145,7 +153,7 @@ impl Client for ProgramClient {
         let process = match self.process(usize::from(node.0)) {
             Ok(process) => process,
             Err(error) => {
-                return Outcome::Fail(format!("the client program cannot start: {error}").into());
+                return Outcome::Fail(format!("{}: {error}", super::PROGRAM_CANNOT_START).into());
             }
         };
         let shown = |line: &[u8], answer: &[u8]| {
@@ -154,9 +162,17 @@ impl Client for ProgramClient {
                 tap.note(text(line.trim_ascii_end()), text(answer));
             }
         };
-        match process.ask(op, self.options.op_timeout, shown).await {
+        match process.ask(op, &self.plan.encoding, self.options.op_timeout, shown).await {
             Ok(heard) if heard.is_oversized => oversized(interface, op, &heard.line),
-            Ok(heard) => program_outcome(interface, op, &heard.said, &heard.line),
+            Ok(heard) => match self.plan.encoding.decode(&heard.line) {
+                Cow::Owned(line) => program_outcome(
+                    interface,
+                    op,
+                    &exact_json::parse(&line).unwrap_or(heard.said),
+                    &line,
+                ),
+                Cow::Borrowed(line) => program_outcome(interface, op, &heard.said, line),
+            },
             Err(why) => silence(interface, op, why.to_owned()),
         }
     }
@@ -164,9 +180,8 @@ impl Client for ProgramClient {
 
 impl Plan {
     fn start(&self, node: usize) -> Result<Process, String> {
-        let seat = Seat { me: node, nodes: &self.book.all(), data: "" };
-        let fill = |word: &String| seat.fill(word).map_err(|error| error.to_string());
-        let words = self.words.iter().map(fill).collect::<Result<Vec<_>, _>>()?;
+        let words = Seat::new(node, &self.book.all()).fill_words(&self.words);
+        let words = words.map_err(|error| error.to_string())?;
         let (program, arguments) = words.split_first().ok_or("there is no program")?;
         let log = log::stdio(&self.log);
         let log = log.map_err(|error| format!("{}: {error}", self.log.display()))?;

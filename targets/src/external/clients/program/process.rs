@@ -8,6 +8,7 @@
 //!
 //! Lines that are written at the same time go out together, and answers come in any order.
 
+use super::super::encoding::Encoding;
 use crate::external::exact_json;
 use crate::vec_map::VecMap;
 use checkers::history::Op;
@@ -37,7 +38,7 @@ struct Request<'a> {
     id: u64,
     f: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
-    key: Option<i64>,
+    key: Option<Value>,
     value: Value,
 }
 
@@ -100,11 +101,13 @@ impl Process {
     pub(super) async fn ask(
         &self,
         op: &Op,
+        encoding: &Encoding,
         patience: Duration,
         shown: impl FnOnce(&[u8], &[u8]),
     ) -> Result<Heard, &'static str> {
         let (answer, answered) = oneshot::channel();
-        let value = op.value.to_json();
+        let (key, value) =
+            (op.key.map(|key| encoding.key_json(key)), encoding.argument(op.f, op.value.to_json()));
         let (id, line, answered_before) = {
             let mut state = self.talk.state();
             if let Some(why) = state.ended {
@@ -112,7 +115,7 @@ impl Process {
             }
             state.asked += 1;
             let id = state.asked;
-            let line = serde_json::to_vec(&Request { id, f: op.f, key: op.key, value });
+            let line = serde_json::to_vec(&Request { id, f: op.f, key, value });
             let mut line = line.expect("a request holds nothing but data");
             line.push(b'\n');
             state.to_send.extend_from_slice(&line);
@@ -233,7 +236,15 @@ mod tests {
             let (input, output) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
             let op = Op { f: "read", key: Some(1), value: Datum::Nil };
             let process = Process::new(child, input, output);
-            Ok(process.ask(&op, Duration::from_secs(60), |_, _| {}).await?.said)
+            Ok(process
+                .ask(
+                    &op,
+                    &crate::external::clients::Encoding::default(),
+                    Duration::from_secs(60),
+                    |_, _| {},
+                )
+                .await?
+                .said)
         })
     }
 

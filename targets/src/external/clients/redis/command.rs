@@ -10,6 +10,7 @@
 //! Only the errors in [`DEFINITE`] mean that a command was not executed: proxies and RedisRaft
 //! also report timeouts as errors. In a transaction, an error of one step leaves the others done.
 
+use super::super::encoding::Encoding;
 use super::super::wire::NoReply;
 use super::answer::Answer;
 use crate::interfaces::counter::CounterRequest;
@@ -53,24 +54,15 @@ fn command(name: &str, words: &[&dyn ToString]) -> Command {
     std::iter::once(name.to_owned()).chain(words).collect()
 }
 
-/// The string or the collection of a key.
-fn name(key: i64) -> String {
-    format!("tribunal:{key}")
-}
-
-/// The register of a key in transactions. A cluster executes a transaction only if its keys are in
-/// one slot, and the hash tag in braces puts them there.
-fn register(key: i64) -> String {
-    format!("{{tribunal}}:{key}")
-}
-
-/// The list of a key that may also be a register: Redis has one kind for each name.
-fn list(key: i64) -> String {
-    format!("{}:list", register(key))
-}
-
 /// The commands for a request, which are sent at once; none if a server is not asked for it.
-pub(super) fn commands(request: &Request) -> Vec<Command> {
+pub(super) fn commands(request: &Request, encoding: &Encoding) -> Vec<Command> {
+    let name = |key: i64| format!("{}{key}", encoding.prefix("tribunal:"));
+    // A cluster executes a transaction only if its keys are in one slot, and the hash tag in braces
+    // puts them there.
+    let register = |key: i64| format!("{}{{tribunal}}:{key}", encoding.prefix(""));
+    // Redis has one kind of value for each name.
+    let list = |key: i64| format!("{}:list", register(key));
+    let stored = |value: &i64| encoding.value(*value);
     let one = |verb: &str, key: i64, words: &[&dyn ToString]| {
         let name = name(key);
         let all: Vec<&dyn ToString> =
@@ -81,16 +73,16 @@ pub(super) fn commands(request: &Request) -> Vec<Command> {
         Request::Kv(KvRequest::Read { key }) | Request::Counter(CounterRequest::Read { key }) => {
             one("GET", *key, &[])
         }
-        Request::Kv(KvRequest::Write { key, value }) => one("SET", *key, &[value]),
+        Request::Kv(KvRequest::Write { key, value }) => one("SET", *key, &[&stored(value)]),
         Request::Kv(KvRequest::Cas { key, from, to }) => {
-            vec![command("EVAL", &[&CAS, &1, &name(*key), from, to])]
+            vec![command("EVAL", &[&CAS, &1, &name(*key), &stored(from), &stored(to)])]
         }
         Request::Counter(CounterRequest::Add { key, by }) => one("INCRBY", *key, &[by]),
         Request::Ids(IdsRequest) => one("INCR", 0, &[]),
-        Request::Set(SetRequest::Add { key, element }) => one("SADD", *key, &[element]),
+        Request::Set(SetRequest::Add { key, element }) => one("SADD", *key, &[&stored(element)]),
         Request::Set(SetRequest::Read { key }) => one("SMEMBERS", *key, &[]),
         Request::Queue(QueueRequest::Enqueue { key, value })
-        | Request::Log(LogRequest::Append { key, value }) => one("RPUSH", *key, &[value]),
+        | Request::Log(LogRequest::Append { key, value }) => one("RPUSH", *key, &[&stored(value)]),
         Request::Queue(QueueRequest::Dequeue { key }) => one("LPOP", *key, &[]),
         Request::Log(LogRequest::Poll { key, from }) => {
             one("LRANGE", *key, &[from, &(from + POLL_MAX as i64 - 1)])
@@ -257,7 +249,10 @@ mod tests {
     #[test]
     fn a_transaction_is_one_moment_or_nobody_knows() {
         let request = Request::Txn(TxnRequest(vec![Micro::Append(1, 7), Micro::Read(1)]));
-        let sent: Vec<String> = commands(&request).iter().map(|words| words.join(" ")).collect();
+        let sent: Vec<String> = commands(&request, &super::Encoding::default())
+            .iter()
+            .map(|words| words.join(" "))
+            .collect();
         assert_eq!(
             sent,
             [

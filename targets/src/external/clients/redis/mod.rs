@@ -2,14 +2,17 @@
 //!
 //! ```text
 //!   command   what a server is told, and what its answers mean      answer   reads them
+//!   replication   whether a server is a master
 //! ```
 //!
-//! Where a cluster says who would know (`MOVED`), nobody else is asked.
+//! A cluster's `MOVED` is followed only with `follow-moved`, and only to a node.
 
 mod answer;
 mod command;
+mod replication;
 
 use super::address::NodeUrl;
+use super::encoding::{self, Encoding};
 use super::tls::Tls;
 use super::wire::{self, Dialect, NoReply, Wire};
 use super::{
@@ -44,6 +47,10 @@ const INTERFACES: &[Interface] = &[
 
 const KEYS: &[Key] = &[
     Key::url("redis"),
+    Key::new::<bool>("follow-moved"),
+    encoding::KEY_PREFIX,
+    encoding::VALUES,
+    encoding::VALUE_SIZE,
     Key::new::<String>("ca").tolerated(),
     Key::new::<String>("server-name").tolerated(),
     Key::new::<String>("certificate").tolerated(),
@@ -79,6 +86,10 @@ impl ClientDriver for Driver {
         database_interface(system, INTERFACES)
     }
 
+    fn finds_leader(&self, _: &ClientConfig) -> bool {
+        true
+    }
+
     fn default_port(&self, _: &Start, _: &ClientConfig) -> Option<u16> {
         Some(PORT)
     }
@@ -87,7 +98,12 @@ impl ClientDriver for Driver {
         let address = connection.client.get(self.name()).unwrap_or_default();
         let Connection { folder, client, .. } = *connection;
         let tls = is_encrypted(client).then(|| Tls::new(folder, client)).transpose()?;
-        Ok(wire::clients(Redis(address), tls, connection))
+        let follows_moved = client.get("follow-moved").unwrap_or_default();
+        Ok(wire::clients(
+            Redis { address, follows_moved, encoding: Encoding::of(client) },
+            tls,
+            connection,
+        ))
     }
 }
 
@@ -95,9 +111,13 @@ fn is_encrypted(client: &ClientConfig) -> bool {
     client.get::<String>("redis").is_some_and(|address| address.starts_with("rediss://"))
 }
 
-/// Servers at `redis://user:password@{ip}:6379`, places not filled in.
 #[derive(Debug)]
-struct Redis(String);
+struct Redis {
+    /// `redis://user:password@{ip}:6379`, places not filled in.
+    address: String,
+    follows_moved: bool,
+    encoding: Encoding,
+}
 
 /// Where a node is asked, and who asks.
 #[derive(Debug, PartialEq, Eq)]
@@ -113,7 +133,7 @@ impl Address {
         // What is filled in may be a password, so the template is shown.
         let shown = without_password(template);
         let wrong = |what: &str| format!("redis = {shown:?}: {what}; write redis://{{ip}}:6379");
-        let url = NodeUrl::of(template, &["redis", "rediss"], Seat { me, nodes, data: "" });
+        let url = NodeUrl::of(template, &["redis", "rediss"], Seat::new(me, nodes));
         let url = url.map_err(|error| wrong(&error.to_string()))?;
         let login = match (url.user(), url.password()) {
             (Some(_), None) => return Err(wrong("a user without a password")),
@@ -144,11 +164,36 @@ impl Dialect for Redis {
     type Session = ();
 
     fn address(&self, me: usize, nodes: &[SocketAddr]) -> Result<SocketAddr, String> {
-        Ok(Address::of(&self.0, me, nodes)?.socket)
+        Ok(Address::of(&self.address, me, nodes)?.socket)
     }
 
     fn has(&self, request: &Request) -> bool {
-        !command::commands(request).is_empty()
+        !command::commands(request, &Encoding::default()).is_empty()
+    }
+
+    fn redirect(&self, error: &str, nodes: &[SocketAddr]) -> Option<usize> {
+        // `MOVED 3999 10.0.0.2:6379`
+        let target =
+            error.strip_prefix("MOVED ").filter(|_| self.follows_moved)?.split(' ').nth(1)?;
+        let is_it = |node: &usize| {
+            self.address(*node, nodes).is_ok_and(|address| {
+                let by_name = Seat::new(*node, nodes).fill(&format!("{{name}}:{}", address.port()));
+                target == address.to_string() || by_name.is_ok_and(|name| name == target)
+            })
+        };
+        (0..nodes.len()).find(is_it)
+    }
+
+    async fn rank(&self, wire: &mut Wire) -> Result<Option<i64>, NoReply> {
+        let mut texts = Vec::new();
+        for command in [["INFO", "replication"], ["CLUSTER", "INFO"]] {
+            texts.push(match exchange(wire, &[command.map(String::from).to_vec()]).await?.pop() {
+                Some(Answer::Text(text)) => text,
+                _ => String::new(),
+            });
+        }
+        replication::rank(&texts[0], &texts[1])
+            .ok_or_else(|| NoReply::Indefinite("INFO names no role".to_owned()))
     }
 
     async fn begin(
@@ -158,7 +203,7 @@ impl Dialect for Redis {
         me: usize,
         nodes: &[SocketAddr],
     ) -> Result<(), String> {
-        let Address { login, database, .. } = Address::of(&self.0, me, nodes)?;
+        let Address { login, database, .. } = Address::of(&self.address, me, nodes)?;
         let auth = (!login.is_empty()).then(|| [vec!["AUTH".to_owned()], login].concat());
         // Clusters and proxies reject SELECT, and a connection begins in database 0 anyway.
         let select = (database != 0).then(|| vec!["SELECT".to_owned(), database.to_string()]);
@@ -179,14 +224,29 @@ impl Dialect for Redis {
         request: &Request,
         tap: Option<&Tap>,
     ) -> Result<Reply, NoReply> {
-        let commands = command::commands(request);
-        let answers = exchange(wire, &commands).await?;
+        let commands = command::commands(request, &self.encoding);
+        let mut answers = exchange(wire, &commands).await?;
         if let Some(tap) = tap {
             let asked: Vec<String> = commands.iter().map(|words| words.join(" ")).collect();
             let heard: Vec<String> = answers.iter().map(Answer::to_string).collect();
             tap.note(asked.join("; "), heard.join("; "));
         }
+        for answer in &mut answers {
+            decode(answer, &self.encoding);
+        }
         command::reply(request, &answers)
+    }
+}
+
+fn decode(answer: &mut Answer, encoding: &Encoding) {
+    match answer {
+        Answer::Text(text) => {
+            if let std::borrow::Cow::Owned(decoded) = encoding.decode(text) {
+                *text = decoded;
+            }
+        }
+        Answer::List(answers) => answers.iter_mut().for_each(|answer| decode(answer, encoding)),
+        _ => {}
     }
 }
 

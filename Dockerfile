@@ -1,0 +1,18 @@
+# Tribunal with the Docker and Compose commands, for CI runners, macOS and Windows. It needs the
+# engine's socket; see docs/docker.md.
+#
+#   docker build -t tribunal-runner .
+#   docker run --rm -v /var/run/docker.sock:/var/run/docker.sock -v "$PWD:/work" tribunal-runner run raft --on docker
+
+ARG BUILDER=rust:1.95-bookworm
+ARG RUNTIME=docker:cli
+
+FROM $BUILDER AS build
+WORKDIR /source
+COPY . .
+RUN scripts/install-packages build && cargo install --locked --path harness --root /installed
+
+FROM $RUNTIME
+COPY --from=build /installed/bin/tribunal /usr/local/bin/tribunal
+WORKDIR /work
+ENTRYPOINT ["tribunal"]

@@ -1,0 +1,44 @@
+//! What a run needs of Docker, for `tribunal doctor --suite`.
+
+use super::project;
+use crate::request::Request;
+use crate::shell;
+use targets::environments::docker::compose;
+use targets::environments::docker::engine::Engine;
+
+/// The images and the Compose project of a run, each with its state or with what is wrong.
+pub(super) fn requirements(request: &Request) -> Vec<(String, Result<String, String>)> {
+    let engine = match Engine::find() {
+        Ok(engine) => engine,
+        Err(error) => return vec![("Docker".to_owned(), Err(error.to_string()))],
+    };
+    let mut images = Vec::new();
+    if let Some(file) = request.description().map(|config| config.description) {
+        images.extend(file.system.image.clone());
+        images.extend(
+            file.roles
+                .values()
+                .flat_map(|role| [false, true].map(|it| file.image_of(role, it)))
+                .flatten(),
+        );
+    }
+    let image = |name: String| {
+        let state = match engine.has_image(&name) {
+            Ok(true) => Ok("present".to_owned()),
+            Ok(false) => Err(format!("pull or build it: docker pull {}", shell::quoted(&name))),
+            Err(error) => Err(error.to_string()),
+        };
+        (format!("image {name}"), state)
+    };
+    let project = request.args.services.compose.as_ref().map(|file| {
+        let state = match compose::running(&engine, file) {
+            Ok(running) if !running.is_empty() => Ok("running".to_owned()),
+            _ if !file.is_file() => Err("there is no such file".to_owned()),
+            _ => project::program()
+                .map(|words| format!("{} starts it for each test", words.join(" ")))
+                .ok_or_else(|| "it does not run, and Compose is not installed".to_owned()),
+        };
+        (shell::path(file), state)
+    });
+    images.into_iter().map(image).chain(project).collect()
+}

@@ -1,0 +1,162 @@
+//! What a system's file adds to a running cluster: set-up and teardown, the search for its leader,
+//! and faults that are commands.
+
+use crate::exit::Failure;
+use crate::request::Request;
+use crate::screen::harmless_sentence;
+use crate::store::RunDir;
+use nemesis::engine::CommandRunner;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, channel};
+use std::time::Duration;
+use targets::address_book::AddressBook;
+use targets::environments::cluster::RealCluster;
+use targets::external::{LeaderWatch, Operator, StepError, SystemFile};
+use targets::links::NodeId;
+use targets::remote_client::ClientOptions;
+use targets::system::ClientSeat;
+use targets::threads;
+
+/// How long a cluster that answers clients may take to show a leader: one that `[leader]` describes
+/// has to, and one whose client merely can ask may have none.
+const DESCRIBED_LEADER_WITHIN: Duration = Duration::from_secs(60);
+const POSSIBLE_LEADER_WITHIN: Duration = Duration::from_secs(3);
+
+/// So many lines of a step's output are shown.
+const OUTPUT_LINES: usize = 12;
+
+/// The steps of a user's system, for as long as its cluster runs.
+#[derive(Debug)]
+pub(crate) struct ClusterSteps {
+    file: SystemFile,
+    operator: Arc<Operator>,
+    leader: LeaderWatch,
+    book: AddressBook,
+}
+
+impl ClusterSteps {
+    /// To be called before the nodes start, whose logs may name the leader. Nothing for a bundled
+    /// system.
+    pub(crate) fn new(request: &Request, run: &RunDir, cluster: &RealCluster) -> Option<Self> {
+        let config = request.description()?;
+        let file = config.description.clone();
+        let operator = Arc::new(Operator::new(config, cluster, &run.file("commands.log")));
+        let leader = LeaderWatch::new(&operator, cluster.announcer(), &run.file("nodes"));
+        Some(Self { file, operator, leader, book: cluster.address_book() })
+    }
+
+    /// Sets the cluster up, waits until it is ready, and begins to look for its leader.
+    pub(crate) fn set_up(
+        &self,
+        request: &Request,
+        run: &RunDir,
+        interrupted: &dyn Fn() -> bool,
+    ) -> Result<(), Failure> {
+        if let Err(error) = self.operator.set_up(interrupted)
+            && !interrupted()
+        {
+            let left: String = self.tear_down().iter().flat_map(|it| ["\n", it]).collect();
+            return Err(Failure::SetUp(format!(
+                "a step of [cluster] has failed: {}{left}",
+                with_output(&error)
+            )));
+        }
+        if !self.file.finds_leader() {
+            return Ok(());
+        }
+        let (addresses, log) = (self.book.all().into(), run.file("clients.log"));
+        let (interface, options) = (request.workload.interface, ClientOptions::default());
+        let seat = ClientSeat { interface, addresses: &addresses, options, log: &log, tap: None };
+        let client = || {
+            request
+                .target
+                .system
+                .followers(&seat, &self.book, 1)?
+                .pop()
+                .ok_or("no client".to_owned())
+        };
+        self.leader.probe(&self.operator, &client).map_err(Failure::SetUp)
+    }
+
+    /// Waits for a leader, if there is a way to find one.
+    pub(crate) fn await_leader(
+        &self,
+        interrupted: &dyn Fn() -> bool,
+    ) -> Result<Option<NodeId>, Failure> {
+        // The log of a service that was running has its last election behind it.
+        let is_required = self
+            .file
+            .leader
+            .as_ref()
+            .is_some_and(|it| it.log.is_none() || self.file.system.compose.is_none());
+        let patience = match is_required {
+            true => DESCRIBED_LEADER_WITHIN,
+            false if self.file.finds_leader() => POSSIBLE_LEADER_WITHIN,
+            false => return Ok(None),
+        };
+        match self.leader.await_leader(patience, interrupted) {
+            None if is_required && !interrupted() => Err(Failure::SetUp(format!(
+                "[leader] has not singled out a node after {patience:?}: it has to succeed on exactly one\n{}",
+                self.leader
+                    .last_answers()
+                    .iter()
+                    .map(|it| harmless_sentence(it))
+                    .collect::<Vec<_>>()
+                    .join("\n")
+            ))),
+            leader => Ok(leader),
+        }
+    }
+
+    /// Runs the teardown steps, and says which failed.
+    pub(crate) fn tear_down(&self) -> Vec<String> {
+        let failed = self.operator.tear_down();
+        failed
+            .iter()
+            .map(|error| format!("a teardown step has failed: {}", with_output(error)))
+            .collect()
+    }
+
+    /// What runs the faults that are commands.
+    pub(crate) fn command_runner(&self) -> Box<dyn CommandRunner> {
+        Box::new(Commands { file: self.file.clone(), operator: Arc::clone(&self.operator) })
+    }
+}
+
+fn with_output(error: &StepError) -> String {
+    let lines: Vec<&str> = error.output.trim_end().lines().collect();
+    let last = lines[lines.len().saturating_sub(OUTPUT_LINES)..].iter();
+    last.fold(harmless_sentence(&error.to_string()), |text, line| {
+        format!("{text}\n  | {}", harmless_sentence(line))
+    })
+}
+
+struct Commands {
+    file: SystemFile,
+    operator: Arc<Operator>,
+}
+
+impl CommandRunner for Commands {
+    fn start(&self, fault: &str, node: NodeId, is_undo: bool) -> Receiver<Result<String, String>> {
+        let (operator, fault, (sender, result)) =
+            (Arc::clone(&self.operator), fault.to_owned(), channel());
+        let last_line = |output: &str| {
+            crate::screen::harmless(output.trim_end().lines().last().unwrap_or("no output"))
+        };
+        threads::spawn("fault", move || {
+            sender.send(match operator.run_fault(&fault, node, is_undo) {
+                Ok(output) => Ok(last_line(&output)),
+                Err(error) => Err(format!("{} on {node}: {}", error.why, last_line(&error.output))),
+            })
+        });
+        result
+    }
+
+    fn has_undo(&self, fault: &str) -> bool {
+        self.file.faults.get(fault).is_some_and(|fault| fault.undo.is_some())
+    }
+
+    fn lasting_undo(&self, fault: &str, node: NodeId) -> Option<(String, Vec<String>)> {
+        self.operator.lasting_undo(fault, node)
+    }
+}

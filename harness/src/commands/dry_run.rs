@@ -1,0 +1,40 @@
+//! `tribunal run --dry-run`: the nodes and the faults of a run, which is not started.
+
+use crate::exit::{Ending, Failure};
+use crate::screen::{self, listing, say};
+use crate::spec::RunSpec;
+use crate::{leader_faults, shell};
+use targets::links::NodeId;
+
+pub(super) fn dry_run(mut spec: RunSpec) -> Result<Ending, Failure> {
+    let words = spec.portable_words();
+    let request = &mut spec.request;
+    request.install_node_names();
+    let warnings = leader_faults::leave_out(request)?;
+    let (roster, client_nodes) = (request.roster(), request.client_nodes());
+    let yes_or_no = |is_so: bool| if is_so { "yes" } else { "no" }.to_owned();
+    let row = |(node, label): (NodeId, &targets::node_names::NodeLabel)| {
+        let (has_clients, has_faults) = (node.0 < client_nodes, !roster.spared.contains(&node));
+        [label.name.clone(), label.role.clone(), yes_or_no(has_clients), yes_or_no(has_faults)]
+    };
+    let nodes: Vec<_> = (0..).map(NodeId).zip(&roster.labels).map(row).collect();
+    say(&listing(["node", "role", "clients", "faults"], &nodes));
+    let (plan, scenarios) = (request.plan(&request.faults)?, request.scenarios());
+    let (seed, seconds) = (request.seed.0, request.args.time.as_secs_f64());
+    say(&format!("\nfaults of seed {seed}, in {seconds} s:"));
+    for planned in &plan {
+        say(&format!("  {planned}"));
+    }
+    for scenario in &scenarios {
+        say(&format!("  in steps:\n    {}", scenario.lines().join("\n    ")));
+    }
+    if plan.is_empty() && scenarios.is_empty() {
+        say("  none");
+    }
+    say(&format!(
+        "{}\nnothing was started. To run this: {}",
+        screen::warnings(&warnings),
+        shell::command(&words)
+    ));
+    Ok(Ending::Valid)
+}

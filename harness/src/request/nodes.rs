@@ -1,0 +1,88 @@
+//! The nodes of a run: their names, and what their roles allow.
+
+use super::Request;
+use crate::cli::RunArgs;
+use nemesis::scenario::Roster;
+use serde::Deserialize;
+use serde_json::Value;
+use targets::catalogue::Target;
+use targets::external::SystemConfig;
+use targets::links::NodeId;
+use targets::node_names::{self, NodeLabel};
+
+impl Request {
+    /// The description of a user's system, without its secrets.
+    pub(crate) fn description(&self) -> Option<SystemConfig> {
+        description(self.target, &self.config)
+    }
+
+    /// What faults and scenarios can refer to.
+    pub(crate) fn roster(&self) -> Roster {
+        roster(self.description().as_ref(), &self.args)
+    }
+
+    /// How many of the first nodes clients connect to.
+    pub(crate) fn client_nodes(&self) -> u8 {
+        let nodes = self.args.nodes;
+        self.description()
+            .map_or(nodes, |it| it.description.topology(nodes).client_nodes().min(nodes))
+    }
+
+    /// The names of all nodes.
+    pub(crate) fn node_names(&self) -> Vec<String> {
+        self.roster().labels.into_iter().map(|label| label.name).collect()
+    }
+
+    /// Makes this process display nodes by the user's names, if they have any.
+    pub(crate) fn install_node_names(&self) {
+        let labels = self.roster().labels;
+        if labels.iter().enumerate().any(|(at, label)| *label != NodeLabel::numbered(at)) {
+            node_names::install(labels);
+        }
+    }
+
+    /// Whether the run can know the leader.
+    pub(crate) fn finds_leader(&self) -> bool {
+        self.description().map_or(self.target.elects, |config| config.description.finds_leader())
+    }
+}
+
+pub(super) fn description(target: &Target, config: &Value) -> Option<SystemConfig> {
+    target.system.is_a_program().then(|| SystemConfig::deserialize(config).ok())?
+}
+
+pub(super) fn roster(config: Option<&SystemConfig>, args: &RunArgs) -> Roster {
+    let file = config.map(|config| &config.description);
+    let topology = file.map(|file| file.topology(args.nodes));
+    // The command line may name other services than the file does.
+    let is_of_file = |labels: &Vec<NodeLabel>| {
+        let names = &args.services.names;
+        names.is_empty() || labels.iter().map(|label| &label.name).eq(names)
+    };
+    let mut roster = match topology.filter(|topology| is_of_file(&topology.labels())) {
+        Some(topology) => {
+            let mut roster = Roster::new(topology.labels());
+            let leading = file.and_then(|file| file.leader.as_ref()?.on.as_ref());
+            roster.candidates =
+                leading.map_or_else(|| topology.servers(), |it| NodeId::select(&roster.labels, it));
+            (roster.spared, roster.upgradable) = (topology.spared(), topology.upgradable());
+            roster
+        }
+        None if args.services.names.is_empty() => {
+            Roster::new((0..args.nodes.into()).map(NodeLabel::numbered).collect())
+        }
+        None => Roster::new(
+            args.services
+                .names
+                .iter()
+                .cloned()
+                .enumerate()
+                .map(|(at, it)| NodeLabel::new(at, it))
+                .collect(),
+        ),
+    };
+    roster.is_users_system = file.is_some();
+    let commands = file.iter().flat_map(|file| &file.faults);
+    roster.commands = commands.map(|(name, fault)| (name.clone(), fault.on.clone())).collect();
+    roster
+}

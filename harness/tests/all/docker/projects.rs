@@ -1,0 +1,115 @@
+//! Compose projects that a run starts and removes.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
+use super::own::Image;
+use super::{docker, require_compose, require_docker, slow_clients};
+use crate::support::machine::{require_fuse, require_python};
+use crate::support::tribunal;
+use crate::your_system::HTTP;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+const SERVER: &str = include_str!("../../own/kv.py");
+
+/// A server with a named volume, and a service that no file names.
+fn describe(directory: &Path, image: &Image, server: &str) {
+    let Image { name, python } = image;
+    let compose = format!(
+        "services:\n  db:\n    image: {name}\n    volumes: ['.:/app:ro', 'data:/data']\n    \
+         command: {python} /app/kv.py correct 1 0.0.0.0:8080 /data db:8080\n  \
+         metrics:\n    image: {name}\n    command: {python} -m http.server\nvolumes: {{ data: {{}} }}\n"
+    );
+    fs::write(directory.join("compose.yml"), compose).unwrap();
+    fs::write(directory.join("kv.py"), server).unwrap();
+    let system = "[system]\nname = 'mykv'\ncompose = 'compose.yml'\n[roles.db]\n";
+    let test = "[test]\nrate = 100\nkeys = 20\nsettle = '100ms'\n";
+    fs::write(directory.join("tribunal.toml"), format!("{system}{test}[client]{HTTP}")).unwrap();
+}
+
+/// The containers, volumes and networks of the project that this process has started.
+fn remains(pid: u32) -> String {
+    let name = format!("name=tribunal-run-{pid}-");
+    let list = |words: &[&str]| docker(&[words, &["-q", "--filter", &name]].concat()).unwrap();
+    [list(&["ps", "-a"]), list(&["volume", "ls"]), list(&["network", "ls"])].concat()
+}
+
+#[test]
+fn a_named_volume_loses_what_was_not_synced_when_the_power_fails() {
+    if !(require_docker() && require_compose() && require_python() && require_fuse()) {
+        return;
+    }
+    let (_slow_clients, image) = (slow_clients(), Image::make("power"));
+    let directory = tempfile::tempdir().unwrap();
+    let synced = SERVER
+        .replace("log = open(path, \"a\")", "log = open(path, \"a\")\nos.fsync(os.open(data, 0))");
+    let unsynced = synced.replace("os.fsync(log.fileno())", "");
+    for (server, expected) in [(synced, 0), (unsynced, 1)] {
+        describe(directory.path(), &image, &server);
+        let run = ["run", "--scenario", "wait 4s; power-off db; heal", "--time", "10s"];
+        let (code, text) =
+            tribunal(directory.path(), &[&run[..], &["--check", "converge-within=2s"]].concat());
+        assert!(code == expected && text.contains("1 observed"), "{text}");
+    }
+}
+
+#[test]
+fn ctrl_c_removes_a_started_project_and_heal_does_after_kill_9() {
+    if !(require_docker() && require_compose() && require_python()) {
+        return;
+    }
+    let (image, directory) = (Image::make("project"), tempfile::tempdir().unwrap());
+    describe(directory.path(), &image, SERVER);
+    for signal in [Signal::SIGINT, Signal::SIGKILL] {
+        let log = directory.path().join(signal.as_str());
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+        command.args(["run", "--faults", "none", "--time", "5m"]).current_dir(&directory);
+        let output = fs::File::create(&log).unwrap();
+        command.stdin(Stdio::null()).stdout(output.try_clone().unwrap()).stderr(output);
+        let mut run = command.spawn().unwrap();
+        let (began, said) = (Instant::now(), || fs::read_to_string(&log).unwrap());
+        while !said().contains("repeat") {
+            assert!(
+                run.try_wait().unwrap().is_none() && began.elapsed().as_secs() < 180,
+                "{}",
+                said()
+            );
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        assert_ne!(remains(run.id()), "");
+        kill(Pid::from_raw(run.id().cast_signed()), signal).unwrap();
+        run.wait().unwrap();
+        // The controller of a killed run has its project until it has saved the history.
+        while signal == Signal::SIGKILL
+            && !remains(run.id()).is_empty()
+            && began.elapsed().as_secs() < 300
+        {
+            tribunal(directory.path(), &["heal"]);
+            std::thread::sleep(Duration::from_secs(1));
+        }
+        assert_eq!(remains(run.id()), "", "{signal}: {}", said());
+    }
+}
+
+#[test]
+fn doctor_reports_a_missing_image_and_a_fault_that_a_test_cannot_have() {
+    if !require_docker() {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let system = format!(
+        "[system]\nname = 'kv'\nimage = 'tribunal-test-absent'\nstart = 'kv'\n[client]{HTTP}"
+    );
+    fs::write(directory.path().join("kv.toml"), system).unwrap();
+    let suite = "[defaults]\ntarget = 'kv.toml'\n[[test]]\nname = 'a'\n[[test]]\nname = 'b'\nscenario = 'kill the leader'\n";
+    fs::write(directory.path().join("suite.toml"), suite).unwrap();
+    let (code, text) = tribunal(directory.path(), &["doctor", "--suite", "suite.toml"]);
+    assert!(
+        code == 2 && text.contains("image tribunal-test-absent") && text.contains("test b"),
+        "{text}"
+    );
+}

@@ -1,0 +1,49 @@
+//! Operations and a checker of the user's own: the seat reservations of `suites/seats`.
+
+use crate::real_servers::Descriptions;
+use crate::support::machine::require_python_servers;
+use crate::support::tribunal;
+use std::fs;
+
+const FLAGS: &str = "--faults none --time 4s --settle 100ms";
+
+#[test]
+fn a_double_booking_is_found_and_shown_in_the_report() {
+    if !require_python_servers() {
+        return;
+    }
+    let seats = Descriptions::of("seats");
+    // So few seats are sold out at once, which is no outage.
+    seats.edit("correct.toml", "1..500", "1..9");
+    seats.expect(0, "correct.toml", FLAGS);
+    seats.edit(
+        "server.py",
+        "    with lock:\n        if not",
+        "    threading.Event().wait(0.05)\n    with lock:\n        if not",
+    );
+    let text = seats.expect(1, "racy.toml", FLAGS);
+    assert!(text.contains("was sold twice") && text.contains("reserve {\"passenger\""), "{text}");
+    let report =
+        fs::read_to_string(seats.0.path().join("store/latest/report.html")).expect("a report");
+    assert!(report.contains("was sold twice"));
+    // A stored run has its verdict without the checker.
+    seats.write("checker.py", "raise SystemExit(9)");
+    assert_eq!(tribunal(seats.0.path(), &["check", "latest"]).0, 1);
+}
+
+#[test]
+fn a_checker_without_a_verdict_and_a_service_that_refuses_everything_never_pass() {
+    if !require_python_servers() {
+        return;
+    }
+    let seats = Descriptions::of("seats");
+    seats.edit("server.py", "201 if", "409 if");
+    let text = seats.expect(2, "correct.toml", FLAGS);
+    assert!(text.contains("too little progress"), "{text}");
+    for checker in ["raise KeyError('seat')", "print('fine')", "print('{\"valid\": \"yes\"}')"] {
+        let seats = Descriptions::of("seats");
+        seats.write("checker.py", checker);
+        let text = seats.expect(2, "correct.toml", "--faults none --time 1s --settle 100ms");
+        assert!(text.contains("UNKNOWN: the checker"), "{text}");
+    }
+}

@@ -1,0 +1,89 @@
+//! Graceful stops. A node is asked to shut down; once it is gone, its fault is a kill like any
+//! other, whose undo starts it again.
+
+use super::nodes::NodeState;
+use super::{Engine, Stage, Step};
+use crate::fault::{Fault, Victims};
+use crate::plan::PlannedFault;
+use serde_json::{Value, json};
+use targets::environment::Environment;
+use targets::links::NodeId;
+
+/// How long a node may take to shut down before it is killed.
+const STOP_WITHIN_MS: u64 = 30_000;
+
+/// A node that is shutting down.
+#[derive(Debug)]
+pub(super) struct Stopping {
+    pub(super) planned: PlannedFault,
+    node: NodeId,
+    upgrades: bool,
+}
+
+impl<E: Environment> Engine<E> {
+    /// `stop_ms` is when the node is started again, at the earliest.
+    pub(super) fn begin_stop(
+        &mut self,
+        id: u32,
+        name: &str,
+        node: NodeId,
+        stop_ms: u64,
+        upgrades: bool,
+    ) {
+        let does = Fault::Kill { on: Victims::Nodes(vec![node]) };
+        let planned =
+            PlannedFault { id, start_ms: self.now_ms, stop_ms, fault: name.to_owned(), does };
+        let text = format!("{name} {node}");
+        self.report_step(&planned, Step::Asked, text.clone(), json!({ "step": text }));
+        let asked = match self.state(node) {
+            // A simulated node has nothing to do before it ends.
+            NodeState::Up if !self.environment.is_in_real_time() => Ok(()),
+            NodeState::Up => self.environment.begin_stop(node).map_err(|error| error.to_string()),
+            _ => Err(format!("{node} does not run")),
+        };
+        if let Err(why) = asked {
+            return self.report_step(&planned, Step::Skipped, why, Value::Null);
+        }
+        // Other faults leave such a node alone.
+        self.set_state(node, NodeState::Starting { by: Some(id) });
+        self.stopping.push(Stopping { planned, node, upgrades });
+    }
+
+    pub(super) fn progress_stops(&mut self) {
+        for stopping in std::mem::take(&mut self.stopping) {
+            let Stopping { node, ref planned, .. } = stopping;
+            let is_simulated = !self.environment.is_in_real_time();
+            match self.environment.has_stopped(node) {
+                Some(how) => self.finish_stop(stopping, Ok(how)),
+                None if is_simulated || self.now_ms > planned.start_ms + STOP_WITHIN_MS => {
+                    let killed = self.environment.kill(node).map_err(|error| error.to_string());
+                    let late = format!(
+                        "{node} was killed, because it did not shut down within {} s",
+                        STOP_WITHIN_MS / 1000
+                    );
+                    self.finish_stop(
+                        stopping,
+                        killed.and_then(|_| {
+                            if is_simulated { Ok("stopped".to_owned()) } else { Err(late) }
+                        }),
+                    );
+                }
+                None => self.stopping.push(stopping),
+            }
+        }
+    }
+
+    fn finish_stop(&mut self, stopping: Stopping, ended: Result<String, String>) {
+        let Stopping { planned, node, upgrades } = stopping;
+        let id = planned.id;
+        self.gone(node, Some(id));
+        let upgraded = if upgrades { self.environment.upgrade(node) } else { Ok(()) };
+        self.activate(planned, Stage::Holding);
+        match ended.and_then(|how| upgraded.map(|()| how).map_err(|error| error.to_string())) {
+            Ok(how) => {
+                self.report_effect(id, true, format!("{node} has shut down: {how}"), Value::Null);
+            }
+            Err(why) => self.report_effect(id, false, why, Value::Null),
+        }
+    }
+}

@@ -1,0 +1,317 @@
+//! Following scenarios: each takes its next step when the one before is done.
+//!
+//! A step that cannot be finished is reported as a skipped fault called `scenario`, which makes the
+//! run `unknown`. The scenario's faults are then undone, and it ends.
+
+use super::nodes::NodeState;
+use super::{CommandRunner, Engine, Stage, Step as FaultStep};
+use crate::fault::{Fault, Victims};
+use crate::plan::PlannedFault;
+use crate::scenario::{Action, Roster, Scenario, Step, StepKind, Target};
+use crate::shape::Shape;
+use serde_json::{Value, json};
+use targets::environment::Environment;
+use targets::links::NodeId;
+
+/// The end of a fault that lasts until it is healed.
+const UNTIL_HEALED_MS: u64 = u64::MAX / 4;
+
+/// How long a step waits for its target.
+const TARGET_WITHIN_MS: u64 = 60_000;
+
+/// How far a scenario is.
+#[derive(Debug)]
+pub(super) struct Progress {
+    scenario: Scenario,
+    position: usize,
+    /// When the current step began.
+    since_ms: u64,
+    /// Once the step has its target: the nodes whose turn is still to come.
+    queue: Option<Vec<NodeId>>,
+    /// The fault that the step waits for.
+    awaited: Option<u32>,
+    /// The faults that `heal` undoes.
+    injected: Vec<u32>,
+    has_injected: bool,
+    /// Who led when the last fault began.
+    last_leader: Option<NodeId>,
+}
+
+impl<E: Environment> Engine<E> {
+    /// Follows these scenarios beside the plan. Random choices, also those of the plan, then leave
+    /// out the nodes that the roster spares.
+    pub fn follow(
+        &mut self,
+        scenarios: Vec<Scenario>,
+        roster: Roster,
+        runner: Option<Box<dyn CommandRunner>>,
+    ) {
+        let begin = |scenario| Progress {
+            scenario,
+            position: 0,
+            since_ms: 0,
+            queue: None,
+            awaited: None,
+            injected: Vec::new(),
+            has_injected: false,
+            last_leader: None,
+        };
+        self.scenarios = scenarios.into_iter().map(begin).collect();
+        (self.roster, self.runner) = (roster, runner.map(std::panic::AssertUnwindSafe));
+    }
+
+    /// Whether a scenario, a command or a graceful stop is under way.
+    pub(super) fn follows_steps(&self) -> bool {
+        !(self.scenarios.is_empty() && self.commands.is_empty() && self.stopping.is_empty())
+    }
+
+    pub(super) fn progress_scenarios(&mut self) {
+        if !self.follows_steps() {
+            return;
+        }
+        self.progress_stops();
+        self.progress_commands();
+        let mut scenarios = std::mem::take(&mut self.scenarios);
+        scenarios.retain_mut(|progress| self.advance(progress));
+        self.scenarios = scenarios;
+    }
+
+    /// The main phase is over: no further step is taken, and commands are undone.
+    pub(super) fn end_scenarios(&mut self) {
+        for mut progress in std::mem::take(&mut self.scenarios) {
+            let is_begun = progress.queue.as_ref().is_some_and(Vec::is_empty);
+            let mut rest =
+                progress.scenario.steps[progress.position + usize::from(is_begun)..].iter();
+            let matters = |step: &Step| {
+                matches!(step.kind, StepKind::Inject { .. } | StepKind::AwaitLeader { .. })
+            };
+            let is_required = progress.scenario.latest_fault_ms.is_none() || !progress.has_injected;
+            if is_required && rest.any(matters) {
+                self.give_up(&mut progress, "--time was over");
+            }
+        }
+        let ids = self
+            .commands
+            .iter()
+            .map(|it| it.id)
+            .chain(self.stopping.iter().map(|it| it.planned.id));
+        for id in ids.collect::<Vec<_>>() {
+            self.end_fault(id);
+        }
+    }
+
+    /// Takes the steps that can be taken now, and says whether any are left.
+    fn advance(&mut self, progress: &mut Progress) -> bool {
+        while let Some(step) = progress.scenario.steps.get(progress.position).cloned() {
+            let is_late = progress.scenario.latest_fault_ms.is_some_and(|ms| self.now_ms > ms);
+            let is_fault = matches!(step.kind, StepKind::Inject { .. });
+            if is_late && is_fault && progress.has_injected && progress.queue.is_none() {
+                return false;
+            }
+            match self.take_step(progress, &step.kind) {
+                Ok(false) => return true,
+                Ok(true) => {
+                    (progress.position, progress.since_ms) = (progress.position + 1, self.now_ms);
+                    progress.queue = None;
+                }
+                Err(why) => {
+                    self.give_up(progress, &why);
+                    return false;
+                }
+            }
+        }
+        false
+    }
+
+    fn give_up(&mut self, progress: &mut Progress, why: &str) {
+        let (id, step) = (self.next_id(), &progress.scenario.steps[progress.position].text);
+        let text = format!("step {} ({step})", progress.position + 1);
+        self.report_command(id, "scenario", FaultStep::Asked, text.clone(), Value::Null);
+        self.report_command(
+            id,
+            "scenario",
+            FaultStep::Skipped,
+            format!("{text}: {why}"),
+            Value::Null,
+        );
+        for id in std::mem::take(&mut progress.injected) {
+            self.end_fault(id);
+        }
+    }
+
+    /// Works on a step, and says whether it is done.
+    fn take_step(&mut self, progress: &mut Progress, step: &StepKind) -> Result<bool, String> {
+        let waited_ms = self.now_ms - progress.since_ms;
+        match step {
+            StepKind::Wait { ms } => Ok(waited_ms >= *ms),
+            StepKind::At { ms } => Ok(self.now_ms >= *ms),
+            StepKind::AwaitLeader { is_new, within_ms } => match self.running_leader() {
+                Some((leader, _)) if !is_new || Some(leader) != progress.last_leader => Ok(true),
+                _ if waited_ms > *within_ms => {
+                    Err(format!("none within {} s", *within_ms as f64 / 1000.0))
+                }
+                _ => Ok(false),
+            },
+            StepKind::Heal => {
+                for id in &progress.injected {
+                    self.end_fault(*id);
+                }
+                progress.injected.retain(|id| self.is_in_force(*id));
+                Ok(progress.injected.is_empty())
+            }
+            StepKind::Inject { action, target, length_ms } => {
+                self.inject(progress, action, target, *length_ms)
+            }
+        }
+    }
+
+    fn inject(
+        &mut self,
+        progress: &mut Progress,
+        action: &Action,
+        target: &Target,
+        length_ms: Option<u64>,
+    ) -> Result<bool, String> {
+        let is_rolling = matches!(action, Action::Restart | Action::Upgrade);
+        if let Some(id) = progress.awaited {
+            let has_failed =
+                self.index_of(id).is_some_and(|at| matches!(self.active[at].stage, Stage::Failed));
+            match is_rolling {
+                true if has_failed => return Err("a node did not come back".to_owned()),
+                true if self.is_in_force(id) => return Ok(false),
+                false if self.is_being_applied(id) => return Ok(false),
+                _ => (progress.awaited, progress.since_ms) = (None, self.now_ms),
+            }
+        }
+        if progress.queue.is_none() {
+            progress.queue = self.choose(target);
+            progress.last_leader =
+                self.running_leader().map(|(leader, _)| leader).or(progress.last_leader);
+        }
+        let is_one_by_one = is_rolling || matches!(action, Action::Stop | Action::Command(_));
+        let nodes = match &progress.queue {
+            Some(queue) if queue.is_empty() && !matches!(action, Action::Exact(..)) => {
+                return Ok(true);
+            }
+            Some(queue) => Some(&queue[..if is_one_by_one { 1 } else { queue.len() }]),
+            None => None,
+        };
+        // A node that is on its way back is worth waiting for.
+        let is_starting = |node: &NodeId| matches!(self.state(*node), NodeState::Starting { .. });
+        let is_away = |node: &NodeId| is_one_by_one && self.state(*node) != NodeState::Up;
+        let takes_processes = !matches!(action, Action::Isolate(_));
+        let is_ready = |nodes: &&[NodeId]| {
+            !takes_processes || !nodes.iter().any(|it| is_starting(it) || is_away(it))
+        };
+        let Some(nodes) = nodes.filter(is_ready).map(<[NodeId]>::to_vec) else {
+            let is_over = self.now_ms - progress.since_ms > TARGET_WITHIN_MS;
+            return if is_over {
+                Err("its target is unknown or down".to_owned())
+            } else {
+                Ok(false)
+            };
+        };
+        progress.queue.iter_mut().for_each(|queue| drop(queue.drain(..nodes.len())));
+        let id = self.next_id();
+        let stop_ms = length_ms.map_or(UNTIL_HEALED_MS, |ms| self.now_ms + ms.max(1));
+        self.begin_action(id, action, nodes, if is_rolling { 0 } else { stop_ms });
+        progress.injected.push(id);
+        progress.has_injected = true;
+        // A fault with a length lets the next step overlap it at once.
+        let is_done =
+            !is_one_by_one && (length_ms.is_some() || matches!(action, Action::Exact(..)));
+        progress.awaited = (!is_done).then_some(id);
+        Ok(is_done)
+    }
+
+    /// The nodes of a target; nothing while they are not known.
+    fn choose(&mut self, target: &Target) -> Option<Vec<NodeId>> {
+        let leader = self.running_leader().map(|(leader, _)| leader);
+        let mut pool = match target {
+            Target::Nodes(nodes) => return Some(nodes.clone()),
+            Target::Leader => return Some(vec![leader?]),
+            Target::OneOf(nodes) => nodes.clone(),
+            Target::Follower => {
+                let leader = leader?;
+                self.roster.candidates.iter().copied().filter(|node| *node != leader).collect()
+            }
+        };
+        pool.retain(|node| self.state(*node) == NodeState::Up);
+        Some(vec![*self.stream.pick(&pool)?])
+    }
+
+    fn begin_action(&mut self, id: u32, action: &Action, nodes: Vec<NodeId>, stop_ms: u64) {
+        let mut others = self.roster.victims();
+        others.retain(|node| !nodes.contains(node));
+        let does = match action {
+            Action::Command(name) => return self.begin_command(id, name, nodes[0], stop_ms),
+            Action::Stop | Action::Restart | Action::Upgrade => {
+                return self.begin_stop(
+                    id,
+                    action.name(),
+                    nodes[0],
+                    stop_ms,
+                    matches!(action, Action::Upgrade),
+                );
+            }
+            Action::Isolate(from) => {
+                let mut other = from.clone().unwrap_or(others);
+                other.retain(|node| !nodes.contains(node));
+                Fault::Partition(Shape::Split { one: nodes, other })
+            }
+            Action::Kill => Fault::Kill { on: Victims::Nodes(nodes) },
+            Action::Pause => Fault::Pause { on: Victims::Nodes(nodes) },
+            Action::PowerOff => Fault::Power { on: Victims::Nodes(nodes), torn: None },
+            Action::Wipe => Fault::Wipe { on: nodes },
+            Action::Draw(entry) => entry.draw_among(&nodes, &others, &mut self.stream),
+            Action::Exact(_, fault) => fault.clone(),
+        };
+        // No plan has this fault, so the history says what it is.
+        let seen = json!({ "does": does });
+        self.begin(
+            PlannedFault {
+                id,
+                start_ms: self.now_ms,
+                stop_ms,
+                fault: action.name().to_owned(),
+                does,
+            },
+            seen,
+        );
+    }
+
+    fn next_id(&mut self) -> u32 {
+        self.last_id += 1;
+        self.last_id
+    }
+
+    /// Lets a fault end now.
+    fn end_fault(&mut self, id: u32) {
+        let now_ms = self.now_ms;
+        let planned = self.active.iter_mut().map(|it| &mut it.planned);
+        let planned = planned.chain(self.stopping.iter_mut().map(|it| &mut it.planned));
+        let commands = self.commands.iter_mut().filter(|it| it.id == id).map(|it| &mut it.stop_ms);
+        for stop_ms in planned.filter(|it| it.id == id).map(|it| &mut it.stop_ms).chain(commands) {
+            *stop_ms = now_ms.min(*stop_ms);
+        }
+    }
+
+    /// Whether it is still worth waiting for its effect to be seen.
+    fn is_being_applied(&self, id: u32) -> bool {
+        let is_unseen = |at: usize| {
+            let active = &self.active[at];
+            matches!(active.stage, Stage::Aiming(_))
+                || !active.reported && self.now_ms < active.planned.start_ms + super::SEEN_WITHIN_MS
+        };
+        self.index_of(id).is_some_and(is_unseen)
+            || self.stopping.iter().any(|it| it.planned.id == id)
+            || self.commands.iter().any(|it| it.id == id && it.is_running())
+    }
+
+    /// Whether it is neither healed nor given up.
+    fn is_in_force(&self, id: u32) -> bool {
+        self.index_of(id).is_some_and(|at| !matches!(self.active[at].stage, Stage::Failed))
+            || self.stopping.iter().any(|it| it.planned.id == id)
+            || self.commands.iter().any(|it| it.id == id)
+    }
+}

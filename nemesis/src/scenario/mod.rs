@@ -1,0 +1,221 @@
+//! Scenarios: faults as a list of steps that a person writes, such as `isolate the leader; wait for
+//! a new leader; kill n2; heal`. Pure; the [engine](crate::engine) follows them.
+//!
+//! ```text
+//!   parse      from text to steps            schedule   steps for `--faults kill-one@sentinel`
+//!   describe   from a fault to a step
+//! ```
+//!
+//! A plan is complete before the run begins. A step can wait for the cluster, and its target is
+//! chosen when its turn comes.
+
+mod describe;
+mod parse;
+mod schedule;
+
+pub use describe::describe;
+pub use parse::ScenarioError;
+pub use schedule::{is_scheduled_as_scenario, schedule};
+
+use crate::catalogue::Entry;
+use crate::fault::{Fault, Need};
+use std::collections::BTreeMap;
+use targets::links::NodeId;
+use targets::node_names::NodeLabel;
+
+/// What the names in a scenario can refer to.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Roster {
+    /// Every node.
+    pub labels: Vec<NodeLabel>,
+    /// The nodes that can lead or follow.
+    pub candidates: Vec<NodeId>,
+    /// The nodes that only a step that names them may touch.
+    pub spared: Vec<NodeId>,
+    /// The nodes that have a second version.
+    pub upgradable: Vec<NodeId>,
+    /// Whether the system is a user's. A fault of the leader then waits for an election, and the
+    /// packets of clients are not corrupted.
+    pub is_users_system: bool,
+    /// The faults that are commands, each with its default target if it has one.
+    pub commands: BTreeMap<String, Option<String>>,
+}
+
+impl Roster {
+    /// Nodes that are all alike.
+    pub fn new(labels: Vec<NodeLabel>) -> Self {
+        let candidates = (0..labels.len() as u8).map(NodeId).collect();
+        Self { labels, candidates, ..Self::default() }
+    }
+
+    /// The nodes that faults may choose.
+    pub fn victims(&self) -> Vec<NodeId> {
+        (0..self.labels.len() as u8).map(NodeId).filter(|it| !self.spared.contains(it)).collect()
+    }
+}
+
+/// Steps that are taken one after the other.
+#[derive(Clone, Debug)]
+pub struct Scenario {
+    pub(crate) steps: Vec<Step>,
+    /// For a random schedule, the last moment at which a fault may begin. Its later steps are
+    /// dropped, whereas a user's scenario has to finish.
+    pub(crate) latest_fault_ms: Option<u64>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Step {
+    /// As it is written.
+    pub(crate) text: String,
+    pub(crate) kind: StepKind,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum StepKind {
+    /// Without a length, the fault lasts until the next `heal`.
+    Inject {
+        action: Action,
+        target: Target,
+        length_ms: Option<u64>,
+    },
+    Wait {
+        ms: u64,
+    },
+    /// Waits until so long after the main phase began.
+    At {
+        ms: u64,
+    },
+    /// A new leader is another one than at the last fault.
+    AwaitLeader {
+        is_new: bool,
+        within_ms: u64,
+    },
+    Heal,
+}
+
+/// What is done to a target.
+#[derive(Clone, Debug)]
+pub(crate) enum Action {
+    /// Cuts it off from these nodes; by default from all others.
+    Isolate(Option<Vec<NodeId>>),
+    Kill,
+    Pause,
+    PowerOff,
+    Wipe,
+    /// Shuts each node down gracefully.
+    Stop,
+    /// The same, and starts it again before the next one is stopped.
+    Restart,
+    /// The same, with its second version.
+    Upgrade,
+    /// Draws this fault as if the target were the whole cluster.
+    Draw(&'static Entry),
+    Command(String),
+    /// A fault with all its parameters, which needs no target.
+    Exact(String, Fault),
+}
+
+/// Which nodes a step is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Target {
+    Leader,
+    /// A random one that runs.
+    Follower,
+    /// A random one of these that runs.
+    OneOf(Vec<NodeId>),
+    Nodes(Vec<NodeId>),
+}
+
+impl Action {
+    /// The name of its fault in the history.
+    pub(crate) fn name(&self) -> &str {
+        match self {
+            Self::Isolate(_) => "partition",
+            Self::Kill => "kill",
+            Self::Pause => "pause",
+            Self::PowerOff => "power",
+            Self::Wipe => "wipe",
+            Self::Stop => "stop",
+            Self::Restart => "restart",
+            Self::Upgrade => "upgrade",
+            Self::Draw(entry) => entry.name,
+            Self::Command(name) | Self::Exact(name, _) => name,
+        }
+    }
+
+    fn needs(&self) -> &'static [Need] {
+        match self {
+            Self::Isolate(_) => &[Need::Links],
+            Self::Kill | Self::Wipe | Self::Stop | Self::Restart | Self::Upgrade => {
+                &[Need::Process]
+            }
+            Self::Pause => &[Need::Pause],
+            Self::PowerOff => &[Need::Process, Need::Disk],
+            Self::Draw(entry) => entry.needs,
+            Self::Command(_) => &[],
+            Self::Exact(_, fault) => fault.needs(),
+        }
+    }
+}
+
+impl Scenario {
+    fn actions(&self) -> impl Iterator<Item = &Action> {
+        self.steps.iter().filter_map(|step| match &step.kind {
+            StepKind::Inject { action, .. } => Some(action),
+            _ => None,
+        })
+    }
+
+    /// Its steps as they are written.
+    pub fn lines(&self) -> Vec<&str> {
+        self.steps.iter().map(|step| step.text.as_str()).collect()
+    }
+
+    /// The names of its faults, as the history has them.
+    pub fn fault_names(&self) -> Vec<&str> {
+        self.actions().map(Action::name).collect()
+    }
+
+    /// Whether it needs this primitive of the environment.
+    pub fn needs(&self, need: Need) -> bool {
+        self.actions().any(|action| action.needs().contains(&need))
+    }
+
+    /// Why an environment cannot follow it; nothing if it can.
+    pub fn missing(&self, capabilities: &targets::environment::Capabilities) -> Option<String> {
+        self.actions().find_map(|action| crate::fault::missing(action.needs(), capabilities))
+    }
+
+    /// Whether it stops nodes gracefully.
+    pub fn stops_gracefully(&self) -> bool {
+        self.actions().any(|it| matches!(it, Action::Stop | Action::Restart | Action::Upgrade))
+    }
+
+    /// Whether it upgrades nodes.
+    pub fn upgrades(&self) -> bool {
+        self.actions().any(|action| matches!(action, Action::Upgrade))
+    }
+
+    /// The first step that has to know the leader.
+    pub fn step_that_needs_leader(&self) -> Option<&str> {
+        let needs_leader = |step: &&Step| match &step.kind {
+            StepKind::Inject { target: Target::Leader | Target::Follower, .. }
+            | StepKind::AwaitLeader { .. } => true,
+            StepKind::Inject { action: Action::Draw(entry), .. } => entry.needs_leader(),
+            StepKind::Inject { action: Action::Exact(_, fault), .. } => fault.needs_leader(),
+            _ => false,
+        };
+        self.steps.iter().find(needs_leader).map(|step| step.text.as_str())
+    }
+
+    /// How long its fixed waits take together; 0 for a random schedule, which fits any length.
+    pub fn shortest_ms(&self) -> u64 {
+        let steps = self.steps.iter().filter(|_| self.latest_fault_ms.is_none());
+        steps.fold(0, |time_ms, step| match step.kind {
+            StepKind::Wait { ms } => time_ms + ms,
+            StepKind::At { ms } => time_ms.max(ms),
+            _ => time_ms,
+        })
+    }
+}

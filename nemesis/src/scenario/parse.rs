@@ -1,0 +1,383 @@
+//! The text of a scenario: steps between semicolons or on lines of their own, and `#` comments.
+//!
+//! ```text
+//!   FAULT [on] [TARGET] [for DURATION]      wait DURATION      at DURATION      heal
+//!   cut NODES from NODES [for DURATION]     wait for a [new] leader [within DURATION]
+//!   NAME [for DURATION] as JSON
+//! ```
+
+use super::{Action, Roster, Scenario, Step, StepKind, Target};
+use crate::catalogue;
+use crate::fault::Fault;
+use std::ops::Range;
+use targets::links::NodeId;
+use targets::node_names::selectors;
+use targets::user_input::{nearest, parse_duration, unknown_name};
+
+/// How long a step waits for a leader by default.
+const LEADER_WITHIN_MS: u64 = 60_000;
+
+const STEPS_MAX: usize = 100_000;
+
+const VERBS: [&str; 12] = [
+    "isolate",
+    "cut",
+    "kill",
+    "pause",
+    "power-off",
+    "wipe",
+    "stop",
+    "restart",
+    "upgrade",
+    "wait",
+    "at",
+    "heal",
+];
+
+/// Why a text is not a scenario.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+#[non_exhaustive]
+pub struct ScenarioError {
+    /// What is wrong.
+    pub message: String,
+    /// Where, in bytes of the text.
+    pub span: Range<usize>,
+}
+
+impl Scenario {
+    /// Reads a scenario for this cluster.
+    ///
+    /// # Errors
+    /// The first word that is not understood.
+    pub fn parse(text: &str, roster: &Roster) -> Result<Self, ScenarioError> {
+        let code = text.lines().map(|line| line.split('#').next().unwrap_or_default());
+        let written =
+            code.flat_map(|line| line.split(';')).map(str::trim).filter(|it| !it.is_empty());
+        let mut steps = Vec::new();
+        for step in written {
+            let mut words = Words { whole: text, rest: step, roster };
+            if steps.len() == STEPS_MAX {
+                return Err(words.error(step, format!("a scenario has at most {STEPS_MAX} steps")));
+            }
+            let kind = words.step()?;
+            steps.push(Step { text: step.split_whitespace().collect::<Vec<_>>().join(" "), kind });
+        }
+        match steps.is_empty() {
+            true => {
+                Err(ScenarioError { message: "the scenario has no steps".to_owned(), span: 0..0 })
+            }
+            false => Ok(Self { steps, latest_fault_ms: None }),
+        }
+    }
+}
+
+/// Whether a fault that is a command can have this name.
+pub(super) fn is_free_name(name: &str) -> bool {
+    !VERBS.contains(&name) && name != "none" && catalogue::names().all(|known| known != name)
+}
+
+/// Reads a target by itself.
+pub(super) fn target(text: &str, roster: &Roster) -> Result<Target, ScenarioError> {
+    let mut words = Words { whole: text, rest: text, roster };
+    let target = words.target()?;
+    words.end().map(|()| target)
+}
+
+/// The target of a command that is given none.
+pub(super) fn default_target(name: &str, roster: &Roster) -> Result<Target, String> {
+    match roster.commands.get(name).cloned().flatten() {
+        Some(text) => target(&text, roster).map_err(|error| format!("[faults.{name}] on: {error}")),
+        None => Ok(Target::OneOf(roster.candidates.clone())),
+    }
+}
+
+/// What is left of one step.
+struct Words<'a> {
+    whole: &'a str,
+    rest: &'a str,
+    roster: &'a Roster,
+}
+
+type Parsed<T> = Result<T, ScenarioError>;
+
+impl<'a> Words<'a> {
+    fn error(&self, part: &str, message: impl Into<String>) -> ScenarioError {
+        let start = part.as_ptr().addr() - self.whole.as_ptr().addr();
+        ScenarioError { message: message.into(), span: start..start + part.len() }
+    }
+
+    fn peek(&self) -> &'a str {
+        let rest = self.rest.trim_start_matches(is_separator);
+        &rest[..rest.find(is_separator).unwrap_or(rest.len())]
+    }
+
+    fn next(&mut self) -> &'a str {
+        let word = self.peek();
+        self.rest = &self.rest.trim_start_matches(is_separator)[word.len()..];
+        word
+    }
+
+    /// Takes the next word if it is one of these.
+    fn take(&mut self, words: &[&str]) -> bool {
+        words.contains(&self.peek()) && !self.next().is_empty()
+    }
+
+    fn end(&self) -> Parsed<()> {
+        match self.peek() {
+            "" => Ok(()),
+            word => Err(self
+                .error(word, format!("unexpected {word:?}; steps are separated by `;` or lines"))),
+        }
+    }
+
+    fn duration_ms(&mut self) -> Parsed<u64> {
+        let word = self.next();
+        Ok(parse_duration(word).map_err(|error| self.error(word, error.to_string()))?.as_millis()
+            as u64)
+    }
+
+    fn step(&mut self) -> Parsed<StepKind> {
+        let kind = match self.next() {
+            "heal" => StepKind::Heal,
+            "at" => StepKind::At { ms: self.duration_ms()? },
+            "wait" => self.wait()?,
+            name => self.injection(name)?,
+        };
+        self.end().map(|()| kind)
+    }
+
+    fn wait(&mut self) -> Parsed<StepKind> {
+        self.take(&["for"]);
+        if self.peek().starts_with(|c: char| c.is_ascii_digit()) {
+            return Ok(StepKind::Wait { ms: self.duration_ms()? });
+        }
+        self.take(&["a", "the"]);
+        let is_new = self.take(&["new"]);
+        if !(self.take(&["leader"]) || is_new && self.take(&["one"])) {
+            return Err(
+                self.error(self.peek(), "expected a duration, `a leader` or `a new leader`")
+            );
+        }
+        let within_ms = if self.take(&["within"]) { self.duration_ms()? } else { LEADER_WITHIN_MS };
+        Ok(StepKind::AwaitLeader { is_new, within_ms })
+    }
+
+    fn injection(&mut self, name: &'a str) -> Parsed<StepKind> {
+        if self.rest.contains('{') {
+            return self.exact(name);
+        }
+        let mut action = self.action(name)?;
+        self.take(&["on"]);
+        let target = match (&action, self.peek()) {
+            (Action::Command(name), "" | "for") => {
+                default_target(name, self.roster).map_err(|why| self.error(self.peek(), why))?
+            }
+            (Action::Upgrade, "") => Target::Nodes(self.roster.upgradable.clone()),
+            (Action::Draw(_), "" | "for") => Target::Nodes(self.roster.victims()),
+            _ => self.target()?,
+        };
+        if name == "cut" {
+            if !self.take(&["from", "|"]) {
+                return Err(self.error(self.peek(), "expected `from` and the other nodes"));
+            }
+            action = Action::Isolate(Some(self.nodes()?));
+        }
+        check(&action, &target, self.roster).map_err(|why| self.error(name, why))?;
+        let has_length =
+            !matches!(action, Action::Restart | Action::Upgrade) && self.take(&["for"]);
+        Ok(StepKind::Inject {
+            action,
+            target,
+            length_ms: has_length.then(|| self.duration_ms()).transpose()?,
+        })
+    }
+
+    fn action(&self, name: &str) -> Parsed<Action> {
+        Ok(match name {
+            "isolate" | "cut" => Action::Isolate(None),
+            "kill" => Action::Kill,
+            "pause" => Action::Pause,
+            "power-off" => Action::PowerOff,
+            "wipe" => Action::Wipe,
+            "stop" => Action::Stop,
+            "restart" => Action::Restart,
+            "upgrade" => Action::Upgrade,
+            _ if self.roster.commands.contains_key(name) => Action::Command(name.to_owned()),
+            _ => Action::Draw(catalogue::fault(name).ok_or_else(|| {
+                let faults = catalogue::FAULTS.iter().map(|entry| entry.name);
+                let known = VERBS
+                    .into_iter()
+                    .chain(faults)
+                    .chain(self.roster.commands.keys().map(String::as_str));
+                let hint = match nearest(name, known) {
+                    Some(nearest) => format!("did you mean {nearest:?}?"),
+                    None => format!(
+                        "expected one of {}, or a fault of `tribunal list faults`",
+                        VERBS.join(", ")
+                    ),
+                };
+                self.error(name, format!("unknown step {name:?}; {hint}"))
+            })?),
+        })
+    }
+
+    fn exact(&mut self, name: &str) -> Parsed<StepKind> {
+        let length_ms = self.take(&["for"]).then(|| self.duration_ms()).transpose()?;
+        if !self.take(&["as"]) {
+            return Err(self.error(self.peek(), "expected `as` before the parameters of a fault"));
+        }
+        let (json, end) = self.rest.split_at(self.rest.len());
+        self.rest = end;
+        let fault: Fault =
+            serde_json::from_str(json).map_err(|error| self.error(json, error.to_string()))?;
+        if let Some(node) =
+            fault.named_nodes().into_iter().find(|it| usize::from(it.0) >= self.roster.labels.len())
+        {
+            return Err(self.error(
+                json,
+                format!("there is no node with the number {}; they count from 0", node.0),
+            ));
+        }
+        let action = Action::Exact(name.to_owned(), fault);
+        Ok(StepKind::Inject { action, target: Target::Nodes(Vec::new()), length_ms })
+    }
+
+    fn target(&mut self) -> Parsed<Target> {
+        self.take(&["the"]);
+        let is_one = self.take(&["a", "an", "any", "one"]);
+        let is_node = |word| !NodeId::select(&self.roster.labels, word).is_empty();
+        Ok(match self.peek() {
+            "leader" if self.take(&["leader"]) => Target::Leader,
+            "follower" if self.take(&["follower"]) => Target::Follower,
+            "all" if self.take(&["all"]) => Target::Nodes(self.roster.victims()),
+            "node" if !is_node("node") && self.take(&["node"]) => {
+                Target::OneOf(self.roster.victims())
+            }
+            "" | "for" if is_one => Target::OneOf(self.roster.victims()),
+            _ if is_one => Target::OneOf(self.nodes()?),
+            _ => Target::Nodes(self.nodes()?),
+        })
+    }
+
+    /// Names of nodes and roles.
+    fn nodes(&mut self) -> Parsed<Vec<NodeId>> {
+        let mut nodes = Vec::new();
+        while nodes.is_empty() || !["", "for", "from", "|"].contains(&self.peek()) {
+            let name = self.next();
+            let named = NodeId::select(&self.roster.labels, name);
+            if name.is_empty() {
+                return Err(self.error(
+                    name,
+                    "expected a node, a role, `the leader`, `a follower`, `any` or `all`",
+                ));
+            }
+            if named.is_empty() {
+                let mut known = selectors(&self.roster.labels);
+                known.extend(["leader", "follower"].map(String::from));
+                return Err(self.error(name, unknown_name("node or role", name, &known)));
+            }
+            nodes.extend(named);
+        }
+        nodes.sort_unstable();
+        nodes.dedup();
+        Ok(nodes)
+    }
+}
+
+fn is_separator(c: char) -> bool {
+    c.is_whitespace() || c == ','
+}
+
+/// Whether the action can be done to the target.
+pub(super) fn check(action: &Action, target: &Target, roster: &Roster) -> Result<(), String> {
+    let victims = roster.victims();
+    let (pool, possible) = match target {
+        Target::Nodes(nodes) => (nodes.len(), nodes),
+        Target::OneOf(nodes) => (1, nodes),
+        Target::Leader | Target::Follower => (1, &roster.candidates),
+    };
+    match action {
+        Action::Upgrade
+            if possible.is_empty() || possible.iter().any(|it| !roster.upgradable.contains(it)) =>
+        {
+            Err("only nodes of a role that has `upgrade` can be upgraded".to_owned())
+        }
+        Action::Isolate(None) if pool >= victims.len() => {
+            Err("no node is left to be cut off from".to_owned())
+        }
+        Action::Draw(entry) if victims.len() < entry.min_nodes.into() => {
+            Err(format!("{} needs {} nodes", entry.name, entry.min_nodes))
+        }
+        Action::Draw(entry) if *target != Target::Nodes(victims) => entry.check_pool(pool),
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Roster, Scenario};
+    use proptest::prelude::proptest;
+    use proptest::sample::select;
+    use targets::node_names::NodeLabel;
+
+    fn roster() -> Roster {
+        let mut labels: Vec<_> = ["db-1", "db-2", "dcs"]
+            .into_iter()
+            .enumerate()
+            .map(|(at, name)| NodeLabel::new(at, name.to_owned()))
+            .collect();
+        (labels[0].role, labels[1].role) = ("db".to_owned(), "db".to_owned());
+        let mut roster = Roster::new(labels);
+        roster.commands.insert("compact".to_owned(), Some("the leader".to_owned()));
+        roster
+    }
+
+    #[test]
+    fn steps_are_read_as_people_write_them() {
+        let text = "isolate the leader; wait for a new one  # failover\r\n\n kill db-2, dcs for 2.5s\n\
+                    cut db from dcs;compact;clock-offset on a follower; at 9s; restart any db; wait 1s; heal;";
+        let scenario = Scenario::parse(text, &roster()).unwrap();
+        assert_eq!(scenario.lines()[1..3], ["wait for a new one", "kill db-2, dcs for 2.5s"]);
+        assert_eq!(
+            scenario.fault_names(),
+            ["partition", "kill", "partition", "compact", "clock-offset", "restart"]
+        );
+        assert_eq!(scenario.shortest_ms(), 10_000);
+    }
+
+    #[test]
+    fn a_mistake_is_located_and_has_its_nearest_name() {
+        for (text, word, hint) in [
+            ("heal; isolat db-1", "isolat", "did you mean \"isolate\"?"),
+            ("kill the leder", "leder", "did you mean \"leader\"?"),
+            ("heal\nkill db-3", "db-3", "unknown node or role"),
+            ("wait 5", "5", "expected a duration"),
+            ("heal now", "now", "unexpected"),
+            ("kill", "", "expected a node"),
+            ("upgrade db", "upgrade", "has `upgrade`"),
+            ("isolate all", "isolate", "no node is left"),
+            ("kill-leader on dcs", "kill-leader", "its own"),
+            (r#"k as {"kind":"wipe","on":[3]}"#, r#" {"kind":"wipe","on":[3]}"#, "no node"),
+            ("# nothing", "", "no steps"),
+        ] {
+            let error = Scenario::parse(text, &roster()).unwrap_err();
+            assert!(
+                &text[error.span.clone()] == word && error.message.contains(hint),
+                "{text}: {error:?}"
+            );
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn any_words_are_a_scenario_or_an_error_inside_the_text(words in proptest::collection::vec(
+            select(&["kill", "cut", "wait", "for", "a", "new", "leader", "db", "from", "1s", ";", "\n", "#", "é", "as", "{", "compact", "on", ",", "slow-node", "within"][..]), 0..9,
+        )) {
+            let text = words.join(" ");
+            if let Err(error) = Scenario::parse(&text, &roster()) {
+                assert!(text.get(error.span).is_some());
+            }
+        }
+    }
+}

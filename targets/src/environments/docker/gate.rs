@@ -1,0 +1,63 @@
+//! The gate: the first program of a service whose volumes can fail. The engine cannot start a
+//! container paused, so the gate waits until the controller has mounted the disks, and then becomes
+//! the service's own command.
+//!
+//! ```text
+//!   /.tribunal --gate VOLUME... -- COMMAND...
+//! ```
+//!
+//! It lets the service pass until the controller closes it, so that Compose can start the project.
+
+use super::inside::ContainerView;
+use crate::node::DISK_SOURCE;
+use nix::fcntl::{OFlag, openat};
+use nix::sys::stat::Mode;
+use std::ffi::OsString;
+use std::io;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+/// Where a service has this program, and the directory that says whether the gate is closed.
+pub const PROGRAM: &str = "/.tribunal";
+/// See [`PROGRAM`].
+pub const DIRECTORY: &str = "/.tribunal-gate";
+/// The first argument that makes this program the gate.
+pub const FLAG: &str = "--gate";
+
+const CLOSED: &str = "closed";
+const DISKS_WITHIN: Duration = Duration::from_secs(60);
+
+/// Makes the next starts of a container wait for its disks.
+pub(super) fn close(container: &ContainerView) -> io::Result<()> {
+    let flags = OFlag::O_CREAT | OFlag::O_WRONLY | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
+    Ok(openat(container.open_directory(DIRECTORY)?, CLOSED, flags, Mode::S_IRUSR).map(drop)?)
+}
+
+/// Becomes the command among the arguments after [`FLAG`]. Returns only if that fails.
+pub fn pass(arguments: &[OsString]) -> io::Error {
+    let mut parts = arguments.splitn(2, |word| word == "--");
+    let (Some(volumes), Some([program, arguments @ ..])) = (parts.next(), parts.next()) else {
+        return io::Error::other("expected volumes, --, and a command");
+    };
+    // A working directory on a volume would stay below the disk that is mounted over it.
+    let directory = std::env::current_dir().unwrap_or_else(|_| "/".into());
+    let began = Instant::now();
+    while Path::new(DIRECTORY).join(CLOSED).exists() && !volumes.iter().all(has_disk) {
+        if began.elapsed() > DISKS_WITHIN {
+            return io::Error::other("the disks of the run were not mounted");
+        }
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    Command::new(program).args(arguments).current_dir(directory).exec()
+}
+
+fn has_disk(volume: &OsString) -> bool {
+    let volume = std::fs::canonicalize(volume).unwrap_or_default();
+    let over = format!(" {} ", volume.display().to_string().replace(' ', "\\040"));
+    let mounts = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
+    mounts
+        .lines()
+        .any(|line| line.contains(&over) && line.contains(&format!(" - fuse {DISK_SOURCE} ")))
+}

@@ -1,0 +1,108 @@
+//! Commands in a node's container, as `docker exec` runs them.
+
+use super::commands::{Ended, Execution};
+use super::engine::Engine;
+use crate::environments::cluster::shell::{NodeCommand, NodeShell, OutputTail};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use serde_json::json;
+use std::time::Duration;
+
+/// How long the undo of a fault may take when its run is gone.
+const UNDO_WITHIN: Duration = Duration::from_secs(60);
+
+#[derive(Debug)]
+pub(super) struct ContainerShell {
+    pub(super) engine: Engine,
+    /// A name, for containers that are created anew during a run.
+    pub(super) container: String,
+    /// Only the run's own containers have one, and the directory of the system's file.
+    pub(super) data_directory: Option<String>,
+    pub(super) outlives_run: bool,
+}
+
+impl ContainerShell {
+    fn execute(
+        &self,
+        command: &NodeCommand,
+        cancelled: &dyn Fn() -> bool,
+        mut output: OutputTail,
+    ) -> Result<(), String> {
+        let environment: Vec<_> =
+            command.environment.iter().map(|(it, value)| format!("{it}={value}")).collect();
+        let mut spec = json!({ "Env": environment, "Cmd": command.words });
+        if self.data_directory.is_some() {
+            spec["WorkingDir"] = json!(command.directory);
+        }
+        let created = Execution::of(&self.engine, &self.container, spec);
+        let execution = created
+            .map_err(|error| error.to_string())?
+            .ok_or("its container is stopped or paused")?;
+        let (running, (sender, ended)) = (execution.clone(), std::sync::mpsc::channel());
+        crate::threads::spawn("command", move || sender.send(running.run(&mut output)));
+        let result = command.await_result(cancelled, || {
+            Some(match ended.try_recv().ok()? {
+                Ok(Ended::Exited(0)) => Ok(()),
+                Ok(Ended::Exited(code)) => Err(format!("exit code {code}")),
+                Ok(Ended::NeverBegan | Ended::CutOff) => {
+                    Err("its container was stopped".to_owned())
+                }
+                Err(error) => Err(error.to_string()),
+            })
+        });
+        // Only the controller shares the engine's process ids.
+        if let (Err(_), Some(pid), Some(_)) = (&result, execution.pid(), super::Prepared::for_us())
+        {
+            let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
+        }
+        result?
+    }
+}
+
+impl NodeShell for ContainerShell {
+    fn run(
+        &self,
+        command: &NodeCommand,
+        cancelled: &dyn Fn() -> bool,
+    ) -> (Result<(), String>, String) {
+        let output = OutputTail::default();
+        (self.execute(command, cancelled, output.clone()), output.text())
+    }
+
+    fn data_directory(&self) -> String {
+        self.data_directory.clone().unwrap_or_default()
+    }
+
+    fn lasting_container(&self) -> Option<String> {
+        self.outlives_run.then(|| self.container.clone())
+    }
+}
+
+/// Runs the undo of a fault whose run is gone, with `{env:NAME}` filled in. False if the container
+/// is gone too.
+///
+/// # Errors
+/// Why the command failed.
+pub fn undo_in_container(container: &str, words: &[String]) -> Result<bool, String> {
+    let engine = Engine::find().map_err(|error| error.to_string())?;
+    if engine.inspect_if_there(container).map_err(|error| error.to_string())?.is_none() {
+        return Ok(false);
+    }
+    let words = words.iter().map(|word| fill_variables(word)).collect::<Result<_, _>>()?;
+    let command =
+        NodeCommand { words, environment: Vec::new(), directory: "/".into(), timeout: UNDO_WITHIN };
+    let shell = ContainerShell {
+        engine,
+        container: container.to_owned(),
+        data_directory: None,
+        outlives_run: true,
+    };
+    shell.run(&command, &|| false).0.map(|()| true)
+}
+
+fn fill_variables(word: &str) -> Result<String, String> {
+    crate::secrets::variables_in(word).try_fold(word.to_owned(), |word, name| {
+        let value = std::env::var(name).map_err(|_| format!("the variable {name} is not set"))?;
+        Ok(word.replace(&format!("{{env:{name}}}"), &value))
+    })
+}

@@ -1,0 +1,85 @@
+//! The driver for MySQL, MariaDB and servers with their wire protocol.
+//!
+//! Without the feature `mysql` its keys are still known, so that a file is refused with the true
+//! reason.
+
+#[cfg(feature = "mysql")]
+mod client;
+#[cfg(feature = "mysql")]
+mod session;
+
+use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, database_interface};
+use crate::client::AnyClient;
+use crate::external::description::{Isolation, Start};
+use crate::interfaces::Interface;
+
+const PORT: u16 = 3306;
+
+#[cfg(not(feature = "mysql"))]
+const MISSING: &str =
+    "mysql: this program was built without it: build it with its default features";
+
+pub(super) const DRIVER: Driver = Driver;
+
+#[derive(Debug)]
+pub(super) struct Driver;
+
+impl ClientDriver for Driver {
+    fn name(&self) -> &'static str {
+        "mysql"
+    }
+
+    fn keys(&self) -> &'static [Key] {
+        const { &[Key::url("mysql"), Key::new::<Isolation>("isolation")] }
+    }
+
+    fn check(&self, _: &Start, client: &ClientConfig) -> Result<(), ConfigError> {
+        match client.has("ca") {
+            true => Err("[client] ca: the MySQL client does not support TLS".into()),
+            false => super::refuse_requests(client),
+        }
+    }
+
+    fn interface(&self, system: &Start, _: &ClientConfig) -> Result<Interface, ConfigError> {
+        database_interface(system, &[Interface::Txn, Interface::Kv, Interface::Bank])
+    }
+
+    fn default_port(&self, _: &Start, _: &ClientConfig) -> Option<u16> {
+        Some(PORT)
+    }
+
+    fn finds_leader(&self, _: &ClientConfig) -> bool {
+        true
+    }
+
+    /// Under InnoDB's `REPEATABLE READ`, writes see rows that are newer than the snapshot
+    /// (<https://dev.mysql.com/doc/refman/8.4/en/innodb-consistent-read.html>), so it is neither
+    /// snapshot isolation nor Adya's repeatable read.
+    fn claim(&self, system: &Start, client: &ClientConfig) -> Option<&'static str> {
+        let serves_txns = matches!(self.interface(system, client), Ok(Interface::Txn));
+        serves_txns.then(|| match client.get("isolation").unwrap_or_default() {
+            Isolation::Serializable => "serializable",
+            Isolation::RepeatableRead | Isolation::ReadCommitted => "read-committed",
+        })
+    }
+
+    #[cfg(feature = "mysql")]
+    fn check_address(&self, template: &str) -> Result<(), ConfigError> {
+        Ok(client::options(template, 0, &[([127, 0, 0, 1], PORT).into()]).map(drop)?)
+    }
+
+    #[cfg(feature = "mysql")]
+    fn connect(&self, connection: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {
+        Ok(client::clients(connection))
+    }
+
+    #[cfg(not(feature = "mysql"))]
+    fn check_address(&self, _: &str) -> Result<(), ConfigError> {
+        Err(MISSING.into())
+    }
+
+    #[cfg(not(feature = "mysql"))]
+    fn connect(&self, _: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {
+        Err(MISSING.into())
+    }
+}

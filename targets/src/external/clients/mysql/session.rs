@@ -1,0 +1,283 @@
+//! One connection to a MySQL server, and the statements of each operation. Nothing but numbers is
+//! ever put into a statement.
+
+use crate::external::description::Isolation;
+use crate::interfaces::bank::BankRequest;
+use crate::interfaces::kv::KvRequest;
+use crate::interfaces::txn::{Micro, TxnRequest};
+use crate::interfaces::{Reply, Request, Value};
+use mysql_async::prelude::Queryable;
+use mysql_async::{Conn, OptsBuilder};
+
+/// The errors after which a transaction is rolled back although its commit was sent: a changed row
+/// (1020), a lock timeout (1205), a deadlock or a lost certification (1213, 3101), a read-only
+/// server (1290, 1836), a missing table (1146), and a Galera node outside the cluster (1047).
+const DEFINITE: [u16; 8] = [1020, 1047, 1146, 1205, 1213, 1290, 1836, 3101];
+
+const NO_TABLE: u16 = 1146;
+
+/// No statement returns so many rows.
+const ROWS_MAX: usize = 1000;
+
+/// The table of keys is the last, so a client that finds it also finds the balances.
+const SCHEMA: [&str; 3] = [
+    "CREATE TABLE IF NOT EXISTS tribunal_accounts (account BIGINT PRIMARY KEY, balance BIGINT NOT NULL)",
+    "INSERT IGNORE INTO tribunal_accounts VALUES (0, 100), (1, 100), (2, 100), (3, 100), (4, 100), \
+     (5, 100), (6, 100), (7, 100)",
+    "CREATE TABLE IF NOT EXISTS tribunal_keys (k BIGINT PRIMARY KEY, register BIGINT, list MEDIUMTEXT)",
+];
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SqlError {
+    #[error("{message:.200} ({code})")]
+    Server { code: u16, message: String },
+    #[error("{0:.200}")]
+    Connection(String),
+    #[error("timeout")]
+    Timeout,
+    /// Rows that the statement cannot return.
+    #[error("{0}")]
+    Unreadable(String),
+}
+
+impl SqlError {
+    pub(super) fn is_definite(&self) -> bool {
+        matches!(self, Self::Server { code, .. } if DEFINITE.contains(code))
+    }
+}
+
+impl From<mysql_async::Error> for SqlError {
+    fn from(error: mysql_async::Error) -> Self {
+        match error {
+            mysql_async::Error::Server(error) => {
+                Self::Server { code: error.code, message: error.message }
+            }
+            other => Self::Connection(other.to_string()),
+        }
+    }
+}
+
+/// The text of each column; nothing for NULL.
+type Row = Vec<Option<String>>;
+
+#[derive(Debug)]
+pub(super) struct Session {
+    connection: Conn,
+    has_sent_commit: bool,
+}
+
+impl Session {
+    pub(super) async fn open(
+        options: OptsBuilder,
+        isolation: Isolation,
+        needs_tables: bool,
+    ) -> Result<Self, SqlError> {
+        let mut session = Self { connection: Conn::new(options).await?, has_sent_commit: false };
+        let level = match isolation {
+            Isolation::ReadCommitted => "READ COMMITTED",
+            Isolation::RepeatableRead => "REPEATABLE READ",
+            Isolation::Serializable => "SERIALIZABLE",
+        };
+        session.query(&format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}")).await?;
+        if needs_tables {
+            match session.query("SELECT 1 FROM tribunal_keys, tribunal_accounts LIMIT 0").await {
+                Err(SqlError::Server { code: NO_TABLE, .. }) => session.create_tables().await?,
+                found => drop(found?),
+            }
+        }
+        Ok(session)
+    }
+
+    async fn create_tables(&mut self) -> Result<(), SqlError> {
+        // A writable replica would get tables of its own, which its source's then collide with.
+        if !self.is_primary().await? {
+            return Err(SqlError::Server {
+                code: NO_TABLE,
+                message: "the replica has no tables yet".to_owned(),
+            });
+        }
+        self.query("START TRANSACTION").await?;
+        for statement in SCHEMA {
+            self.query(statement).await?;
+        }
+        self.query("COMMIT").await.map(drop)
+    }
+
+    /// Whether it accepts writes and replicates from nobody.
+    pub(super) async fn is_primary(&mut self) -> Result<bool, SqlError> {
+        let is_writable =
+            self.query("SELECT @@global.read_only = 0").await? == [[Some("1".to_owned())]];
+        let sources = match self.query("SHOW REPLICA STATUS").await {
+            // The user may lack the privilege.
+            Err(SqlError::Server { .. }) => Vec::new(),
+            sources => sources?,
+        };
+        Ok(is_writable && sources.is_empty())
+    }
+
+    /// Whether the last operation has come as far as its commit.
+    pub(super) fn may_have_committed(&self) -> bool {
+        self.has_sent_commit
+    }
+
+    pub(super) async fn roll_back(&mut self) -> Result<(), SqlError> {
+        self.query("ROLLBACK").await.map(drop)
+    }
+
+    /// Every operation is an explicit transaction, whatever the server's `autocommit` is.
+    pub(super) async fn carry_out(&mut self, request: &Request) -> Result<Reply, SqlError> {
+        self.has_sent_commit = false;
+        self.query("START TRANSACTION").await?;
+        let reply = match request {
+            Request::Txn(TxnRequest(steps)) => {
+                let mut done = Vec::with_capacity(steps.len());
+                for step in steps {
+                    done.push(step.done(self.step(*step).await?));
+                }
+                Reply::Value(Value::List(done))
+            }
+            Request::Kv(request) => self.kv(*request).await?,
+            Request::Bank(request) => self.bank(*request).await?,
+            _ => Reply::Refused("the system is not asked for this".into()),
+        };
+        self.has_sent_commit = !matches!(reply, Reply::Refused(_));
+        self.query(if self.has_sent_commit { "COMMIT" } else { "ROLLBACK" }).await?;
+        Ok(reply)
+    }
+
+    async fn step(&mut self, step: Micro) -> Result<Value, SqlError> {
+        let (column, key, value, update) = match step {
+            Micro::Read(key) => {
+                let rows = self
+                    .query(&format!("SELECT register, list FROM tribunal_keys WHERE k = {key}"))
+                    .await?;
+                return parse(&rows, register_or_list);
+            }
+            Micro::Write(key, value) => ("register", key, value, value.to_string()),
+            Micro::Append(key, value) => {
+                ("list", key, value, format!("CONCAT_WS(',', list, '{value}')"))
+            }
+        };
+        let insert = format!("INSERT INTO tribunal_keys (k, {column}) VALUES ({key}, '{value}')");
+        self.query(&format!("{insert} ON DUPLICATE KEY UPDATE {column} = {update}"))
+            .await
+            .map(|_| Value::Nil)
+    }
+
+    async fn kv(&mut self, request: KvRequest) -> Result<Reply, SqlError> {
+        match request {
+            KvRequest::Read { key } => self.step(Micro::Read(key)).await.map(Reply::Value),
+            KvRequest::Write { key, value } => {
+                self.step(Micro::Write(key, value)).await.map(|_| Reply::Done)
+            }
+            KvRequest::Cas { key, from, to } => {
+                self.query(&format!(
+                    "UPDATE tribunal_keys SET register = {to} WHERE k = {key} AND register = {from}"
+                ))
+                .await?;
+                Ok(if self.connection.affected_rows() == 0 {
+                    Reply::Refused("mismatch".into())
+                } else {
+                    Reply::Done
+                })
+            }
+        }
+    }
+
+    /// Balances are read by the client and written by it, as programs do.
+    async fn bank(&mut self, request: BankRequest) -> Result<Reply, SqlError> {
+        let BankRequest::Transfer { from, to, amount } = request else {
+            let rows = self
+                .query("SELECT account, balance FROM tribunal_accounts ORDER BY account")
+                .await?;
+            return parse(&rows, balances).map(Reply::Value);
+        };
+        let mut balances = Vec::new();
+        for (account, change) in [(from, -amount), (to, amount)] {
+            let rows = self
+                .query(&format!("SELECT balance FROM tribunal_accounts WHERE account = {account}"))
+                .await?;
+            let balance =
+                parse(&rows, |rows| if let [row] = rows { integer(row.first()?) } else { None })?;
+            balances.push((account, balance.saturating_add(change)));
+        }
+        if balances[0].1 < 0 {
+            return Ok(Reply::Refused("too little money".into()));
+        }
+        for (account, balance) in balances {
+            self.query(&format!(
+                "UPDATE tribunal_accounts SET balance = {balance} WHERE account = {account}"
+            ))
+            .await?;
+        }
+        Ok(Reply::Done)
+    }
+
+    async fn query(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
+        let mut result = self.connection.query_iter(statement).await?;
+        let mut rows = Vec::new();
+        while let Some(row) = result.next().await? {
+            if rows.len() == ROWS_MAX {
+                return Err(SqlError::Unreadable(format!("more than {ROWS_MAX} rows")));
+            }
+            let text = |at| match row.as_ref(at) {
+                Some(mysql_async::Value::Bytes(bytes)) => {
+                    Some(String::from_utf8_lossy(bytes).into_owned())
+                }
+                _ => None,
+            };
+            rows.push((0..row.len()).map(text).collect());
+        }
+        Ok(rows)
+    }
+}
+
+fn parse<T>(rows: &[Row], read: impl FnOnce(&[Row]) -> Option<T>) -> Result<T, SqlError> {
+    read(rows).ok_or_else(|| SqlError::Unreadable(format!("{rows:?}")))
+}
+
+fn integer(column: &Option<String>) -> Option<i64> {
+    column.as_ref()?.parse().ok()
+}
+
+fn register_or_list(rows: &[Row]) -> Option<Value> {
+    let [row] = rows else { return rows.is_empty().then_some(Value::Nil) };
+    match &row[..] {
+        [register, None] => integer(register).map(Value::Int),
+        [_, Some(list)] => list
+            .split(',')
+            .map(|it| it.parse().ok().map(Value::Int))
+            .collect::<Option<_>>()
+            .map(Value::List),
+        _ => None,
+    }
+}
+
+fn balances(rows: &[Row]) -> Option<Value> {
+    let entry =
+        |row: &Row| Some((integer(row.first()?)?.to_string(), Value::Int(integer(row.get(1)?)?)));
+    let entries: Vec<_> = rows.iter().map(entry).collect::<Option<_>>()?;
+    // In a map, the second row of an account would hide the first.
+    entries.windows(2).all(|pair| pair[0].0 != pair[1].0).then_some(Value::Map(entries))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Value, register_or_list};
+
+    #[test]
+    fn rows_that_no_write_makes_are_unreadable() {
+        let row = |register: Option<&str>, list: Option<&str>| {
+            vec![register.map(String::from), list.map(String::from)]
+        };
+        assert_eq!(register_or_list(&[]), Some(Value::Nil));
+        assert_eq!(
+            register_or_list(&[row(None, Some("1,2"))]),
+            Some(Value::List(vec![Value::Int(1), Value::Int(2)]))
+        );
+        let seven = || row(Some("7"), None);
+        for rows in [vec![row(None, Some("1,,2"))], vec![row(None, None)], vec![seven(), seven()]] {
+            assert_eq!(register_or_list(&rows), None, "{rows:?}");
+        }
+    }
+}

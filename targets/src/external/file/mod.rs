@@ -1,0 +1,251 @@
+//! A system's whole file, and what follows from it. Its client driver answers whatever depends on
+//! the protocol.
+
+mod validation;
+
+use super::clients::{self, ClientConfig, ClientDriver, ConfigError};
+use super::description::Start;
+use super::roles::{Proxy, Role, Topology};
+use super::steps::{ClusterSteps, FaultCommand, LeaderProbe};
+use super::user_workload::{self, UserWorkload};
+use crate::interfaces::Interface;
+use crate::user_input::unknown_name;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use validation::Validation;
+
+/// Answers of servers that do not know what will become of a request (RFC 9110, section 15.6).
+const UNSURE: [u16; 4] = [500, 502, 503, 504];
+
+/// The contents of a `tribunal.toml`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct SystemFile {
+    /// How it starts.
+    pub system: Start,
+    /// Its kinds of processes, if it has several or names them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub roles: BTreeMap<String, Role>,
+    /// Set-up, readiness and teardown of the whole cluster.
+    #[serde(default, skip_serializing_if = "ClusterSteps::is_empty")]
+    pub cluster: ClusterSteps,
+    /// How its leader is found, unless its client can tell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader: Option<LeaderProbe>,
+    /// Faults that are commands.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub faults: BTreeMap<String, FaultCommand>,
+    /// How clients reach it; empty if its nodes speak a protocol that says how.
+    #[serde(default)]
+    pub client: ClientConfig,
+    /// Operations and a checker of the user's own, in place of a bundled workload.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workload: Option<UserWorkload>,
+    /// Flags of `tribunal run`, unless the command line says something else.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub test: BTreeMap<String, Value>,
+    /// Values of `tribunal run --check`, unless the command line says something else.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub checks: BTreeMap<String, Value>,
+}
+
+impl SystemFile {
+    /// A file with only these two tables.
+    pub(crate) fn new(system: Start, client: ClientConfig) -> Self {
+        Self {
+            system,
+            roles: BTreeMap::new(),
+            cluster: ClusterSteps::default(),
+            leader: None,
+            faults: BTreeMap::new(),
+            client,
+            workload: None,
+            test: BTreeMap::new(),
+            checks: BTreeMap::new(),
+        }
+    }
+
+    /// The driver of its clients.
+    ///
+    /// # Errors
+    /// It selects none, or several.
+    pub fn driver(&self) -> Result<&'static dyn ClientDriver, ConfigError> {
+        clients::select(&self.system, &self.client)
+    }
+
+    /// Its nodes. `count` is their number if the file names neither roles nor services.
+    pub fn topology(&self, count: u8) -> Topology {
+        Topology::new(&self.system, &self.roles, self.proxy().as_ref(), count)
+    }
+
+    /// Whether the file names its nodes, which fixes their number.
+    pub fn names_nodes(&self) -> bool {
+        !self.roles.is_empty() || !self.system.services.is_empty()
+    }
+
+    /// Whether a run can know the leader.
+    pub fn finds_leader(&self) -> bool {
+        self.leader.is_some() || self.driver().is_ok_and(|it| it.finds_leader(&self.client))
+    }
+
+    /// Whether it has commands that run on nodes, beside those that start them.
+    pub fn has_commands(&self) -> bool {
+        let mut steps =
+            self.cluster.all().cloned().chain(self.leader.iter().filter_map(LeaderProbe::step));
+        !self.faults.is_empty() || steps.any(|step| step.run.is_some())
+    }
+
+    /// The image of a role, or else that of `[system]`.
+    pub fn image_of(&self, role: &Role, is_upgraded: bool) -> Option<String> {
+        role.over(&self.system, is_upgraded).image
+    }
+
+    /// `[client]` as its driver gets it, with the requests of `[workload]`.
+    pub(super) fn whole_client(&self) -> ClientConfig {
+        let mut client = self.direct_client();
+        for (name, operation) in self.workload.iter().flat_map(|workload| &workload.operations) {
+            if let Some(request) = operation.request() {
+                // A process reads few files.
+                client.default_request(name.clone().leak(), request);
+            }
+        }
+        client
+    }
+
+    /// The same file with the client of `[leader]`, if it has one.
+    pub(super) fn with_leader_client(&self) -> Self {
+        let mut file = Self { client: self.direct_client(), ..self.clone() };
+        if let Some(client) = self.leader.as_ref().and_then(|probe| probe.client.clone()) {
+            (file.client, file.system.serves) = (client, None);
+            if let Ok(driver) = file.driver() {
+                driver.expand(&mut file.system, &mut file.client);
+            }
+        }
+        file
+    }
+
+    /// `[client]` with `{ip}` in place of the name of a proxy, which is a node like any other.
+    pub(super) fn direct_client(&self) -> ClientConfig {
+        let mut client = self.client.clone();
+        if let (Some(Proxy { port, .. }), Some((key, address, host))) =
+            (self.proxy(), self.client_host())
+        {
+            let direct = if port.is_some() { "{ip}:{port}" } else { "{ip}" };
+            client.set(key, [&address[..host.start], direct, &address[host.end..]].concat().into());
+        }
+        client
+    }
+
+    fn proxy(&self) -> Option<Proxy> {
+        let (_, address, host) = self.client_host()?;
+        let (name, port) = match address[host.clone()].split_once(':') {
+            Some((name, port)) => (name, Some(port.parse().ok()?)),
+            None => (&address[host], None),
+        };
+        let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic()) && !name.contains('{');
+        // Any service of a Compose file can be one.
+        let is_node = self.system.compose.is_some()
+            || Topology::new(&self.system, &self.roles, None, 0)
+                .labels()
+                .iter()
+                .any(|it| it.matches(name));
+        (is_name && is_node).then(|| Proxy { name: name.to_owned(), port })
+    }
+
+    /// The key and the text of the clients' address, and where its host and port are.
+    fn client_host(&self) -> Option<(&'static str, String, std::ops::Range<usize>)> {
+        let key = self.driver().ok().filter(|driver| !driver.starts_processes())?.name();
+        let address: String = self.client.get(key)?;
+        let start = address.find("://").map_or(0, |at| at + "://".len());
+        let end = address[start..].find(['/', '?']).map_or(address.len(), |at| start + at);
+        let start = address[start..end].rfind('@').map_or(start, |at| start + at + 1);
+        Some((key, address, start..end))
+    }
+
+    /// What clients can ask of it.
+    ///
+    /// # Errors
+    /// Nothing that there is a workload for.
+    pub fn interface(&self) -> Result<Interface, ConfigError> {
+        match self.workload {
+            Some(_) => Ok(Interface::Commands),
+            None => self.driver()?.interface(&self.system, &self.client),
+        }
+    }
+
+    /// Whether it can be asked for this function.
+    pub fn has(&self, f: &str) -> bool {
+        match &self.workload {
+            Some(workload) => {
+                f == user_workload::ANY_OPERATION || workload.operations.contains_key(f)
+            }
+            None => self.driver().is_ok_and(|driver| driver.has(&self.client, f)),
+        }
+    }
+
+    /// The consistency model that it promises, if it says one or its protocol does.
+    pub fn promise(&self) -> Option<&str> {
+        self.system.claims.as_deref().or(self.default_claim())
+    }
+
+    /// The consistency model of its protocol.
+    pub(crate) fn default_claim(&self) -> Option<&'static str> {
+        self.driver().ok()?.claim(&self.system, &self.client)
+    }
+
+    /// Flags of `tribunal run` that follow from what it serves, unless others are given.
+    pub fn flags(&self) -> Vec<(&'static str, &'static str)> {
+        let flags = self.driver().map(|driver| driver.flags(&self.system, &self.client));
+        let mut flags = flags.unwrap_or_default();
+        if self.promise() == Some("eventual") {
+            // Many tell each other only every few seconds. Maelstrom waits as long.
+            flags.push(("settle", "10s"));
+        }
+        flags
+    }
+
+    /// Looks for mistakes that can be seen in the file alone.
+    ///
+    /// # Errors
+    /// The first one, with what to do.
+    pub fn check(&self) -> Result<(), ConfigError> {
+        Validation::new(self).check()?;
+        let driver = self.driver()?;
+        self.client.check_keys(driver)?;
+        driver.check(&self.system, &self.client)?;
+        self.workload.iter().try_for_each(|workload| workload.check(driver))?;
+        clients::Encoding::of(&self.client).check(self.interface()?, driver)
+    }
+
+    /// Validates the placeholders of a configuration file that it names.
+    pub(super) fn check_template(&self, path: &str, text: &str) -> Result<(), ConfigError> {
+        Validation::new(self).check_template(path, text)
+    }
+
+    /// What is allowed and most likely wrong.
+    pub fn doubts(&self) -> Vec<String> {
+        let unsure = self.client.requests().flat_map(|(f, request)| {
+            let rules = request.fail.rules().unwrap_or_default();
+            rules.into_iter().filter_map(move |rule| Some((f, rule.status?)))
+        });
+        let unsure = unsure.filter(|(f, status)| *f != "read" && UNSURE.contains(status));
+        // A released file may list these, so they are not refused.
+        let listed: Vec<String> = self.client.get("functions").unwrap_or_default();
+        let known = clients::operation_names().iter().chain(&["vote", "decide", "outcome"]);
+        let known: Vec<String> = known.map(|name| (*name).to_owned()).collect();
+        let unknown = listed.iter().filter(|name| !known.contains(name) && self.workload.is_none());
+        let unknown = unknown
+            .map(|name| format!("[client] functions: {}", unknown_name("function", name, &known)));
+        unsure
+            .map(|(f, status)| {
+                format!(
+                    "[client.{f}] fail lists {status}: a server that says so may do it later, and \
+                     an innocent system would be accused; leave it out, and nobody knows"
+                )
+            })
+            .chain(unknown)
+            .collect()
+    }
+}

@@ -1,0 +1,200 @@
+//! Mistakes in the roles, steps and placeholders of a system's file.
+
+use super::SystemFile;
+use crate::external::clients::ConfigError;
+use crate::external::description::{Command, Ready, Start};
+use crate::external::roles::Role;
+use crate::external::seat::Seat;
+use crate::external::steps::{LeaderProbe, RequestLine, Step};
+use crate::external::template::escape_foreign_braces;
+use crate::node_names::{self, NodeLabel};
+use std::net::{Ipv4Addr, SocketAddr};
+
+/// Words of scenarios, which a role cannot be called.
+const RESERVED: [&str; 12] =
+    ["a", "all", "an", "any", "as", "clients", "follower", "for", "leader", "on", "one", "the"];
+
+/// The most nodes of a run.
+const NODES_MAX: usize = 9;
+
+pub(super) struct Validation<'a> {
+    file: &'a SystemFile,
+    labels: Vec<NodeLabel>,
+    addresses: Vec<SocketAddr>,
+}
+
+impl<'a> Validation<'a> {
+    pub(super) fn new(file: &'a SystemFile) -> Self {
+        let labels = file.topology(file.system.nodes.max(1)).labels();
+        let addresses = vec![SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)); labels.len().max(1)];
+        Self { file, labels, addresses }
+    }
+
+    pub(super) fn check(&self) -> Result<(), ConfigError> {
+        let SystemFile { system, roles, cluster, leader, faults, .. } = self.file;
+        if roles.is_empty() {
+            self.check_process(system)?;
+        } else {
+            self.check_roles()?;
+        }
+        cluster.all().try_for_each(|step| self.check_step(step))?;
+        leader.iter().try_for_each(|probe| self.check_leader(probe))?;
+        for (name, fault) in faults {
+            check_name("[faults]", name)?;
+            [&fault.run]
+                .into_iter()
+                .chain(&fault.undo)
+                .try_for_each(|it| self.check_command(it))?;
+        }
+        Ok(())
+    }
+
+    /// Validates the placeholders of a configuration file.
+    pub(super) fn check_template(&self, path: &str, text: &str) -> Result<(), ConfigError> {
+        self.seat().fill(&escape_foreign_braces(text)).map(drop).map_err(|mut error| {
+            path.clone_into(&mut error.text);
+            error.into()
+        })
+    }
+
+    fn seat(&self) -> Seat<'_> {
+        Seat { labels: &self.labels, is_draft: true, ..Seat::new(0, &self.addresses) }
+    }
+
+    fn check_roles(&self) -> Result<(), ConfigError> {
+        let SystemFile { system, roles, .. } = self.file;
+        if system.speaks.is_some() || system.runs.is_some() {
+            return Err("[roles] is not supported together with `speaks` or `runs`".into());
+        }
+        for (name, role) in roles {
+            check_name("[roles]", name)?;
+            self.check_role(role).map_err(|error| error.within(&format!("[roles.{name}]")))?;
+        }
+        let names: Vec<&String> = self.labels.iter().map(|label| &label.name).collect();
+        if let Some(twice) = (1..names.len()).find(|at| names[..*at].contains(&names[*at])) {
+            return Err(format!("two nodes are called {}", names[twice]).into());
+        }
+        if names.len() > NODES_MAX {
+            let hint = "use `with` to put several processes on one node";
+            return Err(format!(
+                "the roles make {} nodes, and the limit is {NODES_MAX}; {hint}",
+                names.len()
+            )
+            .into());
+        }
+        match self.file.topology(1).client_nodes() {
+            0 => Err("every role has clients = false, so there is nothing to test".into()),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_role(&self, role: &Role) -> Result<(), ConfigError> {
+        let SystemFile { system, roles, .. } = self.file;
+        if role.count == Some(0) {
+            return Err("count must be at least 1".into());
+        }
+        if let Some(host) = &role.with {
+            let hosts = roles.iter().filter(|(_, role)| role.with.is_none());
+            let known: Vec<String> = hosts.map(|(name, _)| name.clone()).collect();
+            if !known.contains(host) {
+                return Err(ConfigError::UnknownName { kind: "role", name: host.clone(), known });
+            }
+            let Role { count, image, clients, faults, port, .. } = role;
+            if count.is_some() || image.is_some() || clients.or(*faults).is_some() || port.is_some()
+            {
+                return Err(
+                    "count, image, port, clients and faults belong to the role that `with` names"
+                        .into(),
+                );
+            }
+        }
+        if system.compose.is_some() {
+            let Role { count, port, ready, clients, faults, .. } = role.clone();
+            if *role != (Role { count, port, ready, clients, faults, ..Role::default() }) {
+                return Err("a Compose file says how a service starts: only count, port, ready, clients and faults apply".into());
+            }
+            let services = self.labels.iter().map(|label| label.name.clone()).collect();
+            return self.check_process(&Start { services, ..role.over(system, false) });
+        }
+        if role.over(system, false).start.is_missing() && role.over(system, false).image.is_none() {
+            return Err("needs start or image".into());
+        }
+        [false, true].into_iter().try_for_each(|it| self.check_process(&role.over(system, it)))
+    }
+
+    fn check_process(&self, start: &Start) -> Result<(), ConfigError> {
+        start.check()?;
+        if !start.start.is_missing() {
+            self.check_command(&start.start)?;
+        }
+        if let Some(Ready::Request(request)) = &start.ready {
+            check_request("ready", request)?;
+        }
+        start.environment.values().try_for_each(|value| Ok(self.seat().fill(value).map(drop)?))
+    }
+
+    fn check_command(&self, command: &Command) -> Result<(), ConfigError> {
+        Ok(self.seat().fill_words(&command.words()?).map(drop)?)
+    }
+
+    fn check_step(&self, step: &Step) -> Result<(), ConfigError> {
+        match (&step.run, &step.request) {
+            (Some(command), None) => self.check_command(command)?,
+            (None, Some(request)) => check_request("request", &self.seat().fill(request)?)?,
+            _ => return Err("a step needs either run or request".into()),
+        }
+        step.contains.iter().try_for_each(|text| self.seat().fill(text).map(drop))?;
+        self.check_selector(step.on.as_deref())
+    }
+
+    fn check_leader(&self, probe: &LeaderProbe) -> Result<(), ConfigError> {
+        match (probe.step(), &probe.log, &probe.client) {
+            (Some(step), None, None) => return self.check_step(&step),
+            (None, Some(pattern), None) => {
+                regex::bytes::Regex::new(pattern)
+                    .map_err(|error| format!("[leader] log: {error}"))?;
+            }
+            (None, None, Some(_)) => {
+                let file = self.file.with_leader_client();
+                file.client.check_keys(file.driver()?)?;
+                if !file.driver()?.finds_leader(&file.client) {
+                    return Err("[leader] client: this kind of client cannot find a leader".into());
+                }
+            }
+            _ => return Err("[leader] needs exactly one of run, request, log and client".into()),
+        }
+        self.check_selector(probe.on.as_deref())
+    }
+
+    fn check_selector(&self, name: Option<&str>) -> Result<(), ConfigError> {
+        let mut known = node_names::selectors(&self.labels);
+        known.push("all".to_owned());
+        match name.map(str::to_owned).filter(|name| !known.contains(name)) {
+            Some(name) => Err(ConfigError::UnknownName { kind: "node or role", name, known }),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Names become host names, directories and words of scenarios.
+fn check_name(table: &str, name: &str) -> Result<(), ConfigError> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
+    let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_plain);
+    if !is_name || name.len() > 50 {
+        return Err(format!(
+            "{table} {name:?}: expected a letter, then up to 49 letters, digits, '-' or '_'"
+        )
+        .into());
+    }
+    match RESERVED.contains(&name) {
+        true => Err(format!("{table} {name:?} is a word of scenarios; choose another name").into()),
+        false => Ok(()),
+    }
+}
+
+fn check_request(key: &str, request: &str) -> Result<(), ConfigError> {
+    let hint = "expected a request such as GET /health or GET :8008/health";
+    RequestLine::parse(request)
+        .map(drop)
+        .ok_or_else(|| format!("{key} = {request:?}: {hint}").into())
+}

@@ -1,0 +1,291 @@
+//! Follows who leads a user's system, and announces it as bundled nodes do.
+//!
+//! ```text
+//!   client, command or request, on each node --+
+//!   a line of a node's log --------------------+--> Claims --> Note::Leading, Note::Following
+//! ```
+//!
+//! During a failover the old leader may still claim to lead. The higher rank wins then, and between
+//! equal ranks the node that was seen to take over last. If that does not decide, as in a cluster
+//! where every node accepts writes, no leader is known.
+
+use super::clients::{Connection, LEADER};
+use super::operator::Operator;
+use super::steps::{Step, Timeout};
+use crate::client::{AnyClient, Client};
+use crate::environments::cluster::{Announcer, LogWatch};
+use crate::links::NodeId;
+use crate::protocol::Note;
+use crate::remote_client::ClientOptions;
+use crate::threads;
+use checkers::history::{Datum, Op, Outcome};
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::{Duration, Instant};
+
+/// The pause between two probes of a node; a command costs more than a request.
+const REQUEST_EVERY: Duration = Duration::from_millis(100);
+const COMMAND_EVERY: Duration = Duration::from_millis(300);
+
+/// Follows the leader until it is dropped.
+#[derive(Debug)]
+pub struct LeaderWatch {
+    shared: Arc<Shared>,
+    _logs: Vec<LogWatch>,
+}
+
+#[derive(Debug)]
+struct Shared {
+    claims: Mutex<Claims>,
+    announcer: Announcer,
+}
+
+/// What a node says about itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Answer {
+    Leads { rank: i64 },
+    Follows,
+    Silent,
+}
+
+impl LeaderWatch {
+    /// Begins to read the logs in the directories below `nodes`, if the leader is found there. To
+    /// be called before the nodes start.
+    pub fn new(operator: &Operator, announcer: Announcer, nodes: &Path) -> Self {
+        let claims = Mutex::new(Claims::new(operator.book.nodes()));
+        let shared = Arc::new(Shared { claims, announcer });
+        let probe = operator.config.description.leader.clone().unwrap_or_default();
+        let pattern = probe.log.and_then(|pattern| regex::bytes::Regex::new(&pattern).ok());
+        let watch = |node: NodeId| {
+            let (pattern, shared) = (pattern.clone()?, Arc::clone(&shared));
+            Some(LogWatch::new(&nodes.join(node.to_string()).join("stderr.log"), move |line| {
+                if pattern.is_match(line) {
+                    // A later line wins, whatever the earlier leaders have logged.
+                    let rank = shared.claims().takeovers as i64 + 1;
+                    shared.record(node, Answer::Follows, false);
+                    shared.record(node, Answer::Leads { rank }, true);
+                }
+            }))
+        };
+        let logs = operator.select(probe.on.as_deref()).into_iter().filter_map(watch).collect();
+        Self { shared, _logs: logs }
+    }
+
+    /// Begins to probe the nodes, unless their logs are read. `client` makes one of the run's.
+    ///
+    /// # Errors
+    /// The client cannot be created.
+    pub fn probe(
+        &self,
+        operator: &Arc<Operator>,
+        client: &dyn Fn() -> Result<AnyClient, String>,
+    ) -> Result<(), String> {
+        let probe = operator.config.description.leader.clone().unwrap_or_default();
+        for node in operator.select(probe.on.as_deref()).into_iter().filter(|_| probe.log.is_none())
+        {
+            let (shared, operator) = (Arc::downgrade(&self.shared), Arc::clone(operator));
+            if let Some(step) = probe.step() {
+                threads::spawn("leader", move || probe_with_step(&shared, &operator, &step, node));
+                continue;
+            }
+            let client = if probe.client.is_some() { own_client(&operator)? } else { client()? };
+            threads::spawn("leader", move || probe_with_client(&shared, &operator, client, node));
+        }
+        Ok(())
+    }
+
+    /// What each node that was probed has said last.
+    pub fn last_answers(&self) -> Vec<String> {
+        let claims = self.shared.claims();
+        let nodes =
+            (0..).map(NodeId).zip(&claims.nodes).filter(|(_, claim)| claim.answer.is_some());
+        nodes.map(|(node, claim)| format!("{node}: {}", claim.words)).collect()
+    }
+
+    /// Waits until a leader is known, for so long at most.
+    pub fn await_leader(
+        &self,
+        patience: Duration,
+        interrupted: &dyn Fn() -> bool,
+    ) -> Option<NodeId> {
+        let began = Instant::now();
+        loop {
+            let leader = self.shared.claims().leader();
+            if leader.is_some() || began.elapsed() > patience || interrupted() {
+                return leader;
+            }
+            std::thread::sleep(Duration::from_millis(10));
+        }
+    }
+}
+
+/// The client that `[leader]` names.
+fn own_client(operator: &Operator) -> Result<AnyClient, String> {
+    let file = operator.config.description.with_leader_client();
+    let connect = || {
+        let connection = Connection {
+            folder: &operator.config.folder,
+            system: &file.system,
+            client: &file.client,
+            interface: file.driver()?.interface(&file.system, &file.client)?,
+            book: &operator.book,
+            options: ClientOptions::default(),
+            log: Path::new(""),
+            tap: None,
+            count: 1,
+        };
+        file.driver()?.connect(&connection)
+    };
+    connect().map_err(|error| error.to_string())?.pop().ok_or_else(|| "no client".to_owned())
+}
+
+fn probe_with_step(shared: &Weak<Shared>, operator: &Operator, step: &Step, node: NodeId) {
+    let pause = if step.run.is_some() { COMMAND_EVERY } else { REQUEST_EVERY };
+    let (timeout, is_over) = (Timeout::or_default(step.timeout), || shared.strong_count() == 0);
+    repeat(shared, node, pause, || {
+        let began = Instant::now();
+        match operator.run(step, node, timeout, &is_over) {
+            Ok(_) => (Answer::Leads { rank: 0 }, "it leads".to_owned()),
+            Err(error) if began.elapsed() >= timeout => (Answer::Silent, error.why),
+            Err(error) => (Answer::Follows, format!("{}: {:.200}", error.why, error.output.trim())),
+        }
+    });
+}
+
+fn probe_with_client(
+    shared: &Weak<Shared>,
+    operator: &Operator,
+    mut client: AnyClient,
+    node: NodeId,
+) {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    // Without these no leader is known, which the run reports.
+    let (Ok(()), Ok(runtime)) = (operator.network.enter(), runtime) else { return };
+    let op = Op { f: LEADER, key: None, value: Datum::Nil };
+    repeat(shared, node, REQUEST_EVERY, || match runtime.block_on(client.invoke(node, &op)) {
+        Outcome::Ok(Datum::Int(rank)) => (Answer::Leads { rank }, "it leads".to_owned()),
+        Outcome::Ok(_) => (Answer::Follows, "it follows".to_owned()),
+        Outcome::Fail(why) | Outcome::Info(why) => (Answer::Silent, why.into_owned()),
+    });
+    // Some clients close their connections through the runtime.
+    let _context = runtime.enter();
+    drop(client);
+}
+
+fn repeat(
+    shared: &Weak<Shared>,
+    node: NodeId,
+    pause: Duration,
+    mut ask: impl FnMut() -> (Answer, String),
+) {
+    loop {
+        let (answer, words) = ask();
+        let Some(shared) = shared.upgrade() else { return };
+        shared.claims().nodes[usize::from(node.0)].words = words;
+        shared.record(node, answer, true);
+        drop(shared);
+        std::thread::sleep(pause);
+    }
+}
+
+impl Shared {
+    fn claims(&self) -> MutexGuard<'_, Claims> {
+        self.claims.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn record(&self, node: NodeId, answer: Answer, announces: bool) {
+        let mut claims = self.claims();
+        claims.record(node, answer);
+        if let Some((node, note)) = announces.then(|| claims.announcement(node)).flatten() {
+            self.announcer.announce(node, note);
+        }
+    }
+}
+
+/// What all nodes have said. Pure.
+#[derive(Debug)]
+struct Claims {
+    nodes: Vec<Claim>,
+    takeovers: u64,
+    /// The last leader that was announced, with its number among the leaders of the run.
+    announced: Option<(NodeId, u64)>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Claim {
+    answer: Option<Answer>,
+    /// The same for people.
+    words: String,
+    follows: bool,
+    /// Its place in the order of takeovers; 0 if it was never seen to follow.
+    takeover: u64,
+}
+
+impl Claims {
+    fn new(nodes: usize) -> Self {
+        Self { nodes: vec![Claim::default(); nodes], takeovers: 0, announced: None }
+    }
+
+    fn record(&mut self, node: NodeId, answer: Answer) {
+        let claim = &mut self.nodes[usize::from(node.0)];
+        claim.answer = Some(answer);
+        match answer {
+            Answer::Leads { .. } if std::mem::take(&mut claim.follows) => {
+                self.takeovers += 1;
+                claim.takeover = self.takeovers;
+            }
+            Answer::Follows => claim.follows = true,
+            Answer::Leads { .. } | Answer::Silent => {}
+        }
+    }
+
+    fn leader(&self) -> Option<NodeId> {
+        let weight = |(node, claim): (NodeId, &Claim)| match claim.answer? {
+            Answer::Leads { rank } => Some(((rank, claim.takeover), node)),
+            Answer::Follows | Answer::Silent => None,
+        };
+        let mut claims: Vec<_> = (0..).map(NodeId).zip(&self.nodes).filter_map(weight).collect();
+        claims.sort_unstable();
+        let (best, node) = claims.pop()?;
+        claims.last().is_none_or(|(second, _)| *second < best).then_some(node)
+    }
+
+    /// What to announce after an answer of this node. The leader is confirmed with each of its
+    /// answers, because a restart makes the nemesis forget it.
+    fn announcement(&mut self, answered: NodeId) -> Option<(NodeId, Note)> {
+        let Some(leader) = self.leader() else {
+            return self.announced.map(|(node, term)| (node, Note::Following { term }));
+        };
+        let term = match self.announced {
+            Some((known, _)) if known == leader && answered != leader => return None,
+            Some((known, term)) => term + u64::from(known != leader),
+            None => 1,
+        };
+        self.announced = Some((leader, term));
+        Some((leader, Note::Leading { term }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Answer, Claims, NodeId};
+
+    #[test]
+    fn the_leader_has_the_highest_rank_or_took_over_last() {
+        let leads = |rank| Answer::Leads { rank };
+        let mut claims = Claims::new(3);
+        for (node, answer, leader) in [
+            (0, leads(0), Some(0)),
+            (1, leads(0), None),
+            (1, Answer::Follows, Some(0)),
+            (1, leads(0), Some(1)),
+            (0, leads(0), Some(1)),
+            (1, Answer::Silent, Some(0)),
+            (1, leads(0), Some(1)),
+            (2, leads(7), Some(2)),
+        ] {
+            claims.record(NodeId(node), answer);
+            assert_eq!(claims.leader(), leader.map(NodeId), "{node} {answer:?}");
+        }
+    }
+}

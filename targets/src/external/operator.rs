@@ -1,0 +1,247 @@
+//! Runs the commands and requests of a system's file on the nodes of a running cluster: set-up,
+//! readiness, teardown, leader probes and faults.
+
+use super::SystemConfig;
+use super::clients::{self, HttpProbe};
+use super::description::Command;
+use super::roles::Topology;
+use super::seat::Seat;
+use super::steps::{RequestLine, Step, Timeout};
+use crate::address_book::AddressBook;
+use crate::environments::cluster::{ClientsNetwork, NodeCommand, NodeShell, RealCluster, log};
+use crate::links::NodeId;
+use crate::secrets::mask;
+use std::io::Write;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+const RETRY_EVERY: Duration = Duration::from_millis(200);
+
+/// How long one attempt of a readiness check may take.
+const ATTEMPT_MAX: Duration = Duration::from_secs(10);
+
+/// A step that did not succeed. Secrets are masked.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("`{step}` on {node}: {why}")]
+#[non_exhaustive]
+pub struct StepError {
+    /// The command or the request, as the file has it.
+    pub step: String,
+    /// Where it ran.
+    pub node: NodeId,
+    /// `exit code 1`, `status 503`.
+    pub why: String,
+    /// The end of what it printed, or the body.
+    pub output: String,
+}
+
+/// Acts on a cluster as its file says.
+#[derive(Debug)]
+pub struct Operator {
+    pub(super) config: SystemConfig,
+    pub(super) topology: Topology,
+    pub(super) book: AddressBook,
+    pub(super) network: ClientsNetwork,
+    shells: Vec<Option<Arc<dyn NodeShell>>>,
+    log: PathBuf,
+}
+
+impl Operator {
+    /// An operator of a cluster whose nodes have been started. Commands are recorded in `log`.
+    pub fn new(config: SystemConfig, cluster: &RealCluster, log: &Path) -> Self {
+        let (book, shells) = (cluster.address_book(), cluster.shells());
+        let topology = config.description.topology(book.nodes() as u8);
+        Self { config, topology, book, network: cluster.clients_network(), shells, log: log.into() }
+    }
+
+    /// Runs the set-up steps, and waits until the readiness checks succeed or the run is
+    /// `interrupted`.
+    ///
+    /// # Errors
+    /// The first step that fails, or the check that still does after its timeout.
+    pub fn set_up(&self, interrupted: &dyn Fn() -> bool) -> Result<(), StepError> {
+        let cluster = &self.config.description.cluster;
+        for (step, node) in self.on_their_nodes(&cluster.setup) {
+            if !interrupted() {
+                self.run_logged(step, node, interrupted)?;
+            }
+        }
+        for (step, node) in self.on_their_nodes(&cluster.ready) {
+            let (began, timeout) = (Instant::now(), Timeout::or_default(step.timeout));
+            while let Err(error) = self.run(step, node, timeout.min(ATTEMPT_MAX), interrupted) {
+                if interrupted() {
+                    return Ok(());
+                }
+                if began.elapsed() > timeout {
+                    return Err(StepError {
+                        why: format!("{} after {timeout:?}", error.why),
+                        ..error
+                    });
+                }
+                std::thread::sleep(RETRY_EVERY);
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs every teardown step, and gives those that failed.
+    pub fn tear_down(&self) -> Vec<StepError> {
+        let steps = self.on_their_nodes(&self.config.description.cluster.teardown);
+        steps.filter_map(|(step, node)| self.run_logged(step, node, &|| false).err()).collect()
+    }
+
+    /// Runs the command of a fault, or its undo, and gives the output.
+    ///
+    /// # Errors
+    /// It failed, or took too long.
+    pub fn run_fault(&self, name: &str, node: NodeId, is_undo: bool) -> Result<String, StepError> {
+        let fault = &self.config.description.faults[name];
+        let run = if is_undo { fault.undo.clone() } else { Some(fault.run.clone()) };
+        self.run_logged(&Step { run, timeout: fault.timeout, ..Step::default() }, node, &|| false)
+    }
+
+    /// The container and the words of a fault's undo, if the node outlives the run. Secrets stay
+    /// placeholders.
+    pub fn lasting_undo(&self, name: &str, node: NodeId) -> Option<(String, Vec<String>)> {
+        let container = self.shells[usize::from(node.0)].as_ref()?.lasting_container()?;
+        let words = self.config.description.faults[name].undo.as_ref()?.words().ok()?;
+        let kept: Vec<String> = words.iter().map(|word| word.replace("{env:", "{{env:")).collect();
+        Some((container, Seat::new(usize::from(node.0), &self.book.all()).fill_words(&kept).ok()?))
+    }
+
+    /// The nodes that `on` names; by default the servers.
+    pub(super) fn select(&self, on: Option<&str>) -> Vec<NodeId> {
+        match on {
+            None => self.topology.servers(),
+            Some("all") => (0..self.book.nodes() as u8).map(NodeId).collect(),
+            Some(name) => NodeId::select(&self.topology.labels(), name),
+        }
+    }
+
+    fn on_their_nodes<'a>(&'a self, steps: &'a [Step]) -> impl Iterator<Item = (&'a Step, NodeId)> {
+        steps.iter().flat_map(|step| {
+            let nodes = match self.select(step.on.as_deref()) {
+                servers if step.on.is_none() => vec![servers.first().copied().unwrap_or_default()],
+                nodes => nodes,
+            };
+            nodes.into_iter().map(move |node| (step, node))
+        })
+    }
+
+    fn run_logged(
+        &self,
+        step: &Step,
+        node: NodeId,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<String, StepError> {
+        let result = self.run(step, node, Timeout::or_default(step.timeout), cancelled);
+        let (end, output) =
+            result.as_ref().map_or_else(|it| (&*it.why, &it.output), |it| ("succeeded", it));
+        let _ = writeln!(log::open(&self.log), "== {node}: {}: {end}\n{output}", shown(step));
+        result
+    }
+
+    /// Runs a step once, and gives its output.
+    pub(super) fn run(
+        &self,
+        step: &Step,
+        node: NodeId,
+        timeout: Duration,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<String, StepError> {
+        let (me, nodes) = (usize::from(node.0), self.book.all());
+        let data = self.shells[me].as_ref().map(|shell| shell.data_directory()).unwrap_or_default();
+        let seat = Seat { data: &data, ..Seat::new(me, &nodes) };
+        let mut output = String::new();
+        let mut attempt = || {
+            match (&step.run, &step.request) {
+                (Some(command), _) => {
+                    self.execute(command, seat, timeout, cancelled, &mut output)?;
+                }
+                (None, request) => {
+                    self.fetch(request.as_deref().unwrap_or_default(), seat, timeout, &mut output)?;
+                }
+            }
+            let wanted = seat.fill(step.contains.as_deref().unwrap_or_default());
+            match wanted.map_err(|error| error.to_string())? {
+                wanted if output.contains(&wanted) => Ok(()),
+                wanted => Err(format!("its output does not contain {wanted:?}")),
+            }
+        };
+        let (result, output) = (attempt(), mask(&output).into_owned());
+        match result {
+            Ok(()) => Ok(output),
+            Err(why) => {
+                Err(StepError { step: shown(step), node, why: mask(&why).into_owned(), output })
+            }
+        }
+    }
+
+    fn execute(
+        &self,
+        command: &Command,
+        seat: Seat<'_>,
+        timeout: Duration,
+        cancelled: &dyn Fn() -> bool,
+        output: &mut String,
+    ) -> Result<(), String> {
+        let shell =
+            self.shells[seat.me].as_ref().ok_or("this environment cannot run commands on nodes")?;
+        let start =
+            self.topology.nodes()[seat.me].role.over(&self.config.description.system, false);
+        let variable = |(name, value): (String, String)| Ok((name, seat.fill(&value)?));
+        let filled = || -> Result<_, super::template::UnknownPlace> {
+            let environment =
+                start.environment.into_iter().map(variable).collect::<Result<_, _>>()?;
+            Ok((seat.fill_words(&command.words().unwrap_or_default())?, environment))
+        };
+        let (words, environment) = filled().map_err(|error| error.to_string())?;
+        let command =
+            NodeCommand { words, environment, directory: self.config.folder.clone(), timeout };
+        let (result, printed) = shell.run(&command, cancelled);
+        *output = printed;
+        result
+    }
+
+    fn fetch(
+        &self,
+        request: &str,
+        seat: Seat<'_>,
+        timeout: Duration,
+        output: &mut String,
+    ) -> Result<(), String> {
+        let SystemConfig { folder, description, ready_headers, .. } = &self.config;
+        let request = seat.fill(request).map_err(|error| error.to_string())?;
+        let line = RequestLine::parse(&request).ok_or("expected a method and a path")?;
+        let client_port = || clients::port(&description.system, &description.direct_client(), seat);
+        let port = line.port.map_or_else(client_port, Ok).map_err(|error| error.to_string())?;
+        let address = SocketAddr::new(seat.nodes[seat.me].ip(), port);
+        let probe = HttpProbe::new(folder, &description.client, ready_headers);
+        let probe = probe.map_err(|error| error.to_string())?;
+        // Entering the clients' network is for good, so it takes a thread.
+        let response = std::thread::scope(|scope| {
+            let fetch = || {
+                self.network
+                    .enter()
+                    .ok()
+                    .and_then(|()| probe.fetch(line.method, address, line.path, timeout))
+            };
+            scope.spawn(fetch).join().ok().flatten()
+        });
+        let (status, body) = response.ok_or_else(|| format!("no response from {address}"))?;
+        *output = String::from_utf8_lossy(&body).into_owned();
+        if (200..300).contains(&status) { Ok(()) } else { Err(format!("status {status}")) }
+    }
+}
+
+/// A step on one line, with its placeholders.
+fn shown(step: &Step) -> String {
+    let text = match &step.run {
+        Some(Command::Text(text)) => text.clone(),
+        Some(Command::Words(words)) => words.join(" "),
+        None => step.request.clone().unwrap_or_default(),
+    };
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}

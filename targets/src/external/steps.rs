@@ -1,0 +1,190 @@
+//! Commands and requests of a system's file that are not client operations: `[cluster]`, `[leader]`
+//! and `[faults.NAME]`.
+
+use super::clients::ClientConfig;
+use super::description::Command;
+use crate::user_input::parse_duration;
+use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
+use serde::de::{self, MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
+use std::fmt;
+use std::time::Duration;
+
+/// How long a command may take, and a readiness check may fail, by default.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// What happens around the test.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ClusterSteps {
+    /// Run once, in order, when every node is ready.
+    #[serde(deserialize_with = "steps")]
+    pub setup: Vec<Step>,
+    /// Repeated after that until they succeed.
+    #[serde(deserialize_with = "steps")]
+    pub ready: Vec<Step>,
+    /// Run once after the final reads.
+    #[serde(deserialize_with = "steps")]
+    pub teardown: Vec<Step>,
+}
+
+impl ClusterSteps {
+    pub(super) fn is_empty(&self) -> bool {
+        self.all().next().is_none()
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &Step> {
+        self.setup.iter().chain(&self.ready).chain(&self.teardown)
+    }
+}
+
+/// A command that runs on a node, or a request to one.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Step {
+    /// A command, which succeeds with exit code 0.
+    pub run: Option<Command>,
+    /// `GET /path` or `GET :8008/path`, which succeeds with a status from 200 to 299.
+    pub request: Option<String>,
+    /// A text that the output or the body must contain as well.
+    pub contains: Option<String>,
+    /// A node, a role for each of its nodes, or `all`; by default the first server.
+    pub on: Option<String>,
+    /// How long it may take.
+    pub timeout: Option<Timeout>,
+}
+
+/// How the leader is found. One of `run`, `request`, `log` and `client` is set.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct LeaderProbe {
+    /// A command that succeeds on the leader.
+    pub run: Option<Command>,
+    /// A request that succeeds on the leader.
+    pub request: Option<String>,
+    /// A text that the output or the body must contain as well.
+    pub contains: Option<String>,
+    /// A regular expression for the line that a node logs when it becomes the leader.
+    pub log: Option<String>,
+    /// A built-in client that asks, where the test's own client is another one.
+    pub client: Option<ClientConfig>,
+    /// The role whose nodes can lead; by default those that serve clients.
+    pub on: Option<String>,
+}
+
+impl LeaderProbe {
+    /// The probe as a step, if it is a command or a request.
+    pub(super) fn step(&self) -> Option<Step> {
+        let Self { run, request, contains, on, .. } = self.clone();
+        let timeout = Some(Timeout(Duration::from_secs(2)));
+        (run.is_some() || request.is_some()).then_some(Step { run, request, contains, on, timeout })
+    }
+}
+
+/// A fault that is a command.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct FaultCommand {
+    /// What injects it.
+    pub run: Command,
+    /// What undoes it, on the same node.
+    pub undo: Option<Command>,
+    /// Its target, unless the fault is given another; by default any server.
+    pub on: Option<String>,
+    /// How long each command may take.
+    pub timeout: Option<Timeout>,
+}
+
+/// A duration as users write it: `30s`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Timeout(Duration);
+
+impl Timeout {
+    pub(super) fn or_default(timeout: Option<Self>) -> Duration {
+        timeout.map_or(TIMEOUT, |timeout| timeout.0)
+    }
+}
+
+impl TryFrom<String> for Timeout {
+    type Error = crate::user_input::DurationError;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        parse_duration(&text).map(Self)
+    }
+}
+
+impl From<Timeout> for String {
+    fn from(timeout: Timeout) -> Self {
+        format!("{}ms", timeout.0.as_millis())
+    }
+}
+
+/// The parts of `GET :8008/primary`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct RequestLine<'a> {
+    pub(super) method: &'a str,
+    /// Nothing for the port of the clients.
+    pub(super) port: Option<u16>,
+    pub(super) path: &'a str,
+}
+
+impl<'a> RequestLine<'a> {
+    pub(super) fn parse(text: &'a str) -> Option<Self> {
+        let (method, target) = text.split_once(' ')?;
+        let (port, path) = target.split_at(target.find('/')?);
+        let port = match port {
+            "" => None,
+            port => Some(port.strip_prefix(':')?.parse().ok()?),
+        };
+        let is_method = !method.is_empty() && method.chars().all(|c| c.is_ascii_uppercase());
+        is_method.then_some(Self { method, port, path })
+    }
+}
+
+/// Reads one step or a list of them. Unlike an untagged enum, it keeps the error of a table.
+fn steps<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Step>, D::Error> {
+    deserializer.deserialize_any(StepsVisitor { is_element: false })
+}
+
+struct Element(Vec<Step>);
+
+impl<'de> Deserialize<'de> for Element {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(StepsVisitor { is_element: true }).map(Self)
+    }
+}
+
+struct StepsVisitor {
+    /// Inside the list of steps, a list is the words of a command.
+    is_element: bool,
+}
+
+impl<'de> Visitor<'de> for StepsVisitor {
+    type Value = Vec<Step>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a command, a table with `run` or `request`, or a list of them")
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Vec<Step>, E> {
+        Ok(vec![Step { run: Some(Command::Text(text.to_owned())), ..Step::default() }])
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Vec<Step>, A::Error> {
+        Ok(vec![Step::deserialize(MapAccessDeserializer::new(map))?])
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<Vec<Step>, A::Error> {
+        let list = SeqAccessDeserializer::new(list);
+        if self.is_element {
+            let run = Some(Command::Words(Vec::deserialize(list)?));
+            return Ok(vec![Step { run, ..Step::default() }]);
+        }
+        Ok(Vec::<Element>::deserialize(list)?.into_iter().flat_map(|element| element.0).collect())
+    }
+}

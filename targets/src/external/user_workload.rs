@@ -1,0 +1,104 @@
+//! `[workload]`: operations of a user's own domain, and the program that checks their history.
+
+use super::clients::{ClientDriver, ConfigError};
+use super::description::{Command, Meanings, Request};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// The function that the workload of such operations needs of a system.
+pub const ANY_OPERATION: &str = "(those of [workload])";
+
+/// The option of that workload which holds the operations, as JSON.
+pub const OPERATIONS_OPTION: &str = "operations";
+
+/// What clients do, and who checks it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct UserWorkload {
+    /// Reads the operations on its standard input, and prints its verdict.
+    pub checker: Command,
+    /// By name.
+    pub operations: BTreeMap<String, UserOperation>,
+}
+
+/// One kind of operation.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct UserOperation {
+    /// How often it is chosen, relative to the others; 1 by default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub weight: Option<u32>,
+    /// Its argument, in which `"1..9"`, `"unique"` and `{ one-of = [...] }` are generated.
+    #[serde(skip_serializing_if = "Value::is_null")]
+    pub value: Value,
+    /// Whether it changes nothing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub read_only: bool,
+    /// Whether it is also done after the faults are healed.
+    #[serde(rename = "final", skip_serializing_if = "std::ops::Not::not")]
+    pub is_final: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    send: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    body: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ok: Option<Meanings>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fail: Option<Meanings>,
+}
+
+impl UserOperation {
+    /// Its request, for the HTTP client.
+    pub fn request(&self) -> Option<Request> {
+        let Self { send, body, ok, fail, .. } = self.clone();
+        Some(Request {
+            send: send?,
+            body,
+            ok: ok.unwrap_or_default(),
+            fail: fail.unwrap_or_default(),
+        })
+    }
+}
+
+impl UserWorkload {
+    /// The value of [`OPERATIONS_OPTION`]: what a generator has to know.
+    pub fn option(&self) -> String {
+        let generated = |(name, it): (&String, &UserOperation)| {
+            (
+                name.clone(),
+                UserOperation { send: None, body: None, ok: None, fail: None, ..it.clone() },
+            )
+        };
+        let operations: BTreeMap<_, _> = self.operations.iter().map(generated).collect();
+        serde_json::to_string(&operations).unwrap_or_default()
+    }
+
+    pub(super) fn check(&self, driver: &dyn ClientDriver) -> Result<(), ConfigError> {
+        self.checker.words().map_err(|error| format!("[workload] checker: {error}"))?;
+        if self.operations.values().all(|operation| operation.weight == Some(0)) {
+            return Err("[workload] needs an operation with a weight above 0".into());
+        }
+        if !driver.starts_processes() && driver.name() != "http" {
+            return Err("[workload] needs the client http or program".into());
+        }
+        for (name, operation) in &self.operations {
+            let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
+            let checked = match operation.request() {
+                _ if name.is_empty() || !name.chars().all(is_plain) => {
+                    Err("expected letters, digits, '-' and '_' as a name".into())
+                }
+                Some(_) if driver.starts_processes() => Err("send is for the client http".into()),
+                Some(request) => request.check(),
+                None if driver.starts_processes() => Ok(()),
+                None => Err("needs a request, such as send = \"POST /seats\"".into()),
+            };
+            checked.map_err(|error: ConfigError| {
+                error.within(&format!("[workload.operations.{name}]"))
+            })?;
+        }
+        Ok(())
+    }
+}
