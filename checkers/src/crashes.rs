@@ -18,6 +18,9 @@ pub const LOG_GAP_NOTE: &str = "log-gap";
 /// Begins the text of a `died` note if only the connection to the node's host is known to be gone.
 pub const CONTACT_LOST: &str = "contact lost: ";
 
+/// Part of the text of a failed heal if the operator's command has failed, which may be mistyped.
+pub const RESTART_FAILED: &str = "the restart command has failed";
+
 /// Begins the text of a `died` note if the run killed a node again that a supervisor had restarted.
 pub const KILLED_AGAIN: &str = "others had started it";
 
@@ -120,7 +123,11 @@ impl Scan<'_> {
                 FaultStep::HealFailed => {
                     let nodes = note.seen["not_serving"].as_array().into_iter().flatten();
                     let nodes = nodes.filter_map(|node| Some(node.as_str()?.to_owned()));
-                    self.unhealed.insert(note.id, (index, nodes.collect()));
+                    if note.text.contains(RESTART_FAILED) {
+                        self.unreachable.extend(nodes);
+                    } else {
+                        self.unhealed.insert(note.id, (index, nodes.collect()));
+                    }
                 }
                 FaultStep::Installed | FaultStep::Indeterminate => {}
             },

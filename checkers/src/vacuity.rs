@@ -161,7 +161,8 @@ fn faults(history: &History) -> BTreeMap<u32, Fault> {
         let fault = faults.entry(note.id).or_insert_with(first);
         fault.installed |= note.step == FaultStep::Installed;
         fault.skipped |= note.step == FaultStep::Skipped;
-        if matches!(note.step, FaultStep::Skipped | FaultStep::Indeterminate) {
+        if matches!(note.step, FaultStep::Skipped | FaultStep::Indeterminate | FaultStep::Installed)
+        {
             fault.note = note;
         }
     }
@@ -174,6 +175,11 @@ fn unseen_faults(faults: &BTreeMap<u32, Fault>, reasons: &mut Vec<String>) {
     // as observed, but the run has tested something.
     if faults.values().any(|fault| fault.installed) {
         unseen.retain(|fault| !fault.note.missed_leader() && !fault.note.was_left_out());
+    }
+    // Links may be idle. That is no doubt about the network once the system was seen to use it.
+    let packets = |fault: &Fault, kind: &str| fault.note.seen["system_packets"][kind].as_u64();
+    if faults.values().any(|fault| fault.installed && packets(fault, "between_nodes") > Some(0)) {
+        unseen.retain(|fault| packets(fault, "all") != Some(0));
     }
     for fault in unseen.iter().take(FAULTS_NAMED_MAX) {
         let FaultNote { id, fault: name, text, .. } = &fault.note;

@@ -560,7 +560,7 @@ pub struct DoctorArgs {
 /// `tribunal inventory`.
 #[derive(Debug, Args)]
 pub struct InventoryArgs {
-    /// Names as in ~/.ssh/config, with commas, or the file of an inventory
+    /// Names as in ~/.ssh/config, with commas, the file of an inventory, or a system's file
     #[arg(value_name = "HOST,HOST,...|FILE")]
     pub hosts: String,
     /// Connect with nobody, and print what a run would do there

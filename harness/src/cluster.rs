@@ -101,8 +101,7 @@ fn check_support(request: &Request, deployment: &dyn Deployment) -> Result<(), F
     let refusal = if !deployment.runs_commands()
         && (has_commands || scenarios.iter().any(Scenario::stops_gracefully))
     {
-        "commands on nodes and graceful stops are supported only with --on local and --on docker"
-            .to_owned()
+        "this environment does not support commands on nodes and graceful stops".to_owned()
     } else if !deployment.upgrades_nodes() && scenarios.iter().any(Scenario::upgrades) {
         "only nodes that have `start` or `image` can be upgraded".to_owned()
     } else if let Some(why) = scenarios.iter().find_map(|scenario| scenario.missing(&capabilities))
@@ -137,8 +136,7 @@ pub(crate) fn on_fresh_keys(
     if !deployment.outlives_run() {
         return clients;
     }
-    // No run has so many keys that the next one, which begins later, could meet them.
-    let first = jiff::Timestamp::now().as_microsecond();
+    let first = *crate::test_data::FIRST_KEY;
     let fresh = |client| Box::new(FreshKeys::new(client, interface, first)) as AnyClient;
     clients.into_iter().map(fresh).collect()
 }

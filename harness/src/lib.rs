@@ -68,6 +68,7 @@ pub mod suggest;
 pub mod suite;
 pub mod system_file;
 mod system_schema;
+mod test_data;
 pub mod testing;
 mod toml_error;
 pub mod trial;
@@ -101,6 +102,12 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
     {
         output::tell(&format!("tribunal: the service cannot start: {}", gate::pass(arguments)));
         return ExitCode::FAILURE;
+    }
+    if let [_, flag, policy] = &words[..]
+        && flag == targets::environments::ssh::POLICY_FLAG
+    {
+        let served = targets::environments::ssh::serve_with_policy(policy.as_ref());
+        return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(exit::Failure::SetUp));
     }
     if let Some(addition) = Addition::parse(&words) {
         return commands::dispatch_addition(&addition);

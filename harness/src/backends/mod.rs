@@ -115,6 +115,15 @@ pub(crate) trait Backend: Sync {
         ssh::refuse_running_service(system)
     }
 
+    /// `run --dry-run`: what a run would touch that exists already.
+    fn preview(
+        &self,
+        _argument: Option<&str>,
+        _system: SystemUnderTest,
+    ) -> Result<Option<String>, Failure> {
+        Ok(None)
+    }
+
     /// The run's directory, if this process is a controller that the backend started for a run.
     fn inherited_run(&self) -> Option<RunDir> {
         None
@@ -162,6 +171,8 @@ pub(crate) struct Site {
     /// The primitives that work here, and the reason for each one that does not.
     pub(crate) capabilities: Capabilities,
     pub(crate) nodes: Nodes,
+    /// The guard rails of hosts that others use.
+    pub(crate) guard: Option<Arc<ssh::Guard>>,
 }
 
 /// What the nodes of a site are.
@@ -177,7 +188,12 @@ impl Site {
     pub(crate) fn real(name: String, deployment: Arc<dyn Deployment>, tag: &str) -> Self {
         let capabilities = deployment.capabilities();
         let nodes = Nodes::Real { deployment, tag: tag.to_owned() };
-        Self { name, warning: None, capabilities, nodes }
+        Self { name, warning: None, capabilities, nodes, guard: None }
+    }
+
+    /// Why a fault is not supported or not allowed here; nothing if it is.
+    pub(crate) fn why_not(&self, fault: &nemesis::catalogue::Entry) -> Option<String> {
+        fault.missing(&self.capabilities).or_else(|| self.guard.as_ref()?.why_not(fault))
     }
 
     pub(crate) fn simulated() -> Self {
@@ -186,6 +202,7 @@ impl Site {
             warning: None,
             capabilities: Capabilities::ALL,
             nodes: Nodes::Simulated,
+            guard: None,
         }
     }
 }

@@ -8,6 +8,7 @@ use targets::links::NodeId;
 
 pub(super) fn dry_run(mut spec: RunSpec) -> Result<Ending, Failure> {
     let words = spec.portable_words();
+    let preview = spec.environment.backend.preview(spec.environment.argument(), spec.system)?;
     let request = &mut spec.request;
     request.install_node_names();
     let warnings = leader_faults::leave_out(request)?;
@@ -19,6 +20,7 @@ pub(super) fn dry_run(mut spec: RunSpec) -> Result<Ending, Failure> {
     };
     let nodes: Vec<_> = (0..).map(NodeId).zip(&roster.labels).map(row).collect();
     say(&listing(["node", "role", "clients", "faults"], &nodes));
+    preview.iter().for_each(|text| say(&format!("\n{text}")));
     let (plan, scenarios) = (request.plan(&request.faults)?, request.scenarios());
     let (seed, seconds) = (request.seed.0, request.args.time.as_secs_f64());
     say(&format!("\nfaults of seed {seed}, in {seconds} s:"));

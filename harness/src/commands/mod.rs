@@ -8,6 +8,7 @@ mod export;
 mod heal;
 mod hunt;
 mod init;
+mod inventory;
 mod list;
 mod manual;
 mod matrix;
@@ -29,7 +30,7 @@ mod try_system;
 pub use crate::compat::run::execute;
 pub(crate) use run::run_with;
 
-use crate::backends::{Selection, ssh};
+use crate::backends::Selection;
 use crate::cli::{Command, SchemaOf};
 use crate::command_line::{self, Addition, Invocation};
 use crate::exit::{Ending, Failure, conclude};
@@ -64,7 +65,7 @@ pub(crate) fn dispatch(invocation: Invocation) -> ExitCode {
         Command::List(args) => conclude(list::list(&args)),
         Command::Show(args) => conclude(show::show(&args)),
         Command::Doctor(args) => conclude(doctor::doctor(&args, &or_default())),
-        Command::Inventory(args) => conclude(ssh::inventory(&args)),
+        Command::Inventory(args) => conclude(inventory::inventory(&args)),
         Command::Heal(args) => conclude(heal::heal(&args)),
         Command::Schema { of: SchemaOf::Suite } => conclude(print_json(&crate::suite::schema())),
         Command::Manual { folder } => conclude(manual::manual(&folder)),

@@ -11,8 +11,8 @@ use crate::shell;
 use crate::signals::heard;
 use nix::sys::signal::{self, SigmaskHow, sigprocmask};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
@@ -24,7 +24,8 @@ const ONE_REQUEST: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug)]
 pub struct Interrupts {
     count: Arc<AtomicU32>,
-    stop: watch::Receiver<bool>,
+    stop: watch::Sender<bool>,
+    breach: Arc<OnceLock<String>>,
 }
 
 impl Interrupts {
@@ -49,7 +50,8 @@ impl Interrupts {
     /// `left` is said when the user gives up.
     fn listen_beside(left: &str) -> std::io::Result<Self> {
         let count = Arc::new(AtomicU32::new(0));
-        let (sender, stop) = watch::channel(false);
+        let stop = watch::Sender::new(false);
+        let sender = stop.clone();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
         let signals = {
             let _inside = runtime.enter();
@@ -67,12 +69,26 @@ impl Interrupts {
         std::thread::Builder::new()
             .name("signals".into())
             .spawn(move || runtime.block_on(watch_signals(signals, &seen, &sender, &left)))?;
-        Ok(Self { count, stop })
+        Ok(Self { count, stop, breach: Arc::default() })
+    }
+
+    /// Ends the run as Ctrl-C does, because a guard rail is breached.
+    pub(crate) fn abort(&self, why: &str) {
+        if self.breach.set(why.to_owned()).is_ok() {
+            self.count.fetch_max(1, Ordering::Relaxed);
+            self.stop.send_replace(true);
+            tell(&format!("\ntribunal: stopping, healing and saving: {why}"));
+        }
+    }
+
+    /// Why the run was aborted, if it was.
+    pub(crate) fn breach(&self) -> Option<&str> {
+        self.breach.get().map(String::as_str)
     }
 
     /// Turns true when the run shall end.
     pub fn stop(&self) -> watch::Receiver<bool> {
-        self.stop.clone()
+        self.stop.subscribe()
     }
 
     /// Whether the run shall end.
@@ -135,8 +151,7 @@ async fn watch_signals(
         }
         last = Some(Instant::now());
         let before = seen.fetch_add(1, Ordering::Relaxed);
-        // The receiver lives as long as the process.
-        let _ = stop.send(true);
+        stop.send_replace(true);
         match before {
             0 => tell("\ntribunal: stopping: healing, saving and checking what there is"),
             1 => tell("\ntribunal: healing and saving; the history will not be checked"),

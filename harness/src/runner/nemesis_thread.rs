@@ -5,6 +5,7 @@
 //! through another; the history stays the driver's.
 
 use super::driver::NemesisReport;
+use super::interrupt::Interrupts;
 use crate::node_logs;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use nemesis::engine::{self, Engine, Happened};
@@ -46,19 +47,21 @@ impl NemesisThread {
         engine: Engine<E>,
         reports: UnboundedSender<NemesisReport>,
     ) -> std::io::Result<Self> {
-        Self::spawn_with_logs(engine, reports, None)
+        Self::spawn_with_logs(engine, reports, None, None)
     }
 
-    /// As [`Self::spawn`]; a death is reported with the end of the node's log in this directory.
+    /// As [`Self::spawn`]; a death is reported with the end of the node's log in this directory,
+    /// and a breach of the engine's limits aborts the run.
     pub(crate) fn spawn_with_logs<E: Environment + 'static>(
         engine: Engine<E>,
         reports: UnboundedSender<NemesisReport>,
         logs: Option<PathBuf>,
+        interrupts: Option<Interrupts>,
     ) -> std::io::Result<Self> {
         let (orders, inbox) = mpsc::channel();
         let thread = std::thread::Builder::new().name("nemesis".into()).spawn(
             move || -> Box<dyn Environment> {
-                Box::new(follow(engine, &inbox, &reports, logs.as_deref()))
+                Box::new(follow(engine, &inbox, &reports, logs.as_deref(), interrupts.as_ref()))
             },
         )?;
         Ok(Self { orders, thread })
@@ -95,6 +98,7 @@ fn follow<E: Environment>(
     orders: &mpsc::Receiver<Order>,
     reports: &UnboundedSender<NemesisReport>,
     logs: Option<&Path>,
+    interrupts: Option<&Interrupts>,
 ) -> E {
     let (mut deaths, mut leader) = (0, None);
     let mut main_start: Option<Instant> = None;
@@ -133,6 +137,9 @@ fn follow<E: Environment>(
             }
             // Without a driver there is nobody to tell, and the thread is about to end.
             let _ = reports.send(translate(happened));
+        }
+        if let (Some(interrupts), Some(why)) = (interrupts, engine.breach()) {
+            interrupts.abort(&why);
         }
         if engine.is_healed()
             && let Some(Heal { answer, failed }) = heal.take()

@@ -86,12 +86,9 @@ impl RunOptions {
         let Self { system, environment, args } = self.configure()?;
         check_nodes(system, &args)?;
         let request = Request::validate(system.target, args, &environment.capabilities())?;
-        let has_logs =
-            !environment.is_simulated() && system.start().is_none_or(|s| s.runs.is_none());
-        if !has_logs && !request.checks().log_patterns.is_empty() {
+        if environment.is_simulated() && !request.checks().log_patterns.is_empty() {
             return Err(Failure::Usage(
-                "--check log-pattern: simulated nodes and services that already run have no log \
-                 that the run could search"
+                "--check log-pattern: simulated nodes have no log that the run could search"
                     .to_owned(),
             ));
         }

@@ -1,6 +1,7 @@
 //! A trial on real processes of this machine.
 
 use super::late_notes;
+use crate::backends::ssh::Guard;
 use crate::case::Case;
 use crate::cluster::{self, Cluster};
 use crate::cluster_steps::ClusterSteps;
@@ -35,6 +36,7 @@ pub(super) fn take_place(
     run: &RunDir,
     deployment: &dyn Deployment,
     tag: &str,
+    guard: Option<&Guard>,
     interrupts: &Interrupts,
 ) -> Result<(Recorded, Vec<String>), Failure> {
     let request = &case.request;
@@ -54,17 +56,26 @@ pub(super) fn take_place(
     // Configuration files may hold secrets.
     let (Cluster { environment, addresses, network, news }, steps) =
         started.inspect_err(|_| cluster::remove_data(request, run))?;
-    let book = environment.address_book();
+    let balanced = guard.and_then(Guard::balanced_addresses);
+    let book = balanced.clone().map_or_else(|| environment.address_book(), Into::into);
+    let addresses = balanced.unwrap_or(addresses);
     let stream = request.seed.stream("nemesis engine");
     let options = EngineOptions { serving_deadline: HEALED_WITHIN, ..EngineOptions::default() };
     let mut engine = Engine::new(environment, case.plan.clone(), ledger, stream, options)
         .map_err(|error| Failure::SetUp(error.to_string()))?;
-    engine.follow(scenarios, request.roster(), steps.as_ref().map(ClusterSteps::command_runner));
+    let mut roster = request.roster();
+    guard.iter().for_each(|guard| guard.limit(&mut roster));
+    engine.follow(scenarios, roster, steps.as_ref().map(ClusterSteps::command_runner));
     engine.hear(news);
 
     let (sender, reports) = tokio::sync::mpsc::unbounded_channel();
-    let nemesis = NemesisThread::spawn_with_logs(engine, sender, Some(run.file("nodes")))
-        .map_err(|error| Failure::SetUp(format!("the nemesis thread cannot start: {error}")))?;
+    let nemesis = NemesisThread::spawn_with_logs(
+        engine,
+        sender,
+        Some(run.file("nodes")),
+        Some(interrupts.clone()),
+    )
+    .map_err(|error| Failure::SetUp(format!("the nemesis thread cannot start: {error}")))?;
     let options = ClientOptions { op_timeout: request.args.op_timeout, ..Default::default() };
     let log = run.file("clients.log");
     let seat = ClientSeat {
@@ -88,6 +99,8 @@ pub(super) fn take_place(
         progress: Progress::new(request.args.progress),
     };
     // The driver has a thread of its own because it lives in the clients' network namespace.
+    let aborted = interrupts.clone();
+    let health = guard.and_then(|guard| guard.watch_health(move |why| aborted.abort(why)));
     let recorded = std::thread::scope(|scope| {
         let driver = std::thread::Builder::new().name("driver".into()).spawn_scoped(scope, || {
             network.enter().map_err(|error| Failure::SetUp(error.to_string()))?;
@@ -101,6 +114,7 @@ pub(super) fn take_place(
             driver.map_err(|error| Failure::SetUp(format!("no driver thread: {error}")))?;
         driver.join().unwrap_or_else(|_| Err(Failure::Internal("the driver panicked".into())))
     });
+    drop(health);
     let environment: Option<Box<dyn Environment>> = nemesis.join();
     let warnings = steps.map(|steps| steps.tear_down()).unwrap_or_default();
     let mut recorded = match recorded {

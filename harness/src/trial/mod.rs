@@ -56,7 +56,7 @@ pub(crate) fn run_test(
     let mut request = spec.request.clone();
     let of_leaders = leader_faults::leave_out(&mut request)?;
     let request = &request;
-    let is_supported = |entry: &Entry| entry.missing(&site.capabilities).is_none();
+    let is_supported = |entry: &Entry| site.why_not(entry).is_none();
     let (offered, missing): (Vec<&'static Entry>, Vec<&'static Entry>) =
         request.faults.iter().copied().partition(|entry| is_supported(entry));
     let claims = request.missing_claims(is_supported);
@@ -115,7 +115,7 @@ fn by_reason<'a>(
 ) -> Vec<(String, Vec<&'static str>)> {
     let mut reasons: Vec<(String, Vec<&str>)> = Vec::new();
     for entry in faults {
-        let Some(reason) = entry.missing(&site.capabilities) else { continue };
+        let Some(reason) = site.why_not(entry) else { continue };
         match reasons.iter_mut().find(|(known, _)| *known == reason) {
             Some((_, names)) => names.push(entry.name),
             None => reasons.push((reason, vec![entry.name])),
@@ -167,9 +167,13 @@ impl Trial<'_> {
             let opening = screen::opening(&facts, &run.path().display().to_string(), &record.claim);
             say(&(opening + &screen::warnings(&self.warnings)));
         }
-        let (recorded, of_teardown) = match &self.site.nodes {
+        let guard = self.site.guard.as_deref();
+        let (mut recorded, of_teardown) = match &self.site.nodes {
             Nodes::Real { deployment, tag } => {
-                local::take_place(self.case, run, &**deployment, tag, &interrupts)?
+                guard.iter().try_for_each(|guard| guard.begin(run))?;
+                let recorded =
+                    local::take_place(self.case, run, &**deployment, tag, guard, &interrupts);
+                recorded.inspect_err(|_| guard.iter().for_each(|guard| guard.abandon(run)))?
             }
             Nodes::Simulated => {
                 let history = create_history(run)?;
@@ -193,6 +197,27 @@ impl Trial<'_> {
         )?;
         let mut later = warnings::of_history(self.case, &recorded);
         later.warnings.extend(of_teardown);
+        let mut failure =
+            interrupts.breach().map(|why| format!("the run was stopped early: {why}"));
+        if let Some(guard) = guard {
+            let is_valid = judged.verdict == checkers::verdict::Verdict::Valid && failure.is_none();
+            let removal = |addresses| {
+                crate::test_data::remove_if(
+                    is_valid,
+                    request,
+                    &recorded.history,
+                    &addresses,
+                    &run.file("clients.log"),
+                )
+            };
+            later.notes.extend(guard.service_addresses().and_then(removal));
+            let wrong = guard.finish(run, &mut recorded.healed);
+            failure = failure.or(wrong.first().cloned());
+            later.warnings.extend(wrong);
+        }
+        // A breach is no wish of the user's, so a suite must not take the run for skipped.
+        recorded.interrupted &= interrupts.breach().is_none();
+        later.warnings.extend(interrupts.breach().and(failure.clone()));
         if !request.args.json && !later.is_empty() {
             say(screen::warnings(&later).trim_start());
         }
@@ -200,7 +225,17 @@ impl Trial<'_> {
         let mut warnings = self.warnings.clone();
         warnings.append(later);
         let is_denied = self.deny_warnings && !warnings.warnings.is_empty();
-        conclude(run, &mut record, &recorded, &judged, &warnings, is_denied, request.args.json)
+        let denial =
+            is_denied.then(|| "the run has warnings, and --deny-warnings was given".to_owned());
+        conclude(
+            run,
+            &mut record,
+            &recorded,
+            &judged,
+            &warnings,
+            failure.or(denial),
+            request.args.json,
+        )
     }
 
     fn record(&self) -> RunRecord {
@@ -356,12 +391,12 @@ fn conclude(
     recorded: &Recorded,
     judged: &HistoryVerdict,
     warnings: &Warnings,
-    is_denied: bool,
+    failure: Option<String>,
     as_json: bool,
 ) -> Result<Ending, Failure> {
     let HistoryVerdict { verdict, judgements, stats } = judged;
     let Stored { ending, report, mut failures } =
-        store(run, record, recorded, judged, None, is_denied);
+        store(run, record, recorded, judged, None, failure.is_some());
     failures.extend(warnings::write(run, warnings).err());
     let mut next = vec![("report", report), ("check", record.facts.check_command.clone())];
     if let Some(Violation { index, sentence, .. }) = &recorded.violation {
@@ -373,9 +408,7 @@ fn conclude(
         let command = format!("tribunal heal {}", shell::path(run.path()));
         next.push(("heal", format!("faults may remain; run: {command}")));
     }
-    if is_denied {
-        next.push(("failed", "the run has warnings, and --deny-warnings was given".to_owned()));
-    }
+    next.extend(failure.map(|why| ("failed", why)));
     next.push(("repeat", record.facts.repeat_command.clone()));
     if as_json {
         let mut document = describe::judged(run, record, judged);

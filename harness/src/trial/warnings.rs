@@ -16,6 +16,7 @@ use nemesis::fault::Need;
 use nemesis::plan::{longest_mean_ms, main_phase_for_ms};
 use reports::Warnings;
 use std::collections::{BTreeMap, BTreeSet};
+use targets::environment::SUPERVISOR_RESTART;
 
 const FILE: &str = "warnings.json";
 
@@ -116,6 +117,7 @@ pub(super) fn of_history(case: &Case, recorded: &Recorded) -> Warnings {
     let history = &recorded.history;
     let (mut installed_ns, mut lasted_ms) = (BTreeMap::new(), BTreeMap::new());
     let (mut missed, mut deaths, mut begun) = (Vec::new(), 0, BTreeSet::new());
+    let mut restarts = 0;
     let mut left_out = BTreeMap::<String, Vec<String>>::new();
     for event in history.events() {
         match Note::from_event(history, event) {
@@ -132,14 +134,23 @@ pub(super) fn of_history(case: &Case, recorded: &Recorded) -> Warnings {
             }
             Some(Note::Fault(note)) if note.step == FaultStep::Asked => _ = begun.insert(note.id),
             Some(Note::Died { .. }) => deaths += 1,
+            Some(Note::Reached { place, .. }) if place == SUPERVISOR_RESTART => restarts += 1,
             _ => {}
         }
     }
     let mut found = Warnings::default();
     // A run that was stopped early cuts its faults short, and says so itself.
     if !recorded.interrupted && recorded.violation.is_none() {
-        found.warnings.extend(cut_short(case, &lasted_ms));
+        found.warnings.extend(cut_short(case, &lasted_ms).map(|text| match restarts {
+            0 => text,
+            _ => "kills were much shorter than --fault-length, because of a supervisor".to_owned(),
+        }));
         found.append(of_dropped_faults(case, &begun));
+    }
+    if restarts > 0 {
+        found
+            .notes
+            .push(format!("nodes that a supervisor restarted, which ends a kill: {restarts}"));
     }
     for (why, mut names) in left_out {
         let count = names.len();

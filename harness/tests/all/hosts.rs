@@ -2,6 +2,8 @@
 //! server of its own. It takes root, sshd and ip.
 
 mod existing_service;
+mod guard_rails;
+mod logins;
 mod secrets;
 
 use crate::prerequisite::{Prerequisite, require, require_command, require_path};

@@ -158,6 +158,10 @@ impl<E: Environment> Engine<E> {
     /// other one runs that it could take instead; or every link that it would slow down is cut.
     /// They end, and its window may last longer than theirs.
     fn would_not_be_felt(&self, fault: &Fault) -> bool {
+        let stops = self.would_stop(fault);
+        if !self.has_room_for(stops) && self.roster.max_down.is_some_and(|it| stops <= it.into()) {
+            return true;
+        }
         match fault {
             Fault::Kill { on: Victims::Nodes(nodes) }
             | Fault::Power { on: Victims::Nodes(nodes), .. }
@@ -221,6 +225,12 @@ impl<E: Environment> Engine<E> {
         let Some(index) = self.index_of(id) else {
             return;
         };
+        if !self.has_room_for(self.would_stop(fault)) {
+            let why = "more nodes would be down than max-down allows".to_owned();
+            // A step of a scenario has to happen.
+            let give_up = if id <= self.planned_ids { Self::leave_out } else { Self::skip };
+            return give_up(self, id, why);
+        }
         let text = fault.to_string();
         if let Err(error) = self.write_undo(index, fault, &text) {
             self.skip(id, format!("not tried: {error}"));

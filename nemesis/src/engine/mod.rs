@@ -38,6 +38,7 @@
 
 mod commands;
 mod install;
+mod limits;
 mod machines;
 mod members;
 mod nodes;
@@ -456,6 +457,9 @@ impl<E: Environment> Engine<E> {
                     continue;
                 }
                 NodeEvent::Note(Note::Sometimes { place }) => {
+                    if place == targets::environment::SUPERVISOR_RESTART {
+                        self.restarted_by_supervisor(node);
+                    }
                     Happened::Reached { node, place: place.into_owned() }
                 }
                 NodeEvent::Members { change, result } => {
@@ -517,7 +521,11 @@ impl<E: Environment> Engine<E> {
             looks,
             in_real_time: self.environment.is_in_real_time(),
         };
-        observe::observe(&mut self.environment, &focus)
+        let mut seen = observe::observe(&mut self.environment, &focus);
+        if when == observe::When::Installed {
+            self.require_service_packets(layer, &mut seen);
+        }
+        seen
     }
 
     /// Writes down how an active fault is undone. It must not be applied if that fails.

@@ -100,6 +100,9 @@ impl<E: Environment> Engine<E> {
         match self.state(node) {
             NodeState::Dead { .. } => Taken::Skipped(format!("{node} is dead already")),
             NodeState::Starting { .. } => Taken::Skipped(format!("{node} is still starting")),
+            NodeState::Up if !self.has_room_for(1) => {
+                Taken::Skipped(format!("max-down spares {node}"))
+            }
             NodeState::Up | NodeState::Paused { .. } => match kill(&mut self.environment, node) {
                 Ok(seen @ ProcessSeen::Gone { .. }) => {
                     self.gone(node, Some(id));
@@ -127,6 +130,9 @@ impl<E: Environment> Engine<E> {
             NodeState::Dead { .. } => Taken::Skipped(format!("{node} is dead")),
             NodeState::Starting { .. } => Taken::Skipped(format!("{node} is still starting")),
             NodeState::Paused { .. } => Taken::Skipped(format!("{node} is paused already")),
+            NodeState::Up if !self.has_room_for(1) => {
+                Taken::Skipped(format!("max-down spares {node}"))
+            }
             NodeState::Up => {
                 // Whatever comes back: half a pause must be undone too, and to resume does no harm.
                 self.set_state(node, NodeState::Paused { by: id });

@@ -36,6 +36,9 @@ impl<E: Environment> Engine<E> {
         let text = format!("{name} {node}");
         self.report_step(&planned, Step::Asked, text.clone(), json!({ "step": text }));
         let asked = match self.state(node) {
+            _ if !self.has_room_for(1) => {
+                Err("more nodes would be down than max-down allows".to_owned())
+            }
             // A simulated node has nothing to do before it ends.
             NodeState::Up if !self.environment.is_in_real_time() => Ok(()),
             NodeState::Up => self.environment.begin_stop(node).map_err(|error| error.to_string()),

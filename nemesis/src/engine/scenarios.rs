@@ -286,7 +286,7 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Lets a fault end now.
-    fn end_fault(&mut self, id: u32) {
+    pub(super) fn end_fault(&mut self, id: u32) {
         let now_ms = self.now_ms;
         let planned = self.active.iter_mut().map(|it| &mut it.planned);
         let planned = planned.chain(self.stopping.iter_mut().map(|it| &mut it.planned));

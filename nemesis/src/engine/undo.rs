@@ -89,7 +89,8 @@ impl<E: Environment> Engine<E> {
         let stray = |state| {
             matches!(state, NodeState::Dead { by: None } | NodeState::Starting { by: None })
         };
-        self.all_nodes().filter(|node| stray(self.state(*node))).collect()
+        let is_ours = !self.roster.is_existing_service;
+        self.all_nodes().filter(|node| is_ours && stray(self.state(*node))).collect()
     }
 
     fn bring_back_the_dead(&mut self) {
@@ -124,6 +125,10 @@ impl<E: Environment> Engine<E> {
             // A step of a scenario has to happen.
             if aim.length_ms.is_some() && id <= self.planned_ids {
                 return self.leave_out(id, "no leader was known".to_owned());
+            }
+            if aim.crowded && self.roster.max_down.is_some() && id <= self.planned_ids {
+                return self
+                    .leave_out(id, "more nodes would be down than max-down allows".to_owned());
             }
             let text = match aim.crowded {
                 true => "the run ended before other faults left room for it",

@@ -70,7 +70,7 @@ impl<E: Environment> Engine<E> {
         }
     }
 
-    fn has_dead(&self, id: u32) -> bool {
+    pub(super) fn has_dead(&self, id: u32) -> bool {
         self.owned_by(id).into_iter().any(|node| self.state(node).is_dead())
     }
 }

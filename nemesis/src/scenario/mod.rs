@@ -38,6 +38,11 @@ pub struct Roster {
     /// Whether the system is a user's. A fault of the leader then waits for an election, and the
     /// packets of clients are not corrupted.
     pub is_users_system: bool,
+    /// Whether the nodes are a service that was running before. One that goes down by itself is
+    /// then not started, and is a [breach](crate::engine::Engine::breach).
+    pub is_existing_service: bool,
+    /// The most nodes that may be stopped or paused at once, by faults or by themselves.
+    pub max_down: Option<u8>,
     /// The faults that are commands, each with its default target if it has one.
     pub commands: BTreeMap<String, Option<String>>,
 }

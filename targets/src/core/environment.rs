@@ -8,6 +8,9 @@ use crate::links::{Endpoint, LinkMatrix, NodeId};
 use crate::protocol::Note;
 use serde::{Deserialize, Serialize};
 
+/// The place that a node is said to have reached when something else than the run has started it.
+pub const SUPERVISOR_RESTART: &str = "restarted by its supervisor";
+
 /// What an environment can do; `Err` holds the reason why not and what would help.
 #[derive(Clone, Debug)]
 pub struct Capabilities {
@@ -263,6 +266,13 @@ pub trait Environment: Send {
     /// Kills a node at once (SIGKILL) and waits until it is gone. A paused node dies too.
     fn kill(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError>;
 
+    /// How many packets of the system itself have met a link since that was last changed. Nothing
+    /// where nodes have no other network, so that probes say it all.
+    fn service_packets(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
+        let _ = (from, to);
+        None
+    }
+
     /// Asks a node to shut down (SIGTERM), without waiting. Its end is then not reported as a
     /// death.
     fn begin_stop(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
@@ -425,6 +435,10 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
 
     fn kill(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {
         (**self).kill(node)
+    }
+
+    fn service_packets(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
+        (**self).service_packets(from, to)
     }
 
     fn begin_stop(&mut self, node: NodeId) -> Result<(), EnvironmentError> {

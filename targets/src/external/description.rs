@@ -264,19 +264,16 @@ impl Start {
     fn has_one_beginning(&self) -> Result<(), String> {
         match (&self.runs, &self.restart) {
             (None, None) => {}
-            (Some(_), Some(_)) if self.start.is_missing() && self.compose.is_none() => {
-                return Ok(());
-            }
-            (Some(_), Some(_)) => {
-                return Err("[system] has runs, and start or compose: it starts in one way".into());
-            }
-            _ => {
-                return Err(
-                    "a service that runs on hosts needs both: runs = \"etcd\", the name of \
-                            its processes, and restart = \"sudo -n systemctl restart etcd\""
-                        .into(),
+            (Some(runs), restart) if self.start.is_missing() && self.compose.is_none() => {
+                let (process, restart) = (runs.clone(), restart.clone().unwrap_or_default());
+                return crate::environments::ssh::check_service(
+                    &crate::environments::ssh::Running { process, restart },
                 );
             }
+            (Some(_), _) => {
+                return Err("[system] has runs, and start or compose: it starts in one way".into());
+            }
+            (None, Some(_)) => return Err("restart is for a service that `runs` names".into()),
         }
         let wrong = match (&self.compose, self.start.is_missing()) {
             (None, true) if self.image.is_some() && self.services.is_empty() => return Ok(()),

@@ -89,6 +89,12 @@ const TEMPLATE_BYTES_MAX: u64 = 1 << 20;
 impl SystemConfig {
     /// What a description in this folder says, with what follows from it.
     pub fn new(folder: PathBuf, mut description: SystemFile) -> Self {
+        // Keys in a store that others use say whose they are. Other clients' keys always do.
+        let client = &description.client;
+        let has_own_keys = client.has("key-prefix") || client.requests().next().is_some();
+        if description.runs_already() && client.has("etcd") && !has_own_keys {
+            description.client.set("key-prefix", "tribunal/".into());
+        }
         if let Ok(driver) = description.driver() {
             driver.expand(&mut description.system, &mut description.client);
         }

@@ -99,7 +99,32 @@ impl Operator {
     pub fn run_fault(&self, name: &str, node: NodeId, is_undo: bool) -> Result<String, StepError> {
         let fault = &self.config.description.faults[name];
         let run = if is_undo { fault.undo.clone() } else { Some(fault.run.clone()) };
-        self.run_logged(&Step { run, timeout: fault.timeout, ..Step::default() }, node, &|| false)
+        let step = Step { run, timeout: fault.timeout, ..Step::default() };
+        let promise = |undo: &Command| {
+            let (me, nodes) = (usize::from(node.0), self.addresses_at(node));
+            let words =
+                Seat::new(me, &nodes).fill_words(&undo.words()?).map_err(|it| it.to_string())?;
+            let promised = if is_undo { Vec::new() } else { words };
+            self.shells[me].iter().try_for_each(|shell| shell.promise_undo(name, promised.clone()))
+        };
+        let keep_promise = || {
+            let failed = |why| StepError { step: shown(&step), node, why, output: String::new() };
+            fault.undo.iter().try_for_each(promise).map_err(failed)
+        };
+        if !is_undo {
+            keep_promise()?;
+        }
+        let output = self.run_logged(&step, node, &|| false)?;
+        if is_undo {
+            keep_promise()?;
+        }
+        Ok(output)
+    }
+
+    /// The addresses of all nodes, for a command on this one.
+    fn addresses_at(&self, node: NodeId) -> Vec<SocketAddr> {
+        let shell = self.shells[usize::from(node.0)].as_ref();
+        shell.and_then(|shell| shell.addresses()).unwrap_or_else(|| self.book.all())
     }
 
     /// The container and the words of a fault's undo, if the node outlives the run. Secrets stay
@@ -151,7 +176,8 @@ impl Operator {
         timeout: Duration,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<String, StepError> {
-        let (me, nodes) = (usize::from(node.0), self.book.all());
+        let nodes = if step.run.is_some() { self.addresses_at(node) } else { self.book.all() };
+        let me = usize::from(node.0);
         let data = self.shells[me].as_ref().map(|shell| shell.data_directory()).unwrap_or_default();
         let seat = Seat { data: &data, ..Seat::new(me, &nodes) };
         let mut output = String::new();

@@ -34,6 +34,12 @@ pub struct Role {
     pub clients: Option<bool>,
     /// Whether faults may choose its nodes; true by default.
     pub faults: Option<bool>,
+    /// Its service, if that runs on hosts already.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub runs: Option<String>,
+    /// The command that starts that service.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restart: Option<String>,
     /// What the step `upgrade` replaces.
     pub upgrade: Option<Upgrade>,
 }
@@ -66,6 +72,11 @@ impl Role {
             image: upgrade.image.or(self.image.clone()).or(system.image.clone()),
             ready: self.ready.clone().or(system.ready.clone().filter(|_| self.serves_clients())),
             environment,
+            runs: self.runs.clone().or(system.runs.clone()),
+            restart: self
+                .restart
+                .clone()
+                .or(system.restart.clone().filter(|_| self.runs.is_none())),
             ..system.clone()
         }
     }

@@ -15,6 +15,8 @@
 //! faults = ["pause"]
 //! ```
 
+use super::ansible;
+use super::health::HealthCheck;
 use crate::exit::Failure;
 use jiff::civil::Time;
 use serde::Deserialize;
@@ -22,7 +24,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::Path;
 use targets::environments::cluster::NODE_PORT;
-use targets::environments::ssh::{Grants, Wanted};
+use targets::environments::ssh::{DEFAULT_POLICY, Grants, HostSettings, Wanted};
 
 /// How many hosts a run can have.
 const HOSTS_MAX: usize = 9;
@@ -34,12 +36,31 @@ pub struct Inventory {
     pub hosts: Vec<Wanted>,
     /// From when until when runs may begin, on the clock of this machine.
     window: Option<(Time, Time)>,
+    /// What else it says of each host.
+    pub(super) settings: Vec<HostSettings>,
+    /// The role of each host, if it says one.
+    pub(super) roles: Vec<Option<String>>,
+    pub(super) health: Option<HealthCheck>,
+    pub(super) max_down: Option<u8>,
+    /// Whether somebody has written its grants down. Only then do they cover an existing service.
+    pub(super) has_grants: bool,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct File {
+    #[serde(default)]
     hosts: Vec<String>,
+    ansible: Option<String>,
+    group: Option<String>,
+    transport: Option<Vec<String>>,
+    agent: Option<String>,
+    policy: Option<String>,
+    #[serde(default)]
+    ports: Vec<u16>,
+    logs: Option<String>,
+    abort_unless: Option<String>,
+    max_down: Option<u8>,
     #[serde(default)]
     faults: Vec<Grant>,
     #[serde(default)]
@@ -57,6 +78,9 @@ struct One {
     address: Option<Ipv4Addr>,
     port: Option<u16>,
     faults: Option<Vec<Grant>>,
+    role: Option<String>,
+    ports: Option<Vec<u16>>,
+    logs: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -66,6 +90,8 @@ enum Grant {
     Pause,
     Clock,
     Links,
+    Corrupt,
+    Commands,
 }
 
 fn grants(given: &[Grant]) -> Grants {
@@ -80,8 +106,33 @@ fn grants(given: &[Grant]) -> Grants {
 
 impl Inventory {
     /// Whether what stands behind `--on ssh:` is a file, and not a list of hosts.
-    pub(super) fn is_file(text: &str) -> bool {
+    fn is_file(text: &str) -> bool {
         text.ends_with(".toml") || text.contains('/')
+    }
+
+    /// Hosts with their options of `ssh`, on which a run may touch only what it starts itself.
+    fn of_names(hosts: &[(String, Vec<String>)]) -> Self {
+        let wanted = |(name, _): &(String, _)| Wanted {
+            name: name.trim().to_owned(),
+            address: None,
+            port: NODE_PORT,
+            grants: Grants::PROCESSES,
+            never: Vec::new(),
+        };
+        let settings = |(_, options): &(_, Vec<String>)| {
+            let mut settings = HostSettings::default();
+            settings.ssh_options.clone_from(options);
+            settings
+        };
+        Self {
+            hosts: hosts.iter().map(wanted).collect(),
+            window: None,
+            settings: hosts.iter().map(settings).collect(),
+            roles: vec![None; hosts.len()],
+            health: None,
+            max_down: None,
+            has_grants: false,
+        }
     }
 
     /// What stands behind `--on ssh:`: names with commas, or a file.
@@ -95,48 +146,83 @@ impl Inventory {
                 let hint = "say which hosts: --on ssh:HOST,HOST,... as in ~/.ssh/config";
                 return Err(Failure::Usage(format!("{hint}, or --on ssh:INVENTORY.toml")));
             }
+            file if [".ini", ".yml", ".yaml"].iter().any(|end| file.ends_with(end)) => {
+                let hosts = ansible::hosts(Path::new(file), "all");
+                Self::of_names(&hosts.map_err(|error| usage(error.to_string()))?)
+            }
             file if Self::is_file(file) => {
-                let text = std::fs::read_to_string(Path::new(file));
-                Self::read(&text.map_err(|error| usage(error.to_string()))?).map_err(usage)?
+                let text =
+                    std::fs::read_to_string(file).map_err(|error| usage(error.to_string()))?;
+                let file = std::path::absolute(file).map_err(|error| usage(error.to_string()))?;
+                Self::read(&text, file.parent().unwrap_or(&file)).map_err(usage)?
             }
-            names => {
-                let wanted = |name: &str| Wanted {
-                    name: name.trim().to_owned(),
-                    address: None,
-                    port: NODE_PORT,
-                    grants: Grants::PROCESSES,
-                    never: Vec::new(),
-                };
-                Self { hosts: names.split(',').map(wanted).collect(), window: None }
-            }
+            names => Self::of_names(
+                &names.split(',').map(|name| (name.to_owned(), Vec::new())).collect::<Vec<_>>(),
+            ),
         };
         inventory.check().map_err(usage)?;
         Ok(inventory)
     }
 
-    fn read(text: &str) -> Result<Self, String> {
+    /// Paths begin at `directory`.
+    fn read(text: &str, directory: &Path) -> Result<Self, String> {
+        let text = text.trim_start_matches('\u{feff}');
         let file: File =
             toml::from_str(text).map_err(|error| crate::toml_error::describe(text, &error))?;
-        if let Some(stranger) = file.host.keys().find(|name| !file.hosts.contains(name)) {
-            return Err(format!(
-                "[host.{stranger}] is none of the hosts: {}",
-                file.hosts.join(", ")
-            ));
-        }
-        let window = file.window.as_deref().map(window).transpose()?;
-        let wanted = |name: &String| {
-            let own = file.host.get(name);
-            let faults = own.and_then(|own| own.faults.as_ref()).unwrap_or(&file.faults);
-            let port = own.and_then(|own| own.port).or(file.port).unwrap_or(NODE_PORT);
-            Wanted {
-                name: name.clone(),
-                address: own.and_then(|own| own.address),
-                port,
-                grants: grants(faults),
-                never: file.never_touch.clone(),
+        let hosts = match (&file.ansible, file.hosts.is_empty()) {
+            (None, _) => file.hosts.iter().map(|name| (name.clone(), Vec::new())).collect(),
+            (Some(ansible), true) => {
+                let hosts = ansible::hosts(
+                    &directory.join(ansible),
+                    file.group.as_deref().unwrap_or("all"),
+                );
+                hosts.map_err(|error| error.to_string())?
             }
+            (Some(_), false) => return Err("it has both hosts and ansible".to_owned()),
         };
-        Ok(Self { hosts: file.hosts.iter().map(wanted).collect(), window })
+        let names: Vec<String> = hosts.iter().map(|(name, _)| name.clone()).collect();
+        if let Some(stranger) = file.host.keys().find(|name| !names.contains(name)) {
+            return Err(format!("[host.{stranger}] is none of the hosts: {}", names.join(", ")));
+        }
+        if file.transport.as_ref().is_some_and(Vec::is_empty) {
+            return Err(r#"transport needs a command, such as ["docker", "exec", "-i", "{host}"]"#
+                .to_owned());
+        }
+        let mut inventory = Self {
+            window: file.window.as_deref().map(window).transpose()?,
+            health: file
+                .abort_unless
+                .clone()
+                .map(|it| HealthCheck::new(it, directory))
+                .transpose()?,
+            max_down: file.max_down,
+            has_grants: true,
+            ..Self::of_names(&hosts)
+        };
+        let (common, policy) = (One::default(), file.policy.as_deref().unwrap_or(DEFAULT_POLICY));
+        for (at, name) in names.iter().enumerate() {
+            let (wanted, settings) = (&mut inventory.hosts[at], &mut inventory.settings[at]);
+            let own = file.host.get(name).unwrap_or(&common);
+            let faults = own.faults.as_ref().unwrap_or(&file.faults);
+            (wanted.address, wanted.grants) = (own.address, grants(faults));
+            wanted.port = own.port.or(file.port).unwrap_or(NODE_PORT);
+            wanted.never.clone_from(&file.never_touch);
+            settings.transport.clone_from(&file.transport);
+            settings.agent = file.agent.clone().map(|agent| (agent, policy.to_owned()));
+            settings.ports.clone_from(own.ports.as_ref().unwrap_or(&file.ports));
+            settings.logs = own.logs.clone().or(file.logs.clone());
+            settings.may_corrupt = faults.contains(&Grant::Corrupt);
+            settings.may_run_commands = faults.contains(&Grant::Commands);
+            inventory.roles[at].clone_from(&own.role);
+        }
+        Ok(inventory)
+    }
+
+    /// Puts the hosts into this order.
+    pub(super) fn reorder(&mut self, order: &[usize]) {
+        self.hosts = order.iter().map(|at| self.hosts[*at].clone()).collect();
+        self.settings = order.iter().map(|at| self.settings[*at].clone()).collect();
+        self.roles = order.iter().map(|at| self.roles[*at].clone()).collect();
     }
 
     fn check(&self) -> Result<(), String> {
@@ -192,13 +278,13 @@ mod tests {
     fn an_inventory_grants_what_it_says_and_nothing_else() {
         let text = "hosts = ['a', 'b']\nfaults = ['pause', 'links']\nnever-touch = ['10.0.0.7']\n\
                     [host.b]\naddress = '10.0.0.2'\nfaults = []\n";
-        let inventory = Inventory::read(text).unwrap();
+        let inventory = Inventory::read(text, ".".as_ref()).unwrap();
         let [a, b] = &inventory.hosts[..] else { panic!("{inventory:?}") };
         assert!(a.grants.pause && a.grants.links && !a.grants.kill && !a.grants.clock);
         assert_eq!(b.grants, targets::environments::ssh::Grants::NONE);
         assert_eq!(b.address.unwrap().to_string(), "10.0.0.2");
         assert_eq!(a.never.len(), 1);
-        let wrong = |text: &str| Inventory::read(text).unwrap_err();
+        let wrong = |text: &str| Inventory::read(text, ".".as_ref()).unwrap_err();
         assert!(wrong("hosts = ['a']\n[host.c]\n").contains("[host.c] is none of the hosts: a"));
         assert!(wrong("hosts = ['a']\nfaults = ['burn']\n").contains("unknown variant `burn`"));
         assert!(wrong("hosts = ['a']\nwindow = 'night'\n").contains("\"20:00-06:00\""));

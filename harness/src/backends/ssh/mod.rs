@@ -1,19 +1,26 @@
 //! `--on ssh:HOSTS`: hosts that are reached by SSH, and `tribunal inventory`, which examines them.
 
+mod ansible;
+mod connect;
+mod guard;
+mod health;
 pub mod inventory;
+mod preview;
+mod recovery;
 
-use super::{Backend, Launch, Preparation, Site};
+pub(crate) use guard::Guard;
+pub(crate) use recovery::recover;
+
+use super::{Backend, Launch, Preparation};
 use crate::cli::{InventoryArgs, RunArgs};
 use crate::exit::{Ending, Failure};
-use crate::screen::{harmless, listing, say};
+use crate::screen::{harmless, harmless_sentence, listing, say};
 use crate::system_file::SystemUnderTest;
+use connect::{connect, reach};
 use inventory::Inventory;
 use std::path::Path;
-use std::sync::Arc;
 use targets::environment::Capabilities;
-use targets::environments::cluster::NODE_PORT;
-use targets::environments::ssh::{self as hosts, Grants, Host, Hosts, Running, Wanted};
-use targets::threads;
+use targets::environments::ssh::{self as hosts, Running};
 
 /// How far the clocks of hosts may be apart before that is said.
 const CLOCKS_APART_MAX_MS: u64 = 1000;
@@ -40,7 +47,15 @@ impl Backend for Ssh {
     fn diagnose(&self, argument: Option<&str>) -> Result<Ending, Failure> {
         let hint = "to look at hosts: tribunal inventory HOST,HOST,...";
         let hosts = argument.ok_or_else(|| Failure::Usage(hint.to_owned()))?;
-        inventory(&InventoryArgs { hosts: hosts.to_owned(), dry_run: false })
+        inventory(&InventoryArgs { hosts: hosts.to_owned(), dry_run: false }, None)
+    }
+
+    fn preview(
+        &self,
+        argument: Option<&str>,
+        system: SystemUnderTest,
+    ) -> Result<Option<String>, Failure> {
+        preview::of_service(argument.unwrap_or_default(), system)
     }
 
     fn takes_argument(&self) -> bool {
@@ -70,8 +85,8 @@ impl Backend for Ssh {
 
 /// The service that a description names, if it runs on hosts already.
 pub(crate) fn running_service(system: SystemUnderTest) -> Option<Running> {
-    let start = system.start()?;
-    Some(Running { process: start.runs.clone()?, restart: start.restart.clone()? })
+    let file = &system.configuration?.description;
+    file.service_of(&file.topology(1).nodes().first()?.role)
 }
 
 /// For other backends, which cannot reach such a service.
@@ -85,80 +100,24 @@ pub(super) fn refuse_running_service(system: SystemUnderTest) -> Result<(), Fail
     }
 }
 
-/// Reaches all hosts of a run.
-fn connect(launch: &Launch<'_>) -> Result<Site, Failure> {
-    let argument = launch.argument.unwrap_or_default();
-    let mut inventory = Inventory::find(argument)?;
-    inventory.is_open_now()?;
-    let running = running_service(launch.system);
-    // `{port}` stands for the port of the inventory.
-    let described_port = launch.system.port().filter(|port| *port != NODE_PORT);
-    if running.is_some() {
-        for host in &mut inventory.hosts {
-            host.port = described_port.unwrap_or(host.port);
-            if !Inventory::is_file(argument) {
-                // A list of names grants faults only for nodes that the run starts itself.
-                host.grants = Grants::NONE;
-            }
-        }
-    }
-    let (mut found, mut refused) = (Vec::new(), Vec::new());
-    for (name, host) in reach(&inventory.hosts) {
-        match host {
-            Ok(host) => found.push(host),
-            Err(why) => refused.push(format!("{name}: {}", harmless(&why))),
-        }
-    }
-    if !refused.is_empty() {
-        let hint = "to look at all of them: tribunal inventory";
-        return Err(Failure::SetUp(format!("{}\n{hint}", refused.join("\n"))));
-    }
-    found.iter().try_for_each(|host| check_tunnel(host, launch.system))?;
-    let hosts = Hosts { hosts: found, tag: launch.tag.to_owned(), running };
-    let hosts: &'static Hosts = Box::leak(Box::new(hosts));
-    let through = hosts.hosts.iter().filter(|host| host.tunnel.is_some());
-    let through: Vec<&str> = through.map(|host| &*host.name).collect();
-    let warning = (!through.is_empty()).then(|| {
-        let names = through.join(", ");
-        format!("clients reach {names} through the SSH session, as there is no other way")
-    });
-    let name = format!("ssh ({} hosts)", hosts.hosts.len());
-    Ok(Site { warning, ..Site::real(name, Arc::new(hosts), launch.tag) })
-}
-
-/// Refuses a tunnel that the clients of a user's system might miss: on another port of its address
-/// they would reach a server of this machine.
-fn check_tunnel(host: &Host, system: SystemUnderTest) -> Result<(), Failure> {
-    let (Some(tunnel), Some(config)) = (host.tunnel, system.configuration) else { return Ok(()) };
-    let wanted = config.client_port().unwrap_or(NODE_PORT);
-    let Host { name, port, .. } = host;
-    let why = if wanted != NODE_PORT && wanted != *port {
-        format!(
-            "it leads to port {port}, and the clients use port {wanted}: make `port` of the \
-             inventory and `ready` agree with them"
-        )
-    } else if tunnel.port() != *port {
-        format!(
-            "it needs port {port} on a loopback address of this machine, which is reserved or \
-             taken by a server that listens on all addresses: bind that server to 127.0.0.1"
-        )
-    } else {
-        return Ok(());
-    };
-    Err(Failure::SetUp(format!("clients reach {name} through an SSH tunnel, but {why}")))
-}
-
-/// Reaches hosts, all at the same time.
-fn reach(wanted: &[Wanted]) -> Vec<(&str, Result<Host, String>)> {
-    threads::at_once(wanted.iter().collect(), |wanted| (&*wanted.name, hosts::reach(wanted)))
-}
-
 /// Says of every host whether a run could take place there. Ends with code 2 if not.
-pub(crate) fn inventory(args: &InventoryArgs) -> Result<Ending, Failure> {
-    let inventory = Inventory::find(&args.hosts)?;
+pub(crate) fn inventory(
+    args: &InventoryArgs,
+    system: Option<SystemUnderTest>,
+) -> Result<Ending, Failure> {
+    let inventory = match system {
+        Some(system) => connect::assigned(&args.hosts, system)?,
+        None => Inventory::find(&args.hosts)?,
+    };
+    for text in preview::installation(&inventory.hosts, &inventory.settings) {
+        say(&text);
+    }
     if args.dry_run {
-        let steps = inventory.hosts.iter().map(|wanted| {
-            let steps = hosts::steps(wanted);
+        let steps = inventory.hosts.iter().zip(&inventory.settings).map(|(wanted, settings)| {
+            let mut steps = hosts::steps(wanted);
+            if let Some((agent, _)) = &settings.agent {
+                steps.splice(1..3, [format!("start {agent} as root, within its policy")]);
+            }
             format!("{}\n  {}", wanted.name, steps.join("\n  "))
         });
         say(&steps.collect::<Vec<_>>().join("\n\n"));
@@ -166,12 +125,12 @@ pub(crate) fn inventory(args: &InventoryArgs) -> Result<Ending, Failure> {
     }
     let mut is_missing = false;
     let mut rows = Vec::new();
-    for (name, host) in reach(&inventory.hosts) {
+    for (name, host) in reach(&inventory) {
         let host = match host {
             Ok(host) => host,
             Err(why) => {
                 is_missing = true;
-                rows.push([name.to_owned(), "REFUSED".to_owned(), harmless(&why)]);
+                rows.push([name.to_owned(), "REFUSED".to_owned(), harmless_sentence(&why)]);
                 continue;
             }
         };

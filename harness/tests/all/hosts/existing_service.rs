@@ -7,7 +7,7 @@ use std::fs;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-const SHORT: &str = "--time 3s --settle 100ms --rate 100 --fault-interval 300ms";
+pub(super) const SHORT: &str = "--time 3s --settle 100ms --rate 100 --fault-interval 300ms";
 
 /// Connects to a port of host b again and again, and prints how often that failed.
 const CONNECTS: &str = "
@@ -22,7 +22,7 @@ print(failures)
 ";
 
 /// Hosts, and the description of a Redis that runs on them. Nothing restarts it.
-fn set_up() -> Option<Staging> {
+pub(super) fn set_up() -> Option<Staging> {
     let has_redis = require_command(Prerequisite::Redis, &["redis-server", "--version"]);
     let staging = has_redis.then(Staging::set_up)??;
     let description = "[system]\nname = 'redis'\nruns = 'redis-server'\nrestart = 'touch ~/restarted'\n\
@@ -31,25 +31,25 @@ fn set_up() -> Option<Staging> {
     Some(staging)
 }
 
-fn on(host: &str, words: &str) -> Command {
+pub(super) fn on(host: &str, words: &str) -> Command {
     let mut command = Command::new("ip");
     command.args(["netns", "exec", &namespace(host)]).args(words.split(' '));
     command
 }
 
-fn redis_cli(host: &str, words: &str) -> String {
+pub(super) fn redis_cli(host: &str, words: &str) -> String {
     let output = on(host, &format!("redis-cli {words}")).output().expect("it starts");
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
 impl Staging {
-    fn start_server(&mut self, host: &str, words: &str) {
+    pub(super) fn start_server(&mut self, host: &str, words: &str) {
         let mut command = on(host, words);
         command.current_dir(self.folder.path()).stdout(Stdio::null()).stderr(Stdio::null());
         self.servers.push(command.spawn().expect("it starts"));
     }
 
-    fn start_redis(&mut self, host: &str, address: &str, port: u16) {
+    pub(super) fn start_redis(&mut self, host: &str, address: &str, port: u16) {
         let flags = format!("--bind {address} --port {port} --protected-mode no");
         self.start_server(host, &format!("redis-server {flags}"));
         assert!(within(20, || redis_cli(host, &format!("-p {port} ping")) == "PONG"));
@@ -69,7 +69,7 @@ fn behind_a_jump_host_clients_never_reach_a_server_of_this_machine() {
         .unwrap();
     staging.start_redis("a", "0.0.0.0", 6379);
     staging.start_redis(CONTROLLER, "127.0.0.1", 6379);
-    let words = format!("run redis.toml --on ssh:a --faults none {SHORT}");
+    let words = format!("run redis.toml --on ssh:a --faults none --keep-data {SHORT}");
     let (code, text) = staging.said(&words);
     assert!(code == Some(0) && text.contains("through the SSH session"), "{text}");
     assert_ne!(redis_cli("a", "dbsize"), "0");

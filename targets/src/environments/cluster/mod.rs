@@ -486,6 +486,10 @@ impl Environment for RealCluster {
         true
     }
 
+    fn service_packets(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
+        self.network.service_packets(from, to)
+    }
+
     fn link_counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters {
         self.network.counters(from, to)
     }

@@ -23,6 +23,11 @@ pub(crate) trait Network: std::fmt::Debug + Send {
     /// What has passed one link.
     fn counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters;
 
+    /// See [`Environment::service_packets`](crate::environment::Environment::service_packets).
+    fn service_packets(&self, _from: Endpoint, _to: Endpoint) -> Option<u64> {
+        None
+    }
+
     /// The network namespace that clients must enter so that their links can be cut.
     fn clients_namespace(&self) -> Option<Arc<OwnedFd>> {
         None

@@ -62,6 +62,17 @@ pub(crate) trait NodeShell: std::fmt::Debug + Send + Sync {
     /// What `{data}` stands for there.
     fn data_directory(&self) -> String;
 
+    /// Where the nodes are as seen from there, if clients reach them at other addresses.
+    fn addresses(&self) -> Option<Vec<std::net::SocketAddr>> {
+        None
+    }
+
+    /// Leaves the undo of a fault with a node that would outlive a dead controller. An empty one
+    /// withdraws it.
+    fn promise_undo(&self, _fault: &str, _undo: Vec<String>) -> Result<(), String> {
+        Ok(())
+    }
+
     /// The node's container, if that outlives the run.
     fn lasting_container(&self) -> Option<String> {
         None

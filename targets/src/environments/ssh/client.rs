@@ -25,16 +25,40 @@ pub struct Known {
     pub command: Option<String>,
 }
 
+/// The same, and whether the configuration has something that only `ssh` itself honours.
+pub(super) struct Configuration {
+    pub(super) known: Known,
+    #[cfg_attr(not(feature = "ssh"), expect(dead_code, reason = "only a login reads it"))]
+    pub(super) needs_ssh: bool,
+}
+
+/// Lines of `ssh -G` that choose a way, a key or a check which libssh2 would ignore.
+const NEEDS_SSH: [&str; 9] = [
+    "bindaddress ",
+    "bindinterface ",
+    "certificatefile ",
+    "identitiesonly yes",
+    "identityagent ",
+    "knownhostscommand ",
+    "proxycommand ",
+    "pubkeyauthentication false",
+    "revokedhostkeys ",
+];
+
 impl Known {
     /// Asks the SSH client.
     ///
     /// # Errors
     /// There is none, or it does not like its configuration.
     pub fn of(name: &str) -> Result<Self, String> {
+        Self::with_options(name, &[]).map(|configuration| configuration.known)
+    }
+
+    pub(super) fn with_options(name: &str, options: &[String]) -> Result<Configuration, String> {
         if name.is_empty() || name.starts_with('-') {
             return Err(format!("{name:?} is no name of a host"));
         }
-        let asked = Command::new("ssh").args(["-G", "--", name]).output();
+        let asked = Command::new("ssh").args(options).args(["-G", "--", name]).output();
         let asked = asked.map_err(|error| {
             format!("the program ssh cannot be asked about {name}: {error}; install openssh-client")
         })?;
@@ -42,7 +66,9 @@ impl Known {
             return Err(String::from_utf8_lossy(&asked.stderr).trim().to_owned());
         }
         let home = std::env::var("HOME").unwrap_or_default();
-        Ok(Self::read(&String::from_utf8_lossy(&asked.stdout), &home))
+        let text = String::from_utf8_lossy(&asked.stdout);
+        let needs_ssh = text.lines().any(|line| NEEDS_SSH.iter().any(|it| line.starts_with(it)));
+        Ok(Configuration { known: Self::read(&text, &home), needs_ssh })
     }
 
     fn read(text: &str, home: &str) -> Self {

@@ -1,6 +1,6 @@
 //! Clusters whose nodes are on hosts, joined by the hosts' own network.
 
-use super::nodes::{self, Line, Remote};
+use super::nodes::{self, Remote};
 use super::{Host, Hosts};
 use crate::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
 use crate::environments::cluster::network::Network;
@@ -50,14 +50,16 @@ impl Deployment for &'static Hosts {
         let among_hosts: Vec<SocketAddr> =
             self.hosts.iter().map(|host| (host.address, host.port).into()).collect();
         let files = spec.write_node_files(&among_hosts)?;
-        let open = |(id, host): (NodeId, &Host)| {
-            let wire = host.take_wire().ok_or_else(|| {
+        let open = |(id, host): (NodeId, &Host)| match host.line.attach(
+            id,
+            Arc::clone(&desk),
+            spec.node_dir(id).join("stderr.log"),
+        ) {
+            true => Ok(Arc::clone(&host.line)),
+            false => {
                 let why = "it takes part already".to_owned();
-                ClusterError::environment(HostError { name: host.name.clone(), why })
-            })?;
-            let log = spec.node_dir(id).join("stderr.log");
-            Line::open(host.name.clone(), wire, id, Arc::clone(&desk), log)
-                .map_err(ClusterError::Thread)
+                Err(ClusterError::environment(HostError { name: host.name.clone(), why }))
+            }
         };
         let lines = (0..).map(NodeId).zip(&self.hosts).map(open);
         let lines = lines.collect::<Result<Vec<_>, _>>()?;
@@ -81,6 +83,18 @@ impl Deployment for &'static Hosts {
     fn outlives_run(&self) -> bool {
         self.running.is_some()
     }
+
+    fn runs_commands(&self) -> bool {
+        true
+    }
+
+    fn upgrades_nodes(&self) -> bool {
+        self.running.is_none()
+    }
+
+    fn translates_deadlines(&self) -> bool {
+        self.running.is_none()
+    }
 }
 
 impl Network for nodes::Network {
@@ -96,5 +110,9 @@ impl Network for nodes::Network {
 
     fn counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters {
         self.counters(from, to)
+    }
+
+    fn service_packets(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
+        Some(self.service_packets(from, to))
     }
 }

@@ -3,30 +3,40 @@
 //!
 //! ```text
 //!   alias --client (ssh -G)--> address, user, keys, jump host
-//!         --session----------> host key checked, logged in, this program copied there once
-//!         --pump-------------> a socket here whose other end is `tribunal host` there
+//!         --transport--------> host key checked, logged in: by libssh2, or by a command
+//!         --bootstrap--------> a socket here whose other end is `tribunal host` there
 //! ```
 //!
 //! The nodes themselves are the matter of `nodes`, which speaks with the agent.
 
+#[cfg(feature = "ssh")]
+mod bootstrap;
 pub mod client;
+#[cfg(feature = "ssh")]
+mod command_transport;
 pub(crate) mod deployment;
 mod nodes;
 #[cfg(feature = "ssh")]
 mod pump;
 #[cfg(feature = "ssh")]
 mod session;
+mod settings;
 
 pub use deployment::supported;
 pub use nodes::agent::serve as serve_host;
+pub use nodes::agent::serve_with_policy;
+pub use nodes::keeper::serve as keep_service;
 pub use nodes::links::serve as serve_packets;
-pub use nodes::running::keep as keep_service;
+pub use nodes::policy::Policy;
+pub use nodes::selector::check as check_service;
+pub use nodes::survey::Survey;
+pub use settings::{DEFAULT_POLICY, HostSettings, POLICY_FLAG};
 
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::net::UnixStream;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
 /// How long a controller may be silent before a host undoes everything.
@@ -150,7 +160,10 @@ pub struct Host {
     pub never: Vec<Ipv4Addr>,
     /// What its agent said first.
     pub ready: Ready,
-    wire: Mutex<Option<UnixStream>>,
+    settings: HostSettings,
+    line: Arc<nodes::Line>,
+    /// The ports of its service, once it has been surveyed.
+    ports: OnceLock<Vec<u16>>,
 }
 
 impl Host {
@@ -179,13 +192,26 @@ impl Host {
             grants: wanted.grants,
             never: wanted.never.clone(),
             ready,
-            wire: Mutex::new(Some(wire)),
+            settings: HostSettings::default(),
+            line: nodes::Line::open(wanted.name.clone(), wire)
+                .map_err(|error| error.to_string())?,
+            ports: OnceLock::new(),
         })
     }
 
-    /// The lines to its agent. They can be taken once.
-    pub(crate) fn take_wire(&self) -> Option<UnixStream> {
-        self.wire.lock().unwrap_or_else(PoisonError::into_inner).take()
+    /// How it was reached.
+    pub fn settings(&self) -> &HostSettings {
+        &self.settings
+    }
+
+    /// Whether its agent has stopped answering.
+    pub fn is_lost(&self) -> bool {
+        self.line.lost().is_some()
+    }
+
+    /// Ends its agent, which undoes whatever is left, and its tunnel.
+    pub fn disconnect(&self) {
+        self.line.close();
     }
 
     /// The address that its clients have there: the controller's, unless they come by a tunnel.
@@ -221,7 +247,7 @@ impl Hosts {
     }
 
     /// Where clients find the node of each.
-    pub(crate) fn for_clients(&self) -> Vec<SocketAddr> {
+    pub fn for_clients(&self) -> Vec<SocketAddr> {
         let straight = |host: &Host| host.tunnel.unwrap_or((host.address, host.port).into());
         self.hosts.iter().map(straight).collect()
     }
@@ -236,9 +262,6 @@ impl Hosts {
 
     /// Why clocks of nodes cannot go wrong there; nothing if they can.
     pub fn lacks_clocks(&self) -> Option<String> {
-        if self.running.is_some() {
-            return Some("clocks are those of nodes that the run has started".to_owned());
-        }
         if !self.grants().clock {
             return Some("the inventory does not grant \"clock\" on every host".to_owned());
         }
@@ -284,6 +307,12 @@ pub(crate) fn wall_ms() -> i64 {
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
+/// The user who would log in on a host by SSH.
+pub fn login_of(name: &str, settings: &HostSettings) -> Option<String> {
+    let configuration = client::Known::with_options(name, &settings.ssh_options).ok();
+    Some(configuration.filter(|_| settings.transport.is_none())?.known.user)
+}
+
 /// What a run would do on a host, before anybody is asked.
 pub fn steps(wanted: &Wanted) -> Vec<String> {
     let Wanted { name, port, grants, never, .. } = wanted;
@@ -302,10 +331,7 @@ pub fn steps(wanted: &Wanted) -> Vec<String> {
             "sudo -n: a table of our own in the packet filter (nft), and a packet queue:",
         ),
         (grants.links, "  to or from the port of SSH: accept"),
-        (
-            grants.links,
-            "  from hosts and clients of the run, at the node's ports: delay, drop or corrupt",
-        ),
+        (grants.links, "  from hosts and clients of the run, at the node's ports: delay or drop"),
     ];
     steps.extend(granted.into_iter().filter(|(is, _)| *is).map(|(_, text)| text.to_owned()));
     steps.extend(never.iter().map(|address| format!("never touch packets of {address}")));
@@ -318,8 +344,16 @@ pub fn steps(wanted: &Wanted) -> Vec<String> {
 /// # Errors
 /// What was refused, and what to do.
 #[cfg(feature = "ssh")]
+pub fn reach_with(wanted: &Wanted, settings: &HostSettings) -> Result<Host, String> {
+    bootstrap::reach(wanted, settings)
+}
+
+/// The same with the default settings.
+///
+/// # Errors
+/// What was refused, and what to do.
 pub fn reach(wanted: &Wanted) -> Result<Host, String> {
-    session::reach(wanted)
+    reach_with(wanted, &HostSettings::default())
 }
 
 /// Nobody is reached by a program that was built without SSH.
@@ -327,7 +361,7 @@ pub fn reach(wanted: &Wanted) -> Result<Host, String> {
 /// # Errors
 /// Always.
 #[cfg(not(feature = "ssh"))]
-pub fn reach(_: &Wanted) -> Result<Host, String> {
+pub fn reach_with(_: &Wanted, _: &HostSettings) -> Result<Host, String> {
     Err("this program was built without SSH: build it with its default features".to_owned())
 }
 

@@ -150,6 +150,11 @@ pub trait ClientDriver: Debug + Sync {
         Vec::new()
     }
 
+    /// Whether its clients answer the operation [`REMOVE`].
+    fn removes_keys(&self, _client: &ClientConfig) -> bool {
+        false
+    }
+
     /// Whether its clients answer the operation [`LEADER`].
     fn finds_leader(&self, _client: &ClientConfig) -> bool {
         false
@@ -159,6 +164,28 @@ pub trait ClientDriver: Debug + Sync {
     fn starts_processes(&self) -> bool {
         false
     }
+}
+
+/// The function that makes a client remove what it has stored under a key. Without a key it is
+/// about what a workload without keys has stored.
+pub const REMOVE: &str = "tribunal-remove";
+
+/// The status of the response to a `GET` of this `http://` address.
+///
+/// # Errors
+/// It is no such address, or nothing answers in time.
+pub fn status_of(address: &str, patience: std::time::Duration) -> Result<u16, String> {
+    let url = url::Url::parse(address).map_err(|error| error.to_string())?;
+    let sockets = url.socket_addrs(|| None).map_err(|error| error.to_string())?;
+    let probe =
+        HttpProbe::new(std::path::Path::new(""), &ClientConfig::default(), &StorableHeaders::new());
+    let (probe, path) = (
+        probe.map_err(|error| error.to_string())?,
+        &url[url::Position::BeforePath..url::Position::AfterQuery],
+    );
+    let response =
+        sockets.into_iter().find_map(|socket| probe.fetch("GET", socket, path, patience));
+    Ok(response.ok_or("no response")?.0)
 }
 
 /// The function with which a client is asked whether its node leads. The result is nil if it does

@@ -4,7 +4,7 @@
 
 use super::tls::Tls;
 use super::transport::{Transport, connect, secure};
-use super::{Connection, LEADER};
+use super::{Connection, LEADER, REMOVE};
 use crate::address_book::AddressBook;
 use crate::client::{AnyClient, Client};
 use crate::external::answer::unreadable;
@@ -70,6 +70,14 @@ pub(super) trait Dialect: Debug + Send + Sync + 'static {
 
     /// The answer to [`LEADER`].
     fn rank(&self, wire: &mut Wire) -> impl Future<Output = Result<Option<i64>, NoReply>> + Send;
+
+    /// Carries out [`REMOVE`].
+    fn remove(
+        &self,
+        wire: &mut Wire,
+        interface: Interface,
+        key: Option<i64>,
+    ) -> impl Future<Output = Result<(), NoReply>> + Send;
 
     /// Begins a conversation. If that fails, nothing was asked yet.
     fn begin(
@@ -138,6 +146,12 @@ impl<D: Dialect> Client for WireClient<D> {
                 |it| Outcome::Ok(it.map_or(Datum::Nil, Datum::Int)),
             );
         }
+        if op.f == REMOVE {
+            let removed = timeout_at(deadline, self.remove(node, op.key, deadline)).await;
+            let removed = removed.unwrap_or(Err("timeout".to_owned()));
+            return removed
+                .map_or_else(|why| Outcome::Info(why.into()), |()| Outcome::Ok(Datum::Nil));
+        }
         let mut outcome = self.perform(node, op, deadline).await;
         for _ in 0..self.options.redirects_max {
             let Outcome::Fail(error) = &outcome else { break };
@@ -172,6 +186,22 @@ impl<D: Dialect> WireClient<D> {
         let rank = plan.dialect.rank(&mut wire).await.map_err(|error| error.to_string())?;
         self.wires[2 * me] = Some((wire, session));
         Ok(rank)
+    }
+
+    async fn remove(
+        &mut self,
+        me: usize,
+        key: Option<i64>,
+        deadline: Instant,
+    ) -> Result<(), String> {
+        let (mut wire, session) = match self.wires[2 * me].take() {
+            Some(kept) => kept,
+            None => self.open(me, deadline).await?,
+        };
+        let removed = self.plan.dialect.remove(&mut wire, self.plan.interface, key).await;
+        removed.map_err(|error| error.to_string())?;
+        self.wires[2 * me] = Some((wire, session));
+        Ok(())
     }
 
     async fn perform(&mut self, me: usize, op: &Op, deadline: Instant) -> Outcome {

@@ -35,6 +35,7 @@ const SESSION_MS: i32 = 10_000;
 const ANSWER_BYTES_MAX: usize = 2 << 20;
 
 const CREATE: i32 = 1;
+const DELETE: i32 = 2;
 const GET: i32 = 4;
 const SET: i32 = 5;
 const SYNC: i32 = 9;
@@ -96,6 +97,10 @@ impl ClientDriver for Driver {
         _: &ClientConfig,
     ) -> std::result::Result<Interface, ConfigError> {
         database_interface(system, &[Interface::Kv])
+    }
+
+    fn removes_keys(&self, _: &ClientConfig) -> bool {
+        true
     }
 
     fn finds_leader(&self, _: &ClientConfig) -> bool {
@@ -285,10 +290,12 @@ impl ZooKeeper {
         Self { address, syncs, encoding: Encoding::default() }.address(0, &[anywhere]).map(drop)
     }
 
+    fn path(&self, key: i64) -> String {
+        format!("/{}{key}", self.encoding.prefix("tribunal-").trim_start_matches('/'))
+    }
+
     async fn carry_out(&self, server: &mut Conversation<'_>, request: KvRequest) -> Result<Reply> {
-        let path = |key: i64| {
-            format!("/{}{key}", self.encoding.prefix("tribunal-").trim_start_matches('/'))
-        };
+        let path = |key: i64| self.path(key);
         match request {
             KvRequest::Read { key } => {
                 if self.syncs {
@@ -372,6 +379,17 @@ impl Dialect for ZooKeeper {
     /// A new session takes a leader, and looks take none.
     fn looks_apart(&self) -> bool {
         !self.syncs
+    }
+
+    async fn remove(&self, wire: &mut Wire, _: Interface, key: Option<i64>) -> Result<()> {
+        let (seen, applied) = (&mut Zxid::default(), &mut Zxid::default());
+        let (path, version) =
+            (self.path(key.unwrap_or_default()), Packet::default().int(ANY_VERSION));
+        let mut server = Conversation { wire, seen, applied };
+        match server.ask(DELETE, &path, version).await? {
+            Ok(_) | Err(NO_NODE) => Ok(()),
+            Err(code) => Err(NoReply::Indefinite(format!("error {code}"))),
+        }
     }
 
     async fn begin(

@@ -8,6 +8,7 @@ use super::description::Start;
 use super::roles::{Proxy, Role, Topology};
 use super::steps::{ClusterSteps, FaultCommand, LeaderProbe};
 use super::user_workload::{self, UserWorkload};
+use crate::environments::ssh::Running;
 use crate::interfaces::Interface;
 use crate::user_input::unknown_name;
 use serde::{Deserialize, Serialize};
@@ -87,7 +88,28 @@ impl SystemFile {
 
     /// Whether a run can know the leader.
     pub fn finds_leader(&self) -> bool {
-        self.leader.is_some() || self.driver().is_ok_and(|it| it.finds_leader(&self.client))
+        let client_finds = self.driver().is_ok_and(|it| it.finds_leader(&self.client));
+        // Behind a load balancer, a client does not know which node has answered.
+        self.leader.is_some() || client_finds && self.load_balancer().is_none()
+    }
+
+    /// Whether it is a service that runs on hosts already.
+    pub fn runs_already(&self) -> bool {
+        self.system.runs.is_some() || self.roles.values().any(|role| role.runs.is_some())
+    }
+
+    /// The service of a role, if that runs already. Its `restart` is empty for the default.
+    pub fn service_of(&self, role: &Role) -> Option<Running> {
+        let Start { runs, restart, .. } = role.over(&self.system, false);
+        Some(Running { process: runs?, restart: restart.unwrap_or_default() })
+    }
+
+    /// The host that the clients of such a service connect to in place of its nodes, if there is
+    /// one.
+    pub fn load_balancer(&self) -> Option<String> {
+        let (_, address, host) = self.client_host().filter(|_| self.runs_already())?;
+        let name = address[host].split(':').next()?.to_owned();
+        (!name.contains('{') && self.proxy().is_none()).then_some(name)
     }
 
     /// Whether it has commands that run on nodes, beside those that start them.
@@ -134,6 +156,15 @@ impl SystemFile {
         {
             let direct = if port.is_some() { "{ip}:{port}" } else { "{ip}" };
             client.set(key, [&address[..host.start], direct, &address[host.end..]].concat().into());
+        }
+        if let (Some(name), Some((key, address, host))) = (self.load_balancer(), self.client_host())
+        {
+            client.set(
+                key,
+                [&address[..host.start], "{ip}", &address[host.start + name.len()..]]
+                    .concat()
+                    .into(),
+            );
         }
         client
     }

@@ -63,8 +63,12 @@ impl<'a> Validation<'a> {
 
     fn check_roles(&self) -> Result<(), ConfigError> {
         let SystemFile { system, roles, .. } = self.file;
-        if system.speaks.is_some() || system.runs.is_some() {
-            return Err("[roles] is not supported together with `speaks` or `runs`".into());
+        if system.speaks.is_some() {
+            return Err("[roles] is not supported together with `speaks`".into());
+        }
+        let runs = |role: &Role| role.with.is_none() && role.over(system, false).runs.is_some();
+        if self.file.runs_already() && !roles.values().all(runs) {
+            return Err("if one role has `runs`, all need it, and none has `with`".into());
         }
         for (name, role) in roles {
             check_name("[roles]", name)?;
@@ -116,8 +120,9 @@ impl<'a> Validation<'a> {
             let services = self.labels.iter().map(|label| label.name.clone()).collect();
             return self.check_process(&Start { services, ..role.over(system, false) });
         }
-        if role.over(system, false).start.is_missing() && role.over(system, false).image.is_none() {
-            return Err("needs start or image".into());
+        let Start { start, image, runs, .. } = role.over(system, false);
+        if start.is_missing() && image.is_none() && runs.is_none() {
+            return Err("needs start, image or runs".into());
         }
         [false, true].into_iter().try_for_each(|it| self.check_process(&role.over(system, it)))
     }

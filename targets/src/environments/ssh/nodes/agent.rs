@@ -2,13 +2,16 @@
 //! does with the nodes of its machine.
 
 use super::links::Helper;
+use super::logs::NodeLog;
+use super::policy::Policy;
 use super::probes::{Probes, now_ns};
-use super::running::Service;
-use super::words::{Answer, BEATS, Order, Part, Said, Told, ear_of, say};
+use super::running::RunningService;
+use super::words::{Answer, BEATS, Order, PATIENCE, Part, Said, Service, Told, ear_of, say};
+use super::{command, discovery, survey};
 use crate::environment::{EnvironmentError, NodeEvent};
-use crate::environments::cluster::LOG_GAP;
 use crate::environments::cluster::output::NewsDesk;
 use crate::environments::cluster::process::{self, Node, Place, Program};
+use crate::environments::cluster::shell::NodeCommand;
 use crate::environments::linux::clock::{self, Which};
 use crate::environments::linux::nursery::Nursery;
 use crate::environments::ssh::{self as hosts, Facts, LEASE, Ready};
@@ -25,17 +28,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How long nothing may be heard. What is left of the lease is for undoing everything.
-const PATIENCE: Duration = LEASE.saturating_sub(Duration::from_secs(1));
+/// Longer than any order may take.
+const STUCK_AFTER: Duration = Duration::from_secs(70);
 
 /// How often a node is looked after while nobody says anything.
 const LOOK_EVERY_MS: u16 = 4;
 
-/// The most of a log that is sent.
-const LOG_BYTES_MAX: u64 = 4 << 20;
+/// So much of the end of a command's output is sent.
+const OUTPUT_CHARS_MAX: usize = 64 << 10;
 
 /// The name under which a run holds a host. It is the kernel's, and goes with the agent.
 const LOCK: &[u8] = b"tribunal host";
+const LOCK_WITHIN: Duration = Duration::from_secs(2);
 
 /// The environment variable that marks processes of a run, as `tribunal heal` looks for it.
 const RUN_TAG: &str = "TRIBUNAL_RUN";
@@ -46,10 +50,27 @@ const RUN_TAG: &str = "TRIBUNAL_RUN";
 /// # Errors
 /// Why it cannot begin.
 pub fn serve(with_links: bool) -> Result<(), String> {
+    serve_within(with_links, None)
+}
+
+/// The same as root, within the policy of this file.
+///
+/// # Errors
+/// Why it cannot begin.
+pub fn serve_with_policy(path: &Path) -> Result<(), String> {
+    let policy = Policy::read(path).map_err(|error| error.to_string())?;
+    serve_within(policy.grants().links, Some(policy))
+}
+
+fn serve_within(with_links: bool, policy: Option<Policy>) -> Result<(), String> {
     let connection = std::env::var("SSH_CONNECTION").ok();
     let _lock = lock(connection.as_deref())?;
+    // What an agent has left that was killed, or whose host went down.
+    remove_state_of_runs();
     let (helper, lacks_links) = match with_links.then(Helper::start) {
-        None => (None, None),
+        None => {
+            (None, policy.as_ref().map(|_| "the host's policy does not allow \"links\"".to_owned()))
+        }
         Some(Ok(helper)) => (Some(helper), None),
         Some(Err(why)) => (None, Some(why)),
     };
@@ -60,7 +81,7 @@ pub fn serve(with_links: bool) -> Result<(), String> {
         lacks_clocks: clock::missing(),
         facts: facts(),
     };
-    let mut agent = Agent { helper, seat: None };
+    let mut agent = Agent { helper, policy, seat: None };
     say(&ready);
     // A service may take long to start again: the host is heard all the same.
     threads::spawn("beat", || {
@@ -69,18 +90,32 @@ pub fn serve(with_links: bool) -> Result<(), String> {
             say(&Said::Here);
         }
     });
+    let (turn, turns) = std::sync::mpsc::channel();
+    threads::spawn("watchdog", move || {
+        // An agent that hangs would keep its faults for ever. Its end undoes them.
+        let error =
+            std::iter::repeat_with(|| turns.recv_timeout(STUCK_AFTER)).find_map(Result::err);
+        if error == Some(std::sync::mpsc::RecvTimeoutError::Timeout) {
+            crate::environments::linux::sys::exit_now(1);
+        }
+    });
     let mut input = Input::default();
     let mut heard = Instant::now();
-    while heard.elapsed() < PATIENCE {
-        let Ok(lines) = input.lines() else { break };
+    while let Ok(lines) = input.lines() {
+        let _ = turn.send(());
         for line in lines {
             // What is no order of ours is no order.
-            if let Ok(Told { id, order }) = serde_json::from_slice(&line) {
-                let answer = agent.obey(order);
+            if let Ok(Told { id, order }) = serde_json::from_slice(&line)
+                && let Some(answer) = agent.obey(id, order).transpose()
+            {
                 say(&Said::Answer { id, answer });
             }
             // An order may have taken long, and what came meanwhile has still to be read.
             heard = Instant::now();
+        }
+        // Only after reading: news may take long, and that is no silence of the controller's.
+        if heard.elapsed() > PATIENCE {
+            break;
         }
         agent.tell_news();
     }
@@ -105,6 +140,11 @@ fn facts() -> Facts {
 fn lock(connection: Option<&str>) -> Result<UnixListener, String> {
     let refuse = |error: io::Error| format!("the host cannot be locked: {error}");
     let address = LocalAddress::from_abstract_name(LOCK).map_err(refuse)?;
+    // The agent of the run before ends a moment after its controller.
+    let began = Instant::now();
+    while UnixStream::connect_addr(&address).is_ok() && began.elapsed() < LOCK_WITHIN {
+        std::thread::sleep(Duration::from_millis(50));
+    }
     match UnixListener::bind_addr(&address) {
         Ok(listener) => {
             let user = std::env::var("USER").unwrap_or_else(|_| "somebody".to_owned());
@@ -159,31 +199,80 @@ impl Input {
     }
 }
 
+const NOT_BEGUN: &str = "the run has not begun here";
+
 struct Agent {
     helper: Option<Helper>,
+    policy: Option<Policy>,
     seat: Option<Seat>,
 }
 
 /// A node, and what it takes.
 struct Seat {
     part: Part,
-    node: Box<dyn Place>,
+    node: Occupant,
     desk: Arc<NewsDesk>,
     probes: Probes,
-    folder: PathBuf,
+    log: NodeLog,
+}
+
+enum Occupant {
+    Own(Box<Node>),
+    Service(Box<RunningService>),
+}
+
+impl Occupant {
+    fn place(&mut self) -> &mut dyn Place {
+        match self {
+            Self::Own(node) => &mut **node,
+            Self::Service(service) => &mut **service,
+        }
+    }
+
+    fn pids(&self) -> Vec<i32> {
+        match self {
+            Self::Own(node) => node
+                .child()
+                .map(|pid| discovery::with_descendants(&[pid.as_raw()]))
+                .unwrap_or_default(),
+            Self::Service(service) => service.pids().to_vec(),
+        }
+    }
 }
 
 impl Agent {
-    fn obey(&mut self, order: Order) -> Result<Answer, String> {
-        match order {
-            Order::Now => return Ok(Answer::Now(now_ns())),
-            Order::Begin(part) => {
-                self.begin(*part)?;
-                return Ok(Answer::Done);
+    /// Nothing if the answer comes later.
+    fn obey(&mut self, id: u64, order: Order) -> Result<Option<Answer>, String> {
+        Ok(Some(match order {
+            Order::Now => Answer::Now(now_ns()),
+            Order::Begin(part) => Answer::Begun(self.begin(*part)?),
+            Order::Survey(service) => {
+                let service = self.restricted(*service)?;
+                Answer::Survey(survey::survey(&service, |pids| match &mut self.helper {
+                    Some(helper) => helper.ports(pids),
+                    None => Ok(discovery::listening_ports(pids).into_iter().collect()),
+                })?)
             }
-            _ => {}
-        }
-        let seat = self.seat.as_mut().ok_or("the run has not begun here")?;
+            Order::Recover(service) => {
+                survey::recover(&self.restricted(*service)?, &record())?;
+                Answer::Done
+            }
+            Order::Run { words, environment, timeout } => {
+                let seat = self.seat.as_mut().ok_or(NOT_BEGUN)?;
+                seat.run(id, NodeCommand { words, environment, timeout, directory: home() })?;
+                return Ok(None);
+            }
+            order => self.obey_in_run(order)?,
+        }))
+    }
+
+    fn restricted(&self, mut service: Service) -> Result<Service, String> {
+        let restricted = self.policy.iter().try_for_each(|it| it.restrict_service(&mut service));
+        restricted.map(|()| service).map_err(|error| error.to_string())
+    }
+
+    fn obey_in_run(&mut self, order: Order) -> Result<Answer, String> {
+        let seat = self.seat.as_mut().ok_or(NOT_BEGUN)?;
         let grants = seat.part.grants;
         let granted = |is_granted: bool, what: &str| match is_granted {
             true => Ok(()),
@@ -191,33 +280,62 @@ impl Agent {
         };
         let failed = |error: EnvironmentError| error.to_string();
         match order {
-            Order::Start => seat.node.start(&seat.desk).map(Answer::Process).map_err(failed),
+            Order::Start => {
+                seat.node.place().start(&seat.desk).map(Answer::Process).map_err(failed)
+            }
             Order::Kill => {
                 // Its own nodes a run may end at any time.
                 granted(grants.kill || seat.part.running.is_none(), "\"kill\"")?;
-                seat.node.kill().map(Answer::Process).map_err(failed)
+                seat.node.place().kill().map(Answer::Process).map_err(failed)
+            }
+            Order::Terminate => {
+                granted(grants.kill, "\"kill\"")?;
+                seat.node.place().terminate().map(|()| Answer::Done).map_err(failed)
+            }
+            Order::Upgrade => seat.node.place().upgrade().map(|()| Answer::Done).map_err(failed),
+            Order::Promise { fault, undo } => {
+                seat.check_commands()?;
+                match &mut seat.node {
+                    Occupant::Service(service) => service.promise(fault, undo).map_err(failed)?,
+                    // It ends with the agent.
+                    Occupant::Own(_) => {}
+                }
+                Ok(Answer::Done)
             }
             Order::Wipe => {
                 granted(grants.kill, "\"kill\"")?;
-                seat.node.wipe().map(|()| Answer::Done).map_err(failed)
+                seat.node.place().wipe().map(|()| Answer::Done).map_err(failed)
             }
             Order::Pause => {
                 granted(grants.pause, "\"pause\"")?;
-                seat.node.pause().map(Answer::Process).map_err(failed)
+                seat.node.place().pause().map(Answer::Process).map_err(failed)
             }
-            Order::Resume => seat.node.resume().map(Answer::Process).map_err(failed),
+            Order::Resume => {
+                granted(grants.pause, "\"pause\"")?;
+                seat.node.place().resume().map(Answer::Process).map_err(failed)
+            }
             Order::SetClock { is_wall, clock } => {
                 granted(grants.clock, "\"clock\"")?;
-                seat.node.set_clock(which(is_wall), &clock).map(|()| Answer::Done).map_err(failed)
+                seat.node
+                    .place()
+                    .set_clock(which(is_wall), &clock)
+                    .map(|()| Answer::Done)
+                    .map_err(failed)
             }
             Order::ClockAhead { is_wall } => {
-                Ok(Answer::Ahead(seat.node.clock_ahead_ns(which(is_wall))))
+                Ok(Answer::Ahead(seat.node.place().clock_ahead_ns(which(is_wall))))
             }
-            Order::ClockRemark => Ok(Answer::Remark(seat.node.clock_remark())),
+            Order::ClockRemark => Ok(Answer::Remark(seat.node.place().clock_remark())),
             Order::SetLinks { at_ns, links } => {
                 granted(grants.links, "\"links\"")?;
                 let helper = self.helper.as_mut().ok_or("links cannot be touched here")?;
-                helper.set(at_ns, links).map(|()| Answer::Done)
+                let corrupts =
+                    links.from.iter().chain([&links.to_clients]).any(|it| it.corrupt_ppm > 0);
+                granted(
+                    !corrupts || seat.part.running.as_ref().is_none_or(|it| it.may_corrupt),
+                    "\"corrupt\"",
+                )?;
+                helper.set(at_ns, links, seat.node.pids()).map(|()| Answer::Done)
             }
             Order::CountLinks => match &mut self.helper {
                 Some(helper) => helper.count().map(Answer::Counters),
@@ -230,29 +348,46 @@ impl Agent {
                 Ok(Answer::Sent(seat.probes.send(round, count, &to)))
             }
             Order::Heard { round } => Ok(Answer::Heard(seat.probes.heard(round))),
-            Order::Log => Ok(Answer::Log(seat.log())),
+            Order::Log => Ok(Answer::Log(seat.log.read())),
             Order::End => {
-                seat.node.let_go();
+                seat.node.place().let_go();
                 Ok(Answer::Done)
             }
-            Order::Now | Order::Begin(_) => unreachable!("they were obeyed above"),
+            Order::Now
+            | Order::Begin(_)
+            | Order::Survey(_)
+            | Order::Recover(_)
+            | Order::Run { .. } => {
+                unreachable!("they need no seat, or answer later")
+            }
         }
     }
 
-    fn begin(&mut self, part: Part) -> Result<(), String> {
+    /// Gives the node's data directory.
+    fn begin(&mut self, mut part: Part) -> Result<String, String> {
         let failed = |what: String| move |error: io::Error| format!("{what}: {error}");
-        // A node's command is filled in from this host's environment.
-        crate::secrets::register_named_in(&part.node_file);
-        let folder = cache().join("runs").join(part.tag.replace('/', "-"));
-        let folder = folder.join(part.node.to_string());
+        if self.seat.is_some() {
+            return Err("the run has begun already".to_owned());
+        }
+        self.policy
+            .iter()
+            .try_for_each(|it| it.restrict(&mut part))
+            .map_err(|it| it.to_string())?;
         let here = part.nodes.get(usize::from(part.node.0)).copied();
         let here = here.ok_or("this node is none of the run")?;
-        std::fs::create_dir_all(&folder)
-            .and_then(|()| std::fs::write(process::node_file(&folder), &part.node_file))
-            .map_err(failed(folder.display().to_string()))?;
-        let node: Box<dyn Place> = match &part.running {
-            Some(running) => Box::new(Service::new(part.node, running.clone(), here.into())?),
-            None => Box::new(own_node(&part, &folder).map_err(failed("a node".to_owned()))?),
+        let folder = state_of_runs().join(part.node.to_string());
+        let (node, log) = if let Some(service) = &part.running {
+            let running = RunningService::new(part.node, service.clone(), record())?;
+            let log = NodeLog::of_service(service, running.pids());
+            (Occupant::Service(Box::new(running)), log)
+        } else {
+            // A node's command is filled in from this host's environment.
+            crate::secrets::register_named_in(&part.node_file);
+            std::fs::create_dir_all(&folder)
+                .and_then(|()| std::fs::write(process::node_file(&folder), &part.node_file))
+                .map_err(failed(folder.display().to_string()))?;
+            let node = own_node(&part, &folder).map_err(failed("a node".to_owned()))?;
+            (Occupant::Own(Box::new(node)), NodeLog::File(folder.join("stderr.log"), 0))
         };
         let nodes = part.nodes.len() as u8;
         let ear = ear_of(here.0, here.1).ok_or("the next port has to be free for probes")?;
@@ -262,18 +397,19 @@ impl Agent {
             helper.guard(&part)?;
         }
         let desk = Arc::new(NewsDesk::new(nodes, parse_status));
-        self.seat = Some(Seat { part, node, desk, probes, folder });
-        Ok(())
+        self.seat = Some(Seat { part, node, desk, probes, log });
+        Ok(folder.join("data").to_string_lossy().into_owned())
     }
 
     fn tell_news(&mut self) {
         let Some(seat) = &mut self.seat else { return };
-        if let Some(death) = seat.node.death() {
-            seat.desk.add(seat.part.node, seat.node.generation(), death);
+        if let Some(death) = seat.node.place().death() {
+            seat.desk.add(seat.part.node, seat.node.place().generation(), death);
         }
+        seat.node.place().look_after(&seat.desk);
         for news in seat.desk.take() {
             if let NodeEvent::Died { .. } = news.what {
-                say(&Said::Log(seat.log()));
+                say(&Said::Log(seat.log.read()));
             }
             say(&Said::News(news.what));
         }
@@ -297,33 +433,61 @@ fn own_node(part: &Part, folder: &Path) -> io::Result<Node> {
 }
 
 impl Seat {
-    /// The end of the node's log.
-    fn log(&self) -> String {
-        let path = self.folder.join("stderr.log");
-        let read = || -> io::Result<Vec<u8>> {
-            let mut file = std::fs::File::open(&path)?;
-            let length = file.metadata()?.len();
-            io::Seek::seek(&mut file, io::SeekFrom::Start(length.saturating_sub(LOG_BYTES_MAX)))?;
-            let mut text = Vec::new();
-            if length > LOG_BYTES_MAX {
-                text.extend(format!("{LOG_GAP}\n").bytes());
-            }
-            file.take(LOG_BYTES_MAX).read_to_end(&mut text)?;
-            Ok(text)
-        };
-        String::from_utf8_lossy(&read().unwrap_or_default()).into_owned()
+    fn check_commands(&self) -> Result<(), &'static str> {
+        match self.part.running.as_ref().is_none_or(|service| service.may_run_commands) {
+            true => Ok(()),
+            false => Err("commands need the grant \"commands\", and an installed agent runs none"),
+        }
+    }
+
+    /// Starts a command, which answers the order with this id when it ends.
+    fn run(&mut self, id: u64, wanted: NodeCommand) -> Result<(), String> {
+        self.check_commands()?;
+        let (program, arguments) = wanted.words.split_first().ok_or("there is no command")?;
+        let mut command = std::process::Command::new(program);
+        command.args(arguments).envs(wanted.environment).current_dir(wanted.directory);
+        threads::try_spawn("command", move || {
+            let (result, output) = command::run(&mut command, wanted.timeout);
+            let start = output.floor_char_boundary(output.len().saturating_sub(OUTPUT_CHARS_MAX));
+            say(&Said::Answer { id, answer: Ok(Answer::Ran(result, output[start..].to_owned())) });
+        })
+        .map_err(|error| error.to_string())
     }
 }
 
 impl Drop for Seat {
     fn drop(&mut self) {
-        self.node.let_go();
-        // Only this program is left on a host.
-        let _ = std::fs::remove_dir_all(&self.folder);
-        for folder in self.folder.ancestors().skip(1).take(2) {
-            let _ = std::fs::remove_dir(folder);
-        }
+        self.node.place().let_go();
+        remove_state_of_runs();
     }
+}
+
+/// Only this program is left on a host.
+fn remove_state_of_runs() {
+    let _ = std::fs::remove_dir_all(state_of_runs());
+    let _ = std::fs::remove_dir(cache().join("runs"));
+}
+
+/// Where a node of the run's own has its files. Hosts may share their home directory.
+fn state_of_runs() -> PathBuf {
+    cache().join("runs").join(host_name())
+}
+
+/// Where the faults of a service are recorded until they are undone.
+fn record() -> PathBuf {
+    cache().join("pending").join(host_name())
+}
+
+fn host_name() -> String {
+    let name = nix::unistd::gethostname().unwrap_or_default();
+    format!("host-{}", name.to_string_lossy().replace('/', "-"))
+}
+
+fn home() -> PathBuf {
+    std::env::var_os("HOME")
+        .map(PathBuf::from)
+        .filter(|it| it.is_dir())
+        .unwrap_or_else(|| "/tmp".into())
 }
 
 fn which(is_wall: bool) -> Which {
@@ -333,6 +497,5 @@ fn which(is_wall: bool) -> Which {
 /// The folder that this program may fill on a host.
 fn cache() -> PathBuf {
     let given = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
-    let home = || PathBuf::from(std::env::var_os("HOME").unwrap_or_else(|| "/tmp".into()));
     given.unwrap_or_else(|| home().join(".cache")).join("tribunal")
 }

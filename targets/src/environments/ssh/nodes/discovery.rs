@@ -1,8 +1,10 @@
 //! Finds a service that runs on this host already: its processes, and the ports that it listens on.
 //! Faults must touch nothing else, so a name that stands for several services is refused.
 
+use super::command::ScriptError;
 use std::collections::BTreeSet;
 use std::fs;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::unix::fs::MetadataExt;
 
 /// The kernel keeps so many bytes of a process's name.
@@ -21,8 +23,87 @@ pub(super) enum DiscoveryError {
          them: `runs` must match one service"
     )]
     Ambiguous { name: String, count: usize, listed: String },
-    #[error("{0} listens on no port, so its traffic cannot be told from that of other programs")]
-    NoPorts(String),
+    #[error("{0} is not running: start the service, or correct `runs`")]
+    Stopped(String),
+    #[error(
+        "another user listens on port {0}, and only root sees who: use unit:NAME, or an installed agent"
+    )]
+    Hidden(u16),
+    #[error("`runs` matches process 1 or the run's own login, which faults must not touch")]
+    OwnLogin,
+    #[error(transparent)]
+    Script(#[from] ScriptError),
+}
+
+impl DiscoveryError {
+    /// Whether it is certain that the service has no process.
+    pub(super) fn is_down(&self) -> bool {
+        matches!(self, Self::NotRunning(_) | Self::Stopped(_))
+    }
+}
+
+fn all_processes() -> impl Iterator<Item = i32> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries
+        .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+        .filter(|pid| is_alive(*pid))
+}
+
+pub(super) fn ancestors(pid: i32) -> impl Iterator<Item = i32> {
+    std::iter::successors(parent_of(pid), |pid| parent_of(*pid))
+}
+
+/// These processes, and after them all that descend from them.
+pub(super) fn with_descendants(roots: &[i32]) -> Vec<i32> {
+    let descends =
+        |pid: &i32| !roots.contains(pid) && ancestors(*pid).any(|it| roots.contains(&it));
+    roots.iter().copied().chain(all_processes().filter(descends)).collect()
+}
+
+/// The processes of a control group of systemd, and of those below it.
+pub(super) fn in_control_group(group: &str) -> Vec<i32> {
+    let is_member = |pid: &i32| {
+        control_group(*pid).is_some_and(|own| std::path::Path::new(&own).starts_with(group))
+    };
+    all_processes().filter(|pid| group.len() > 1 && is_member(pid)).collect()
+}
+
+pub(super) fn control_group(pid: i32) -> Option<String> {
+    let text = fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
+    let of = |controller: &str| text.lines().find_map(|line| line.split_once(controller));
+    Some(of(":name=systemd:").or_else(|| of("0::"))?.1.to_owned())
+}
+
+/// The process of a PID file, unless it began after the file was written: then it has only
+/// inherited the id.
+pub(super) fn of_pid_file(path: &str) -> Option<i32> {
+    const TICKS_PER_SECOND: u64 = 100;
+    let text = fs::read_to_string(path).ok().or_else(|| {
+        let script =
+            format!("{}head -n 1 {}", super::command::sudo(), shlex::try_quote(path).ok()?);
+        super::command::run_script(&script).ok()
+    })?;
+    let pid = text.lines().next()?.trim().parse().ok().filter(|pid| is_alive(*pid))?;
+    let uptime = fs::read_to_string("/proc/uptime").ok()?;
+    let uptime_s: u64 = uptime.split('.').next()?.parse().ok()?;
+    let age_s = uptime_s.saturating_sub(stat_field::<u64>(pid, 19)? / TICKS_PER_SECOND);
+    let written = fs::metadata(path).and_then(|file| file.modified());
+    let file_age_s =
+        written.ok().and_then(|time| time.elapsed().ok()).unwrap_or_default().as_secs();
+    (file_age_s <= age_s + 2).then_some(pid)
+}
+
+/// The processes that listen on a TCP port, if they are one process tree.
+pub(super) fn listening_on(port: u16) -> Result<Vec<i32>, DiscoveryError> {
+    let mut listeners = sockets("self");
+    listeners.retain(|it| it.is_tcp && it.listens && it.local.port() == port);
+    if listeners.is_empty() {
+        return Err(DiscoveryError::Stopped(format!("a server on port {port}")));
+    }
+    let listens =
+        |pid: &i32| inodes(*pid).any(|inode| listeners.iter().any(|it| it.inode == inode));
+    let pids = one_tree(&format!("on port {port}"), all_processes().filter(listens).collect());
+    pids.map_err(|error| if error.is_down() { DiscoveryError::Hidden(port) } else { error })
 }
 
 /// The processes of this name in this network namespace, if they are one process tree.
@@ -35,14 +116,12 @@ pub(super) fn processes(name: &str) -> Result<Vec<i32>, DiscoveryError> {
             && is_alive(*pid)
             && network_namespace(&pid.to_string()) == ours
     };
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    let pids: Vec<i32> = pids.filter(matches).collect();
-    let is_root = |pid: &i32| {
-        let mut ancestors = std::iter::successors(parent_of(*pid), |pid| parent_of(*pid));
-        // One that has just exited has no parent any more.
-        !ancestors.any(|ancestor| pids.contains(&ancestor)) && is_alive(*pid)
-    };
+    one_tree(name, all_processes().filter(matches).collect())
+}
+
+fn one_tree(name: &str, pids: Vec<i32>) -> Result<Vec<i32>, DiscoveryError> {
+    // One that has just exited has no parent any more.
+    let is_root = |pid: &i32| !ancestors(*pid).any(|it| pids.contains(&it)) && is_alive(*pid);
     let roots: Vec<i32> = pids.iter().copied().filter(is_root).collect();
     match roots.len() {
         0 => Err(DiscoveryError::NotRunning(name.to_owned())),
@@ -55,30 +134,71 @@ pub(super) fn processes(name: &str) -> Result<Vec<i32>, DiscoveryError> {
     }
 }
 
-/// The TCP and UDP ports on which the service listens. For another user's service it takes root.
-pub(super) fn listening_ports(name: &str) -> Result<BTreeSet<u16>, DiscoveryError> {
-    let descriptors = |pid| fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-    let socket = |entry: fs::DirEntry| {
-        let target = fs::read_link(entry.path()).ok()?;
-        target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
-    };
-    let sockets: BTreeSet<u64> =
-        processes(name)?.into_iter().flat_map(descriptors).filter_map(socket).collect();
-    let mut ports = BTreeSet::new();
-    // The states are TCP_LISTEN, and TCP_CLOSE for UDP sockets without a peer.
-    for (table, state) in [("tcp", "0A"), ("tcp6", "0A"), ("udp", "07"), ("udp6", "07")] {
-        let text = fs::read_to_string(format!("/proc/self/net/{table}")).unwrap_or_default();
-        let listeners = text.lines().filter_map(|line| listener(line, state));
-        ports.extend(listeners.filter(|(_, inode)| sockets.contains(inode)).map(|(port, _)| port));
-    }
-    if ports.is_empty() { Err(DiscoveryError::NoPorts(name.to_owned())) } else { Ok(ports) }
+/// The TCP and UDP ports on which these processes listen. For those of another user it takes root.
+pub(super) fn listening_ports(pids: &[i32]) -> BTreeSet<u16> {
+    let own: BTreeSet<u64> = pids.iter().flat_map(|pid| inodes(*pid)).collect();
+    let listeners = sockets("self").into_iter().filter(|it| it.listens && own.contains(&it.inode));
+    listeners.map(|socket| socket.local.port()).collect()
 }
 
-/// The port and the inode of a line of `/proc/net/tcp` and its like, if it is in this state.
-fn listener(line: &str, state: &str) -> Option<(u16, u64)> {
+/// The inodes of a process's sockets.
+fn inodes(pid: i32) -> impl Iterator<Item = u64> {
+    let descriptors = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
+    descriptors.filter_map(|entry| {
+        let target = fs::read_link(entry.path()).ok()?;
+        target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
+    })
+}
+
+/// A line of `/proc/net/tcp` and its like.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Socket {
+    pub(super) local: SocketAddr,
+    pub(super) remote: SocketAddr,
+    pub(super) listens: bool,
+    pub(super) is_tcp: bool,
+    inode: u64,
+}
+
+/// The listening and the connected sockets in the network namespace of a process.
+pub(super) fn sockets(process: &str) -> Vec<Socket> {
+    let table = |name: &str| {
+        let text = fs::read_to_string(format!("/proc/{process}/net/{name}")).unwrap_or_default();
+        text.lines().filter_map(|line| socket(line, name.starts_with("tcp"))).collect::<Vec<_>>()
+    };
+    ["tcp", "tcp6", "udp", "udp6"].into_iter().flat_map(table).collect()
+}
+
+fn socket(line: &str, is_tcp: bool) -> Option<Socket> {
     let fields: Vec<&str> = line.split_whitespace().collect();
-    let port = u16::from_str_radix(fields.get(1)?.rsplit_once(':')?.1, 16).ok()?;
-    (*fields.get(3)? == state).then_some((port, fields.get(9)?.parse().ok()?))
+    let end = |field: usize| {
+        let (ip, port) = fields.get(field)?.split_once(':')?;
+        // The kernel prints each 32 bits of an address as a number of this machine.
+        let word =
+            |at: usize| Some(u32::from_str_radix(ip.get(at..at + 8)?, 16).ok()?.to_ne_bytes());
+        let ip = match ip.len() {
+            8 => IpAddr::from(Ipv4Addr::from(word(0)?)),
+            _ => {
+                let bytes = [word(0)?, word(8)?, word(16)?, word(24)?].concat();
+                Ipv6Addr::from(<[u8; 16]>::try_from(bytes).ok()?).to_canonical()
+            }
+        };
+        Some(SocketAddr::new(ip, u16::from_str_radix(port, 16).ok()?))
+    };
+    // The states are TCP_ESTABLISHED, TCP_SYN_RECV, TCP_LISTEN, and TCP_CLOSE for UDP sockets
+    // without a peer.
+    let listens = match (*fields.get(3)?, is_tcp) {
+        ("01" | "03", _) => false,
+        ("0A", true) | ("07", false) => true,
+        _ => return None,
+    };
+    Some(Socket {
+        local: end(1)?,
+        remote: end(2)?,
+        listens,
+        is_tcp,
+        inode: fields.get(9)?.parse().ok()?,
+    })
 }
 
 /// Identifies a process's network namespace. Unlike `/proc/PID/ns/net`, this can be read for the
@@ -88,9 +208,13 @@ fn network_namespace(process: &str) -> Option<u64> {
 }
 
 /// Command lines are left out, since they may hold passwords.
-fn describe(pid: i32) -> String {
+pub(super) fn describe(pid: i32) -> String {
     let owner = fs::metadata(format!("/proc/{pid}")).map(|process| process.uid());
-    owner.map_or_else(|_| format!("PID {pid}"), |uid| format!("PID {pid} of user {uid}"))
+    let name = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
+    owner.map_or_else(
+        |_| format!("PID {pid}"),
+        |uid| format!("PID {pid} of user {uid}, {}", name.trim()),
+    )
 }
 
 /// A field of `/proc/PID/stat`, counted from the one behind the name.
@@ -114,7 +238,7 @@ pub(super) fn is_alive(pid: i32) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{DiscoveryError, listener, processes};
+    use super::{DiscoveryError, processes, socket};
     use std::io::{BufRead, BufReader};
     use std::process::{Child, Command, Stdio};
 
@@ -148,8 +272,13 @@ mod tests {
         let line = |state| {
             format!("0: 0100007F:18EB 00000000:0000 {state} 0:0 00:0 00000000 104 0 4711 1 0")
         };
-        assert_eq!(listener(&line("0A"), "0A"), Some((6379, 4711)));
-        assert_eq!(listener(&line("01"), "0A"), None);
-        assert_eq!(listener("sl local_address rem_address st", "0A"), None);
+        let listener = socket(&line("0A"), true).unwrap();
+        assert_eq!(
+            (listener.local.to_string(), listener.inode),
+            ("127.0.0.1:6379".to_owned(), 4711)
+        );
+        assert!(listener.listens && !socket(&line("01"), true).unwrap().listens);
+        assert_eq!(socket(&line("06"), true), None);
+        assert_eq!(socket("sl local_address rem_address st", true), None);
     }
 }

@@ -1,7 +1,8 @@
 //! The controller's end of a host's lines: orders go out, answers come back to whoever waits, and
 //! news go to the desk.
 
-use super::words::{Answer, BEATS, Order, Said, Told, write_line};
+use super::words::{Answer, BEATS, Order, PATIENCE, Said, Told, write_line};
+use crate::environment::NodeEvent;
 use crate::environments::cluster::log;
 use crate::environments::cluster::output::NewsDesk;
 use crate::environments::ssh::LEASE;
@@ -9,11 +10,12 @@ use crate::links::NodeId;
 use crate::threads;
 use std::collections::HashMap;
 use std::io::{BufRead, BufReader, Read};
+use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 /// The longest line of a host: the end of a log in it is shorter.
@@ -31,6 +33,8 @@ pub(crate) struct Line {
     out: Mutex<UnixStream>,
     state: Mutex<State>,
     next: AtomicU64,
+    /// The node that the host has in the run, who gets its news, and where its log is kept.
+    node: OnceLock<(NodeId, Arc<NewsDesk>, PathBuf)>,
 }
 
 #[derive(Debug)]
@@ -38,6 +42,8 @@ struct State {
     asked: HashMap<u64, Asked>,
     heard: Instant,
     lost: Option<String>,
+    /// While the node shuts down as it was told: its death, once that has come.
+    stopping: Option<Vec<NodeEvent>>,
 }
 
 /// An order whose answer is under way.
@@ -48,24 +54,44 @@ pub(super) struct Answering<'a> {
 }
 
 impl Line {
-    /// Speaks over this socket with the host of a node, whose log is kept in this file.
-    pub(crate) fn open(
-        name: String,
-        wire: UnixStream,
-        node: NodeId,
-        desk: Arc<NewsDesk>,
-        log: PathBuf,
-    ) -> std::io::Result<Arc<Self>> {
+    /// Speaks over this socket with a host.
+    pub(crate) fn open(name: String, wire: UnixStream) -> std::io::Result<Arc<Self>> {
         let ear = BufReader::new(wire.try_clone()?);
-        let state = State { asked: HashMap::new(), heard: Instant::now(), lost: None };
+        let state =
+            State { asked: HashMap::new(), heard: Instant::now(), lost: None, stopping: None };
         let (out, state, next) = (Mutex::new(wire), Mutex::new(state), AtomicU64::new(0));
-        let line = Arc::new(Self { name, out, state, next });
+        let line = Arc::new(Self { name, out, state, next, node: OnceLock::new() });
         let (listener, beater) = (Arc::downgrade(&line), Arc::downgrade(&line));
-        threads::try_spawn(&format!("{node} line"), move || {
-            listen(ear, &listener, node, &desk, &log);
-        })?;
-        threads::try_spawn(&format!("{node} beat"), move || beat(&beater))?;
+        threads::try_spawn("line", move || listen(ear, &listener))?;
+        threads::try_spawn("beat", move || beat(&beater))?;
         Ok(line)
+    }
+
+    /// Makes the host a node, whose log is kept in this file. False if it is one already.
+    pub(crate) fn attach(&self, node: NodeId, desk: Arc<NewsDesk>, log: PathBuf) -> bool {
+        self.node.set((node, desk, log)).is_ok()
+    }
+
+    /// Ends the agent's input.
+    pub(crate) fn close(&self) {
+        let _ = self.out.lock().unwrap_or_else(PoisonError::into_inner).shutdown(Shutdown::Write);
+    }
+
+    /// Keeps the node's next death from the desk, for [`Self::take_stop`].
+    pub(super) fn expect_stop(&self, is_expected: bool) {
+        self.lock().stopping = is_expected.then(Vec::new);
+    }
+
+    pub(super) fn take_stop(&self) -> Option<NodeEvent> {
+        self.lock().stopping.take_if(|deaths| !deaths.is_empty())?.pop()
+    }
+
+    fn hear(&self, event: NodeEvent) {
+        match (&event, &mut self.lock().stopping, self.node.get()) {
+            (NodeEvent::Died { .. }, Some(deaths), _) => deaths.push(event),
+            (_, _, Some((node, desk, _))) => desk.tell(*node, event),
+            _ => {}
+        }
     }
 
     /// Gives an order and waits for the answer.
@@ -91,7 +117,7 @@ impl Line {
     }
 
     /// Why nothing is heard of the host any more, if that is so.
-    pub(super) fn lost(&self) -> Option<String> {
+    pub(crate) fn lost(&self) -> Option<String> {
         self.lock().lost.clone()
     }
 
@@ -110,7 +136,22 @@ impl Line {
     }
 }
 
+impl Drop for Line {
+    fn drop(&mut self) {
+        // The listening thread has a handle of the socket too.
+        self.close();
+    }
+}
+
 impl Answering<'_> {
+    /// The answer, if it has come.
+    pub(super) fn poll(&self) -> Option<Result<Answer, String>> {
+        match self.answer.try_recv() {
+            Err(std::sync::mpsc::TryRecvError::Empty) => None,
+            answer => Some(answer.unwrap_or_else(|_| Err(self.line.lose("it does not answer")))),
+        }
+    }
+
     pub(super) fn wait(self) -> Result<Answer, String> {
         match self.answer.recv_timeout(ANSWER_MAX) {
             Ok(answer) => answer.map_err(|why| format!("{}: {why}", self.line.name)),
@@ -123,13 +164,7 @@ impl Answering<'_> {
 }
 
 /// Hears what the host says, until nobody is interested or nothing comes.
-fn listen(
-    mut ear: BufReader<UnixStream>,
-    line: &Weak<Line>,
-    node: NodeId,
-    desk: &NewsDesk,
-    log: &Path,
-) {
+fn listen(mut ear: BufReader<UnixStream>, line: &Weak<Line>) {
     let mut text = Vec::new();
     loop {
         text.clear();
@@ -148,8 +183,10 @@ fn listen(
                     let _ = asked.send(answer);
                 }
             }
-            Ok(Said::News(event)) => desk.tell(node, event),
-            Ok(Said::Log(text)) => log::replace(log, &text),
+            Ok(Said::News(event)) => line.hear(event),
+            Ok(Said::Log(text)) => {
+                line.node.get().into_iter().for_each(|(.., log)| log::replace(log, &text));
+            }
             Ok(Said::Here) | Err(_) => {}
         }
     }
@@ -160,8 +197,9 @@ fn beat(line: &Weak<Line>) {
     loop {
         std::thread::sleep(LEASE / BEATS);
         let Some(line) = line.upgrade() else { return };
-        if line.lock().heard.elapsed() > LEASE {
+        if line.lock().heard.elapsed() > PATIENCE {
             line.lose("nothing has been heard of it for too long");
+            line.close();
         }
         // The answer is the sign of life of the other side.
         if line.tell(Order::Now).is_err() {

@@ -13,7 +13,7 @@
 
 use super::discovery::listening_ports;
 use super::probes::now_ns;
-use super::words::{Links, Part, say, write_line};
+use super::words::{Counted, Links, Part, say, write_line};
 use crate::environment::LinkCounters;
 use crate::environments::linux::filter::{
     self, Change, DESTINATION, IPV4_ADDRESS, SOURCE, Table, address, compare, expression, load,
@@ -56,11 +56,18 @@ const IDLE: Duration = Duration::from_millis(50);
 #[derive(Debug, Serialize, Deserialize)]
 enum Order {
     Guard(Box<Part>),
-    Set { at_ns: u64, links: Links },
+    /// `pids` are the node's processes.
+    Set {
+        at_ns: u64,
+        links: Links,
+        pids: Vec<i32>,
+    },
     Count,
+    Ports(Vec<i32>),
 }
 
-type Answer = Result<Vec<LinkCounters>, String>;
+/// The counters and the ports, of which at most one was asked for.
+type Answer = Result<(Vec<Counted>, Vec<u16>), String>;
 
 /// The agent's end of it.
 #[derive(Debug)]
@@ -107,12 +114,17 @@ impl Helper {
         self.ask(&Order::Guard(Box::new(part.clone()))).map(drop)
     }
 
-    pub(super) fn set(&mut self, at_ns: u64, links: Links) -> Result<(), String> {
-        self.ask(&Order::Set { at_ns, links }).map(drop)
+    pub(super) fn set(&mut self, at_ns: u64, links: Links, pids: Vec<i32>) -> Result<(), String> {
+        self.ask(&Order::Set { at_ns, links, pids }).map(drop)
     }
 
-    pub(super) fn count(&mut self) -> Answer {
-        self.ask(&Order::Count)
+    pub(super) fn count(&mut self) -> Result<Vec<Counted>, String> {
+        Ok(self.ask(&Order::Count)?.0)
+    }
+
+    /// The ports on which these processes listen, which only root sees of another user's.
+    pub(super) fn ports(&mut self, pids: &[i32]) -> Result<Vec<u16>, String> {
+        Ok(self.ask(&Order::Ports(pids.to_vec()))?.1)
     }
 
     fn ask(&mut self, order: &Order) -> Answer {
@@ -144,7 +156,7 @@ impl Drop for Helper {
 /// What the kernel does not grant.
 pub fn serve() -> Result<(), String> {
     let packets = Packets::open();
-    let opened: Answer = packets.as_ref().map(|_| Vec::new()).map_err(Clone::clone);
+    let opened: Answer = packets.as_ref().map(|_| Default::default()).map_err(Clone::clone);
     say(&opened);
     let mut packets = packets?;
     let mut input = BufReader::new(io::stdin());
@@ -158,10 +170,16 @@ pub fn serve() -> Result<(), String> {
         if !matches!(input.read_line(&mut line), Ok(1..)) {
             return Ok(());
         }
-        let answer = match serde_json::from_str(&line) {
-            Ok(Order::Guard(part)) => packets.guard(*part).map(|()| Vec::new()),
-            Ok(Order::Set { at_ns, links }) => packets.set(at_ns, links).map(|()| Vec::new()),
-            Ok(Order::Count) => Ok(packets.ways.iter().map(|way| way.counters).collect()),
+        let counted = |way: &Way| Counted { all: way.counters, of_service: way.of_service };
+        let answer: Answer = match serde_json::from_str(&line) {
+            Ok(Order::Guard(part)) => packets.guard(*part).map(|()| Default::default()),
+            Ok(Order::Set { at_ns, links, pids }) => {
+                packets.set(at_ns, links, &pids).map(|()| Default::default())
+            }
+            Ok(Order::Count) => Ok((packets.ways.iter().map(counted).collect(), Vec::new())),
+            Ok(Order::Ports(pids)) => {
+                Ok((Vec::new(), listening_ports(&pids).into_iter().collect()))
+            }
             Err(error) => Err(error.to_string()),
         };
         say(&answer);
@@ -181,6 +199,8 @@ struct Way {
     link: Link,
     course: Course,
     counters: LinkCounters,
+    /// The packets that were not probes, since the link was last changed.
+    of_service: u64,
     held: Vec<Message>,
 }
 
@@ -216,7 +236,7 @@ struct Packets {
     table: Table,
     queue: Queue,
     part: Option<Part>,
-    /// Where a service that was there before listens. Other programs' packets are never touched.
+    /// Where the node listens. Other programs' packets are never touched.
     service_ports: BTreeSet<u16>,
     /// From everybody, by position, and to the clients.
     ways: Vec<Way>,
@@ -260,10 +280,8 @@ impl Packets {
                 ));
             }
         }
-        if let Some(running) = &part.running {
-            let ports = listening_ports(&running.process);
-            self.service_ports = ports.map_err(|error| error.to_string())?;
-        }
+        self.service_ports =
+            part.ports.get(usize::from(part.node.0)).into_iter().flatten().copied().collect();
         let make = |change: &mut Change<'_>, is_old: bool| {
             change.table();
             change.set(PEERS, 1, IPV4_ADDRESS, 4);
@@ -302,6 +320,7 @@ impl Packets {
             link: Link::default(),
             course: Course::new(part.seed.stream(&name)),
             counters: LinkCounters::default(),
+            of_service: 0,
             held: Vec::new(),
         };
         let from = (1..=part.nodes.len()).map(|n| format!("n{n}")).chain(["clients".to_owned()]);
@@ -316,7 +335,7 @@ impl Packets {
     }
 
     /// Changes all links at this moment.
-    fn set(&mut self, at_ns: u64, links: Links) -> Result<(), String> {
+    fn set(&mut self, at_ns: u64, links: Links, pids: &[i32]) -> Result<(), String> {
         let part = self.part.as_ref().ok_or("nobody has said whose packets they are")?;
         // A moment that is far away would be a mistake.
         let left = Duration::from_nanos(at_ns.saturating_sub(now_ns())).min(Duration::from_secs(1));
@@ -337,9 +356,9 @@ impl Packets {
         change.replace(CLIENTS, clients);
         change.commit().map_err(|error| format!("the packet filter refuses {error}"))?;
         // A restart may have given it other ports. While it is down, the last ones stay.
-        let running = part.running.as_ref().filter(|_| asked.iter().any(|link| !link.is_clear()));
-        if let Some(Ok(ports)) = running.map(|running| listening_ports(&running.process)) {
-            self.service_ports.extend(ports);
+        let are_listed = part.running.as_ref().is_some_and(|service| !service.ports.is_empty());
+        if !are_listed && asked.iter().any(|link| !link.is_clear()) {
+            self.service_ports.extend(listening_ports(pids));
         }
         let now_ns = now_ns();
         let mut flights = std::mem::take(&mut self.flights).into_vec();
@@ -347,7 +366,7 @@ impl Packets {
             if way.link == link {
                 continue;
             }
-            way.link = link;
+            (way.link, way.of_service) = (link, 0);
             // What is under way takes no longer than the new link would let it take.
             let latest_ns = now_ns + (u64::from(link.delay_us) + u64::from(link.jitter_us)) * 1000;
             way.course.shorten(latest_ns, now_ns);
@@ -389,13 +408,14 @@ impl Packets {
     }
 
     fn take(&mut self, mut message: Message) {
-        let Some(at) = self.way_of(message.get_payload()) else {
+        let Some((at, is_probe)) = self.way_of(message.get_payload()) else {
             message.set_verdict(Verdict::Accept);
             let _ = self.queue.verdict(message);
             return;
         };
         let now_ns = now_ns();
         let way = &mut self.ways[at];
+        way.of_service += u64::from(!is_probe);
         let length = message.get_payload().len();
         let Fate::Goes { first, overtakes, .. } = way.course.admit(&way.link, now_ns, length)
         else {
@@ -426,8 +446,8 @@ impl Packets {
         let _ = self.queue.verdict(message);
     }
 
-    /// The link of a packet; nothing for one that is not between the run's ports.
-    fn way_of(&self, packet: &[u8]) -> Option<usize> {
+    /// The link of a packet, and whether it is a probe; nothing for one that is not the run's.
+    fn way_of(&self, packet: &[u8]) -> Option<(usize, bool)> {
         let part = self.part.as_ref()?;
         let header = usize::from(packet.first()? & 0x0f) * 4;
         let at = |from: usize| -> Option<Ipv4Addr> {
@@ -436,26 +456,29 @@ impl Packets {
         let (from, to) = (at(12)?, at(16)?);
         let port =
             |from: usize| Some(u16::from_be_bytes(packet.get(from..from + 2)?.try_into().ok()?));
-        let ports = [port(header)?, port(header + 2)?];
-        let may_be_probe = i32::from(*packet.get(9)?) == libc::IPPROTO_UDP;
-        let is_of_run = |port: &u16| {
-            self.service_ports.contains(port)
-                || part.nodes.iter().any(|(_, own)| port == own || may_be_probe && *port == own + 1)
+        let protocol = i32::from(*packet.get(9)?);
+        let (nodes, me) = (part.nodes.len(), usize::from(part.node.0));
+        let peer =
+            part.nodes.iter().position(|(address, _)| *address == from).filter(|it| *it != me);
+        let (way, [theirs, ours]) = match (peer, part.clients) {
+            _ if protocol != libc::IPPROTO_TCP && protocol != libc::IPPROTO_UDP => return None,
+            (Some(peer), _) => (peer, [port(header)?, port(header + 2)?]),
+            (_, Some(clients)) if clients == from => (nodes, [port(header)?, port(header + 2)?]),
+            (_, Some(clients)) if clients == to => (nodes + 1, [port(header + 2)?, port(header)?]),
+            _ => return None,
         };
-        if !ports.iter().any(is_of_run) {
-            return None;
-        }
-        let nodes = part.nodes.len();
-        if let Some(node) = part.nodes.iter().position(|(address, _)| *address == from)
-            && node != usize::from(part.node.0)
-        {
-            return Some(node);
-        }
-        match part.clients {
-            Some(clients) if clients == from => Some(nodes),
-            Some(clients) if clients == to => Some(nodes + 1),
-            _ => None,
-        }
+        let own_port = part.nodes[me].1;
+        let is_probe = protocol == libc::IPPROTO_UDP && Some(ours) == own_port.checked_add(1);
+        // A connection belongs to the service at the end that listens. The peers of a node that the
+        // run has started were not surveyed, and are taken to listen where it does.
+        let is_of_peer = |peer: usize| {
+            theirs == part.nodes[peer].1
+                || part.ports.get(peer).is_some_and(|ports| ports.contains(&theirs))
+                || part.running.is_none() && self.service_ports.contains(&theirs)
+        };
+        let is_of_service =
+            ours == own_port || self.service_ports.contains(&ours) || peer.is_some_and(is_of_peer);
+        (is_probe || is_of_service).then_some((way, is_probe))
     }
 }
 

@@ -7,6 +7,7 @@
 //!     line     --- orders, answers, news --->      links     a process with the rights for it:
 //!                  words, a line of JSON each                table of ours, and a packet queue
 //!                                                  running   the same for a service that is there
+//!                                                  keeper    undoes its faults if the agent ends
 //!              <== probes ==>                      probes    the same at both ends
 //! ```
 //!
@@ -18,13 +19,19 @@
 //! [`LEASE`]: crate::environments::ssh::LEASE
 
 pub(crate) mod agent;
+mod command;
 mod discovery;
+pub(crate) mod keeper;
 mod line;
 pub(crate) mod links;
+mod logs;
 pub(crate) mod network;
+pub(crate) mod policy;
 mod probes;
 pub(crate) mod remote;
-pub(crate) mod running;
+mod running;
+pub(crate) mod selector;
+pub(crate) mod survey;
 mod words;
 
 pub(crate) use line::Line;

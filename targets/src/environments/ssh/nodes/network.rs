@@ -6,7 +6,7 @@
 
 use super::line::Line;
 use super::probes::{Probes, now_ns};
-use super::words::{Answer, Arrival, Links, Order, ear_of};
+use super::words::{Answer, Arrival, Counted, Links, Order, ear_of};
 use crate::environment::{LinkCounters, LinkSeen};
 use crate::environments::ssh::{Host, Hosts};
 use crate::links::{Endpoint, Link, LinkMatrix, NodeId};
@@ -46,7 +46,7 @@ pub(crate) struct Network {
     /// By host, what its clock is ahead of ours; nothing before it was looked at.
     ahead_ns: Vec<Option<i64>>,
     /// By position of both ends, as far as it was last asked.
-    counters: Vec<LinkCounters>,
+    counters: Vec<Counted>,
 }
 
 impl Network {
@@ -56,7 +56,7 @@ impl Network {
         let ear = |host: &Host| host.clients().and_then(|_| ear_of(host.address, host.port));
         let ears = hosts.hosts.iter().map(ear).collect();
         let probes = Probes::open(0, nodes as u8, nodes as u8)?;
-        let counters = vec![LinkCounters::default(); (nodes + 1) * (nodes + 1)];
+        let counters = vec![Counted::default(); (nodes + 1) * (nodes + 1)];
         Ok(Self { lines, ears, probes, round: 0, ahead_ns: vec![None; nodes], counters })
     }
 
@@ -78,8 +78,15 @@ impl Network {
         });
         // All hosts are waited for, also when one has failed: the others have changed their links.
         let answers: Vec<_> = answers.collect();
-        answers.into_iter().collect::<Result<Vec<_>, String>>()?;
-        self.count()
+        let is_clear = matrix.touched().next().is_none();
+        // A lost host clears its links by itself.
+        let matters = |(_, line): &(_, &Arc<Line>)| !is_clear || line.lost().is_none();
+        answers
+            .into_iter()
+            .zip(&self.lines)
+            .filter(matters)
+            .try_for_each(|(answer, _)| answer.map(drop))?;
+        if is_clear { self.count().or(Ok(())) } else { self.count() }
     }
 
     /// Clients that come by a tunnel have no packets of their own.
@@ -131,6 +138,14 @@ impl Network {
 
     /// What a link has handled when it was last asked.
     pub(crate) fn counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters {
+        self.counted(from, to).all
+    }
+
+    pub(crate) fn service_packets(&self, from: Endpoint, to: Endpoint) -> u64 {
+        self.counted(from, to).of_service
+    }
+
+    fn counted(&self, from: Endpoint, to: Endpoint) -> Counted {
         let nodes = self.lines.len();
         self.counters[from.position(nodes) * (nodes + 1) + to.position(nodes)]
     }

@@ -18,6 +18,7 @@ const ARRIVALS_MAX: usize = 100_000;
 pub(super) struct Probes {
     socket: UdpSocket,
     me: u8,
+    clients: u8,
     heard: Arc<Mutex<Heard>>,
 }
 
@@ -48,25 +49,36 @@ impl Probes {
                 let probe = Probe::decode(&buffer[..length]).filter(|probe| probe.to == me);
                 let Some(probe) = probe else { continue };
                 let mut heard = lock(&heard);
-                if probe.from == clients {
+                if probe.from == clients && probe.number == 0 {
                     heard.clients = Some(sender);
                 }
                 heard.take(&probe, now_ns);
             }
         };
         threads::try_spawn("probes", listen)?;
-        Ok(Self { socket, me, heard })
+        Ok(Self { socket, me, clients, heard })
     }
 
     /// Sends so many probes to each of these, by position; gives how many were sent.
     pub(super) fn send(&self, round: u64, count: u32, to: &[Option<SocketAddr>]) -> Vec<u32> {
         let mut sent = vec![0; to.len()];
+        // A probe that a jammed link holds still counts against the buffer of its socket. So each
+        // link has a new one, and no send waits: the agent could not clear the link meanwhile.
+        let fresh: Vec<_> =
+            to.iter().map(|_| UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()).collect();
         for number in 0..count {
             for (position, address) in to.iter().enumerate() {
                 let Some(address) = address else { continue };
                 let (to, sent_ns) = (position as u8, now_ns());
                 let probe = Probe { round, from: self.me, to, number, sent_ns };
-                sent[position] += u32::from(self.socket.send_to(&probe.encode(), address).is_ok());
+                // The port tells a host where the clients listen, and the filter what goes to them.
+                let needs_port = to == self.clients || self.me == self.clients && number == 0;
+                let socket =
+                    fresh[position].as_ref().filter(|_| !needs_port).unwrap_or(&self.socket);
+                let (socket, bytes) = (socket2::SockRef::from(socket), probe.encode());
+                let result =
+                    socket.send_to_with_flags(&bytes, &(*address).into(), libc::MSG_DONTWAIT);
+                sent[position] += u32::from(result.is_ok());
             }
         }
         sent

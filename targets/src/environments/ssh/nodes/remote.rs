@@ -6,10 +6,13 @@ use crate::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
 use crate::environments::cluster::log;
 use crate::environments::cluster::output::NewsDesk;
 use crate::environments::cluster::process::Place;
+use crate::environments::cluster::shell::{NodeCommand, NodeShell};
 use crate::environments::linux::clock::Which;
 use crate::links::NodeId;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 #[derive(Debug)]
 pub(crate) struct Remote {
@@ -21,13 +24,60 @@ pub(crate) struct Remote {
     generation: u64,
     /// Whether it has been said that the host is lost.
     is_given_up: bool,
+    shell: Arc<RemoteShell>,
+}
+
+#[derive(Debug)]
+struct RemoteShell {
+    line: Arc<Line>,
+    addresses: Vec<SocketAddr>,
+    data: OnceLock<String>,
+}
+
+impl NodeShell for RemoteShell {
+    fn run(
+        &self,
+        command: &NodeCommand,
+        cancelled: &dyn Fn() -> bool,
+    ) -> (Result<(), String>, String) {
+        let NodeCommand { words, environment, timeout, .. } = command.clone();
+        // The host ends the command in time, and says so.
+        let patient = NodeCommand { timeout: timeout + Duration::from_secs(5), ..command.clone() };
+        let mut output = String::new();
+        let result =
+            self.line.tell(Order::Run { words, environment, timeout }).and_then(|answering| {
+                patient.await_result(cancelled, || match answering.poll()? {
+                    Ok(Answer::Ran(result, printed)) => {
+                        output = printed;
+                        Some(result)
+                    }
+                    other => Some(other.map(drop)),
+                })?
+            });
+        (result, output)
+    }
+
+    fn data_directory(&self) -> String {
+        self.data.get().cloned().unwrap_or_default()
+    }
+
+    fn addresses(&self) -> Option<Vec<SocketAddr>> {
+        Some(self.addresses.clone())
+    }
+
+    fn promise_undo(&self, fault: &str, undo: Vec<String>) -> Result<(), String> {
+        self.line.ask(Order::Promise { fault: fault.to_owned(), undo }).map(drop)
+    }
 }
 
 impl Remote {
     /// A node that has never run. Its log is kept in this folder.
     pub(crate) fn new(line: Arc<Line>, part: Part, folder: &Path) -> Self {
         let (id, log) = (part.node, folder.join("stderr.log"));
-        Self { id, line, part: Some(Box::new(part)), log, generation: 0, is_given_up: false }
+        let addresses = part.nodes.iter().map(|node| SocketAddr::from(*node)).collect();
+        let shell =
+            Arc::new(RemoteShell { line: Arc::clone(&line), addresses, data: OnceLock::new() });
+        Self { id, line, part: Some(Box::new(part)), log, generation: 0, is_given_up: false, shell }
     }
 
     fn ask(&self, what: &str, order: Order) -> Result<Answer, EnvironmentError> {
@@ -53,9 +103,12 @@ impl Place for Remote {
     }
 
     fn start(&mut self, desk: &Arc<NewsDesk>) -> Result<ProcessSeen, EnvironmentError> {
-        if let Some(part) = self.part.take() {
-            self.ask("set up", Order::Begin(part))?;
+        if let Some(part) = self.part.take()
+            && let Answer::Begun(data) = self.ask("set up", Order::Begin(part))?
+        {
+            let _ = self.shell.data.set(data);
         }
+        self.line.expect_stop(false);
         self.generation += 1;
         desk.born(self.id, self.generation);
         self.seen("start", Order::Start)
@@ -63,6 +116,19 @@ impl Place for Remote {
 
     fn kill(&mut self) -> Result<ProcessSeen, EnvironmentError> {
         self.seen("kill", Order::Kill)
+    }
+
+    fn terminate(&mut self) -> Result<(), EnvironmentError> {
+        self.line.expect_stop(true);
+        self.ask("stop", Order::Terminate).map(drop).inspect_err(|_| self.line.expect_stop(false))
+    }
+
+    fn upgrade(&mut self) -> Result<(), EnvironmentError> {
+        self.ask("upgrade", Order::Upgrade).map(drop)
+    }
+
+    fn shell(&self) -> Option<Arc<dyn NodeShell>> {
+        Some(self.shell.clone())
     }
 
     fn wipe(&mut self) -> Result<(), EnvironmentError> {
@@ -79,6 +145,9 @@ impl Place for Remote {
 
     /// The agent tells the desk of every death that it sees. That of a host is noticed here.
     fn death(&mut self) -> Option<NodeEvent> {
+        if let Some(death) = self.line.take_stop() {
+            return Some(death);
+        }
         let how = self.line.lost().filter(|_| !self.is_given_up)?;
         self.is_given_up = true;
         Some(NodeEvent::Died { how: format!("{}{how}", checkers::crashes::CONTACT_LOST) })

@@ -1,28 +1,21 @@
 //! A service of a host that runs already. It was neither installed nor set up by us, and it runs on
-//! when the run is over.
-//!
-//! ```text
-//!   agent --what has to be done in the end--> keeper --end of its input--> does it
-//! ```
-//!
-//! A service that is paused or has been killed must not stay so when the agent dies. The keeper is
-//! a process of its own that knows what to do then; after a clean run there is nothing to do.
+//! when the run is over. The [keeper](super::keeper) hears of each fault before it begins.
 
-use super::discovery::{DiscoveryError, is_alive, processes, state_of};
-use crate::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
+use super::discovery::{is_alive, state_of};
+use super::keeper::{self, Keeper, KeeperOrder, Pending};
+use super::selector::Selector;
+use super::words::Service;
+use crate::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen, SUPERVISOR_RESTART};
 use crate::environments::cluster::output::NewsDesk;
 use crate::environments::cluster::process::Place;
 use crate::environments::linux::clock::Which;
-use crate::environments::ssh::Running;
 use crate::links::NodeId;
+use crate::protocol::Note;
 use crate::threads;
-use nix::errno::Errno;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
-use std::io::{BufRead, Write};
+use nix::sys::signal::Signal;
+use std::cell::RefCell;
 use std::net::{SocketAddr, TcpStream};
-use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, Stdio};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -30,72 +23,101 @@ use std::time::{Duration, Instant};
 const OBEYS_WITHIN: Duration = Duration::from_secs(20);
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
-    /// It goes on as it wants.
-    Runs,
-    Paused,
-    Killed,
-}
+/// How often a service that is down is looked for. That may take a command.
+const SEARCH_EVERY: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
-pub(super) struct Service {
+pub(super) struct RunningService {
     id: NodeId,
-    running: Running,
-    address: SocketAddr,
-    keeper: Child,
-    state: State,
-    /// Its processes, as they were last seen.
+    service: Service,
+    selector: Selector,
+    /// Nothing once the run is over.
+    keeper: Option<Keeper>,
+    /// A keeper with root's rights, from the first clock fault on.
+    clock_keeper: RefCell<Option<Keeper>>,
+    /// What is asked of all clocks, and of the wall clock alone.
+    clocks: [Clock; 2],
+    pending: Pending,
+    record: PathBuf,
+    /// Its processes, as they were last seen; none while it is down.
     pids: Vec<i32>,
+    searched: Instant,
     generation: u64,
 }
 
-impl Service {
-    pub(super) fn new(id: NodeId, running: Running, address: SocketAddr) -> Result<Self, String> {
+impl RunningService {
+    pub(super) fn new(id: NodeId, service: Service, record: PathBuf) -> Result<Self, String> {
+        let selector = Selector::parse(&service.running.process)?;
         // A service that is down now was not stopped by this run, and is not started by it.
-        processes(&running.process).map_err(|error| error.to_string())?;
-        let failed = |error: std::io::Error| format!("the process that keeps the service: {error}");
-        let mut command = Command::new("/proc/self/exe");
-        command.args(["host", "--keep"]).stdin(Stdio::piped()).stdout(Stdio::null());
-        // A signal to the agent's group does not reach it.
-        let keeper = command.process_group(0).spawn().map_err(failed)?;
-        let (state, pids, generation) = (State::Runs, Vec::new(), 0);
-        Ok(Self { id, running, address, keeper, state, pids, generation })
+        let pids = selector.processes().map_err(|error| error.to_string())?;
+        let keeper = Keeper::start(false)
+            .map_err(|error| format!("the process that keeps the service: {error}"))?;
+        Ok(Self {
+            id,
+            pending: Pending { service: service.running.process.clone(), ..Pending::default() },
+            service,
+            selector,
+            keeper: Some(keeper),
+            clock_keeper: RefCell::new(None),
+            clocks: Default::default(),
+            record,
+            pids,
+            searched: Instant::now(),
+            generation: 0,
+        })
+    }
+
+    pub(super) fn pids(&self) -> &[i32] {
+        &self.pids
+    }
+
+    pub(super) fn promise(
+        &mut self,
+        fault: String,
+        undo: Vec<String>,
+    ) -> Result<(), EnvironmentError> {
+        self.expect(|pending| match undo.is_empty() {
+            true => drop(pending.commands.remove(&fault)),
+            false => drop(pending.commands.insert(fault, undo)),
+        })
     }
 
     fn failed(&self, what: &str, reason: &str) -> EnvironmentError {
         EnvironmentError::Failed { what: format!("{what} {}", self.id), reason: reason.to_owned() }
     }
 
-    /// Says what has to be done if the agent ends now. It is said before anything is done.
-    fn will_need(&mut self, command: &str) -> Result<(), EnvironmentError> {
-        let told = self.keeper.stdin.as_mut().map(|input| writeln!(input, "{command}"));
-        match told {
-            Some(Ok(())) => Ok(()),
-            _ => Err(self.failed("touch", "nobody would undo it, as the keeper has ended")),
-        }
+    /// Changes what has to be done if the agent ends now.
+    fn expect(&mut self, change: impl FnOnce(&mut Pending)) -> Result<(), EnvironmentError> {
+        change(&mut self.pending);
+        let (running, pending, record) =
+            (self.service.running.clone(), self.pending.clone(), self.record.clone());
+        let order = KeeperOrder::Expect { running, pending, record };
+        let answer =
+            self.keeper.as_mut().map_or(Err("the run is over".to_owned()), |it| it.ask(&order));
+        answer.map(drop).map_err(|why| self.failed("touch", &why))
     }
 
-    /// Looks for the service's processes again.
-    fn discover(&mut self, what: &str) -> Result<(), EnvironmentError> {
-        let found = processes(&self.running.process);
-        self.pids = found.map_err(|error| self.failed(what, &error.to_string()))?;
-        Ok(())
+    /// Looks for the service's processes again, and gives the first.
+    fn discover(&mut self, what: &str) -> Result<i32, EnvironmentError> {
+        self.pids =
+            self.selector.processes().map_err(|error| self.failed(what, &error.to_string()))?;
+        self.pids.first().copied().ok_or_else(|| self.failed(what, "it has ended"))
     }
 
-    /// Signals the processes that were found last, and returns the first of them.
-    fn signal(&self, what: &str, signal: Signal) -> Result<i32, EnvironmentError> {
-        let first = *self.pids.first().ok_or_else(|| self.failed(what, "it has ended"))?;
-        for pid in &self.pids {
-            let sent = match kill(Pid::from_raw(*pid), signal) {
-                // That of another user: as root, if nobody has to be asked.
-                Err(Errno::EPERM) => sudo_kill(*pid, signal),
-                Err(Errno::ESRCH) | Ok(()) => Ok(()),
-                Err(errno) => Err(errno.desc().to_owned()),
-            };
-            sent.map_err(|why| self.failed(what, &why))?;
+    fn signal(&self, what: &str, signal: Signal) -> Result<(), EnvironmentError> {
+        keeper::signal(&self.pids, signal).map_err(|why| self.failed(what, &why))
+    }
+
+    /// Sends a signal that ends it. One that is refused leaves nothing to undo.
+    fn stop(&mut self, what: &str, signal: Signal) -> Result<(), EnvironmentError> {
+        self.discover(what)?;
+        let pids = self.pids.clone();
+        self.expect(|pending| (pending.is_stopped, pending.stopping) = (true, pids))?;
+        let sent = self.signal(what, signal);
+        if sent.is_err() && self.pids.iter().all(|pid| is_alive(*pid)) {
+            self.expect(|pending| (pending.is_stopped, pending.stopping) = (false, Vec::new()))?;
         }
-        Ok(first)
+        sent
     }
 
     fn wait(&self, what: &str, is_done: impl Fn() -> bool) -> Result<(), EnvironmentError> {
@@ -108,50 +130,79 @@ impl Service {
         }
         Ok(())
     }
+
+    /// The service runs, whoever has started it.
+    fn adopt(&mut self, desk: &Arc<NewsDesk>) -> Result<ProcessSeen, EnvironmentError> {
+        let pid = self.discover("start")?;
+        self.expect(|pending| (pending.is_stopped, pending.stopping) = (false, Vec::new()))?;
+        if self.clocks != <[Clock; 2]>::default() {
+            // Whether it has the clock is observed separately.
+            let _ = self.apply_clocks();
+        }
+        self.generation += 1;
+        desk.born(self.id, self.generation);
+        let (id, generation, address, desk) =
+            (self.id, self.generation, self.service.address, desk.clone());
+        threads::spawn("readiness", move || {
+            while Arc::strong_count(&desk) > 1 && is_alive(pid) {
+                if accepts(address) {
+                    return desk.add(id, generation, NodeEvent::Serving);
+                }
+                std::thread::sleep(LOOK_EVERY);
+            }
+        });
+        Ok(ProcessSeen::Started { pid })
+    }
+
+    fn apply_clocks(&self) -> Result<(), String> {
+        let Some(&pid) = self.pids.first() else { return Ok(()) };
+        let clock = self.clocks[0].and(&self.clocks[1]);
+        self.ask_clock_keeper(&KeeperOrder::SetClock { pid, clock }).map(drop)
+    }
+
+    fn ask_clock_keeper(&self, order: &KeeperOrder) -> Result<Option<i64>, String> {
+        let mut keeper = self.clock_keeper.borrow_mut();
+        match &mut *keeper {
+            Some(keeper) => keeper.ask(order),
+            None => keeper.insert(Keeper::start(true).map_err(|it| it.to_string())?).ask(order),
+        }
+    }
 }
 
-impl Place for Service {
+/// Whether a service accepts connections, or has no port to show it.
+pub(super) fn accepts(address: SocketAddr) -> bool {
+    address.port() == 0 || TcpStream::connect_timeout(&address, LOOK_EVERY * 10).is_ok()
+}
+
+impl Place for RunningService {
     fn generation(&self) -> u64 {
         self.generation
     }
 
     fn start(&mut self, desk: &Arc<NewsDesk>) -> Result<ProcessSeen, EnvironmentError> {
-        let name = self.running.process.clone();
-        if let Err(DiscoveryError::NotRunning(_)) = processes(&name) {
-            let restarted = shell(&self.running.restart);
-            restarted.map_err(|why| self.failed("start", &why))?;
-            self.wait("start", || processes(&name).is_ok())?;
-        }
-        self.discover("start")?;
-        self.will_need("")?;
-        self.state = State::Runs;
-        self.generation += 1;
-        desk.born(self.id, self.generation);
-        let (id, generation, address, desk) =
-            (self.id, self.generation, self.address, desk.clone());
-        threads::spawn("readiness", move || {
-            while Arc::strong_count(&desk) > 1 {
-                if TcpStream::connect_timeout(&address, LOOK_EVERY * 10).is_ok() {
-                    desk.add(id, generation, NodeEvent::Serving);
-                    return;
-                }
-                std::thread::sleep(LOOK_EVERY);
+        if self.selector.processes().is_err_and(|error| error.is_down()) {
+            if !self.pending.is_stopped {
+                return Err(self.failed("start", "it is down, and this run has not stopped it"));
             }
-        });
-        Ok(ProcessSeen::Started { pid: self.pids.first().copied().unwrap_or(0) })
+            keeper::restart(&self.selector, &self.service.running)
+                .map_err(|why| self.failed("start", &why))?;
+            self.wait("start", || self.selector.processes().is_ok())?;
+        }
+        self.adopt(desk)
     }
 
     fn kill(&mut self) -> Result<ProcessSeen, EnvironmentError> {
-        if self.state != State::Killed {
-            self.discover("kill")?;
-            let restart = self.running.restart.clone();
-            self.will_need(&restart)?;
-            self.signal("kill", Signal::SIGKILL)?;
-            let killed = self.pids.clone();
-            self.wait("kill", || killed.iter().all(|pid| !is_alive(*pid)))?;
-            self.state = State::Killed;
+        if !self.pids.is_empty() {
+            self.stop("kill", Signal::SIGKILL)?;
+            self.wait("kill", || self.pids.iter().all(|pid| !is_alive(*pid)))?;
+            self.pids.clear();
+            self.expect(|pending| (pending.is_paused, pending.stopping) = (false, Vec::new()))?;
         }
         Ok(ProcessSeen::Gone { how: "signal 9".to_owned() })
+    }
+
+    fn terminate(&mut self) -> Result<(), EnvironmentError> {
+        self.stop("stop", Signal::SIGTERM)
     }
 
     fn wipe(&mut self) -> Result<(), EnvironmentError> {
@@ -159,76 +210,70 @@ impl Place for Service {
     }
 
     fn pause(&mut self) -> Result<ProcessSeen, EnvironmentError> {
-        self.discover("pause")?;
-        let pids: Vec<String> = self.pids.iter().map(ToString::to_string).collect();
-        let pids = pids.join(" ");
-        self.will_need(&format!("kill -CONT {pids} || sudo -n kill -CONT {pids}"))?;
-        let pid = self.signal("pause", Signal::SIGSTOP)?;
-        let stopped = self.pids.clone();
-        self.wait("pause", || stopped.iter().all(|pid| state_of(*pid) == Some('T')))?;
-        self.state = State::Paused;
+        let pid = self.discover("pause")?;
+        self.expect(|pending| pending.is_paused = true)?;
+        self.signal("pause", Signal::SIGSTOP)?;
+        self.wait("pause", || {
+            self.pids.iter().all(|pid| !is_alive(*pid) || state_of(*pid) == Some('T'))
+        })?;
         Ok(ProcessSeen::Stopped { pid })
     }
 
     fn resume(&mut self) -> Result<ProcessSeen, EnvironmentError> {
-        let pid = self.signal("resume", Signal::SIGCONT)?;
-        let stopped = self.pids.clone();
-        self.wait("resume", || stopped.iter().all(|pid| state_of(*pid) != Some('T')))?;
-        self.will_need("")?;
-        self.state = State::Runs;
+        let pid = self.discover("resume")?;
+        let is_running = || self.pids.iter().all(|pid| state_of(*pid) != Some('T'));
+        // A pause that was refused needs no signal, which would be refused too.
+        if !is_running() {
+            self.signal("resume", Signal::SIGCONT)?;
+            self.wait("resume", is_running)?;
+        }
+        self.expect(|pending| pending.is_paused = false)?;
         Ok(ProcessSeen::Started { pid })
     }
 
     fn death(&mut self) -> Option<NodeEvent> {
-        let is_gone = self.state != State::Killed
-            && !self.pids.is_empty()
-            && self.pids.iter().all(|pid| !is_alive(*pid));
-        if !is_gone {
+        if self.pids.is_empty() || self.pids.iter().any(|pid| is_alive(*pid)) {
             return None;
         }
         self.pids.clear();
-        // Whoever looks after it may have started it again: that is for the next start to see.
-        Some(NodeEvent::Died { how: "it has ended by itself".to_owned() })
+        let how = if self.pending.is_stopped { "after SIGTERM" } else { "it has ended by itself" };
+        Some(NodeEvent::Died { how: how.to_owned() })
     }
 
-    fn set_clock(&mut self, _: Which, _: &Clock) -> Result<(), EnvironmentError> {
-        Err(self.failed("set the clock of", "it was not started by the run"))
+    fn look_after(&mut self, desk: &Arc<NewsDesk>) -> bool {
+        if !self.pids.is_empty() || self.searched.elapsed() < SEARCH_EVERY {
+            return false;
+        }
+        let is_back = self.selector.processes().is_ok();
+        self.searched = Instant::now();
+        if is_back {
+            let place = SUPERVISOR_RESTART.into();
+            desk.add(self.id, self.generation, NodeEvent::Note(Note::Sometimes { place }));
+        }
+        is_back && self.adopt(desk).is_ok()
+    }
+
+    /// Only its wall clock is skewed: a monotonic clock could not be set back when the fault ends.
+    fn set_clock(&mut self, which: Which, clock: &Clock) -> Result<(), EnvironmentError> {
+        if std::mem::replace(&mut self.clocks[which as usize], *clock) == *clock
+            && *clock == Clock::default()
+        {
+            return Ok(());
+        }
+        self.apply_clocks().map_err(|why| self.failed("set the clock of", &why))
     }
 
     fn clock_ahead_ns(&self, _: Which) -> Option<i64> {
-        None
+        self.ask_clock_keeper(&KeeperOrder::ClockAhead { pid: *self.pids.first()? }).ok()?
+    }
+
+    fn clock_remark(&self) -> Option<String> {
+        Some("only its wall clock".to_owned())
     }
 
     /// The service goes on.
     fn let_go(&mut self) {
-        // The end of its input lets the keeper do what is left to be done.
-        drop(self.keeper.stdin.take());
-        let _ = self.keeper.wait();
+        // The end of their input lets the keepers do what is left to be done.
+        drop((self.clock_keeper.take(), self.keeper.take()));
     }
-}
-
-/// Waits until the agent has ended, and does what it has said last.
-pub fn keep() {
-    let last = std::io::stdin().lock().lines().map_while(Result::ok).last().unwrap_or_default();
-    if !last.is_empty() {
-        // Nobody is left who could be told.
-        let _ = shell(&last);
-    }
-}
-
-/// Runs a command of the operator's own inventory.
-fn shell(command: &str) -> Result<(), String> {
-    let mut run = Command::new("sh");
-    run.args(["-c", command]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
-    let done = run.output().map_err(|error| error.to_string())?;
-    if done.status.success() {
-        return Ok(());
-    }
-    let complaint = String::from_utf8_lossy(&done.stderr);
-    let last = complaint.lines().last().unwrap_or("it says nothing").to_owned();
-    Err(format!("{command}: {}: {last}", done.status))
-}
-
-fn sudo_kill(pid: i32, signal: Signal) -> Result<(), String> {
-    shell(&format!("sudo -n kill -{} {pid}", signal as i32))
 }

@@ -1,15 +1,21 @@
 //! What a controller and a host say to each other: a line of JSON each.
 
+use super::survey::Survey;
 use crate::environment::{Clock, LinkCounters, NodeEvent, ProcessSeen};
-use crate::environments::ssh::{Grants, Hosts, Running};
+use crate::environments::ssh::{Grants, Host, Hosts, Running};
 use crate::links::{Link, NodeId};
 use crate::seed::Seed;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
 
 /// Signs of life of each side in the time of a lease.
-pub(super) const BEATS: u32 = 8;
+pub(super) const BEATS: u32 = 20;
+
+/// How long either side may hear nothing. What is left of the lease is for undoing everything.
+pub(super) const PATIENCE: Duration =
+    crate::environments::ssh::LEASE.saturating_sub(Duration::from_secs(4));
 
 /// Writes a line that the other side reads as a whole.
 pub(super) fn write_line(mut out: impl Write, said: &impl Serialize) -> io::Result<()> {
@@ -37,8 +43,25 @@ pub(super) struct Told {
 pub(super) enum Order {
     /// This is your part of the run.
     Begin(Box<Part>),
+    /// Looks at a service without touching it.
+    Survey(Box<Service>),
+    /// Undoes what an earlier agent has recorded and could not undo.
+    Recover(Box<Service>),
     Start,
     Kill,
+    Terminate,
+    Upgrade,
+    /// Runs a command, and answers when it has ended.
+    Run {
+        words: Vec<String>,
+        environment: Vec<(String, String)>,
+        timeout: Duration,
+    },
+    /// The command that undoes this fault if the agent ends first; none once it is undone.
+    Promise {
+        fault: String,
+        undo: Vec<String>,
+    },
     Wipe,
     Pause,
     Resume,
@@ -89,7 +112,36 @@ pub(crate) struct Part {
     pub(super) ssh_port: u16,
     pub(super) never: Vec<Ipv4Addr>,
     /// The service that is the node, if it was there before.
-    pub(super) running: Option<Running>,
+    pub(super) running: Option<Service>,
+    /// By node, the ports of its service as they were before the run.
+    pub(super) ports: Vec<Vec<u16>>,
+}
+
+/// A service that runs already, and what may be done to it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Service {
+    pub(super) running: Running,
+    /// Where it accepts connections when it is ready. With port 0, its processes are enough.
+    pub(super) address: SocketAddr,
+    /// Empty for those on which it listens.
+    pub(super) ports: Vec<u16>,
+    pub(super) logs: Option<String>,
+    pub(super) may_corrupt: bool,
+    pub(super) may_run_commands: bool,
+}
+
+impl Host {
+    pub(super) fn service(&self, running: &Running) -> Service {
+        let settings = &self.settings;
+        Service {
+            running: settings.service.clone().unwrap_or_else(|| running.clone()),
+            address: (self.address, self.port).into(),
+            ports: settings.ports.clone(),
+            logs: settings.logs.clone(),
+            may_corrupt: settings.may_corrupt,
+            may_run_commands: settings.may_run_commands,
+        }
+    }
 }
 
 /// Where a host hears probes: beside its node.
@@ -119,7 +171,12 @@ impl Hosts {
             clients: host.clients(),
             ssh_port: host.ssh_port(),
             never: host.never.clone(),
-            running: self.running.clone(),
+            running: self.running.as_ref().map(|running| host.service(running)),
+            ports: self
+                .hosts
+                .iter()
+                .map(|it| it.ports.get().unwrap_or(&it.settings.ports).clone())
+                .collect(),
         }
     }
 }
@@ -154,12 +211,25 @@ pub(super) enum Answer {
     Ahead(Option<i64>),
     Remark(Option<String>),
     /// From everybody, by position, and to the clients.
-    Counters(Vec<LinkCounters>),
+    Counters(Vec<Counted>),
+    /// The node's data directory.
+    Begun(String),
+    Survey(Survey),
+    /// Why a command failed, if it did, and what it printed.
+    Ran(Result<(), String>, String),
     /// To whom probes were sent, by position.
     Sent(Vec<u32>),
     Heard(Vec<Arrival>),
     Log(String),
     Now(u64),
+}
+
+/// What one link has handled.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Counted {
+    pub(super) all: LinkCounters,
+    /// The packets that were not probes, since the link was last changed.
+    pub(super) of_service: u64,
 }
 
 /// A probe that has come.

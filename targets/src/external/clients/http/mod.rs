@@ -21,7 +21,9 @@ use super::encoding::{self, Encoding};
 use super::request::Operation;
 use super::serves::by_operations;
 use super::tls::Tls;
-use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, LEADER, check_tls_keys};
+use super::{
+    ClientConfig, ClientDriver, ConfigError, Connection, Key, LEADER, REMOVE, check_tls_keys,
+};
 use crate::address_book::AddressBook;
 use crate::client::{AnyClient, Client};
 use crate::external::answer::{Heard, Meaning, Table, extract, oversized, silence};
@@ -99,6 +101,10 @@ impl ClientDriver for Driver {
 
     fn has(&self, client: &ClientConfig, function: &str) -> bool {
         client.request(function).is_some()
+    }
+
+    fn removes_keys(&self, client: &ClientConfig) -> bool {
+        self.finds_leader(client)
     }
 
     fn finds_leader(&self, client: &ClientConfig) -> bool {
@@ -329,6 +335,9 @@ impl Client for HttpClient {
         if op.f == LEADER {
             return self.etcd_status(node, deadline).await;
         }
+        if op.f == REMOVE {
+            return self.remove_from_etcd(node, op, deadline).await;
+        }
         let mut version = String::new();
         if self.plan.table(op.f).is_some_and(|(_, operation)| operation.needs_version()) {
             match self.read_version(node, op, deadline).await {
@@ -399,6 +408,21 @@ impl HttpClient {
         };
         let version = version().filter(|version| version.len() <= VERSION_BYTES_MAX);
         version.ok_or("the response to the read has no version".into())
+    }
+
+    /// A request that deletes has the same body as one that reads.
+    async fn remove_from_etcd(&mut self, node: usize, op: &Op, deadline: Instant) -> Outcome {
+        let read = Op { f: "read", ..op.clone() };
+        let plan = Arc::clone(&self.plan);
+        let message = plan.table("read").and_then(|(_, it)| plan.fill(it, &read, ""));
+        let Some(message) = message else {
+            return Outcome::Fail("there is no such request".into());
+        };
+        let path = format!("{}/v3/kv/deleterange", self.plan.nodes[node].1);
+        match self.exchange(&message, &Target { node, path }, deadline).await {
+            Ok(response) if response.status == 200 => Outcome::Ok(Datum::Nil),
+            _ => Outcome::Info("no success".into()),
+        }
     }
 
     /// Whether an etcd member leads, with its term as the rank.

@@ -94,6 +94,13 @@ impl Client for MysqlClient {
             Ok(Err(why)) => return Outcome::Fail(why.into()),
             Err(_) => return Outcome::Fail("no login in time".into()),
         };
+        if op.f == crate::external::clients::REMOVE {
+            let Ok(Ok(())) = timeout_at(deadline, session.remove(op.key)).await else {
+                return Outcome::Info("no success".into());
+            };
+            self.sessions[node] = Some(session);
+            return Outcome::Ok(Datum::Nil);
+        }
         if op.f == LEADER {
             let Ok(Ok(is_primary)) = timeout_at(deadline, session.is_primary()).await else {
                 return Outcome::Fail("no status".into());

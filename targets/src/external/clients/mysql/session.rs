@@ -103,6 +103,14 @@ impl Session {
         self.query("COMMIT").await.map(drop)
     }
 
+    /// Deletes the row of a key; without one, the accounts.
+    pub(super) async fn remove(&mut self, key: Option<i64>) -> Result<(), SqlError> {
+        let delete = |key| format!("DELETE FROM tribunal_keys WHERE k = {key}");
+        self.query(&key.map_or("DROP TABLE IF EXISTS tribunal_accounts".to_owned(), delete))
+            .await?;
+        self.query("COMMIT").await.map(drop)
+    }
+
     /// Whether it accepts writes and replicates from nobody.
     pub(super) async fn is_primary(&mut self) -> Result<bool, SqlError> {
         let is_writable =

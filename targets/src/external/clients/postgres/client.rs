@@ -67,6 +67,12 @@ impl Client for PostgresClient {
         if op.f == LEADER {
             return self.rank(node).await.map_or_else(|why| Outcome::Fail(why.into()), Outcome::Ok);
         }
+        if op.f == crate::external::clients::REMOVE {
+            return self
+                .remove(node, op.key)
+                .await
+                .map_or_else(|why| Outcome::Info(why.into()), Outcome::Ok);
+        }
         let Some(request) = self.plan.interface.request(op) else {
             return Outcome::Fail("the system is not asked for this".into());
         };
@@ -122,6 +128,15 @@ fn outcome(request: &Request, progress: Progress, refusal: &Refusal) -> Outcome 
 }
 
 impl PostgresClient {
+    async fn remove(&mut self, node: NodeId, key: Option<i64>) -> Result<Datum, String> {
+        let deadline = Instant::now() + self.options.op_timeout;
+        let session = self.connected(node, deadline, false).await?;
+        let removed = timeout_at(deadline, session.remove(key)).await.map_err(|_| "timeout")?;
+        removed.map_err(|refusal| refusal.text().to_owned())?;
+        self.sessions[usize::from(node.0)] = Some(session);
+        Ok(Datum::Nil)
+    }
+
     async fn rank(&mut self, node: NodeId) -> Result<Datum, String> {
         let deadline = Instant::now() + self.options.op_timeout;
         let session = self.connected(node, deadline, false).await?;

@@ -71,6 +71,10 @@ impl ClientDriver for Driver {
         Some(PORT)
     }
 
+    fn removes_keys(&self, _: &ClientConfig) -> bool {
+        true
+    }
+
     fn finds_leader(&self, _: &ClientConfig) -> bool {
         true
     }

@@ -110,6 +110,15 @@ impl Session {
         self.client.is_closed()
     }
 
+    /// Deletes the row of a key; without one, the accounts.
+    pub(super) async fn remove(&self, key: Option<i64>) -> Result<(), Refusal> {
+        self.ration.renew();
+        let delete = |key| format!("DELETE FROM tribunal_keys WHERE key = {key}");
+        self.query(&key.map_or("DROP TABLE IF EXISTS tribunal_accounts".to_owned(), delete))
+            .await
+            .map(drop)
+    }
+
     /// The timeline of a primary, which each promotion increases; nothing on a standby.
     pub(super) async fn timeline(&self) -> Result<Option<i64>, Refusal> {
         self.ration.renew();

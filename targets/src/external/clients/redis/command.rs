@@ -20,7 +20,7 @@ use crate::interfaces::log::{LogRequest, POLL_MAX};
 use crate::interfaces::queue::QueueRequest;
 use crate::interfaces::set::SetRequest;
 use crate::interfaces::txn::{Micro, TxnRequest};
-use crate::interfaces::{Reply, Request, Value};
+use crate::interfaces::{Interface, Reply, Request, Value};
 
 /// A compare-and-set, which Redis has as a script only.
 const CAS: &str = "if redis.call('GET', KEYS[1]) == ARGV[1] then \
@@ -54,14 +54,35 @@ fn command(name: &str, words: &[&dyn ToString]) -> Command {
     std::iter::once(name.to_owned()).chain(words).collect()
 }
 
+fn name(key: i64, encoding: &Encoding) -> String {
+    format!("{}{key}", encoding.prefix("tribunal:"))
+}
+
+/// A cluster executes a transaction only if its keys are in one slot, and the hash tag in braces
+/// puts them there.
+fn register(key: i64, encoding: &Encoding) -> String {
+    format!("{}{{tribunal}}:{key}", encoding.prefix(""))
+}
+
+/// Redis has one kind of value for each name.
+fn list(key: i64, encoding: &Encoding) -> String {
+    format!("{}:list", register(key, encoding))
+}
+
+/// The command that deletes all that a key stands for. Ids are counted under the key 0.
+pub(super) fn removal(interface: Interface, key: Option<i64>, encoding: &Encoding) -> Command {
+    let key = key.unwrap_or_default();
+    match interface {
+        Interface::Txn => command("DEL", &[&register(key, encoding), &list(key, encoding)]),
+        _ => command("DEL", &[&name(key, encoding)]),
+    }
+}
+
 /// The commands for a request, which are sent at once; none if a server is not asked for it.
 pub(super) fn commands(request: &Request, encoding: &Encoding) -> Vec<Command> {
-    let name = |key: i64| format!("{}{key}", encoding.prefix("tribunal:"));
-    // A cluster executes a transaction only if its keys are in one slot, and the hash tag in braces
-    // puts them there.
-    let register = |key: i64| format!("{}{{tribunal}}:{key}", encoding.prefix(""));
-    // Redis has one kind of value for each name.
-    let list = |key: i64| format!("{}:list", register(key));
+    let name = |key: i64| name(key, encoding);
+    let register = |key: i64| register(key, encoding);
+    let list = |key: i64| list(key, encoding);
     let stored = |value: &i64| encoding.value(*value);
     let one = |verb: &str, key: i64, words: &[&dyn ToString]| {
         let name = name(key);

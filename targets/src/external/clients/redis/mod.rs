@@ -86,6 +86,10 @@ impl ClientDriver for Driver {
         database_interface(system, INTERFACES)
     }
 
+    fn removes_keys(&self, _: &ClientConfig) -> bool {
+        true
+    }
+
     fn finds_leader(&self, _: &ClientConfig) -> bool {
         true
     }
@@ -194,6 +198,18 @@ impl Dialect for Redis {
         }
         replication::rank(&texts[0], &texts[1])
             .ok_or_else(|| NoReply::Indefinite("INFO names no role".to_owned()))
+    }
+
+    async fn remove(
+        &self,
+        wire: &mut Wire,
+        interface: Interface,
+        key: Option<i64>,
+    ) -> Result<(), NoReply> {
+        match exchange(wire, &[command::removal(interface, key, &self.encoding)]).await?.pop() {
+            Some(Answer::Error(error)) => Err(NoReply::Indefinite(error)),
+            _ => Ok(()),
+        }
     }
 
     async fn begin(

@@ -1,0 +1,92 @@
+//! The hosts of an Ansible inventory, as `ansible-inventory --list` gives them.
+
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum AnsibleError {
+    #[error("ansible-inventory cannot be run: {0}; install ansible-core")]
+    Missing(#[from] std::io::Error),
+    #[error("ansible-inventory has failed: {0}")]
+    Failed(String),
+    #[error("the Ansible inventory has no host in the group {0}")]
+    EmptyGroup(String),
+}
+
+/// The hosts of a group, each with the options of `ssh` that its variables stand for.
+pub(super) fn hosts(file: &Path, group: &str) -> Result<Vec<(String, Vec<String>)>, AnsibleError> {
+    let mut command = Command::new("ansible-inventory");
+    // By default, a file that it cannot read is an empty inventory.
+    command.env("ANSIBLE_INVENTORY_UNPARSED_FAILED", "true").stdin(Stdio::null());
+    let output = command.arg("--list").arg("--inventory").arg(file).output()?;
+    let listed = serde_json::from_slice(&output.stdout).ok().filter(|_| output.status.success());
+    let complaint = || {
+        String::from_utf8_lossy(&output.stderr).trim().lines().last().unwrap_or_default().to_owned()
+    };
+    let hosts = of_group(&listed.ok_or_else(|| AnsibleError::Failed(complaint()))?, group);
+    Some(hosts)
+        .filter(|hosts| !hosts.is_empty())
+        .ok_or_else(|| AnsibleError::EmptyGroup(group.to_owned()))
+}
+
+fn of_group(listed: &Value, group: &str) -> Vec<(String, Vec<String>)> {
+    let names = |group: &str, key: &str| {
+        let names = listed[group][key].as_array().into_iter().flatten();
+        names.filter_map(|name| Some(name.as_str()?.to_owned())).collect::<Vec<_>>()
+    };
+    let (mut groups, mut seen, mut hosts) =
+        (vec![group.to_owned()], BTreeSet::new(), BTreeSet::new());
+    while let Some(group) = groups.pop() {
+        if seen.insert(group.clone()) {
+            hosts.extend(names(&group, "hosts"));
+            groups.extend(names(&group, "children"));
+        }
+    }
+    hosts
+        .into_iter()
+        .map(|name| (name.clone(), ssh_options(&listed["_meta"]["hostvars"][&name])))
+        .collect()
+}
+
+fn ssh_options(variables: &Value) -> Vec<String> {
+    let text = |name: &str| match &variables[format!("ansible_{name}")] {
+        Value::String(text) => Some(text.clone()),
+        number => number.as_u64().map(|number| number.to_string()),
+    };
+    let mut options = Vec::new();
+    for (variable, option) in [
+        ("host", "HostName"),
+        ("port", "Port"),
+        ("user", "User"),
+        ("private_key_file", "IdentityFile"),
+    ] {
+        let value = text(variable).or_else(|| text(&format!("ssh_{variable}")));
+        options.extend(value.map(|value| format!("-o{option}=\"{value}\"")));
+    }
+    let more = ["ssh_common_args", "ssh_extra_args"].into_iter().filter_map(text);
+    options.extend(more.filter_map(|words| shlex::split(&words)).flatten());
+    options
+}
+
+#[cfg(test)]
+mod tests {
+    use super::of_group;
+    use serde_json::json;
+
+    #[test]
+    fn a_group_has_the_hosts_of_its_children_with_their_variables() {
+        let listed = json!({
+            "_meta": { "hostvars": { "b": { "ansible_port": 2222, "ansible_ssh_common_args": "-J 'a b'" } } },
+            "all": { "children": ["db", "web"] },
+            "db": { "hosts": ["a"], "children": ["replicas", "db"] },
+            "replicas": { "hosts": ["b", "a"] },
+            "web": { "hosts": ["c"] },
+        });
+        let hosts = of_group(&listed, "db");
+        assert_eq!(hosts.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>(), ["a", "b"]);
+        assert_eq!(hosts[1].1, ["-oPort=\"2222\"", "-J", "a b"]);
+        assert_eq!(of_group(&listed, "all").len(), 3);
+    }
+}

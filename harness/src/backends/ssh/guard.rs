@@ -1,0 +1,107 @@
+//! The guard rails of a run on hosts that others use: what is checked before, during and after it.
+
+use super::health::{HealthCheck, HealthWatch};
+use super::recovery::{self, Visited, VisitedHost};
+use crate::exit::Failure;
+use crate::screen::harmless_sentence;
+use crate::store::RunDir;
+use nemesis::catalogue::{Class, Entry};
+use nemesis::ledger::Mode;
+use nemesis::scenario::Roster;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use targets::environments::ssh::{Host, Hosts};
+
+/// How long the health check may still fail after the last fault is healed.
+const HEALTHY_AGAIN_WITHIN: Duration = Duration::from_secs(30);
+
+#[derive(Debug)]
+pub(crate) struct Guard {
+    pub(super) hosts: &'static Hosts,
+    pub(super) health: Option<HealthCheck>,
+    pub(super) max_down: Option<u8>,
+    /// Where clients connect in place of the nodes.
+    pub(super) load_balancer: Option<SocketAddr>,
+}
+
+impl Guard {
+    /// Why the inventory does not allow a fault that the hosts support.
+    pub(crate) fn why_not(&self, fault: &Entry) -> Option<String> {
+        self.hosts.running.as_ref()?;
+        let may_corrupt = self.hosts.hosts.iter().all(|host| host.settings().may_corrupt);
+        match fault.class {
+            Class::Corrupt if !may_corrupt => {
+                Some("the inventory does not grant \"corrupt\" on every host".to_owned())
+            }
+            _ if fault.name == "wipe" => {
+                Some("the data of a service that runs already are not the run's".to_owned())
+            }
+            _ => None,
+        }
+    }
+
+    pub(crate) fn limit(&self, roster: &mut Roster) {
+        (roster.is_existing_service, roster.max_down) =
+            (self.hosts.running.is_some(), self.max_down);
+    }
+
+    /// The load balancer, once for each node.
+    pub(crate) fn balanced_addresses(&self) -> Option<Arc<[SocketAddr]>> {
+        Some(vec![self.load_balancer?; self.hosts.hosts.len()].into())
+    }
+
+    /// Writes down how `heal` finds the hosts, before anything is done to them.
+    pub(crate) fn begin(&self, run: &RunDir) -> Result<(), Failure> {
+        let visited = Visited {
+            hosts: self.hosts.hosts.iter().map(VisitedHost::of).collect(),
+            health: self.health.clone(),
+        };
+        run.write(recovery::FILE, &serde_json::to_vec_pretty(&visited).unwrap_or_default())
+    }
+
+    pub(crate) fn watch_health(
+        &self,
+        abort: impl Fn(&str) + Send + 'static,
+    ) -> Option<HealthWatch> {
+        Some(self.health.as_ref()?.watch(abort))
+    }
+
+    /// The run has failed before its first fault.
+    pub(crate) fn abandon(&self, run: &RunDir) {
+        if !self.hosts.hosts.iter().any(Host::is_lost) {
+            recovery::forget(run);
+        }
+    }
+
+    /// Where clients reach a service that outlives the run.
+    pub(crate) fn service_addresses(&self) -> Option<Arc<[SocketAddr]>> {
+        self.hosts.running.as_ref()?;
+        Some(self.balanced_addresses().unwrap_or_else(|| self.hosts.for_clients().into()))
+    }
+
+    /// Makes sure that the hosts are as they were, and gives what is wrong.
+    pub(crate) fn finish(&self, run: &RunDir, is_healed: &mut bool) -> Vec<String> {
+        let is_up = |host: &Host| {
+            let is_serving =
+                |service| host.survey(service).is_ok_and(|it| it.accepts && !it.is_paused);
+            !host.is_lost() && self.hosts.running.as_ref().is_none_or(is_serving)
+        };
+        if *is_healed && self.hosts.hosts.iter().all(is_up) {
+            recovery::forget(run);
+            let unhealthy =
+                self.health.as_ref().and_then(|it| it.pass_within(HEALTHY_AGAIN_WITHIN).err());
+            return unhealthy.iter().map(|error| format!("after the run, {error}")).collect();
+        }
+        self.hosts.hosts.iter().for_each(Host::disconnect);
+        let findings = recovery::recover(run, Mode::Undo).into_iter();
+        let found: Vec<String> = findings
+            .filter_map(|(host, state)| {
+                Some(harmless_sentence(&format!("{host}: {}", state.err()?)))
+            })
+            .collect();
+        // Whatever else a fault does on a host ends with its agent.
+        *is_healed |= found.is_empty();
+        found
+    }
+}

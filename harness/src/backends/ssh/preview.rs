@@ -1,0 +1,97 @@
+//! What a run would touch on the hosts, and what an administrator installs to allow only that.
+
+use super::connect::{assigned, reach_all};
+use super::running_service;
+use crate::exit::Failure;
+use crate::screen::harmless_sentence;
+use crate::system_file::SystemUnderTest;
+use std::collections::BTreeSet;
+use targets::environments::ssh::{
+    self as hosts, Grants, HostSettings, POLICY_FLAG, Policy, Wanted,
+};
+
+/// The processes, ports and commands of a service on each host. Nothing for nodes that a run
+/// starts.
+pub(super) fn of_service(
+    argument: &str,
+    system: SystemUnderTest,
+) -> Result<Option<String>, Failure> {
+    let Some(running) = running_service(system) else { return Ok(None) };
+    let inventory = assigned(argument, system)?;
+    let mut lines = Vec::new();
+    for host in reach_all(&inventory)? {
+        let survey =
+            host.survey(&running).map_err(|why| Failure::SetUp(harmless_sentence(&why)))?;
+        let ports: Vec<String> = survey.ports.iter().map(u16::to_string).collect();
+        let or = |text: String, otherwise: &str| {
+            if text.is_empty() { otherwise.to_owned() } else { text }
+        };
+        lines.push(format!("{} ({})", host.name, host.address));
+        for (what, text) in [
+            ("processes", survey.processes.join("; ")),
+            ("ports", or(ports.join(", "), "not visible without the grant \"links\"")),
+            ("faults", or(fault_names(host.grants, host.settings()).join(", "), "none is granted")),
+            ("restart", survey.restart),
+            ("logs", or(survey.logs.unwrap_or_default(), "none")),
+        ] {
+            lines.push(format!("  {what:<9}  {}", harmless_sentence(&text)));
+        }
+    }
+    Ok(Some(lines.join("\n")))
+}
+
+fn fault_names(grants: Grants, settings: &HostSettings) -> Vec<String> {
+    let Grants { kill, pause, clock, links } = grants;
+    let all = [
+        (kill, "kill"),
+        (pause, "pause"),
+        (clock, "clock"),
+        (links, "links"),
+        (settings.may_corrupt, "corrupt"),
+    ];
+    all.into_iter().filter(|(is_granted, _)| *is_granted).map(|(_, name)| name.to_owned()).collect()
+}
+
+/// The sudoers lines and the policies for hosts that have an `agent`, each once.
+pub(super) fn installation(wanted: &[Wanted], settings: &[HostSettings]) -> Vec<String> {
+    let of_host = |(host, settings): (&Wanted, &HostSettings)| {
+        [host.port].into_iter().chain(settings.ports.clone())
+    };
+    let ports: BTreeSet<u16> = wanted
+        .iter()
+        .zip(settings)
+        .filter(|(_, it)| it.service.is_some())
+        .flat_map(of_host)
+        .collect();
+    let mut texts: Vec<(Vec<&str>, String)> = Vec::new();
+    for (host, settings) in wanted.iter().zip(settings) {
+        let Some((agent, path)) = &settings.agent else { continue };
+        let mut policy = Policy::default();
+        let service = settings.service.clone();
+        (policy.runs, policy.restart) =
+            service.map_or(("unit:NAME".to_owned(), String::new()), |it| (it.process, it.restart));
+        policy.ports = ports
+            .iter()
+            .chain(&settings.ports)
+            .copied()
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .collect();
+        (policy.faults, policy.logs) = (fault_names(host.grants, settings), settings.logs.clone());
+        let user = hosts::login_of(&host.name, settings).unwrap_or_else(|| "USER".to_owned());
+        let text = format!(
+            "# install -D -o root -m 755 tribunal {agent}\n\n\
+             # /etc/sudoers.d/tribunal\n{user} ALL=(root) NOPASSWD: {agent} {POLICY_FLAG} {path}\n\n\
+             # {path}\n{}",
+            policy.to_toml()
+        );
+        match texts.iter_mut().find(|(_, known)| *known == text) {
+            Some((names, _)) => names.push(&host.name),
+            None => texts.push((vec![&host.name], text)),
+        }
+    }
+    texts
+        .into_iter()
+        .map(|(names, text)| format!("# As root on {}:\n{text}", names.join(", ")))
+        .collect()
+}

@@ -1,0 +1,96 @@
+//! The guard rails of a cluster that others use: how many nodes may be down, what a supervisor
+//! does, and whether a fault of links has met the system's own packets.
+
+use super::Engine;
+use super::nodes::NodeState;
+use super::observe::Observation;
+use crate::fault::{Fault, Victims};
+use serde_json::json;
+use targets::environment::Environment;
+use targets::links::{Endpoint, LinkMatrix, NodeId};
+
+impl<E: Environment> Engine<E> {
+    /// Why the run has to stop: nodes that no fault has stopped are down, beyond the limit.
+    pub fn breach(&self) -> Option<String> {
+        let is_stray = |node: &NodeId| self.state(*node) == NodeState::Dead { by: None };
+        let strays: Vec<String> =
+            self.all_nodes().filter(is_stray).map(|it| it.to_string()).collect();
+        let strays = Some(strays.join(", ")).filter(|it| !it.is_empty())?;
+        match self.roster.max_down {
+            Some(limit) => (self.nodes_down() > limit.into()).then(|| {
+                format!(
+                    "{} nodes are down, {strays} without a fault, and max-down is {limit}",
+                    self.nodes_down()
+                )
+            }),
+            None => self
+                .roster
+                .is_existing_service
+                .then(|| format!("{strays} went down or was lost without a fault")),
+        }
+    }
+
+    fn nodes_down(&self) -> usize {
+        self.nodes.iter().filter(|state| **state != NodeState::Up).count()
+    }
+
+    /// Whether so many more nodes may go down.
+    pub(super) fn has_room_for(&self, nodes: usize) -> bool {
+        nodes == 0
+            || self.roster.max_down.is_none_or(|limit| self.nodes_down() + nodes <= limit.into())
+    }
+
+    /// How many running nodes a fault would stop. If its own are down, it takes another.
+    pub(super) fn would_stop(&self, fault: &Fault) -> usize {
+        match fault {
+            Fault::Kill { on: Victims::Nodes(nodes) }
+            | Fault::Pause { on: Victims::Nodes(nodes) }
+            | Fault::Power { on: Victims::Nodes(nodes), .. }
+            | Fault::Wipe { on: nodes } => {
+                nodes.iter().filter(|it| self.state(**it) == NodeState::Up).count().max(1)
+            }
+            _ => 0,
+        }
+    }
+
+    /// Something else has started a node. The fault that held it down is over, unless it has
+    /// others.
+    pub(super) fn restarted_by_supervisor(&mut self, node: NodeId) {
+        let NodeState::Dead { by } = self.state(node) else { return };
+        self.set_state(node, NodeState::Starting { by });
+        if let Some(id) = by.filter(|id| !self.has_dead(*id)) {
+            self.end_fault(id);
+        }
+    }
+
+    /// Probes prove nothing about a system that uses another network or other ports, so a fault of
+    /// links counts only once packets of the system have met it.
+    pub(super) fn require_service_packets(&self, layer: &LinkMatrix, seen: &mut Observation) {
+        let is_between_nodes = |from, to| from != Endpoint::Clients && to != Endpoint::Clients;
+        let counts = layer.touched().map(|(from, to, _)| {
+            (is_between_nodes(from, to), self.environment.service_packets(from, to))
+        });
+        let counts: Vec<(bool, u64)> =
+            counts.filter_map(|(is_inner, count)| Some((is_inner, count?))).collect();
+        if !self.roster.is_users_system || counts.is_empty() || !seen.confirmed {
+            return;
+        }
+        let packets: u64 = counts.iter().map(|(_, count)| count).sum();
+        let between_nodes: u64 =
+            counts.iter().filter(|(is_inner, _)| *is_inner).map(|(_, count)| count).sum();
+        seen.confirmed = packets > 0;
+        seen.text = match packets {
+            0 => format!(
+                "no packet of the system used these links (is `address` that of its network?); {}",
+                seen.text
+            ),
+            _ => format!("{}; {packets} packets of the system met it", seen.text),
+        };
+        if let Some(evidence) = seen.seen.as_object_mut() {
+            evidence.insert(
+                "system_packets".to_owned(),
+                json!({ "all": packets, "between_nodes": between_nodes }),
+            );
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! A look at a service that changes nothing, and the recovery of one that an earlier run has left.
+
+use super::discovery::{self, describe, state_of};
+use super::keeper::Pending;
+use super::running::accepts;
+use super::selector::Selector;
+use super::words::{Answer, Order, Service};
+use crate::environments::ssh::{Host, Running};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
+
+/// So many processes and connections are listed.
+const PROCESSES_MAX: usize = 8;
+const CONNECTIONS_MAX: usize = 20_000;
+
+/// A service as its host sees it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Survey {
+    /// Its processes, for people.
+    pub processes: Vec<String>,
+    /// Whether one of them is stopped.
+    pub is_paused: bool,
+    /// Whether it accepts connections on the port of its node.
+    pub accepts: bool,
+    /// The ports that link faults would touch.
+    pub ports: Vec<u16>,
+    /// The connections to those ports and to that of its node, as the local port and the other end.
+    pub connections: Vec<(u16, SocketAddr)>,
+    /// The addresses of its host that those connections use.
+    pub addresses: BTreeSet<IpAddr>,
+    /// The command that would start it after a kill.
+    pub restart: String,
+    /// Where its log would come from.
+    pub logs: Option<String>,
+}
+
+impl Host {
+    /// Looks at the service. `running` applies unless the host's settings name another.
+    ///
+    /// # Errors
+    /// It does not run, is ambiguous, or is outside the host's policy.
+    pub fn survey(&self, running: &Running) -> Result<Survey, String> {
+        match self.line.ask(Order::Survey(Box::new(self.service(running))))? {
+            Answer::Survey(survey) => {
+                let _ = self.ports.set(survey.ports.clone());
+                Ok(survey)
+            }
+            _ => Err(format!("{}: its agent gave another answer", self.name)),
+        }
+    }
+
+    /// Undoes what an earlier run has done to the service and could not undo.
+    ///
+    /// # Errors
+    /// The command that failed again.
+    pub fn recover(&self, running: &Running) -> Result<(), String> {
+        self.line.ask(Order::Recover(Box::new(self.service(running)))).map(drop)
+    }
+}
+
+/// `ports_of` gives the ports on which processes listen.
+pub(super) fn survey(
+    service: &Service,
+    ports_of: impl FnOnce(&[i32]) -> Result<Vec<u16>, String>,
+) -> Result<Survey, String> {
+    let selector = Selector::parse(&service.running.process)?;
+    let pids = selector.processes().map_err(|error| error.to_string())?;
+    let ports = if service.ports.is_empty() { ports_of(&pids)? } else { service.ports.clone() };
+    // A container has a table of its own.
+    let mut sockets = discovery::sockets("self");
+    sockets
+        .extend(pids.first().map(|pid| discovery::sockets(&pid.to_string())).unwrap_or_default());
+    let is_container = matches!(selector, Selector::Container(_));
+    sockets.retain(|it| {
+        let port = it.local.port();
+        !it.listens && (is_container || port == service.address.port() || ports.contains(&port))
+    });
+    let mut processes: Vec<String> =
+        pids.iter().take(PROCESSES_MAX).map(|pid| describe(*pid)).collect();
+    processes.extend(
+        (pids.len() > PROCESSES_MAX).then(|| format!("{} more", pids.len() - PROCESSES_MAX)),
+    );
+    Ok(Survey {
+        processes,
+        is_paused: pids.iter().any(|pid| state_of(*pid) == Some('T')),
+        accepts: accepts(service.address),
+        connections: sockets
+            .iter()
+            .take(CONNECTIONS_MAX)
+            .map(|it| (it.local.port(), it.remote))
+            .collect(),
+        addresses: sockets.iter().map(|it| it.local.ip()).filter(|ip| !ip.is_loopback()).collect(),
+        ports,
+        restart: selector.restart(&service.running.restart).unwrap_or_default(),
+        logs: super::logs::source(service, &pids),
+    })
+}
+
+/// Undoes what the record holds for this service.
+pub(super) fn recover(service: &Service, record: &Path) -> Result<(), String> {
+    let read =
+        std::fs::read(record).ok().and_then(|text| serde_json::from_slice::<Pending>(&text).ok());
+    let Some(mut pending) = read.filter(|it| it.service == service.running.process) else {
+        return Ok(());
+    };
+    // The ids may be other processes' by now.
+    pending.stopping.clear();
+    let undone = pending.undo(&service.running);
+    pending.record(record);
+    undone
+}
