@@ -58,6 +58,44 @@ fn a_named_volume_loses_what_was_not_synced_when_the_power_fails() {
 }
 
 #[test]
+fn a_partition_cuts_every_network_that_the_services_share() {
+    if !(require_docker() && require_compose() && require_python()) {
+        return;
+    }
+    let (image, directory) = (Image::make("networks"), tempfile::tempdir().unwrap());
+    describe(directory.path(), &image, SERVER);
+    let Image { name, python } = &image;
+    let service = |id: &str| {
+        let networks =
+            format!("{{ one: {{ aliases: [{id}-one] }}, two: {{ aliases: [{id}-two] }} }}");
+        let command = format!("{python} /app/kv.py correct 1 0.0.0.0:8080 /data a:8080");
+        format!(
+            "  {id}: {{ image: {name}, volumes: ['.:/app:ro'], command: '{command}', networks: {networks} }}\n"
+        )
+    };
+    let compose = format!(
+        "services:\n{}{}networks: {{ one: {{}}, two: {{}} }}\n",
+        service("a"),
+        service("b")
+    );
+    fs::write(directory.path().join("compose.yml"), compose).unwrap();
+    let probe = "import socket\nprint([s.connect_ex((h, 8080)) == 0 for h in ('b-one', 'b-two') \
+                 for s in [socket.socket()] if not s.settimeout(2)])";
+    fs::write(directory.path().join("probe.py"), probe).unwrap();
+    let system = format!(
+        "[system]\nname = 'mykv'\ncompose = 'compose.yml'\n[roles.a]\n[roles.b]\nready = 8080\nclients = false\n\
+         [faults.probe]\nrun = '{python} /app/probe.py'\non = 'a'\n[client]{HTTP}"
+    );
+    fs::write(directory.path().join("tribunal.toml"), system).unwrap();
+    let steps = "probe; isolate a; probe; heal";
+    let (_, text) =
+        tribunal(directory.path(), &["run", "--scenario", steps, "--time", "15s", "--rate", "10"]);
+    let log = fs::read_to_string(directory.path().join("store/latest/commands.log")).expect(&text);
+    let reached: Vec<&str> = log.lines().filter(|line| line.starts_with('[')).collect();
+    assert_eq!(reached, ["[True, True]", "[False, False]"], "{log}\n{text}");
+}
+
+#[test]
 fn ctrl_c_removes_a_started_project_and_heal_does_after_kill_9() {
     if !(require_docker() && require_compose() && require_python()) {
         return;

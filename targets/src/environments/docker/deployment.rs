@@ -145,7 +145,11 @@ impl Deployment for &'static Services {
             desk,
             // Known when the nodes are started.
             addresses: vec![(Ipv4Addr::UNSPECIFIED, NODE_PORT).into(); usize::from(nodes)],
-            network: Box::new(BridgedNetwork { switched, bridge }),
+            network: Box::new(BridgedNetwork {
+                switched,
+                bridge,
+                others: super::bridge::OtherNetworks::default(),
+            }),
             namespaces: Vec::new(),
             children: None,
             capabilities: self.capabilities(),
@@ -180,11 +184,16 @@ fn volumes(services: &Services) -> Result<Option<Vec<Vec<Volume>>>, EngineError>
 struct BridgedNetwork {
     switched: SwitchedNetwork,
     bridge: Bridge,
+    others: super::bridge::OtherNetworks,
 }
 
 impl Network for BridgedNetwork {
     fn set(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
-        self.switched.set(matrix)
+        self.switched.set(matrix)?;
+        self.others.set_links(matrix).map_err(|error| EnvironmentError::Failed {
+            what: "cutting links in other networks".into(),
+            reason: error.to_string(),
+        })
     }
 
     fn probe(&mut self, count: u32, wait: Duration) -> Result<Vec<LinkSeen>, EnvironmentError> {
@@ -212,6 +221,8 @@ impl Network for BridgedNetwork {
         let address = SocketAddr::new(socket.address.ip(), port);
         self.switched.prober.set(usize::from(node.0), Some(socket));
         self.switched.switch.learn(self.bridge.directory()).map_err(|error| error.to_string())?;
+        let others = self.bridge.other_addresses(node).map_err(|error| error.to_string())?;
+        self.others.set_addresses(node, others).map_err(|error| error.to_string())?;
         Ok(Some(address))
     }
 
@@ -219,6 +230,7 @@ impl Network for BridgedNetwork {
         self.bridge.lose(node);
         self.switched.prober.set(usize::from(node.0), None);
         // A switch that does not obey says so when links are set.
+        let _ = self.others.set_addresses(node, std::collections::BTreeMap::new());
         let _ = self.switched.switch.learn(self.bridge.directory());
     }
 

@@ -35,7 +35,12 @@ impl Table {
     /// A table of this process in the network namespace of the calling thread, which exists with
     /// the first [`Change`] that makes it.
     pub(crate) fn new(family: u8) -> Result<Self, NetlinkError> {
-        let name = format!("tribunal-{}", std::process::id());
+        Self::with_suffix(family, "")
+    }
+
+    /// The same for a further table of one family.
+    pub(crate) fn with_suffix(family: u8, suffix: &str) -> Result<Self, NetlinkError> {
+        let name = format!("tribunal-{}{suffix}", std::process::id());
         Ok(Self { socket: NetlinkSocket::filters()?, name, family })
     }
 

@@ -10,8 +10,11 @@
 //! have the old one. So a node that is away has no address, its links wait, and the other nodes do
 //! not hear strangers until it is back: see [`taps`].
 
+mod other_networks;
 mod table;
 mod taps;
+
+pub(crate) use other_networks::OtherNetworks;
 
 use crate::environments::cluster::{ClusterError, NODE_PORT};
 use crate::environments::docker::compose::Services;
@@ -22,6 +25,7 @@ use crate::environments::linux::switch::Directory;
 use crate::links::NodeId;
 use crate::threads;
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
@@ -123,6 +127,20 @@ impl Bridge {
         threads::spawn("readiness", move || within(file, waits));
         let probe = probe.map_err(|error| format!("its network namespace: {error}"))?;
         Ok((probe, port))
+    }
+
+    /// The addresses of a node in its other networks, by their ids.
+    pub(crate) fn other_addresses(
+        &self,
+        node: NodeId,
+    ) -> Result<BTreeMap<String, Ipv4Addr>, EngineError> {
+        let known = self.engine.inspect(&self.services.nodes[usize::from(node.0)])?;
+        let networks = known["NetworkSettings"]["Networks"].as_object().into_iter().flatten();
+        let address = |(_, network): (&String, &Value)| {
+            let id = network["NetworkID"].as_str().filter(|id| *id != self.services.network)?;
+            Some((id.to_owned(), network["IPAddress"].as_str()?.parse().ok()?))
+        };
+        Ok(networks.filter_map(address).collect())
     }
 
     /// A node is away: its address is nobody's, or soon somebody else's.

@@ -50,7 +50,16 @@ impl Table {
     /// Makes it in the network namespace of the calling thread, for a subnet from its first to its
     /// last address. It drops nothing yet.
     pub(super) fn create(subnet: (Ipv4Addr, Ipv4Addr)) -> Result<Self, NetlinkError> {
-        let table = filter::Table::new(FAMILY)?;
+        Self::fill_in(filter::Table::new(FAMILY)?, subnet)
+    }
+
+    /// A second table, for links of other bridges. It guards no subnet.
+    pub(super) fn create_for_other_bridges() -> Result<Self, NetlinkError> {
+        let nowhere = (Ipv4Addr::UNSPECIFIED, Ipv4Addr::UNSPECIFIED);
+        Self::fill_in(filter::Table::with_suffix(FAMILY, "-others")?, nowhere)
+    }
+
+    fn fill_in(table: filter::Table, subnet: (Ipv4Addr, Ipv4Addr)) -> Result<Self, NetlinkError> {
         let mut change = table.change();
         change.table();
         let pair = IPV4_ADDRESS << TYPE_BITS | IPV4_ADDRESS;
