@@ -70,7 +70,7 @@ impl Types {
             ("image", text, "The image of the nodes; with compose, that of client programs"),
             ("compose", text, "A Compose file, in place of start"),
             ("services", texts, "Its services that serve clients"),
-            ("runs", text, "The process name of a service that runs on SSH hosts"),
+            ("runs", text, "A service that runs on SSH hosts, such as unit:etcd"),
             ("restart", text, "The command that starts that service again"),
             ("speaks", &json!({ "enum": ["maelstrom"] }), "The protocol of the nodes"),
             ("ready", ready, "A port, or a request such as GET /health"),
@@ -99,6 +99,8 @@ impl Types {
             ("ready", ready, "A port, or a request such as GET :8008/health"),
             ("clients", switch, "Whether it speaks the clients' protocol"),
             ("faults", switch, "Whether faults may choose its nodes"),
+            ("runs", text, "Its service, if that runs on SSH hosts"),
+            ("restart", text, "The command that starts that service again"),
             ("upgrade", &upgrade, "What the step upgrade replaces"),
         ])
     }

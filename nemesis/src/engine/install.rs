@@ -86,6 +86,7 @@ impl<E: Environment> Engine<E> {
             changes: Changes::default(),
             script: None,
             misses_leader: false,
+            was_moved: false,
             reported: false,
             retry_ms: 0,
             unseen: None,
@@ -125,6 +126,7 @@ impl<E: Environment> Engine<E> {
                 self.active[index].planned.stop_ms = self.now_ms + length_ms;
             } else if aim.crowded {
                 let stop_ms = self.now_ms + HOLD_MS_MIN;
+                self.active[index].was_moved = true;
                 self.active[index].planned.stop_ms = planned.stop_ms.max(stop_ms);
             }
             self.install(id, &fault, &words);
@@ -178,6 +180,7 @@ impl<E: Environment> Engine<E> {
                 // Real nodes can take so long to start that the fault before still has the clocks.
                 let has_clocks = |other: &Active| {
                     matches!(other.stage, Stage::Holding)
+                        && other.was_moved
                         && matches!(
                             other.planned.does,
                             Fault::Clocks { .. } | Fault::WallClocks { .. }

@@ -229,6 +229,8 @@ struct Active {
     script: Option<Script>,
     /// Whether it takes a random node because no leader is known.
     misses_leader: bool,
+    /// Whether it began late because other faults left no room.
+    was_moved: bool,
     /// Whether it has been reported as installed or indeterminate.
     reported: bool,
     /// When a start that failed is tried again.

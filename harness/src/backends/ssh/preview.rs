@@ -81,7 +81,8 @@ pub(super) fn installation(wanted: &[Wanted], settings: &[HostSettings]) -> Vec<
         let user = hosts::login_of(&host.name, settings).unwrap_or_else(|| "USER".to_owned());
         let text = format!(
             "# install -D -o root -m 755 tribunal {agent}\n\n\
-             # /etc/sudoers.d/tribunal\n{user} ALL=(root) NOPASSWD: {agent} {POLICY_FLAG} {path}\n\n\
+             # /etc/sudoers.d/tribunal\n\
+             {user} ALL=(root) NOPASSWD: {agent} {POLICY_FLAG} {path}\n\n\
              # {path}\n{}",
             policy.to_toml()
         );

@@ -68,26 +68,26 @@ fn a_partition_cuts_every_network_that_the_services_share() {
     let service = |id: &str| {
         let networks =
             format!("{{ one: {{ aliases: [{id}-one] }}, two: {{ aliases: [{id}-two] }} }}");
-        let command = format!("{python} /app/kv.py correct 1 0.0.0.0:8080 /data a:8080");
+        let command = format!("{python} /app/kv.py correct 1 0.0.0.0:8080 /data left:8080");
         format!(
             "  {id}: {{ image: {name}, volumes: ['.:/app:ro'], command: '{command}', networks: {networks} }}\n"
         )
     };
     let compose = format!(
         "services:\n{}{}networks: {{ one: {{}}, two: {{}} }}\n",
-        service("a"),
-        service("b")
+        service("left"),
+        service("right")
     );
     fs::write(directory.path().join("compose.yml"), compose).unwrap();
-    let probe = "import socket\nprint([s.connect_ex((h, 8080)) == 0 for h in ('b-one', 'b-two') \
+    let probe = "import socket\nprint([s.connect_ex((h, 8080)) == 0 for h in ('right-one', 'right-two') \
                  for s in [socket.socket()] if not s.settimeout(2)])";
     fs::write(directory.path().join("probe.py"), probe).unwrap();
     let system = format!(
-        "[system]\nname = 'mykv'\ncompose = 'compose.yml'\n[roles.a]\n[roles.b]\nready = 8080\nclients = false\n\
-         [faults.probe]\nrun = '{python} /app/probe.py'\non = 'a'\n[client]{HTTP}"
+        "[system]\nname = 'mykv'\ncompose = 'compose.yml'\n[roles.left]\n[roles.right]\nready = 8080\nclients = false\n\
+         [faults.probe]\nrun = '{python} /app/probe.py'\non = 'left'\n[client]{HTTP}"
     );
     fs::write(directory.path().join("tribunal.toml"), system).unwrap();
-    let steps = "probe; isolate a; probe; heal";
+    let steps = "probe; isolate left; probe; heal";
     let (_, text) =
         tribunal(directory.path(), &["run", "--scenario", steps, "--time", "15s", "--rate", "10"]);
     let log = fs::read_to_string(directory.path().join("store/latest/commands.log")).expect(&text);

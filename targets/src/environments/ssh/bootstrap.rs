@@ -5,6 +5,7 @@ use super::client::Known;
 use super::command_transport::CommandTransport;
 use super::pump::Tunnel;
 use super::session::{LoginError, SessionTransport};
+use super::transport::Transport;
 use super::{Host, HostSettings, POLICY_FLAG, Wanted};
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -12,7 +13,6 @@ use sha2::{Digest, Sha256};
 use std::fmt::Write as _;
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, TcpListener};
-use std::os::unix::net::UnixStream;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU8, Ordering};
 
@@ -39,15 +39,6 @@ struct Program {
     hash: String,
     bytes: Vec<u8>,
     packed: OnceLock<Vec<u8>>,
-}
-
-/// A way to run `sh` on a host.
-pub(super) trait Transport {
-    /// Runs a script with this input, and gives its standard output and standard error.
-    fn run(&self, script: &str, input: &[u8]) -> io::Result<(String, String)>;
-
-    /// Runs a script whose input and output are the socket that it gives.
-    fn start(self: Box<Self>, script: &str, tunnel: Option<Tunnel>) -> io::Result<UnixStream>;
 }
 
 pub(super) fn reach(wanted: &Wanted, settings: &HostSettings) -> Result<Host, String> {

@@ -1,8 +1,8 @@
 //! A host behind a command's standard input and output: the system's `ssh`, or one of the user's,
 //! such as `docker exec -i HOST`.
 
-use super::bootstrap::Transport;
 use super::pump::Tunnel;
+use super::transport::Transport;
 use crate::threads;
 use std::io::{self, Read, Write};
 use std::os::fd::OwnedFd;

@@ -21,6 +21,7 @@ mod pump;
 #[cfg(feature = "ssh")]
 mod session;
 mod settings;
+mod transport;
 
 pub use deployment::supported;
 pub use nodes::agent::serve as serve_host;
@@ -29,7 +30,7 @@ pub use nodes::keeper::serve as keep_service;
 pub use nodes::links::serve as serve_packets;
 pub use nodes::policy::Policy;
 pub use nodes::selector::check as check_service;
-pub use nodes::survey::Survey;
+pub use nodes::words::Survey;
 pub use settings::{DEFAULT_POLICY, HostSettings, POLICY_FLAG};
 
 use serde::{Deserialize, Serialize};

@@ -1,9 +1,9 @@
 //! The default transport: a session of libssh2, whose host key is checked, and in which the user
 //! logs in with a key.
 
-use super::bootstrap::Transport;
 use super::client::Known;
 use super::pump::{Pump, Tunnel};
+use super::transport::Transport;
 use base64::Engine as _;
 use ssh2::{CheckResult, ExtendedData, KnownHostFileKind, MethodType, Session};
 use std::io::{self, Read, Write};

@@ -32,7 +32,7 @@ pub(crate) mod remote;
 mod running;
 pub(crate) mod selector;
 pub(crate) mod survey;
-mod words;
+pub(super) mod words;
 
 pub(crate) use line::Line;
 pub(crate) use network::Network;

@@ -4,38 +4,13 @@ use super::discovery::{self, describe, state_of};
 use super::keeper::Pending;
 use super::running::accepts;
 use super::selector::Selector;
-use super::words::{Answer, Order, Service};
+use super::words::{Answer, Order, Service, Survey};
 use crate::environments::ssh::{Host, Running};
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
-use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 /// So many processes and connections are listed.
 const PROCESSES_MAX: usize = 8;
 const CONNECTIONS_MAX: usize = 20_000;
-
-/// A service as its host sees it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Survey {
-    /// Its processes, for people.
-    pub processes: Vec<String>,
-    /// Whether one of them is stopped.
-    pub is_paused: bool,
-    /// Whether it accepts connections on the port of its node.
-    pub accepts: bool,
-    /// The ports that link faults would touch.
-    pub ports: Vec<u16>,
-    /// The connections to those ports and to that of its node, as the local port and the other end.
-    pub connections: Vec<(u16, SocketAddr)>,
-    /// The addresses of its host that those connections use.
-    pub addresses: BTreeSet<IpAddr>,
-    /// The command that would start it after a kill.
-    pub restart: String,
-    /// Where its log would come from.
-    pub logs: Option<String>,
-}
 
 impl Host {
     /// Looks at the service. `running` applies unless the host's settings name another.

@@ -1,13 +1,13 @@
 //! What a controller and a host say to each other: a line of JSON each.
 
-use super::survey::Survey;
 use crate::environment::{Clock, LinkCounters, NodeEvent, ProcessSeen};
 use crate::environments::ssh::{Grants, Host, Hosts, Running};
 use crate::links::{Link, NodeId};
 use crate::seed::Seed;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::io::{self, Write};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 /// Signs of life of each side in the time of a lease.
@@ -222,6 +222,28 @@ pub(super) enum Answer {
     Heard(Vec<Arrival>),
     Log(String),
     Now(u64),
+}
+
+/// A service as its host sees it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Survey {
+    /// Its processes, for people.
+    pub processes: Vec<String>,
+    /// Whether one of them is stopped.
+    pub is_paused: bool,
+    /// Whether it accepts connections on the port of its node.
+    pub accepts: bool,
+    /// The ports that link faults would touch.
+    pub ports: Vec<u16>,
+    /// The connections to those ports and to that of its node, as the local port and the other end.
+    pub connections: Vec<(u16, SocketAddr)>,
+    /// The addresses of its host that those connections use.
+    pub addresses: BTreeSet<IpAddr>,
+    /// The command that would start it after a kill.
+    pub restart: String,
+    /// Where its log would come from.
+    pub logs: Option<String>,
 }
 
 /// What one link has handled.
