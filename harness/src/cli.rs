@@ -207,7 +207,7 @@ pub struct SuiteArgs {
 /// `tribunal merge`.
 #[derive(Clone, Debug, Args)]
 pub struct MergeArgs {
-    /// The folders that `tribunal suite --shard` has written
+    /// The directories that `tribunal suite --shard` or `tribunal hunt --shard` has written
     #[arg(required = true, value_name = "DIR")]
     pub folders: Vec<PathBuf>,
     /// The folder for all of them together
@@ -417,10 +417,10 @@ pub struct ReplayArgs {
 /// `tribunal shrink`.
 #[derive(Debug, Args)]
 pub struct ShrinkArgs {
-    /// A stored run of the simulated world that broke its claim: a name, a path, or "latest"
+    /// A stored run that is invalid: a name, a path, or "latest"
     #[arg(default_value = "latest")]
     pub run: String,
-    /// How long to look for something smaller
+    /// How long to look for something smaller; 10m by default for a run on real nodes
     #[arg(long, default_value = "60s", value_parser = duration, value_name = "DURATION")]
     pub budget: Duration,
     /// Look at so many runs, however long that takes: the result is the same on every machine

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// `tribunal hunt`.
 #[derive(Clone, Debug, Args)]
 pub struct HuntArgs {
-    /// The system on trial (tribunal list targets)
+    /// The system under test (tribunal list targets), or the file that describes yours
     pub target: String,
     /// Plant this mistake in the target (tribunal show TARGET)
     #[arg(long)]
@@ -20,16 +20,16 @@ pub struct HuntArgs {
     /// Stop after so many cases
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: Option<u64>,
-    /// Stop after so much time on the wall [default: 60s, if --seeds is not given]
+    /// Stop after so much time on the wall [default without --seeds: 60s; on real nodes 10m]
     #[arg(long, value_parser = duration, value_name = "DURATION")]
     pub time: Option<Duration>,
-    /// Cases tried at once; one a core if not given
+    /// Cases tried at once [default: one a core; on real nodes as many as the load allows]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub threads: Option<u16>,
     /// Only this part of the cases, such as 3/8: the third of eight machines
     #[arg(long, default_value = "1/1", value_name = "PART/PARTS")]
     pub shard: Shard,
-    /// Go on after the first finding
+    /// Go on after the first finding, as a hunt on real nodes does by default
     #[arg(long)]
     pub keep_going: bool,
     /// Go on with the latest hunt of this target, bug and shard
@@ -77,7 +77,7 @@ pub struct PinArgs {
     /// Set an option of the target; may be repeated (tribunal show TARGET)
     #[arg(long = "set", value_name = "NAME=VALUE")]
     pub options: Vec<String>,
-    /// How long clients and faults go on in each case, in simulated time
+    /// How long clients and faults go on in each case
     #[arg(long, value_parser = duration, value_name = "DURATION")]
     pub run_time: Option<Duration>,
 }

@@ -76,6 +76,9 @@ pub(crate) fn start_with(
     if needs(Need::Disk) && capabilities.disk.is_ok() {
         environment.add_disks().map_err(|error| Failure::SetUp(error.to_string()))?;
     }
+    if request.watches_events() {
+        environment.watch_events(&run.file("nodes"));
+    }
     environment.ask_for_members(request.target.system);
     if let Some(beside) = request.target.system.beside(environment.address_book()) {
         let network = environment.clients_network();

@@ -4,7 +4,7 @@
 use crate::backends::{BACKENDS, Selection, SelectionError};
 use crate::cli::{Cli, Command, On, StoreArgs};
 use crate::colour::Color;
-use crate::{checks, scenario_option};
+use crate::{checks, extra_options, scenario_option};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
@@ -21,6 +21,8 @@ pub(crate) const DENY_WARNINGS: &str = "deny-warnings";
 pub(crate) const DRY_RUN: &str = "dry-run";
 
 const CHECK: &str = "check";
+const RUN_FLAGS: &str = "run-flags";
+const STOP_ON: &str = "stop-on";
 
 /// A command that the released [`Command`] has no variant for.
 #[derive(Debug)]
@@ -57,6 +59,15 @@ pub(crate) struct Invocation {
     pub(crate) given: Given,
     pub(crate) deny_warnings: bool,
     pub(crate) is_dry_run: bool,
+    pub(crate) hunt: HuntFlags,
+}
+
+/// The flags of `hunt` that only real nodes have.
+#[derive(Debug, Default)]
+pub(crate) struct HuntFlags {
+    pub(crate) stops_on_violation: bool,
+    /// What follows `--`.
+    pub(crate) run_flags: Vec<String>,
 }
 
 /// The flags that a command line sets itself, which override those of a description.
@@ -83,6 +94,14 @@ impl Invocation {
             if let Some(scenario) = flags.get_one::<String>(scenario_option::FLAG) {
                 scenario_option::set(args, scenario);
             }
+            let records_events = flags.get_flag(extra_options::EVENTS_FLAG);
+            args.options.extend(records_events.then(|| extra_options::EVENTS.to_owned()));
+        }
+        let mut hunt = HuntFlags::default();
+        if let Command::Hunt(_) = &command {
+            hunt.stops_on_violation = flags.contains_id(STOP_ON);
+            hunt.run_flags
+                .extend(flags.get_many::<String>(RUN_FLAGS).into_iter().flatten().cloned());
         }
         let is_given = |id: &&str| flags.value_source(id) == Some(ValueSource::CommandLine);
         let ids = flags.ids().map(clap::Id::as_str).filter(is_given);
@@ -97,6 +116,7 @@ impl Invocation {
             given,
             deny_warnings,
             is_dry_run,
+            hunt,
         })
     }
 }
@@ -111,6 +131,7 @@ pub fn parser() -> clap::Command {
                 .arg(check_flag())
                 .args(scenario_flags())
                 .arg(Arg::new(RESOLVED).long(RESOLVED).action(ArgAction::SetTrue).hide(true)),
+            "hunt" => with_all_backends(with_hunt_flags(command)),
             "schema" => command.mut_arg("of", |of| of.value_parser(schema_parser())),
             _ => with_all_backends(command),
         })
@@ -133,7 +154,25 @@ fn scenario_command() -> clap::Command {
         .long_about(None)
 }
 
-fn scenario_flags() -> [Arg; 2] {
+fn with_hunt_flags(command: clap::Command) -> clap::Command {
+    let on = "Where the nodes run [default: sim for a bundled system, else as for `run`]";
+    let stop_on = "On real nodes: stop at the first violation, without minimizing it";
+    let run_flags = "On real nodes: further flags of `run` for every case";
+    let command = command
+        .mut_arg("target", |target| target.required(false).default_value("tribunal.toml"))
+        .next_help_heading(None);
+    command.args([
+        Arg::new("on").long("on").value_name("ON").help(on),
+        Arg::new(STOP_ON)
+            .long(STOP_ON)
+            .value_name("WHAT")
+            .value_parser(["violation"])
+            .help(stop_on),
+        Arg::new(RUN_FLAGS).value_name("RUN FLAGS").num_args(1..).last(true).help(run_flags),
+    ])
+}
+
+fn scenario_flags() -> [Arg; 3] {
     let steps = "Inject these faults in place of random ones: steps such as \"isolate the leader; wait \
                  for a new leader; heal\", or a file of them";
     let scenario =
@@ -141,6 +180,10 @@ fn scenario_flags() -> [Arg; 2] {
     let dry_run = Arg::new(DRY_RUN).long(DRY_RUN).action(ArgAction::SetTrue);
     [
         scenario.overrides_with(scenario_option::FLAG).help(steps),
+        Arg::new(extra_options::EVENTS_FLAG)
+            .long(extra_options::EVENTS_FLAG)
+            .action(ArgAction::SetTrue)
+            .help("Record in events.json the events that a scenario can wait for"),
         dry_run.help("Print the nodes and the planned faults, and start nothing"),
     ]
 }

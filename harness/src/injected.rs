@@ -3,6 +3,7 @@
 
 use checkers::history::History;
 use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
+use nemesis::engine::FiredTrigger;
 use nemesis::fault::{Fault, Victims};
 use nemesis::plan::PlannedFault;
 use nemesis::scenario::describe;
@@ -33,8 +34,70 @@ struct Injected {
     end_ms: Option<u64>,
 }
 
+/// A fault of a run, as the step that injects it again. Times count from the start of the main
+/// phase.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct TimedStep {
+    /// The name of its fault.
+    pub(crate) fault: String,
+    pub(crate) start_ms: u64,
+    /// When it was seen to be healed.
+    pub(crate) healed_ms: u64,
+    /// Nothing if the step takes no length.
+    pub(crate) length_ms: Option<u64>,
+    /// Its text before and after the length; unused if it has a trigger.
+    pub(crate) words: (String, String),
+    pub(crate) trigger: Option<FiredTrigger>,
+    /// Whether it stopped most nodes at once.
+    pub(crate) hits_most: bool,
+}
+
+/// A step waits for its event at least so long.
+const EVENT_WITHIN_MS_MIN: u64 = 10_000;
+
+/// A duration as steps write it.
+pub(crate) fn seconds(ms: u64) -> String {
+    format!("{}s", ms as f64 / 1e3)
+}
+
+impl TimedStep {
+    /// When it began to wait for its event, or else to act.
+    pub(crate) fn armed_ms(&self) -> u64 {
+        self.start_ms.saturating_sub(self.trigger.as_ref().map_or(0, |it| it.waited_ms))
+    }
+
+    /// How long it waits for its event at most.
+    pub(crate) fn within_ms(&self) -> u64 {
+        let within_ms = (2 * self.start_ms).max(EVENT_WITHIN_MS_MIN).next_multiple_of(1000);
+        self.trigger.as_ref().map_or(0, |_| within_ms)
+    }
+
+    pub(crate) fn text(&self) -> String {
+        let length = self.length_ms.map(|ms| format!(" for {}", seconds(ms))).unwrap_or_default();
+        let Some(FiredTrigger { when, hold_ms, action, .. }) = &self.trigger else {
+            return format!("{}{length}{}", self.words.0, self.words.1);
+        };
+        let reaction = match (action.as_str(), *hold_ms) {
+            ("hold", ms) => format!("hold {}", seconds(ms)),
+            (_, 0) => format!("{action}{length}"),
+            (_, ms) => format!("hold {ms}ms then {action}{length}"),
+        };
+        format!("{when} within {}: {reaction}", seconds(self.within_ms()))
+    }
+}
+
 /// The steps that inject the faults of a run again, at the same times. `names` are its nodes.
 pub(crate) fn as_steps(history: &History, plan: &[PlannedFault], names: &[String]) -> Vec<String> {
+    let line = |step: &TimedStep| format!("at {}; {}", seconds(step.armed_ms()), step.text());
+    timed_steps(history, plan, names).iter().map(line).collect()
+}
+
+/// The faults that a run has injected, in order.
+pub(crate) fn timed_steps(
+    history: &History,
+    plan: &[PlannedFault],
+    names: &[String],
+) -> Vec<TimedStep> {
     let (mut faults, mut main_ns) = (BTreeMap::<u32, Injected>::new(), 0);
     for event in history.events() {
         let time_ms = event.time_ns.saturating_sub(main_ns) / 1_000_000;
@@ -60,24 +123,30 @@ pub(crate) fn as_steps(history: &History, plan: &[PlannedFault], names: &[String
     }
     let mut faults: Vec<Injected> = faults.into_values().filter(|it| it.effect.is_some()).collect();
     faults.sort_by_key(|fault| fault.start_ms);
-    let line = |fault: &Injected| {
-        Some(format!("at {}s; {}", fault.start_ms as f64 / 1e3, step(fault, plan, names)?))
-    };
-    faults.iter().filter_map(line).collect()
+    faults.iter().filter_map(|fault| step(fault, plan, names)).collect()
 }
 
-fn step(fault: &Injected, plan: &[PlannedFault], names: &[String]) -> Option<String> {
+fn step(fault: &Injected, plan: &[PlannedFault], names: &[String]) -> Option<TimedStep> {
     let FaultNote { id, fault: name, seen, .. } = &fault.asked;
     let planned = plan.iter().find(|planned| planned.id == *id);
     let lasted_ms = fault.end_ms.map(|end_ms| end_ms.saturating_sub(fault.start_ms));
-    let length_ms = planned.map(|it| it.stop_ms - it.start_ms).or(lasted_ms).unwrap_or(1000).max(1);
-    if let Some(step) = seen["step"].as_str() {
-        let is_rolling = ["restart", "upgrade"].contains(&name.as_str());
-        return Some(if is_rolling {
-            step.to_owned()
-        } else {
-            format!("{step} for {}s", length_ms as f64 / 1e3)
-        });
+    let length_ms = planned.map(|it| it.stop_ms - it.start_ms).or(seen["length_ms"].as_u64());
+    let length_ms = length_ms.or(lasted_ms).unwrap_or(1000).max(1);
+    let mut step = TimedStep {
+        fault: name.clone(),
+        start_ms: fault.start_ms,
+        healed_ms: fault.end_ms.unwrap_or(fault.start_ms + length_ms),
+        length_ms: (!["restart", "upgrade", "hold"].contains(&name.as_str())).then_some(length_ms),
+        trigger: FiredTrigger::deserialize(&seen["trigger"]).ok(),
+        ..TimedStep::default()
+    };
+    if let Some(trigger) = &step.trigger {
+        step.hits_most = trigger.victim == "all";
+        return Some(step);
+    }
+    if let Some(text) = seen["step"].as_str() {
+        step.words.0 = text.to_owned();
+        return Some(step);
     }
     let mut does =
         planned.map(|it| it.does.clone()).or_else(|| Fault::deserialize(&seen["does"]).ok())?;
@@ -92,6 +161,10 @@ fn step(fault: &Injected, plan: &[PlannedFault], names: &[String]) -> Option<Str
         if !taken.is_empty() {
             *nodes = taken;
         }
+        step.hits_most = nodes.len() > 1 && 2 * nodes.len() > names.len();
     }
-    Some(describe(name, &does, length_ms))
+    let text = describe(name, &does, length_ms);
+    let (before, after) = text.split_once(&format!(" for {}", seconds(length_ms)))?;
+    step.words = (before.to_owned(), after.to_owned());
+    Some(step)
 }

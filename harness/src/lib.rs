@@ -9,6 +9,7 @@
 //!                               watch     the same while it is recorded
 //!   claim      what can be held against a run
 //!   spec       the typed specification of a run          executor   runs many of them
+//!   hunt       many simulated runs                       real_hunt  the same on real nodes
 //!   backends   one for each value of `--on`              compat     released interfaces
 //!   system_file   somebody's own system, described by a file     greeting   does it answer?
 //!   store      a run's folder   screen    what a person reads on the terminal
@@ -39,6 +40,7 @@ mod describe;
 mod executor;
 pub mod exit;
 pub mod export;
+mod extra_options;
 pub mod greeting;
 pub mod history_file;
 pub mod hunt;
@@ -52,6 +54,7 @@ pub mod origin;
 pub mod output;
 pub mod panics;
 pub mod progress;
+mod real_hunt;
 pub mod request;
 mod run_checks;
 pub mod runner;

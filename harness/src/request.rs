@@ -12,7 +12,7 @@ use crate::cli::{Fabric, On, RunArgs, StopOn};
 pub use crate::compat::run::target;
 use crate::exit::Failure;
 pub use crate::shell::quoted;
-use crate::{scenario_option, suggest};
+use crate::{extra_options, scenario_option, suggest};
 use checkers::liveness;
 use nemesis::catalogue::Entry;
 use nemesis::plan::{PlanError, PlanOptions, PlannedFault, expand_in, plan_among};
@@ -276,6 +276,9 @@ impl Request {
         for (name, value) in self.options.iter().chain(&self.workload_options) {
             flag("set", format!("{name}={value}"));
         }
+        for (name, value) in extra_options::settings(args) {
+            flag("set", format!("{}{name}={value}", extra_options::VARY_PREFIX));
+        }
         for setting in checks::settings(args) {
             flag("check", setting.to_owned());
         }
@@ -304,6 +307,9 @@ impl Request {
         }
         if args.allow_missing_faults {
             words.push("--allow-missing-faults".to_owned());
+        }
+        if extra_options::records_events(args) {
+            words.push(format!("--{}", extra_options::EVENTS_FLAG));
         }
         if args.antithesis {
             words.push("--antithesis".to_owned());
@@ -460,6 +466,7 @@ fn options(
     let (mut of_target, mut of_workload) = (Vec::new(), Vec::new());
     let given = args.options.iter().filter(|option| !option.starts_with(checks::PREFIX));
     let given = given.filter(|option| !option.starts_with(scenario_option::PREFIX));
+    let given = given.filter(|option| !extra_options::is_extra(option));
     for setting in reads.chain(given.cloned()) {
         let Some((name, value)) = setting.split_once('=') else {
             let hint = "expected NAME=VALUE, such as reads=lease";

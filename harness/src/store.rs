@@ -283,6 +283,16 @@ impl RunDir {
         }
     }
 
+    /// Every judgement, if the run was checked.
+    pub(crate) fn judgements(&self) -> Option<Vec<Judgement>> {
+        #[derive(Deserialize)]
+        struct Verdicts {
+            judgements: Vec<Judgement>,
+        }
+        let stored = fs::read(self.file("verdict.json")).ok()?;
+        Some(serde_json::from_slice::<Verdicts>(&stored).ok()?.judgements)
+    }
+
     /// Writes every judgement.
     pub fn write_judgements(
         &self,

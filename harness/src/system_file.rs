@@ -13,6 +13,7 @@ use crate::claim;
 use crate::exit::Failure;
 use crate::suggest;
 use crate::toml_error::Location;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use targets::catalogue::{self, Target};
 use targets::external::clients::ConfigError;
@@ -65,6 +66,20 @@ impl SystemUnderTest {
     /// The system of a description, unless that breaks a rule.
     pub(crate) fn described(argument: &str, configuration: SystemConfig) -> Result<Self, Failure> {
         made_of(argument, configuration)
+    }
+
+    /// The same system with the settings that `--set vary.NAME=VALUE` gives.
+    pub(crate) fn with_settings(self, chosen: &BTreeMap<String, String>) -> Result<Self, Failure> {
+        let known = self.configuration.map(|it| it.description.settings()).unwrap_or_default();
+        if let Some(name) = chosen.keys().find(|name| !known.contains_key(*name)) {
+            let known = known.keys().map(String::as_str);
+            let list = "[vary] in docs/system-file.md";
+            return Err(Failure::Usage(suggest::unknown("setting of [vary]", name, known, list)));
+        }
+        match self.configuration.filter(|_| !chosen.is_empty()) {
+            Some(config) => Self::described(self.argument, config.with_settings(chosen)),
+            None => Ok(self),
+        }
     }
 
     /// How a user's system starts.

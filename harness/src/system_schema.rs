@@ -52,6 +52,7 @@ pub(crate) fn schema() -> Value {
         ("client", &types.client(), "How clients reach the system"),
         ("workload", &types.workload(), "Operations and a checker of your own"),
         ("test", &types.test(), "Flags of tribunal run"),
+        ("vary", &named(&json!({ "type": "array" })), "The values of each {vary:NAME}"),
         ("checks", &types.checks(), "The checks that every run gets"),
     ]);
     schema["$schema"] = "http://json-schema.org/draft-07/schema#".into();
@@ -190,8 +191,13 @@ impl Types {
         let parser = command_line::parser();
         let flags =
             parser.find_subcommand("run").into_iter().flat_map(clap::Command::get_arguments);
-        let only_typed =
-            ["check", command_line::DENY_WARNINGS, command_line::DRY_RUN, command_line::RESOLVED];
+        let only_typed = [
+            "check",
+            "events",
+            command_line::DENY_WARNINGS,
+            command_line::DRY_RUN,
+            command_line::RESOLVED,
+        ];
         let flag = |flag: &'_ clap::Arg| {
             Some((
                 flag.get_long().filter(|it| !only_typed.contains(it))?.to_owned(),

@@ -28,6 +28,7 @@ mod compare;
 mod coverage;
 mod fact;
 mod happenings;
+pub mod hunt;
 mod inside;
 mod ladder;
 mod lanes;

@@ -18,8 +18,8 @@ pub mod systems;
 #[doc(hidden)]
 pub use self::core::threads;
 pub use self::core::{
-    address_book, client, environment, fresh_keys, interfaces, kv_client, links, machine, node,
-    node_names, parts, protocol, remote_client, secrets, seed, service, sys, tap, user_input,
+    address_book, client, environment, events, fresh_keys, interfaces, kv_client, links, machine,
+    node, node_names, parts, protocol, remote_client, secrets, seed, service, sys, tap, user_input,
     vec_map,
 };
 use self::core::{named, timers, unconnected};

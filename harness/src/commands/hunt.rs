@@ -4,6 +4,7 @@ use super::print_json;
 use crate::backends::Selection;
 use crate::case::Case;
 use crate::cli_hunt::{HuntArgs, PinArgs};
+use crate::command_line::HuntFlags;
 use crate::executor;
 use crate::exit::{Ending, Failure};
 use crate::hunt::journal::{self, Began, Journal, StoredFinding};
@@ -33,9 +34,19 @@ const RUNS_MAX: usize = 20;
 const CHECKED_FIRST: u64 = 64;
 
 /// Hunts.
-pub(super) fn hunt(args: &HuntArgs) -> Result<Ending, Failure> {
+pub(super) fn hunt(
+    args: &HuntArgs,
+    environment: Option<&Selection>,
+    flags: &HuntFlags,
+) -> Result<Ending, Failure> {
     let system = SystemUnderTest::find_unambiguous(&args.target)?;
-    refuse_programs(system, "hunt")?;
+    if environment.map_or(system.target.system.is_a_program(), |it| !it.is_simulated()) {
+        return super::real_hunt::hunt(args, environment, flags);
+    }
+    refuse_programs(system, "hunt --on sim")?;
+    if !flags.run_flags.is_empty() {
+        return Err(Failure::Usage("flags after -- need real nodes: add --on local".to_owned()));
+    }
     let build = journal::build()?;
     let spec = spec(args, system, &build)?;
     let store = args.store.store.as_path();
@@ -95,7 +106,7 @@ pub(super) fn refuse_programs(system: SystemUnderTest, command: &str) -> Result<
     Err(Failure::Usage(format!(
         "{file} describes a program of your own, and `tribunal {command}` uses the simulator, \
          which cannot run it\nfor one run on real processes: tribunal run {file}\n\
-         for several: tribunal matrix {file} --on local"
+         for a search: tribunal hunt {file}"
     )))
 }
 
@@ -184,7 +195,7 @@ pub(super) fn cores() -> usize {
     executor::parallelism(&Selection::simulator())
 }
 
-fn pinned(pins: &PinArgs) -> Pinned {
+pub(super) fn pinned(pins: &PinArgs) -> Pinned {
     let reads = pins.reads.iter().map(|reads| format!("reads={reads}"));
     Pinned {
         workload: pins.workload.clone(),

@@ -14,6 +14,9 @@ const VALUES_MAX: usize = 5;
 
 /// Merges, and ends as one suite with all of these tests would have ended.
 pub(super) fn merge(args: &MergeArgs, deny_warnings: bool) -> Result<Ending, Failure> {
+    if args.folders.iter().any(|directory| super::real_hunt::hunt_in(directory).is_some()) {
+        return super::real_hunt::merge(args);
+    }
     fs::create_dir_all(&args.out).map_err(|error| refused(&args.out, &error))?;
     let out = fs::canonicalize(&args.out).map_err(|error| refused(&args.out, &error))?;
     let mut parts = Vec::new();
@@ -120,7 +123,7 @@ fn missing(parts: &[&SuiteFacts], free: usize) -> impl Iterator<Item = TestFacts
 
 /// Copies files and folders. Links are left out: in what comes from elsewhere they may lead
 /// anywhere.
-fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
+pub(super) fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
     if !from.is_dir() || from.is_symlink() {
         return Ok(());
     }

@@ -15,6 +15,7 @@ mod matrix;
 mod member;
 mod merge;
 mod node;
+mod real_hunt;
 mod replay;
 mod report;
 mod run;
@@ -41,7 +42,8 @@ use targets::environments;
 
 /// Does what was asked and says how it ended.
 pub(crate) fn dispatch(invocation: Invocation) -> ExitCode {
-    let Invocation { command, environment, given, deny_warnings, is_dry_run, .. } = invocation;
+    let Invocation { command, environment, given, deny_warnings, is_dry_run, hunt, .. } =
+        invocation;
     let or_default = || environment.clone().unwrap_or_else(Selection::local);
     match command {
         Command::Run(args) if is_dry_run => {
@@ -51,12 +53,12 @@ pub(crate) fn dispatch(invocation: Invocation) -> ExitCode {
         Command::Run(args) => run::run(*args, or_default(), &given, deny_warnings),
         Command::Init(args) => conclude(init::init(&args)),
         Command::Try(args) => try_system::try_system(&args, environment),
-        Command::Hunt(args) => conclude(hunt::hunt(&args)),
+        Command::Hunt(args) => conclude(hunt::hunt(&args, environment.as_ref(), &hunt)),
         Command::Suite(args) => conclude(suite::suite(&args, deny_warnings)),
         Command::Merge(args) => conclude(merge::merge(&args, deny_warnings)),
         Command::Matrix(args) => conclude(matrix::matrix(&args, &or_default())),
         Command::Replay(args) => replay::replay(&args, environment),
-        Command::Shrink(args) => conclude(shrink::shrink(&args)),
+        Command::Shrink(args) => conclude(shrink::shrink(&args, &given)),
         Command::Check(args) => conclude(check::check(&args)),
         Command::Report(args) => conclude(report::report(&args)),
         Command::Compare(args) => conclude(compare::compare(&args)),

@@ -23,6 +23,10 @@ pub(super) fn run(
     deny_warnings: bool,
 ) -> ExitCode {
     Interrupts::hold_back();
+    if matches!(given, Given::All) {
+        // A suite or a hunt has started this run, which heals and ends if that is killed.
+        let _ = nix::sys::prctl::set_pdeathsig(nix::sys::signal::Signal::SIGTERM);
+    }
     // Removed when this process has nothing more to say.
     let _project = match Project::start_for(&args) {
         Ok(project) => project,

@@ -1,12 +1,12 @@
 //! `tribunal shrink`: from a failing run to one that a person can read, stored as a run of its own.
 //!
-//! Only simulated runs can be shrunk. A run on real processes is never the same twice, so that
-//! nothing follows from a smaller one that comes out valid.
+//! A run on real nodes is never the same twice, so it is shrunk with retries, into a scenario.
 
 use super::replay;
 use crate::backends::Selection;
 use crate::case::Case;
 use crate::cli::ShrinkArgs;
+use crate::command_line::Given;
 use crate::exit::{Ending, Failure};
 use crate::progress::Progress;
 use crate::runner::interrupt::Interrupts;
@@ -20,12 +20,18 @@ use nemesis::plan::PlannedFault;
 use std::time::Instant;
 
 /// Shrinks.
-pub(super) fn shrink(args: &ShrinkArgs) -> Result<Ending, Failure> {
+pub(super) fn shrink(args: &ShrinkArgs, given: &Given) -> Result<Ending, Failure> {
     if args.budget.is_zero() {
         return Err(Failure::Usage("--budget 0s leaves no time: give at least 1s".into()));
     }
     let run = RunDir::find(&args.store.store, &args.run)?;
-    worth_it(&run, &run.record()?)?;
+    let record = run.record()?;
+    worth_it(&run, &record)?;
+    if !record.facts.simulated {
+        let is_given = matches!(given, Given::Only(ids) if ids.iter().any(|id| id == "budget"));
+        let budget = if is_given { args.budget } else { super::real_hunt::TIME_DEFAULT };
+        return super::real_hunt::shrink(args, run, budget);
+    }
     let (record, spec) = replay::stored(&run)?;
     let mut case = Case::recorded(spec.request, &record);
     case.request.args.store = args.store.clone();
@@ -70,21 +76,6 @@ fn worth_it(run: &RunDir, record: &RunRecord) -> Result<(), Failure> {
                  a claim can be shrunk"
             )));
         }
-    }
-    if !record.facts.simulated && targets::catalogue::target(&record.facts.target).is_none() {
-        let path = shell::path(run.path());
-        return Err(Failure::Usage(format!(
-            "{name} tested a program of your own, and only simulated runs can be shrunk\n\
-             export its faults, remove some, and run the rest: tribunal scenario {path}"
-        )));
-    }
-    if !record.facts.simulated {
-        return Err(Failure::Usage(format!(
-            "{name} took place on real processes, and only simulated runs can be shrunk: they are \
-             the same whenever they are played\nif its schedule fails in the simulated world, too, \
-             that run can be: tribunal replay {} --on sim",
-            shell::path(run.path())
-        )));
     }
     Ok(())
 }

@@ -97,6 +97,7 @@ pub fn execute(command: Command) -> ExitCode {
             given,
             deny_warnings: false,
             is_dry_run: false,
+            hunt: Default::default(),
         }),
     }
 }

@@ -7,11 +7,9 @@ use crate::command_line::{DENY_WARNINGS, RESOLVED};
 use crate::exit::Ending;
 use crate::spec::RunSpec;
 use crate::store::RunDir;
-use checkers::verdict::Judgement;
 use clap::ValueEnum;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use serde::Deserialize;
 use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
@@ -62,6 +60,32 @@ fn run_logged(
     log: &str,
     stop: &dyn Fn() -> bool,
 ) -> Result<Execution, ExecutionError> {
+    let command = command(spec, store, Progress::None)?;
+    let before = RunDir::all(store);
+    let execution = await_logged(command, store, log, stop)?;
+    let is_new = |run: &RunDir| before.iter().all(|old| old.path() != run.path());
+    let run = RunDir::all(store).into_iter().rfind(is_new);
+    Ok(Execution { tried: run.as_ref().and_then(stored_outcome), run, ..execution })
+}
+
+/// Executes another command of this program, whose output goes to a file in `store`.
+pub(crate) fn execute_words(
+    words: &[String],
+    store: &Path,
+    log: &str,
+    stop: &dyn Fn() -> bool,
+) -> Result<Execution, ExecutionError> {
+    let mut command = Command::new(std::env::current_exe().map_err(ExecutionError::Spawn)?);
+    command.args(words);
+    await_logged(command, store, log, stop)
+}
+
+fn await_logged(
+    mut command: Command,
+    store: &Path,
+    log: &str,
+    stop: &dyn Fn() -> bool,
+) -> Result<Execution, ExecutionError> {
     let log = store.join(log);
     let open = || {
         fs::create_dir_all(store)?;
@@ -70,13 +94,8 @@ fn run_logged(
     };
     let (stdout, stderr) =
         open().map_err(|error| ExecutionError::Log { path: log.clone(), error })?;
-    let mut command = command(spec, store, Progress::None)?;
     command.stdin(Stdio::null()).stdout(stdout).stderr(stderr);
-    let before = RunDir::all(store);
-    let execution = await_ending(command, Some(&log), stop)?;
-    let is_new = |run: &RunDir| before.iter().all(|old| old.path() != run.path());
-    let run = RunDir::all(store).into_iter().rfind(is_new);
-    Ok(Execution { tried: run.as_ref().and_then(stored_outcome), run, ..execution })
+    await_ending(command, Some(&log), stop)
 }
 
 /// This program with the whole specification as its arguments.
@@ -129,13 +148,7 @@ fn end_of(mut run: Child, cancelled: &dyn Fn() -> bool) -> std::io::Result<ExitS
 }
 
 fn stored_outcome(run: &RunDir) -> Option<TriedCase> {
-    #[derive(Deserialize)]
-    struct Verdicts {
-        judgements: Vec<Judgement>,
-    }
-    let stored: Verdicts =
-        serde_json::from_slice(&fs::read(run.file("verdict.json")).ok()?).ok()?;
-    Some(TriedCase { outcome: outcome(&stored.judgements), ..TriedCase::default() })
+    Some(TriedCase { outcome: outcome(&run.judgements()?), ..TriedCase::default() })
 }
 
 /// The last lines of a log that are not empty.

@@ -7,6 +7,8 @@ mod child_process;
 pub(crate) mod in_process;
 pub(crate) mod outcome;
 
+pub(crate) use child_process::execute_words;
+
 use crate::backends::Selection;
 use crate::exit::{Ending, Failure};
 use crate::spec::RunSpec;

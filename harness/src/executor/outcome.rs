@@ -61,7 +61,7 @@ pub struct TriedCase {
 const UNTESTED: [&str; 4] = ["vacuity", "progress", "durability", "convergence"];
 
 /// The greatest judgement decides, as everywhere.
-pub(super) fn outcome(judgements: &[Judgement]) -> CaseOutcome {
+pub(crate) fn outcome(judgements: &[Judgement]) -> CaseOutcome {
     let mut outcome = CaseOutcome::Valid;
     for judgement in judgements {
         match &judgement.verdict {

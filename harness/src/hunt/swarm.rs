@@ -121,7 +121,12 @@ fn has_option(target: &Target, pinned: &Pinned, option: &str) -> bool {
 }
 
 /// Every flag that decides a case.
-fn draw(target: &Target, bug: Option<&PlantedBug>, pinned: &Pinned, case_seed: u64) -> RunArgs {
+pub(crate) fn draw(
+    target: &Target,
+    bug: Option<&PlantedBug>,
+    pinned: &Pinned,
+    case_seed: u64,
+) -> RunArgs {
     let pinned = &pinned.with_settings_of(target, bug);
     let knobs = Knobs { seed: Seed(case_seed), target, pinned };
     let options = knobs.options();
@@ -210,7 +215,7 @@ fn micros(stream: &mut Stream, low: (u64, u64), times: u64) -> (u32, u32) {
 }
 
 /// One of the values, by weight.
-fn weighted<T: Copy>(stream: &mut Stream, choices: &[(u64, T)]) -> T {
+pub(crate) fn weighted<T: Copy>(stream: &mut Stream, choices: &[(u64, T)]) -> T {
     let mut point = stream.below(choices.iter().map(|(weight, _)| weight).sum());
     for (weight, value) in choices {
         if point < *weight {

@@ -1,10 +1,10 @@
 //! The scenarios of a run: the one of `--scenario`, and the schedules of faults with targets.
 
 use super::Request;
-use crate::cli::RunArgs;
+use crate::cli::{On, RunArgs};
 use crate::exit::Failure;
-use crate::scenario_option;
 use crate::toml_error::Location;
+use crate::{extra_options, scenario_option};
 use nemesis::fault::Need;
 use nemesis::scenario::{Roster, Scenario, schedule};
 use targets::environment::Capabilities;
@@ -28,7 +28,13 @@ impl Request {
 
     /// Refuses scenarios that this run cannot follow.
     pub(super) fn check_scenarios(&self, supported: &Capabilities) -> Result<(), Failure> {
-        for scenario in self.parse_scenarios()? {
+        let scenarios = self.parse_scenarios()?;
+        if self.args.on == On::Sim
+            && (self.watches_events() || scenarios.iter().any(Scenario::has_end))
+        {
+            return Err(Failure::Usage("events and `end` need real nodes: use --on local".into()));
+        }
+        for scenario in scenarios {
             let refusal = if let Some(why) = scenario.missing(supported) {
                 format!("a fault is not supported here: {why}")
             } else if let Some(step) =
@@ -55,6 +61,13 @@ impl Request {
     pub(crate) fn needs(&self, need: Need) -> bool {
         self.faults.iter().any(|entry| entry.needs.contains(&need))
             || self.scenarios().iter().any(|scenario| scenario.needs(need))
+            || need == Need::Disk && extra_options::records_events(&self.args)
+    }
+
+    /// Whether the events of the nodes are recorded, or a step waits for one.
+    pub(crate) fn watches_events(&self) -> bool {
+        extra_options::records_events(&self.args)
+            || self.scenarios().iter().any(Scenario::has_events)
     }
 }
 

@@ -113,10 +113,16 @@ impl<C: Client> Driver<C> {
 
     /// Carries out one phase of a run until its generator is exhausted and every thread is idle, or
     /// the user wants it to end. `observe` sees the recorder now and then, for the progress line.
-    pub async fn run(
+    pub async fn run(&mut self, scheduler: &mut Scheduler, observe: impl FnMut(&Recorder, u64)) {
+        self.run_until(scheduler, observe, || false).await;
+    }
+
+    /// The same for a phase that also ends when `is_ended` says so.
+    pub(super) async fn run_until(
         &mut self,
         scheduler: &mut Scheduler,
         mut observe: impl FnMut(&Recorder, u64),
+        is_ended: impl Fn() -> bool,
     ) {
         let mut in_flight = FuturesUnordered::new();
         let mut stopping = *self.stop.borrow();
@@ -134,7 +140,8 @@ impl<C: Client> Driver<C> {
             if self.recorder.is_over() {
                 scheduler.stop();
             }
-            let until_ns = match scheduler.next(now_ns) {
+            let next = if is_ended() { scheduler.done() } else { scheduler.next(now_ns) };
+            let until_ns = match next {
                 NextStep::Done => return,
                 NextStep::Invoke { thread, process, node, op } => {
                     self.recorder.invoke(now_ns, process, node, &op);

@@ -112,7 +112,7 @@ impl<C: Client> Conductor<'_, C> {
         nemesis.start();
         let observe =
             |recorder: &Recorder, now_ns| progress.tick(now_ns, length, recorder.counts());
-        driver.run(&mut scheduler, observe).await;
+        driver.run_until(&mut scheduler, observe, || nemesis.is_ended()).await;
 
         if let Some(end_ms) = case.script_ends_ms().filter(|_| !driver.is_over()) {
             let left =

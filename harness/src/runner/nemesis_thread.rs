@@ -10,7 +10,8 @@ use crate::node_logs;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use nemesis::engine::{self, Engine, Happened};
 use std::path::{Path, PathBuf};
-use std::sync::mpsc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use targets::environment::Environment;
@@ -39,6 +40,7 @@ enum Order {
 pub struct NemesisThread {
     orders: mpsc::Sender<Order>,
     thread: JoinHandle<Box<dyn Environment>>,
+    is_ended: Arc<AtomicBool>,
 }
 
 impl NemesisThread {
@@ -59,12 +61,26 @@ impl NemesisThread {
         interrupts: Option<Interrupts>,
     ) -> std::io::Result<Self> {
         let (orders, inbox) = mpsc::channel();
+        let is_ended = Arc::new(AtomicBool::new(false));
+        let ended = Arc::clone(&is_ended);
         let thread = std::thread::Builder::new().name("nemesis".into()).spawn(
             move || -> Box<dyn Environment> {
-                Box::new(follow(engine, &inbox, &reports, logs.as_deref(), interrupts.as_ref()))
+                Box::new(follow(
+                    engine,
+                    &inbox,
+                    &reports,
+                    logs.as_deref(),
+                    interrupts.as_ref(),
+                    &ended,
+                ))
             },
         )?;
-        Ok(Self { orders, thread })
+        Ok(Self { orders, thread, is_ended })
+    }
+
+    /// Whether a scenario has ended the main phase.
+    pub(super) fn is_ended(&self) -> bool {
+        self.is_ended.load(Ordering::Relaxed)
     }
 
     /// The main phase begins now.
@@ -99,6 +115,7 @@ fn follow<E: Environment>(
     reports: &UnboundedSender<NemesisReport>,
     logs: Option<&Path>,
     interrupts: Option<&Interrupts>,
+    is_ended: &AtomicBool,
 ) -> E {
     let (mut deaths, mut leader) = (0, None);
     let mut main_start: Option<Instant> = None;
@@ -138,6 +155,7 @@ fn follow<E: Environment>(
             // Without a driver there is nobody to tell, and the thread is about to end.
             let _ = reports.send(translate(happened));
         }
+        is_ended.store(engine.is_ended(), Ordering::Relaxed);
         if let (Some(interrupts), Some(why)) = (interrupts, engine.breach()) {
             interrupts.abort(&why);
         }

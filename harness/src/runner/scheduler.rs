@@ -229,7 +229,8 @@ impl Scheduler {
         NextStep::Wait { until_ns: None }
     }
 
-    fn done(&self) -> NextStep {
+    /// What to do when nothing more is begun.
+    pub(super) fn done(&self) -> NextStep {
         if self.idle() { NextStep::Done } else { NextStep::Wait { until_ns: None } }
     }
 

@@ -17,7 +17,7 @@
 
 /// What may be taken away next: chunk after chunk of what is left.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Removals<'a, T> {
+pub(crate) struct Removals<'a, T> {
     kept: &'a [T],
     from: usize,
     chunk: usize,
@@ -25,12 +25,12 @@ pub(super) struct Removals<'a, T> {
 
 impl<T: Clone> Removals<'_, T> {
     /// How many there are; at least one.
-    pub(super) fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         (self.kept.len() - self.from).div_ceil(self.chunk)
     }
 
     /// What is left after the removal of this number.
-    pub(super) fn without(&self, number: usize) -> Vec<T> {
+    pub(crate) fn without(&self, number: usize) -> Vec<T> {
         let start = self.from + number * self.chunk;
         let stop = (start + self.chunk).min(self.kept.len());
         [&self.kept[..start], &self.kept[stop..]].concat()
@@ -40,7 +40,7 @@ impl<T: Clone> Removals<'_, T> {
 /// Takes items away as long as what is left fails. `first_failing` gives the number of a removal
 /// after which it still does, preferably the first; nothing if there is none. All items together
 /// are known to fail.
-pub(super) fn minimize<T: Clone>(
+pub(crate) fn minimize<T: Clone>(
     items: &[T],
     mut first_failing: impl FnMut(&Removals<'_, T>) -> Option<usize>,
 ) -> Vec<T> {

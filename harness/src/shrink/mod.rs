@@ -11,7 +11,7 @@
 //! judgement of the same name stays `invalid`. It does not ask for the same evidence: the smallest
 //! run that breaks the claim is worth more than the same way of breaking it.
 
-mod ddmin;
+pub(crate) mod ddmin;
 mod done;
 mod edit;
 mod passes;

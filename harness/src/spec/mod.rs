@@ -84,6 +84,7 @@ impl RunOptions {
     /// Validates the run and draws its seed if it has none. Nothing is started.
     pub(crate) fn resolve(self) -> Result<RunSpec, Failure> {
         let Self { system, environment, args } = self.configure()?;
+        let system = system.with_settings(&crate::extra_options::settings(&args))?;
         check_nodes(system, &args)?;
         let request = Request::validate(system.target, args, &environment.capabilities())?;
         if environment.is_simulated() && !request.checks().log_patterns.is_empty() {

@@ -18,7 +18,7 @@ const TAKEN: [&str; 8] = [
 ];
 
 /// The keys that are no flags.
-const OWN: [(&str, Takes, &str); 7] = [
+const OWN: [(&str, Takes, &str); 8] = [
     ("name", Takes::Name, "What the test is called, in results and filters"),
     (
         "target",
@@ -26,6 +26,7 @@ const OWN: [(&str, Takes, &str); 7] = [
         "The system on trial (tribunal list targets), or the file that describes yours",
     ),
     ("expect", Takes::Verdict, "The verdict that the run should have"),
+    ("hunt", Takes::Value, "Hunt on real nodes for so long, in place of one run"),
     ("may-fail", Takes::Truth, "Whether the suite stays green if the verdict is another one"),
     (
         "seeds",

@@ -1,6 +1,7 @@
 //! A trial on real processes of this machine.
 
 use super::late_notes;
+use crate::backends::Site;
 use crate::backends::ssh::Guard;
 use crate::case::Case;
 use crate::cluster::{self, Cluster};
@@ -34,12 +35,12 @@ const HEALED_WITHIN: Duration = Duration::from_secs(20);
 pub(super) fn take_place(
     case: &Case,
     run: &RunDir,
+    site: &Site,
     deployment: &dyn Deployment,
     tag: &str,
-    guard: Option<&Guard>,
     interrupts: &Interrupts,
 ) -> Result<(Recorded, Vec<String>), Failure> {
-    let request = &case.request;
+    let (request, guard) = (&case.request, site.guard.as_deref());
     let history = super::create_history(run)?;
     let ledger = Ledger::open(&run.file("faults.jsonl"))
         .map_err(|error| Failure::SetUp(error.to_string()))?;
@@ -47,6 +48,7 @@ pub(super) fn take_place(
     let needs = |need: Need| {
         case.plan.iter().any(|planned| planned.does.needs().contains(&need))
             || scenarios.iter().any(|scenario| scenario.needs(need))
+            || need == Need::Disk && crate::extra_options::records_events(&request.args)
     };
     let interrupted = || interrupts.interrupted();
     let assertions = super::assertions::start(request, run)?;
@@ -56,6 +58,7 @@ pub(super) fn take_place(
     // Configuration files may hold secrets.
     let (Cluster { environment, addresses, network, news }, steps) =
         started.inspect_err(|_| cluster::remove_data(request, run))?;
+    let events = environment.events();
     let balanced = guard.and_then(Guard::balanced_addresses);
     let book = balanced.clone().map_or_else(|| environment.address_book(), Into::into);
     let addresses = balanced.unwrap_or(addresses);
@@ -116,7 +119,9 @@ pub(super) fn take_place(
     });
     drop(health);
     let environment: Option<Box<dyn Environment>> = nemesis.join();
-    let warnings = steps.map(|steps| steps.tear_down()).unwrap_or_default();
+    let mut warnings = steps.map(|steps| steps.tear_down()).unwrap_or_default();
+    let written = super::events::write(run, site, events.map(|hub| hub.counts()));
+    warnings.extend(written.err().map(|failure| failure.to_string()));
     let mut recorded = match recorded {
         Ok(recorded) => recorded,
         Err(failure) => {

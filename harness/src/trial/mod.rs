@@ -12,6 +12,7 @@
 //! failed or a disk that filled up is said beside the verdict and never instead of it.
 
 mod assertions;
+pub(crate) mod events;
 mod late_notes;
 mod local;
 pub mod simulated;
@@ -45,6 +46,9 @@ use nemesis::catalogue::{Entry, fault};
 use nemesis::scenario::Scenario;
 use reports::{RunFacts, Warnings};
 use std::fs::File;
+
+/// Begins the warning of a run that has breached a guard rail.
+pub(crate) const STOPPED_EARLY: &str = "the run was stopped early";
 
 /// Runs a test in this process, without the faults that the site does not support.
 pub(crate) fn run_test(
@@ -172,7 +176,7 @@ impl Trial<'_> {
             Nodes::Real { deployment, tag } => {
                 guard.iter().try_for_each(|guard| guard.begin(run))?;
                 let recorded =
-                    local::take_place(self.case, run, &**deployment, tag, guard, &interrupts);
+                    local::take_place(self.case, run, self.site, &**deployment, tag, &interrupts);
                 recorded.inspect_err(|_| guard.iter().for_each(|guard| guard.abandon(run)))?
             }
             Nodes::Simulated => {
@@ -197,8 +201,7 @@ impl Trial<'_> {
         )?;
         let mut later = warnings::of_history(self.case, &recorded);
         later.warnings.extend(of_teardown);
-        let mut failure =
-            interrupts.breach().map(|why| format!("the run was stopped early: {why}"));
+        let mut failure = interrupts.breach().map(|why| format!("{STOPPED_EARLY}: {why}"));
         if let Some(guard) = guard {
             let is_valid = judged.verdict == checkers::verdict::Verdict::Valid && failure.is_none();
             let removal = |addresses| {

@@ -140,7 +140,7 @@ fn what_cannot_be_shrunk_is_refused_with_the_reason() {
     for (record_text, code, parts) in [
         (text.clone(), 3, &["nothing to shrink", "was valid"][..]),
         (edited(valid, "\"verdict\": null"), 3, &["never judged", "breaks no claim"]),
-        (local, 64, &["real processes", "--on sim"]),
+        (local, 3, &["nothing to shrink", "is not invalid"]),
         (older, 3, &["version 0.0.1", "breaks no claim"]),
     ] {
         std::fs::write(&record, record_text).expect("it can be written");

@@ -50,7 +50,9 @@ impl<E: Environment> Engine<E> {
 
     /// Reports a fault as asked for, with `seen`, and lets it be applied if it can be.
     pub(super) fn begin(&mut self, mut planned: PlannedFault, seen: Value) {
-        self.report_step(&planned, Step::Asked, planned.does.to_string(), seen);
+        let when = seen["trigger"]["when"].as_str().map(|when| format!(" {when}"));
+        let text = format!("{}{}", planned.does, when.unwrap_or_default());
+        self.report_step(&planned, Step::Asked, text, seen);
         let obstacle = if planned.stop_ms <= self.now_ms {
             Some("its window was over before it could begin".to_owned())
         } else {
@@ -87,6 +89,8 @@ impl<E: Environment> Engine<E> {
             script: None,
             misses_leader: false,
             was_moved: false,
+            failed_disk: None,
+            damaged: None,
             reported: false,
             retry_ms: 0,
             unseen: None,

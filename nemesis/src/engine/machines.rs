@@ -227,6 +227,10 @@ impl<E: Environment> Engine<E> {
                         let _ = self.take_by_power(id, node, None);
                     }
                 }
+                // Many servers refuse writes after an I/O error until they are restarted.
+                if let Some(node) = self.active[index].failed_disk {
+                    let _ = self.take_by_kill(id, node);
+                }
                 self.set_right(index, wishes.machines);
             }
         }
@@ -286,7 +290,7 @@ impl<E: Environment> Engine<E> {
         let mut active = self.active.iter().filter(|active| {
             let machines = active.wishes.machines.iter().chain(&active.touched_machines);
             let mut of_node = machines.filter(|(of, _)| *of == node);
-            of_node.any(|(_, machine)| is_deadly(&machine.disk))
+            active.failed_disk == Some(node) || of_node.any(|(_, machine)| is_deadly(&machine.disk))
         });
         active.next().map(|active| active.planned.id)
     }

@@ -36,7 +36,9 @@
 //! what its name says then, so it is indeterminate, with `missed_leader` in its evidence. In a
 //! user's system it waits for the election instead, and is skipped if there is none.
 
+mod at_event;
 mod commands;
+mod damage;
 mod install;
 mod limits;
 mod machines;
@@ -50,6 +52,7 @@ mod undo;
 mod wake;
 mod watch;
 
+pub use at_event::FiredTrigger;
 pub use commands::CommandRunner;
 
 use crate::fault::Fault;
@@ -231,6 +234,10 @@ struct Active {
     misses_leader: bool,
     /// Whether it began late because other faults left no room.
     was_moved: bool,
+    /// The node for which a file operation has failed.
+    failed_disk: Option<NodeId>,
+    /// The node whose file was damaged.
+    damaged: Option<NodeId>,
     /// Whether it has been reported as installed or indeterminate.
     reported: bool,
     /// When a start that failed is tried again.
@@ -286,6 +293,8 @@ pub struct Engine<E> {
     planned_ids: u32,
     last_id: u32,
     scenarios: Vec<scenarios::Progress>,
+    /// Whether a scenario has ended the main phase.
+    is_ended: bool,
     roster: Roster,
     runner: Option<std::panic::AssertUnwindSafe<Box<dyn CommandRunner>>>,
     commands: Vec<commands::ActiveCommand>,
@@ -340,6 +349,7 @@ impl<E: Environment> Engine<E> {
             planned_ids,
             last_id: planned_ids,
             scenarios: Vec::new(),
+            is_ended: false,
             roster: Roster::default(),
             runner: None,
             commands: Vec::new(),
@@ -399,6 +409,11 @@ impl<E: Environment> Engine<E> {
             || self.active.iter().any(|active| !failed(active))
     }
 
+    /// Whether a scenario has asked for the main phase to end.
+    pub fn is_ended(&self) -> bool {
+        self.is_ended
+    }
+
     /// The environment, which a simulated world must be driven through.
     pub fn environment(&self) -> &E {
         &self.environment
@@ -448,7 +463,10 @@ impl<E: Environment> Engine<E> {
                     self.elected.push((node, term));
                     let later = self.leader.is_none_or(|(_, known)| term >= known);
                     if later && !state.is_dead() {
-                        self.leader = Some((node, term));
+                        let is_new = self.leader.replace((node, term)) != Some((node, term));
+                        if let Some(hub) = self.environment.events().filter(|_| is_new) {
+                            hub.observe(node, &targets::events::Event::Election);
+                        }
                     }
                     Happened::Leader { node, term }
                 }

@@ -68,6 +68,10 @@ impl<E: Environment> Engine<E> {
             NodeState::Dead { by } | NodeState::Starting { by } => by,
             NodeState::Up | NodeState::Paused { .. } => None,
         });
+        // A node may refuse to start with a damaged file, which an operator would then restore.
+        if self.active.iter().any(|active| active.damaged == Some(node)) {
+            self.environment.restore_file(node);
+        }
         self.gone(node, by);
     }
 

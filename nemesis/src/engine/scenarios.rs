@@ -3,11 +3,12 @@
 //! A step that cannot be finished is reported as a skipped fault called `scenario`, which makes the
 //! run `unknown`. The scenario's faults are then undone, and it ends.
 
+use super::at_event::{Outcome, Waiting};
 use super::nodes::NodeState;
 use super::{CommandRunner, Engine, Stage, Step as FaultStep};
 use crate::fault::{Fault, Victims};
 use crate::plan::PlannedFault;
-use crate::scenario::{Action, Roster, Scenario, Step, StepKind, Target};
+use crate::scenario::{Action, EventStep, Roster, Scenario, Step, StepKind, Target};
 use crate::shape::Shape;
 use serde_json::{Value, json};
 use targets::environment::Environment;
@@ -35,6 +36,10 @@ pub(super) struct Progress {
     has_injected: bool,
     /// Who led when the last fault began.
     last_leader: Option<NodeId>,
+    /// The current step, if it waits for an event.
+    waiting: Option<Waiting>,
+    /// Earlier steps that still wait for theirs.
+    background: Vec<Waiting>,
 }
 
 impl<E: Environment> Engine<E> {
@@ -55,6 +60,8 @@ impl<E: Environment> Engine<E> {
             injected: Vec::new(),
             has_injected: false,
             last_leader: None,
+            waiting: None,
+            background: Vec::new(),
         };
         self.scenarios = scenarios.into_iter().map(begin).collect();
         (self.roster, self.runner) = (roster, runner.map(std::panic::AssertUnwindSafe));
@@ -83,12 +90,18 @@ impl<E: Environment> Engine<E> {
             let mut rest =
                 progress.scenario.steps[progress.position + usize::from(is_begun)..].iter();
             let matters = |step: &Step| {
-                matches!(step.kind, StepKind::Inject { .. } | StepKind::AwaitLeader { .. })
+                matches!(
+                    step.kind,
+                    StepKind::Inject { .. }
+                        | StepKind::AwaitLeader { .. }
+                        | StepKind::AtEvent(EventStep { is_optional: false, .. })
+                )
             };
             let is_required = progress.scenario.latest_fault_ms.is_none() || !progress.has_injected;
             if is_required && rest.any(matters) {
                 self.give_up(&mut progress, "--time was over");
             }
+            self.disarm(&mut progress);
         }
         let ids = self
             .commands
@@ -102,6 +115,14 @@ impl<E: Environment> Engine<E> {
 
     /// Takes the steps that can be taken now, and says whether any are left.
     fn advance(&mut self, progress: &mut Progress) -> bool {
+        progress.background.retain_mut(|waiting| match self.progress_event(waiting) {
+            Outcome::Pending => true,
+            Outcome::Missed => false,
+            Outcome::Injected(id) => {
+                progress.injected.push(id);
+                false
+            }
+        });
         while let Some(step) = progress.scenario.steps.get(progress.position).cloned() {
             let is_late = progress.scenario.latest_fault_ms.is_some_and(|ms| self.now_ms > ms);
             let is_fault = matches!(step.kind, StepKind::Inject { .. });
@@ -120,10 +141,42 @@ impl<E: Environment> Engine<E> {
                 }
             }
         }
-        false
+        !progress.background.is_empty()
+    }
+
+    fn disarm(&mut self, progress: &mut Progress) {
+        for mut waiting in progress.background.drain(..).chain(progress.waiting.take()) {
+            self.end_hold(&mut waiting);
+        }
+    }
+
+    fn await_event(&mut self, progress: &mut Progress, step: &EventStep) -> Result<bool, String> {
+        let mut waiting = progress.waiting.take().map_or_else(|| self.arm(step), Ok)?;
+        if step.is_in_background {
+            progress.background.push(waiting);
+            return Ok(true);
+        }
+        let leader = self.running_leader().map(|(leader, _)| leader);
+        match self.progress_event(&mut waiting) {
+            Outcome::Pending => {
+                progress.waiting = Some(waiting);
+                return Ok(false);
+            }
+            Outcome::Missed if step.is_optional => {}
+            Outcome::Missed => {
+                return Err(format!("no such event within {} s", step.within_ms as f64 / 1000.0));
+            }
+            Outcome::Injected(id) => {
+                progress.injected.push(id);
+                progress.last_leader = leader.or(progress.last_leader);
+            }
+        }
+        Ok(true)
     }
 
     fn give_up(&mut self, progress: &mut Progress, why: &str) {
+        self.disarm(progress);
+        self.is_ended |= progress.scenario.has_end();
         let (id, step) = (self.next_id(), &progress.scenario.steps[progress.position].text);
         let text = format!("step {} ({step})", progress.position + 1);
         self.report_command(id, "scenario", FaultStep::Asked, text.clone(), Value::Null);
@@ -161,6 +214,12 @@ impl<E: Environment> Engine<E> {
             }
             StepKind::Inject { action, target, length_ms } => {
                 self.inject(progress, action, target, *length_ms)
+            }
+            StepKind::AtEvent(step) => self.await_event(progress, step),
+            StepKind::End => {
+                self.disarm(progress);
+                self.is_ended = true;
+                Ok(true)
             }
         }
     }
@@ -213,8 +272,18 @@ impl<E: Environment> Engine<E> {
         };
         progress.queue.iter_mut().for_each(|queue| drop(queue.drain(..nodes.len())));
         let id = self.next_id();
-        let stop_ms = length_ms.map_or(UNTIL_HEALED_MS, |ms| self.now_ms + ms.max(1));
-        self.begin_action(id, action, nodes, if is_rolling { 0 } else { stop_ms });
+        let stop_ms = if is_rolling { 0 } else { self.stop_after(length_ms) };
+        let mut seen = json!({ "length_ms": length_ms });
+        // Another run has another leader, so a repetition needs the target and not the node.
+        if let (
+            Action::Isolate(None) | Action::Kill | Action::Pause | Action::PowerOff,
+            Target::Leader | Target::Follower,
+        ) = (action, target)
+        {
+            let whom = if *target == Target::Leader { "the leader" } else { "a follower" };
+            seen["step"] = format!("{} {whom}", action.verb()).into();
+        }
+        self.begin_action(id, action, nodes, stop_ms, seen);
         progress.injected.push(id);
         progress.has_injected = true;
         // A fault with a length lets the next step overlap it at once.
@@ -240,7 +309,20 @@ impl<E: Environment> Engine<E> {
         Some(vec![*self.stream.pick(&pool)?])
     }
 
-    fn begin_action(&mut self, id: u32, action: &Action, nodes: Vec<NodeId>, stop_ms: u64) {
+    /// The end of a fault that begins now.
+    pub(super) fn stop_after(&self, length_ms: Option<u64>) -> u64 {
+        length_ms.map_or(UNTIL_HEALED_MS, |ms| self.now_ms + ms.max(1))
+    }
+
+    /// `seen` is what the history says about the step.
+    pub(super) fn begin_action(
+        &mut self,
+        id: u32,
+        action: &Action,
+        nodes: Vec<NodeId>,
+        stop_ms: u64,
+        mut seen: Value,
+    ) {
         let mut others = self.roster.victims();
         others.retain(|node| !nodes.contains(node));
         let does = match action {
@@ -254,6 +336,10 @@ impl<E: Environment> Engine<E> {
                     matches!(action, Action::Upgrade),
                 );
             }
+            Action::Damage(damage, path) => {
+                return self.begin_damage((id, stop_ms), action.name(), nodes[0], (*damage, path));
+            }
+            Action::FailOperation | Action::Hold => unreachable!("these follow only an event"),
             Action::Isolate(from) => {
                 let mut other = from.clone().unwrap_or(others);
                 other.retain(|node| !nodes.contains(node));
@@ -267,7 +353,7 @@ impl<E: Environment> Engine<E> {
             Action::Exact(_, fault) => fault.clone(),
         };
         // No plan has this fault, so the history says what it is.
-        let seen = json!({ "does": does });
+        seen["does"] = json!(does);
         self.begin(
             PlannedFault {
                 id,
@@ -280,7 +366,7 @@ impl<E: Environment> Engine<E> {
         );
     }
 
-    fn next_id(&mut self) -> u32 {
+    pub(super) fn next_id(&mut self) -> u32 {
         self.last_id += 1;
         self.last_id
     }

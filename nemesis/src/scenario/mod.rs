@@ -20,6 +20,7 @@ pub use schedule::{is_scheduled_as_scenario, schedule};
 use crate::catalogue::Entry;
 use crate::fault::{Fault, Need};
 use std::collections::BTreeMap;
+use targets::events::{Event, FileDamage};
 use targets::links::NodeId;
 use targets::node_names::NodeLabel;
 
@@ -97,6 +98,31 @@ pub(crate) enum StepKind {
         within_ms: u64,
     },
     Heal,
+    /// Ends the main phase before `--time` does.
+    End,
+    AtEvent(EventStep),
+}
+
+/// A fault that waits for an event, and hits the node on which that occurs.
+#[derive(Clone, Debug)]
+pub(crate) struct EventStep {
+    pub(crate) event: Event,
+    /// The event with its ordinal, its target and its phase, as they are written.
+    pub(crate) when: String,
+    /// How many such events pass first.
+    pub(crate) skipped: u32,
+    pub(crate) target: Target,
+    pub(crate) while_starting: bool,
+    pub(crate) within_ms: u64,
+    /// Whether the scenario goes on if the event does not come.
+    pub(crate) is_optional: bool,
+    /// Whether the next step begins while this one waits.
+    pub(crate) is_in_background: bool,
+    /// How long after the event the action comes. A file operation is held meanwhile.
+    pub(crate) hold_ms: u64,
+    pub(crate) action: Action,
+    pub(crate) hits_all: bool,
+    pub(crate) length_ms: Option<u64>,
 }
 
 /// What is done to a target.
@@ -119,6 +145,12 @@ pub(crate) enum Action {
     Command(String),
     /// A fault with all its parameters, which needs no target.
     Exact(String, Fault),
+    /// Kills a node, and damages one of its files that match the pattern.
+    Damage(FileDamage, String),
+    /// Returns an error for the file operation that is held, and restarts the node at the end.
+    FailOperation,
+    /// Only holds a file operation.
+    Hold,
 }
 
 /// Which nodes a step is about.
@@ -146,6 +178,19 @@ impl Action {
             Self::Upgrade => "upgrade",
             Self::Draw(entry) => entry.name,
             Self::Command(name) | Self::Exact(name, _) => name,
+            Self::Damage(FileDamage::FlipBit, _) => "flip-bit",
+            Self::Damage(..) => "truncate",
+            Self::FailOperation => "fail",
+            Self::Hold => "hold",
+        }
+    }
+
+    /// The word of its step.
+    pub(crate) fn verb(&self) -> &str {
+        match self {
+            Self::Isolate(_) => "isolate",
+            Self::PowerOff => "power-off",
+            other => other.name(),
         }
     }
 
@@ -156,7 +201,8 @@ impl Action {
                 &[Need::Process]
             }
             Self::Pause => &[Need::Pause],
-            Self::PowerOff => &[Need::Process, Need::Disk],
+            Self::PowerOff | Self::Damage(..) | Self::FailOperation => &[Need::Process, Need::Disk],
+            Self::Hold => &[Need::Disk],
             Self::Draw(entry) => entry.needs,
             Self::Command(_) => &[],
             Self::Exact(_, fault) => fault.needs(),
@@ -167,9 +213,33 @@ impl Action {
 impl Scenario {
     fn actions(&self) -> impl Iterator<Item = &Action> {
         self.steps.iter().filter_map(|step| match &step.kind {
-            StepKind::Inject { action, .. } => Some(action),
+            StepKind::Inject { action, .. } | StepKind::AtEvent(EventStep { action, .. }) => {
+                Some(action)
+            }
             _ => None,
         })
+    }
+
+    fn events(&self) -> impl Iterator<Item = &Event> {
+        self.steps.iter().filter_map(|step| match &step.kind {
+            StepKind::AtEvent(step) => Some(&step.event),
+            _ => None,
+        })
+    }
+
+    fn all_needs(&self) -> impl Iterator<Item = Need> {
+        let of_events = self.events().filter(|event| event.is_of_file()).map(|_| Need::Disk);
+        self.actions().flat_map(Action::needs).copied().chain(of_events)
+    }
+
+    /// Whether a step waits for an event.
+    pub fn has_events(&self) -> bool {
+        self.events().next().is_some()
+    }
+
+    /// Whether a step ends the main phase.
+    pub fn has_end(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.kind, StepKind::End))
     }
 
     /// Its steps as they are written.
@@ -184,12 +254,12 @@ impl Scenario {
 
     /// Whether it needs this primitive of the environment.
     pub fn needs(&self, need: Need) -> bool {
-        self.actions().any(|action| action.needs().contains(&need))
+        self.all_needs().any(|one| one == need)
     }
 
     /// Why an environment cannot follow it; nothing if it can.
     pub fn missing(&self, capabilities: &targets::environment::Capabilities) -> Option<String> {
-        self.actions().find_map(|action| crate::fault::missing(action.needs(), capabilities))
+        self.all_needs().find_map(|need| crate::fault::missing(&[need], capabilities))
     }
 
     /// Whether it stops nodes gracefully.
@@ -206,6 +276,10 @@ impl Scenario {
     pub fn step_that_needs_leader(&self) -> Option<&str> {
         let needs_leader = |step: &&Step| match &step.kind {
             StepKind::Inject { target: Target::Leader | Target::Follower, .. }
+            | StepKind::AtEvent(
+                EventStep { target: Target::Leader | Target::Follower, .. }
+                | EventStep { event: Event::Election, .. },
+            )
             | StepKind::AwaitLeader { .. } => true,
             StepKind::Inject { action: Action::Draw(entry), .. } => entry.needs_leader(),
             StepKind::Inject { action: Action::Exact(_, fault), .. } => fault.needs_leader(),

@@ -3,13 +3,17 @@
 //! ```text
 //!   FAULT [on] [TARGET] [for DURATION]      wait DURATION      at DURATION      heal
 //!   cut NODES from NODES [for DURATION]     wait for a [new] leader [within DURATION]
-//!   NAME [for DURATION] as JSON
+//!   NAME [for DURATION] as JSON             end
+//!   flip-bit|truncate TARGET [in PATH] [for DURATION]
 //! ```
+
+mod event;
 
 use super::{Action, Roster, Scenario, Step, StepKind, Target};
 use crate::catalogue;
 use crate::fault::Fault;
 use std::ops::Range;
+use targets::events::FileDamage;
 use targets::links::NodeId;
 use targets::node_names::selectors;
 use targets::user_input::{nearest, parse_duration, unknown_name};
@@ -19,7 +23,7 @@ const LEADER_WITHIN_MS: u64 = 60_000;
 
 const STEPS_MAX: usize = 100_000;
 
-const VERBS: [&str; 12] = [
+const VERBS: [&str; 18] = [
     "isolate",
     "cut",
     "kill",
@@ -32,7 +36,16 @@ const VERBS: [&str; 12] = [
     "wait",
     "at",
     "heal",
+    "end",
+    "flip-bit",
+    "truncate",
+    "before",
+    "after",
+    "meanwhile",
 ];
+
+/// The words that end a list of nodes.
+const AFTER_NODES: [&str; 8] = ["", "for", "from", "|", "in", "while", "within", "or"];
 
 /// Why a text is not a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -140,6 +153,8 @@ impl<'a> Words<'a> {
     fn step(&mut self) -> Parsed<StepKind> {
         let kind = match self.next() {
             "heal" => StepKind::Heal,
+            "end" => StepKind::End,
+            word @ ("before" | "after" | "meanwhile") => StepKind::AtEvent(self.at_event(word)?),
             "at" => StepKind::At { ms: self.duration_ms()? },
             "wait" => self.wait()?,
             name => self.injection(name)?,
@@ -183,6 +198,11 @@ impl<'a> Words<'a> {
             }
             action = Action::Isolate(Some(self.nodes()?));
         }
+        if let Action::Damage(_, path) = &mut action
+            && self.take(&["in"])
+        {
+            self.next().clone_into(path);
+        }
         check(&action, &target, self.roster).map_err(|why| self.error(name, why))?;
         let has_length =
             !matches!(action, Action::Restart | Action::Upgrade) && self.take(&["for"]);
@@ -203,6 +223,8 @@ impl<'a> Words<'a> {
             "stop" => Action::Stop,
             "restart" => Action::Restart,
             "upgrade" => Action::Upgrade,
+            "flip-bit" => Action::Damage(FileDamage::FlipBit, String::new()),
+            "truncate" => Action::Damage(FileDamage::Truncate, String::new()),
             _ if self.roster.commands.contains_key(name) => Action::Command(name.to_owned()),
             _ => Action::Draw(catalogue::fault(name).ok_or_else(|| {
                 let faults = catalogue::FAULTS.iter().map(|entry| entry.name);
@@ -254,7 +276,7 @@ impl<'a> Words<'a> {
             "node" if !is_node("node") && self.take(&["node"]) => {
                 Target::OneOf(self.roster.victims())
             }
-            "" | "for" if is_one => Target::OneOf(self.roster.victims()),
+            word if is_one && AFTER_NODES.contains(&word) => Target::OneOf(self.roster.victims()),
             _ if is_one => Target::OneOf(self.nodes()?),
             _ => Target::Nodes(self.nodes()?),
         })
@@ -263,7 +285,7 @@ impl<'a> Words<'a> {
     /// Names of nodes and roles.
     fn nodes(&mut self) -> Parsed<Vec<NodeId>> {
         let mut nodes = Vec::new();
-        while nodes.is_empty() || !["", "for", "from", "|"].contains(&self.peek()) {
+        while nodes.is_empty() || !AFTER_NODES.contains(&self.peek()) {
             let name = self.next();
             let named = NodeId::select(&self.roster.labels, name);
             if name.is_empty() {
@@ -303,6 +325,7 @@ pub(super) fn check(action: &Action, target: &Target, roster: &Roster) -> Result
         {
             Err("only nodes of a role that has `upgrade` can be upgraded".to_owned())
         }
+        Action::Damage(..) if pool > 1 => Err("a step damages the files of one node".to_owned()),
         Action::Isolate(None) if pool >= victims.len() => {
             Err("no node is left to be cut off from".to_owned())
         }
@@ -359,6 +382,12 @@ mod tests {
             ("isolate all", "isolate", "no node is left"),
             ("kill-leader on dcs", "kill-leader", "its own"),
             (r#"k as {"kind":"wipe","on":[3]}"#, r#" {"kind":"wipe","on":[3]}"#, "no node"),
+            ("before fsnyc wal: kill", "fsnyc", "did you mean \"fsync\"?"),
+            ("before write wal kill", "", "expected `:`"),
+            ("after rename a: fail", "fail", "before a file operation"),
+            ("before election: kill", "before", "only file operations"),
+            ("after log \"a: kill", "", "expected `:`"),
+            ("before 0th write: kill", "0th", "unknown event"),
             ("# nothing", "", "no steps"),
         ] {
             let error = Scenario::parse(text, &roster()).unwrap_err();
@@ -372,7 +401,7 @@ mod tests {
     proptest! {
         #[test]
         fn any_words_are_a_scenario_or_an_error_inside_the_text(words in proptest::collection::vec(
-            select(&["kill", "cut", "wait", "for", "a", "new", "leader", "db", "from", "1s", ";", "\n", "#", "é", "as", "{", "compact", "on", ",", "slow-node", "within"][..]), 0..9,
+            select(&["kill", "cut", "wait", "for", "a", "new", "leader", "db", "from", "1s", ";", "\n", "#", "é", "as", "{", "compact", "on", ",", "slow-node", "within", "before", "after", "write", "log", "\"", ":", "hold", "2nd", "meanwhile"][..]), 0..9,
         )) {
             let text = words.join(" ");
             if let Err(error) = Scenario::parse(&text, &roster()) {

@@ -4,9 +4,11 @@
 //! call or a few); whoever calls them decides about threads. A primitive that an environment lacks
 //! says so through [`Capabilities`], with the reason, before a run begins.
 
+use crate::events::{EventHub, FileDamage};
 use crate::links::{Endpoint, LinkMatrix, NodeId};
 use crate::protocol::Note;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// The place that a node is said to have reached when something else than the run has started it.
 pub const SUPERVISOR_RESTART: &str = "restarted by its supervisor";
@@ -298,6 +300,29 @@ pub trait Environment: Send {
         Err(unsupported("emptying a disk"))
     }
 
+    /// Damages a random file of a node that does not run, among those that match `pattern`. Gives
+    /// its path and the offset of the damage.
+    fn damage_file(
+        &mut self,
+        node: NodeId,
+        damage: FileDamage,
+        pattern: &str,
+        seed: u64,
+    ) -> Result<(String, u64), EnvironmentError> {
+        let _ = (node, damage, pattern, seed);
+        Err(unsupported("damaging a file"))
+    }
+
+    /// Repairs that file, unless the node has changed it since.
+    fn restore_file(&mut self, node: NodeId) {
+        let _ = node;
+    }
+
+    /// The events of the nodes, if they are watched.
+    fn events(&self) -> Option<Arc<EventHub>> {
+        None
+    }
+
     /// Kills a node as [`Environment::kill`] does, and takes the power from its disk: what was not
     /// synced is gone, or with a seed parts of it are. Where a kill loses that already it is one.
     fn power_off(
@@ -455,6 +480,24 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
 
     fn wipe(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
         (**self).wipe(node)
+    }
+
+    fn damage_file(
+        &mut self,
+        node: NodeId,
+        damage: FileDamage,
+        pattern: &str,
+        seed: u64,
+    ) -> Result<(String, u64), EnvironmentError> {
+        (**self).damage_file(node, damage, pattern, seed)
+    }
+
+    fn restore_file(&mut self, node: NodeId) {
+        (**self).restore_file(node);
+    }
+
+    fn events(&self) -> Option<Arc<EventHub>> {
+        (**self).events()
     }
 
     fn power_off(

@@ -11,6 +11,7 @@
 //!   node         the driver that steps a protocol on a real machine (tokio, TCP, write-ahead log)
 //!   client       invoke(op) -> outcome; remote_client, address_book, fresh_keys, tap
 //!   environment  the primitives that faults are built from; links; simulation; node_clock
+//!   events       what real nodes are seen to do, and the triggers that wait for it
 //!   secrets      masks the values of `{env:NAME}` in what a system says
 //!   node_names   the names that a user gave to nodes; user_input: durations, mistyped names
 //!   seed         one seed per run, one named stream per component
@@ -20,6 +21,7 @@
 pub mod address_book;
 pub mod client;
 pub mod environment;
+pub mod events;
 pub mod fresh_keys;
 pub mod interfaces;
 pub mod kv_client;

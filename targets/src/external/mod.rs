@@ -10,6 +10,7 @@
 //!   template      places that are filled in          seat          what they stand for at a node
 //!   answer        what answers mean                  diagnosis     why an answer is none, for `try`
 //!   shape         what an operation can return       exact_json    JSON without rounding
+//!   settings      the values of `[vary]`
 //!   assertions    what the Antithesis SDKs report from nodes and test commands
 //!   maelstrom     nodes that speak Maelstrom's protocol; workload: what these serve
 //! ```
@@ -30,6 +31,7 @@ mod maelstrom;
 mod operator;
 mod roles;
 mod seat;
+mod settings;
 mod shape;
 mod start;
 mod steps;
@@ -81,6 +83,9 @@ pub struct SystemConfig {
     /// The templates of `{file:PATH}`, since a node may not have the description's directory.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     files: BTreeMap<String, String>,
+    /// The description and the templates as they are written, if they have settings that vary.
+    #[serde(skip)]
+    written: Option<Box<(SystemFile, BTreeMap<String, String>)>>,
 }
 
 /// The largest template of a configuration file.
@@ -89,6 +94,11 @@ const TEMPLATE_BYTES_MAX: u64 = 1 << 20;
 impl SystemConfig {
     /// What a description in this folder says, with what follows from it.
     pub fn new(folder: PathBuf, mut description: SystemFile) -> Self {
+        let written = (!description.vary.is_empty())
+            .then(|| Box::new((description.clone(), BTreeMap::new())));
+        if written.is_some() {
+            description = description.with_settings(&BTreeMap::new());
+        }
         // Keys in a store that others use say whose they are. Other clients' keys always do.
         let client = &description.client;
         let has_own_keys = client.has("key-prefix") || client.requests().next().is_some();
@@ -98,7 +108,26 @@ impl SystemConfig {
         if let Ok(driver) = description.driver() {
             driver.expand(&mut description.system, &mut description.client);
         }
-        Self { folder, description, ready_headers: StorableHeaders::new(), files: BTreeMap::new() }
+        Self {
+            folder,
+            description,
+            ready_headers: StorableHeaders::new(),
+            files: BTreeMap::new(),
+            written,
+        }
+    }
+
+    /// The same with these values of `[vary]` in place of the defaults.
+    pub fn with_settings(&self, chosen: &BTreeMap<String, String>) -> Self {
+        let Some((description, files)) = self.written.as_deref() else { return self.clone() };
+        let fill = |(path, text): (&String, &String)| {
+            (path.clone(), description.fill_settings(text, chosen))
+        };
+        Self {
+            files: files.iter().map(fill).collect(),
+            written: self.written.clone(),
+            ..Self::new(self.folder.clone(), description.with_settings(chosen))
+        }
     }
 
     /// Reads the templates that the description and its templates name with `{file:PATH}`.
@@ -120,6 +149,8 @@ impl SystemConfig {
                 return Err(format!("{{file:{path}}} is larger than 1 MiB").into());
             }
             let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+            self.written.iter_mut().for_each(|it| drop(it.1.insert(path.clone(), text.clone())));
+            let text = self.description.fill_settings(&text, &BTreeMap::new());
             self.description.check_template(&path, &text)?;
             paths.extend(named(&text));
             self.files.insert(path, text);
@@ -132,6 +163,11 @@ impl SystemConfig {
         start::ready_ports(&self.description, topology)
     }
 
+    /// A checksum of the description and its templates.
+    pub fn fingerprint(&self) -> u32 {
+        crc32fast::hash(self.texts().as_bytes())
+    }
+
     /// Every text that may name an environment variable.
     fn texts(&self) -> String {
         serde_json::to_string(&(&self.description, &self.files)).unwrap_or_default()
@@ -142,6 +178,9 @@ impl SystemConfig {
     /// # Errors
     /// The first one, with what to do.
     pub fn check(&self) -> Result<(), ConfigError> {
+        if let Some(written) = &self.written {
+            written.0.check_settings(&serde_json::to_string(written).unwrap_or_default())?;
+        }
         self.description.check()?;
         let driver = self.description.driver()?;
         let addresses = driver.addresses(&self.description.direct_client());

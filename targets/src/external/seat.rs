@@ -17,6 +17,7 @@ const PLACEHOLDERS: &[&str] = &[
     "nodes:PATTERN",
     "each:PATTERN",
     "env:NAME",
+    "vary:NAME",
 ];
 
 /// The directory beside a node's data that holds its configuration files.

@@ -47,7 +47,7 @@ pub(super) fn become_node(
     configuration: &SystemConfig,
 ) -> NodeError {
     let refuse = |reason: String| NodeError::Config { path: file.to_owned(), reason };
-    let SystemConfig { folder, description, ready_headers, files } = configuration;
+    let SystemConfig { folder, description, ready_headers, files, .. } = configuration;
     let begin = || -> Result<Vec<(String, Command)>, String> {
         let data = data_folder(node)?;
         let topology = description.topology(node.nodes.len() as u8);

@@ -20,6 +20,9 @@ fn in_words(name: &str, text: &str, known: &str) -> String {
     if name == "env" && known.contains("{env:") {
         return format!("an environment variable in {text:?} is not set");
     }
+    if name == "vary" && known.contains("{vary:") {
+        return format!("a setting in {text:?} has no values in [vary]");
+    }
     let names = known.split(", ").filter_map(|one| one.get(1..)?.split([':', '}']).next());
     match crate::user_input::nearest(name, names).filter(|nearest| *nearest != name) {
         Some(nearest) => {

@@ -10,7 +10,7 @@ use reports::Warnings;
 use std::fs;
 use std::path::Path;
 
-const LOG: &str = "log.txt";
+pub(super) const LOG: &str = "log.txt";
 
 /// The exit codes of a run that another attempt may help: the set-up failed, or control was lost.
 const PASSING: [i32; 2] = [10, 11];
@@ -83,7 +83,7 @@ fn why_not_valid(outcome: CaseOutcome) -> Option<String> {
 }
 
 /// A run without a verdict is explained by its error message, or else by what it printed last.
-fn without_verdict(last_lines: &[String]) -> Attempt {
+pub(super) fn without_verdict(last_lines: &[String]) -> Attempt {
     let error = last_lines.iter().rposition(|line| line.starts_with("tribunal: "));
     let end = last_lines.len().saturating_sub(3);
     let first = error.filter(|error| *error < end).map(|error| &last_lines[error]);

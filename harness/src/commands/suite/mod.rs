@@ -10,6 +10,7 @@
 pub(super) mod artefacts;
 mod attempt;
 mod github;
+mod hunt;
 mod selection;
 
 use crate::cli::SuiteArgs;
@@ -150,7 +151,8 @@ impl Suite<'_> {
         let mut retried = Vec::new();
         let attempt = loop {
             let cancelled = || self.interrupts.interrupted();
-            let attempt = attempt::attempt(&self.options[&test.name], &store, &cancelled);
+            let attempt = hunt::attempt(test, &store, &cancelled)
+                .unwrap_or_else(|| attempt::attempt(&self.options[&test.name], &store, &cancelled));
             let is_expected = attempt.verdict == Some(test.expect.as_str());
             let left = retried.len() < self.args.retries as usize && !cancelled();
             if is_expected || !attempt.may_pass || !left {

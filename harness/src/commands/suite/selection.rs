@@ -90,6 +90,9 @@ fn failed(mut tests: Vec<Test>, last: SuiteFacts) -> Result<(Vec<Test>, Vec<Test
 
 /// The options of a test, if its run would accept them: nothing starts before all tests are good.
 fn options_of(test: &Test) -> Result<RunOptions, Failure> {
+    if let Some(words) = super::hunt::words(test, "store".as_ref()) {
+        return super::super::real_hunt::options_of(&words);
+    }
     let options = RunOptions::parse(test.words.iter().map(String::as_str))?;
     if options.args.workload == super::super::run_all::ALL {
         return Err(Failure::Usage("every run has one workload: make a matrix of them".to_owned()));

@@ -36,19 +36,24 @@ use crate::environment::{
 };
 use crate::environments::linux::clock::Which;
 use crate::environments::linux::nursery::{self, Nursery};
+use crate::events::{Event, EventHub, FileDamage};
 use crate::links::{Endpoint, LinkMatrix, NodeId};
 use crate::protocol::Note;
+use crate::seed::Seed;
 use crate::system::System;
 use crate::threads::at_once;
 use members::Asker;
 use names::NameFile;
 use network::Network;
 use nix::sched::{CloneFlags, setns};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use output::NewsDesk;
 use process::{NO_DISKS, Place};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -136,6 +141,7 @@ pub struct RealCluster {
     names: Option<NameFile>,
     /// The nodes that were asked to stop, with how each has ended once it has.
     stopping: BTreeMap<NodeId, Option<String>>,
+    events: Option<(Arc<EventHub>, Vec<LogWatch>)>,
 }
 
 /// Reports what was found out about nodes as if they had said it.
@@ -147,6 +153,9 @@ impl Announcer {
         self.0.tell(node, NodeEvent::Note(note));
     }
 }
+
+/// So much of a log line is searched for events.
+const EVENT_LINE_BYTES_MAX: usize = 4096;
 
 /// The ends of a process that are crashes even while it shuts down.
 const FATAL_SIGNALS: [&str; 5] = ["signal 4", "signal 6", "signal 7", "signal 8", "signal 11"];
@@ -187,6 +196,7 @@ impl RealCluster {
             members: None,
             names: None,
             stopping: BTreeMap::new(),
+            events: None,
         }
     }
 
@@ -223,6 +233,34 @@ impl RealCluster {
         added.into_iter().collect::<Result<(), _>>()?;
         self.has_disks = true;
         Ok(())
+    }
+
+    /// Watches the events of the nodes, whose logs are in the directories below `nodes`. To be
+    /// called after [`Self::add_disks`] and before the first start.
+    pub fn watch_events(&mut self, nodes: &Path) {
+        let hub = Arc::new(EventHub::default());
+        self.network.watch_events(&hub);
+        let mut logs = Vec::new();
+        for (node, place) in (0..).map(NodeId).zip(&mut self.nodes) {
+            place.node_disks().into_iter().for_each(|disk| disk.watch_events(&hub, node));
+            let (hub, log) = (Arc::clone(&hub), nodes.join(node.to_string()).join("stderr.log"));
+            logs.push(LogWatch::new(&log, move |line| {
+                let line = &line[..line.len().min(EVENT_LINE_BYTES_MAX)];
+                hub.observe(node, &Event::Log { text: String::from_utf8_lossy(line).into() });
+            }));
+        }
+        self.events = Some((hub, logs));
+    }
+
+    fn hub(&self) -> Option<&EventHub> {
+        self.events.as_ref().map(|(hub, _)| &**hub)
+    }
+
+    /// To be called right before a node is killed, since that may end its process.
+    fn abandon_held_operation(&self, node: NodeId) {
+        // The thread waits for the disk, so its id is still its own.
+        let end = |thread| _ = kill(Pid::from_raw(thread), Signal::SIGKILL);
+        self.hub().into_iter().for_each(|hub| hub.abandon(node, end));
     }
 
     /// Lets every program of every node have the node's clocks from its first instruction on, and
@@ -349,6 +387,7 @@ impl Environment for RealCluster {
         // A node that has died by itself may be started again: its death is noticed first.
         self.notice_deaths();
         self.node(node)?;
+        self.hub().into_iter().for_each(|hub| hub.node_starts(node));
         let seen = self.nodes[usize::from(node.0)].start(&self.desk)?;
         self.locate(node)?;
         Ok(seen)
@@ -356,6 +395,9 @@ impl Environment for RealCluster {
 
     fn start_together(&mut self, nodes: &[NodeId]) -> Vec<Result<ProcessSeen, EnvironmentError>> {
         self.notice_deaths();
+        if let Some(hub) = self.hub() {
+            nodes.iter().for_each(|node| hub.node_starts(*node));
+        }
         let desk = &self.desk;
         let mut started =
             at_once(chosen(&mut self.nodes, nodes), |(node, place)| (node, place.start(desk)));
@@ -370,12 +412,14 @@ impl Environment for RealCluster {
 
     fn about_to_kill(&mut self, nodes: &[NodeId]) {
         self.notice_deaths();
+        nodes.iter().for_each(|node| self.abandon_held_operation(*node));
         // Whoever kills them learns what could not be done.
         at_once(chosen(&mut self.nodes, nodes), |(_, place)| drop(place.kill()));
     }
 
     fn kill(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {
         self.notice_deaths();
+        self.abandon_held_operation(node);
         let seen = self.node(node)?.kill()?;
         self.stopping.remove(&node);
         self.network.lose(node);
@@ -404,8 +448,39 @@ impl Environment for RealCluster {
         self.node(node)?.wipe()
     }
 
+    fn damage_file(
+        &mut self,
+        node: NodeId,
+        damage: FileDamage,
+        pattern: &str,
+        seed: u64,
+    ) -> Result<(String, u64), EnvironmentError> {
+        let failed = |reason| EnvironmentError::Failed { what: format!("damaging {node}"), reason };
+        let (mut disks, mut stream) = (self.node(node)?.node_disks(), Seed(seed).stream("damage"));
+        stream.shuffle(&mut disks);
+        let damaged = disks
+            .into_iter()
+            .find_map(|disk| disk.damage(damage, pattern, &mut stream).transpose());
+        damaged
+            .ok_or_else(|| failed("it has no such file".into()))?
+            .map_err(|e| failed(e.to_string()))
+    }
+
+    fn restore_file(&mut self, node: NodeId) {
+        for disk in self.node(node).into_iter().flat_map(|place| place.node_disks()) {
+            // A file that stays damaged shows in a node that does not return.
+            let _ = disk.restore();
+        }
+    }
+
+    fn events(&self) -> Option<Arc<EventHub>> {
+        self.events.as_ref().map(|(hub, _)| Arc::clone(hub))
+    }
+
     fn pause(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {
         self.notice_deaths();
+        // A thread that waits for the disk cannot be stopped.
+        self.hub().into_iter().for_each(|hub| hub.release(node));
         self.node(node)?.pause()
     }
 
@@ -444,6 +519,7 @@ impl Environment for RealCluster {
         torn: Option<u64>,
     ) -> Result<ProcessSeen, EnvironmentError> {
         self.notice_deaths();
+        self.abandon_held_operation(node);
         self.node(node)?.power_off(torn)
     }
 
@@ -497,7 +573,12 @@ impl Environment for RealCluster {
     fn news(&mut self) -> Vec<NodeNews> {
         self.notice_deaths();
         self.notice_others();
-        self.desk.take()
+        let news = self.desk.take();
+        if let Some(hub) = self.hub() {
+            let ready = news.iter().filter(|news| news.what == NodeEvent::Serving);
+            ready.for_each(|news| hub.node_is_ready(news.node));
+        }
+        news
     }
 }
 

@@ -5,6 +5,7 @@ use crate::environment::{EnvironmentError, LinkCounters, LinkSeen};
 use crate::environments::linux::namespace;
 use crate::environments::linux::probe::Prober;
 use crate::environments::linux::switch::{Cables, Switch};
+use crate::events::EventHub;
 use crate::links::{Endpoint, LinkMatrix, NodeId};
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
@@ -27,6 +28,9 @@ pub(crate) trait Network: std::fmt::Debug + Send {
     fn service_packets(&self, _from: Endpoint, _to: Endpoint) -> Option<u64> {
         None
     }
+
+    /// Reports connections and large transfers between nodes, if every packet is seen.
+    fn watch_events(&self, _hub: &Arc<EventHub>) {}
 
     /// The network namespace that clients must enter so that their links can be cut.
     fn clients_namespace(&self) -> Option<Arc<OwnedFd>> {
@@ -111,6 +115,10 @@ impl Network for SwitchedNetwork {
 
     fn counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters {
         self.switch.counters(self.matrix.position(from), self.matrix.position(to))
+    }
+
+    fn watch_events(&self, hub: &Arc<EventHub>) {
+        self.switch.watch_events(Arc::clone(hub));
     }
 
     fn clients_namespace(&self) -> Option<Arc<OwnedFd>> {

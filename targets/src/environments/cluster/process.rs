@@ -137,6 +137,11 @@ pub(crate) trait Place: std::fmt::Debug + Send {
         Err(EnvironmentError::Unsupported { what: "making a disk fail", reason: NO_DISKS.into() })
     }
 
+    /// The disks that [`Place::add_disk`] has given it.
+    fn node_disks(&mut self) -> Vec<&mut NodeDisk> {
+        Vec::new()
+    }
+
     /// Lets the node's disk do this.
     fn set_disk(&mut self, disk: &Disk) -> Result<(), EnvironmentError> {
         let _ = disk;
@@ -310,9 +315,13 @@ impl Place for Node {
     }
 
     fn add_disk(&mut self) -> Result<(), EnvironmentError> {
-        let disk = NodeDisk::new(&self.folder);
+        let disk = NodeDisk::new(&self.folder).map(NodeDisk::with_data_directory);
         self.disk = Some(disk.map_err(|error| self.failed("make a disk for", &error.to_string()))?);
         Ok(())
+    }
+
+    fn node_disks(&mut self) -> Vec<&mut NodeDisk> {
+        self.disk.iter_mut().collect()
     }
 
     fn set_disk(&mut self, disk: &Disk) -> Result<(), EnvironmentError> {

@@ -342,10 +342,18 @@ impl Place for Container {
                 vec![(FOLDER_INSIDE.to_owned(), self.folder.clone())]
             }
         };
-        let disks = directories.into_iter().map(|(at, source)| Ok((at, NodeDisk::new(&source)?)));
+        let is_volume = self.is_service();
+        let disks = directories.into_iter().map(|(at, source)| {
+            let disk = NodeDisk::new(&source)?;
+            Ok((at, if is_volume { disk } else { disk.with_data_directory() }))
+        });
         self.disks =
             disks.collect::<std::io::Result<_>>().map_err(|error| self.failed(what, &error))?;
         Ok(())
+    }
+
+    fn node_disks(&mut self) -> Vec<&mut NodeDisk> {
+        self.disks.iter_mut().map(|(_, disk)| disk).collect()
     }
 
     fn set_disk(&mut self, disk: &Disk) -> Result<(), EnvironmentError> {

@@ -50,6 +50,9 @@ pub struct SystemFile {
     /// Values of `tribunal run --check`, unless the command line says something else.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub checks: BTreeMap<String, Value>,
+    /// The values that a hunt may give to each `{vary:NAME}`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub vary: BTreeMap<String, Vec<Value>>,
 }
 
 impl SystemFile {
@@ -65,6 +68,7 @@ impl SystemFile {
             workload: None,
             test: BTreeMap::new(),
             checks: BTreeMap::new(),
+            vary: BTreeMap::new(),
         }
     }
 

@@ -10,6 +10,7 @@
 //! namespace of the thread that forks them, or of a node's container. It vanishes with them and
 //! with this program, and the files stay where they were.
 
+mod damage;
 mod serve;
 #[cfg(test)]
 mod tests;
@@ -17,12 +18,16 @@ mod undo;
 
 use super::nursery::{Nursery, enter_own_mounts};
 use crate::environment::Disk;
+use crate::events::{EventHub, FileDamage};
+use crate::links::NodeId;
 use crate::node::DISK_SOURCE as SOURCE;
+use crate::seed::Stream;
 use crate::threads;
+use damage::Damaged;
 use fuser::{Config, Session, SessionACL};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns, unshare};
-use serve::Server;
+use serve::{Server, Watch};
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -92,6 +97,10 @@ pub(crate) struct NodeDisk {
     is_mounted: bool,
     /// What the kernel remembers of the files is not what can be read of them.
     is_stale: bool,
+    /// The directory below it that holds the system's data.
+    data: &'static str,
+    watch: Option<Watch>,
+    damaged: Option<Damaged>,
 }
 
 impl NodeDisk {
@@ -101,7 +110,40 @@ impl NodeDisk {
         let salt = std::fs::metadata(folder)?.ino();
         let state = State { undo, does: Disk::default(), session: 0, writes: 0, salt };
         let ground = Arc::new(Ground(Mutex::new(state)));
-        Ok(Self { folder: folder.to_owned(), ground, is_mounted: false, is_stale: false })
+        let (folder, watch, damaged) = (folder.to_owned(), None, None);
+        Ok(Self { folder, ground, is_mounted: false, is_stale: false, data: "", watch, damaged })
+    }
+
+    /// For a node's own directory, which holds its logs and configuration beside its data.
+    pub(crate) fn with_data_directory(mut self) -> Self {
+        self.data = "data";
+        self
+    }
+
+    /// Reports its file operations as those of this node, from the next mount on.
+    pub(crate) fn watch_events(&mut self, hub: &Arc<EventHub>, node: NodeId) {
+        self.watch = Some(Watch { hub: Arc::clone(hub), node, data: self.data });
+    }
+
+    /// Damages a file of a dead node, and gives its path and the offset; nothing if no file fits.
+    pub(crate) fn damage(
+        &mut self,
+        damage: FileDamage,
+        pattern: &str,
+        stream: &mut Stream,
+    ) -> io::Result<Option<(String, u64)>> {
+        self.forget()?;
+        self.is_stale = true;
+        self.damaged = Damaged::apply(&self.folder.join(self.data), damage, pattern, stream)?;
+        Ok(self.damaged.as_ref().map(|damaged| (damaged.name.clone(), damaged.offset)))
+    }
+
+    /// Takes that damage back while the node is dead, unless it has changed the file.
+    pub(crate) fn restore(&mut self) -> io::Result<()> {
+        let Some(damaged) = self.damaged.take() else { return Ok(()) };
+        self.forget()?;
+        self.is_stale = true;
+        damaged.restore()
     }
 
     /// Sets what the disk does from now on.
@@ -148,7 +190,8 @@ impl NodeDisk {
     /// Answers what the kernel asks for, until the disk is mounted nowhere any more.
     fn serve(&self, device: OwnedFd) -> io::Result<()> {
         let session = self.ground.state().session;
-        let server = Server::new(Arc::clone(&self.ground), &self.folder, session)?;
+        let server =
+            Server::new(Arc::clone(&self.ground), &self.folder, session, self.watch.clone())?;
         // Not a thread that mounts: it sees the folder as it is below.
         let serve = move || {
             // It ends with its last user. There is nobody to tell.

@@ -1,8 +1,13 @@
 //! The file system that a node sees in place of its folder: the same files, with a log of what is
 //! not durable.
 
+mod watch;
+
+pub(super) use watch::Watch;
+
 use super::undo::{mixed, path};
 use super::{Ground, State};
+use crate::events::FileOperation;
 use fuser::{
     Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
     OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
@@ -37,13 +42,14 @@ struct Known {
 }
 
 /// The server of one mount.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Server {
     ground: Arc<Ground>,
     /// The power has failed since if the ground is at another.
     session: u64,
     root: Arc<File>,
-    known: Mutex<Known>,
+    known: Arc<Mutex<Known>>,
+    watch: Option<Watch>,
 }
 
 /// A handle that stands for a file or folder and opens nothing.
@@ -56,8 +62,13 @@ fn system(error: i32) -> io::Error {
 }
 
 impl Server {
-    pub(super) fn new(ground: Arc<Ground>, folder: &Path, session: u64) -> io::Result<Self> {
-        Ok(Self { ground, session, root: Arc::new(place(folder)?), known: Mutex::default() })
+    pub(super) fn new(
+        ground: Arc<Ground>,
+        folder: &Path,
+        session: u64,
+        watch: Option<Watch>,
+    ) -> io::Result<Self> {
+        Ok(Self { ground, session, root: Arc::new(place(folder)?), known: Arc::default(), watch })
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
@@ -239,6 +250,10 @@ macro_rules! answer {
     };
 }
 
+fn acknowledge(reply: ReplyEmpty) -> impl FnOnce(io::Result<()>) + Send + 'static {
+    |result| answer!(reply, result, _it => reply.ok())
+}
+
 impl Filesystem for Server {
     fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         answer!(reply, self.entry(parent, name), it => reply.entry(&FRESH, &it, Generation(0)));
@@ -261,7 +276,7 @@ impl Filesystem for Server {
 
     fn setattr(
         &self,
-        _: &Request,
+        request: &Request,
         inode: INodeNo,
         mode: Option<u32>,
         uid: Option<u32>,
@@ -277,8 +292,9 @@ impl Filesystem for Server {
         _: Option<fuser::BsdFileFlags>,
         reply: ReplyAttr,
     ) {
-        let set = || {
-            let file = self.inode(inode)?;
+        let watched = size.and_then(|_| self.watched_path(self.inode(inode), None));
+        let set = move |server: &Self| {
+            let file = server.inode(inode)?;
             if let Some(mode) = mode {
                 fs::set_permissions(path(&file), Permissions::from_mode(mode & 0o7777))?;
             }
@@ -286,7 +302,7 @@ impl Filesystem for Server {
                 chown(path(&file), uid, gid)?;
             }
             if let Some(size) = size {
-                self.set_length(inode, handle, size)?;
+                server.set_length(inode, handle, size)?;
             }
             if let Some(modified) = modified {
                 let time = match modified {
@@ -296,9 +312,11 @@ impl Filesystem for Server {
                 // Who may not write it may still own it; a time is not worth a failure.
                 let _ = writable(&file).and_then(|file| file.set_modified(time));
             }
-            self.attributes(&file)
+            server.attributes(&file)
         };
-        answer!(reply, set(), it => reply.attr(&FRESH, &it));
+        self.intercept(request, FileOperation::Truncate, watched, set, |result| {
+            answer!(reply, result, it => reply.attr(&FRESH, &it));
+        });
     }
 
     fn readlink(&self, _: &Request, inode: INodeNo, reply: ReplyData) {
@@ -375,9 +393,10 @@ impl Filesystem for Server {
         answer!(reply, made, it => reply.entry(&FRESH, &it, Generation(0)));
     }
 
-    fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        let remove = || self.disk()?.undo.remove(&self.inode(parent)?, name);
-        answer!(reply, remove(), _it => reply.ok());
+    fn unlink(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        let (watched, name) = (self.watched_path(self.inode(parent), Some(name)), name.to_owned());
+        let remove = move |server: &Self| server.disk()?.undo.remove(&server.inode(parent)?, &name);
+        self.intercept(request, FileOperation::Unlink, watched, remove, acknowledge(reply));
     }
 
     fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
@@ -387,7 +406,7 @@ impl Filesystem for Server {
 
     fn rename(
         &self,
-        _: &Request,
+        request: &Request,
         parent: INodeNo,
         name: &OsStr,
         new_parent: INodeNo,
@@ -395,14 +414,16 @@ impl Filesystem for Server {
         flags: RenameFlags,
         reply: ReplyEmpty,
     ) {
-        let rename = || {
+        let watched = self.watched_path(self.inode(new_parent), Some(new_name));
+        let (name, new_name) = (name.to_owned(), new_name.to_owned());
+        let rename = move |server: &Self| {
             if !flags.is_empty() {
                 return Err(system(libc::EINVAL));
             }
-            let (from, to) = (self.inode(parent)?, self.inode(new_parent)?);
-            self.disk()?.undo.rename((&from, name), (&to, new_name))
+            let (from, to) = (server.inode(parent)?, server.inode(new_parent)?);
+            server.disk()?.undo.rename((&from, &name), (&to, &new_name))
         };
-        answer!(reply, rename(), _it => reply.ok());
+        self.intercept(request, FileOperation::Rename, watched, rename, acknowledge(reply));
     }
 
     fn open(&self, _: &Request, inode: INodeNo, flags: OpenFlags, reply: ReplyOpen) {
@@ -479,7 +500,7 @@ impl Filesystem for Server {
 
     fn write(
         &self,
-        _: &Request,
+        request: &Request,
         _: INodeNo,
         handle: FileHandle,
         offset: u64,
@@ -489,7 +510,13 @@ impl Filesystem for Server {
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        answer!(reply, self.write_at(handle, offset, data), it => reply.written(it));
+        let respond = |result: io::Result<u32>| answer!(reply, result, it => reply.written(it));
+        if self.watch.is_none() {
+            return respond(self.write_at(handle, offset, data));
+        }
+        let (watched, data) = (self.watched_path(self.opened(handle), None), data.to_vec());
+        let write = move |server: &Self| server.write_at(handle, offset, &data);
+        self.intercept(request, FileOperation::Write, watched, write, respond);
     }
 
     fn flush(&self, _: &Request, _: INodeNo, _: FileHandle, _: LockOwner, reply: ReplyEmpty) {
@@ -510,13 +537,23 @@ impl Filesystem for Server {
         reply.ok();
     }
 
-    fn fsync(&self, _: &Request, _: INodeNo, handle: FileHandle, _: bool, reply: ReplyEmpty) {
-        let sync = || self.sync(Some(number(&*self.opened(handle)?)?));
-        answer!(reply, sync(), _it => reply.ok());
+    fn fsync(&self, request: &Request, _: INodeNo, handle: FileHandle, _: bool, reply: ReplyEmpty) {
+        let watched = self.watched_path(self.opened(handle), None);
+        let sync = move |server: &Self| server.sync(Some(number(&*server.opened(handle)?)?));
+        self.intercept(request, FileOperation::Fsync, watched, sync, acknowledge(reply));
     }
 
-    fn fsyncdir(&self, _: &Request, _: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        answer!(reply, self.sync(None), _it => reply.ok());
+    fn fsyncdir(
+        &self,
+        request: &Request,
+        inode: INodeNo,
+        _: FileHandle,
+        _: bool,
+        reply: ReplyEmpty,
+    ) {
+        let (watched, sync) =
+            (self.watched_path(self.inode(inode), None), |it: &Self| it.sync(None));
+        self.intercept(request, FileOperation::Fsync, watched, sync, acknowledge(reply));
     }
 
     fn fallocate(

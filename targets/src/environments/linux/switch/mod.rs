@@ -13,12 +13,14 @@
 
 mod fabric;
 pub(crate) mod packet;
+mod traffic;
 mod wire;
 
 pub(crate) use wire::{Cables, Directory, Wire};
 
 use crate::environment::LinkCounters;
 use crate::environments::linux::sys::{self, BURST_MAX, Burst};
+use crate::events::EventHub;
 use crate::links::LinkMatrix;
 use crate::seed::Seed;
 use fabric::{Counters, Fabric, Offered};
@@ -34,6 +36,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Instant;
+use traffic::TrafficWatch;
 
 /// The largest packet: 64 KiB of segments with their headers.
 const PACKET_BYTES_MAX: usize = 68 << 10;
@@ -57,6 +60,7 @@ pub(crate) enum SwitchError {
 enum Order {
     Set(LinkMatrix),
     Learn(Directory),
+    Watch(Arc<EventHub>),
 }
 
 struct Command {
@@ -92,6 +96,7 @@ impl Switch {
             fabric,
             commands: receiver,
             woken,
+            traffic: None,
             started: Instant::now(),
             overflows: Arc::clone(&overflows),
         };
@@ -115,6 +120,12 @@ impl Switch {
     /// Tells it who has which address now. Returns when it is done.
     pub(crate) fn learn(&self, directory: Directory) -> Result<(), SwitchError> {
         self.order(Order::Learn(directory))
+    }
+
+    /// Reports the events of the traffic between nodes from now on.
+    pub(crate) fn watch_events(&self, hub: Arc<EventHub>) {
+        // The next fault reports a switch that has died.
+        let _ = self.order(Order::Watch(hub));
     }
 
     fn order(&self, order: Order) -> Result<(), SwitchError> {
@@ -155,6 +166,7 @@ struct Rim {
     fabric: Fabric,
     commands: Receiver<Command>,
     woken: UnixStream,
+    traffic: Option<TrafficWatch>,
     started: Instant,
     overflows: Arc<AtomicU64>,
 }
@@ -213,6 +225,10 @@ impl Rim {
             let result = match command.order {
                 Order::Set(matrix) => self.set(&matrix, burst),
                 Order::Learn(directory) => self.wire.learn(directory),
+                Order::Watch(hub) => {
+                    self.traffic = Some(TrafficWatch::new(hub, self.fabric.ports() - 1));
+                    Ok(())
+                }
             };
             let _ = command.done.send(result);
         }
@@ -243,6 +259,9 @@ impl Rim {
                 continue;
             };
             let Some((from, to)) = self.wire.way(input, packet) else { continue };
+            if let Some(traffic) = &mut self.traffic {
+                traffic.inspect(from, to, now_ns, packet);
+            }
             if self.fabric.offer(from, to, now_ns, packet) == Offered::AtOnce {
                 at_once.push((to, packet));
             }

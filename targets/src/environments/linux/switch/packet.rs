@@ -36,6 +36,17 @@ pub(crate) fn addresses(packet: &[u8]) -> Option<(Ipv4Addr, Ipv4Addr)> {
     Some((address(12)?, address(16)?)).filter(|_| is_ipv4)
 }
 
+/// The destination port of a packet that opens a TCP connection.
+pub(super) fn opened_port(packet: &[u8]) -> Option<u16> {
+    const SYN: u8 = 0x02;
+    const ACK: u8 = 0x10;
+    let ip = VNET_HEADER_BYTES + ETHERNET_BYTES;
+    let transport = ip + usize::from(packet.get(ip)? & 0x0f) * 4;
+    let header = packet.get(transport..transport + 14)?;
+    let opens = *packet.get(ip + 9)? == TCP && header[13] & (SYN | ACK) == SYN;
+    opens.then(|| u16::from_be_bytes([header[2], header[3]]))
+}
+
 /// Flips one bit of the payload, chosen by `entropy`; says whether there was one.
 ///
 /// The checksum is left as it is. Between namespaces it is never computed: the sender leaves it to
@@ -123,6 +134,7 @@ mod tests {
         ) {
             destination(&bytes, 6);
             addresses(&bytes);
+            super::opened_port(&bytes);
             flip_payload_bit(&mut bytes, entropy);
         }
     }

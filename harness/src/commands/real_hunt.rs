@@ -1,0 +1,341 @@
+//! `hunt`, `shrink` and `merge` for runs on real nodes.
+
+use crate::backends::Selection;
+use crate::cli::{Command, MergeArgs, ShrinkArgs};
+use crate::cli_hunt::HuntArgs;
+use crate::command_line::{Given, HuntFlags, Invocation};
+use crate::exit::{Ending, Failure};
+use crate::output::{say_json, tell};
+use crate::progress::Progress;
+use crate::real_hunt::attempt::{Observed, RUNS, Runner};
+use crate::real_hunt::draw::CaseTemplate;
+use crate::real_hunt::journal::{Finding, Journal, Subject, remove_run, store_of};
+use crate::real_hunt::minimize::minimize;
+use crate::real_hunt::profile::{DAMAGE_FAULTS, DEFAULT_FAULTS};
+use crate::real_hunt::{Hunt, HuntRequest};
+use crate::request::random_seed;
+use crate::runner::interrupt::Interrupts;
+use crate::screen::{harmless, say};
+use crate::shard::Shard;
+use crate::spec::{RunOptions, parse_run};
+use crate::store::RunDir;
+use crate::{extra_options, needs, run_checks, scenario_option, shell};
+use nix::fcntl::{Flock, FlockArg};
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+use targets::external::SystemConfig;
+
+/// How long a hunt or a shrink takes at most by default.
+pub(super) const TIME_DEFAULT: Duration = Duration::from_secs(600);
+
+const SHORT_SETTLE: Duration = Duration::from_millis(500);
+
+pub(super) fn hunt(
+    args: &HuntArgs,
+    environment: Option<&Selection>,
+    flags: &HuntFlags,
+) -> Result<Ending, Failure> {
+    if args.time.is_some_and(|time| time.is_zero()) {
+        return Err(Failure::Usage("--time 0s leaves no time for a hunt".to_owned()));
+    }
+    let words = run_words(args, environment, flags);
+    let (request, seed) = request(args, &words, flags)?;
+    let system = request.template.options.system;
+    let spec = request.template.options.clone().resolve()?;
+    needs::check_installed(system, &spec.environment)?;
+    spec.request.install_node_names();
+    let description = system.configuration.map(SystemConfig::fingerprint);
+    let subject = Subject {
+        system: system.target.name.to_owned(),
+        flags: words,
+        checksum: description.unwrap_or_default(),
+        shard: args.shard,
+    };
+    let (directory, _lock, journal) = open(args, subject, seed)?;
+    let interrupts = listen()?;
+    let time = args.time.or(args.seeds.is_none().then_some(TIME_DEFAULT));
+    let (began, seed) = (Instant::now(), journal.seed);
+    let cancelled = || interrupts.interrupted() || time.is_some_and(|time| began.elapsed() >= time);
+    let runner = Runner::new(directory.clone(), args.threads.map(usize::from), &cancelled);
+    let announce = |text: &str| {
+        if !args.json {
+            say(text);
+        }
+    };
+    let name = harmless(system.target.name);
+    announce(&format!("hunting {name} with seed {seed}, in {}", directory.display()));
+    let hunt = Hunt::new(&request, &runner, journal, &announce);
+    let mut progress = Progress::new(args.progress);
+    std::thread::scope(|scope| {
+        let hunting = scope.spawn(|| hunt.run());
+        while !hunting.is_finished() {
+            progress.line(began.elapsed().as_nanos() as u64, || hunt.journal().progress_line());
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    });
+    progress.finish();
+    let (journal, failure) = hunt.finish();
+    let halted = runner.why_halted().filter(|(_, why)| !why.is_empty());
+    if journal.tally.cases == 0
+        && halted.is_none()
+        && let Some(failure) = failure
+    {
+        let _ = fs::remove_dir_all(&directory);
+        return Err(failure);
+    }
+    let stored = journal.write(&directory).and_then(|()| journal.write_report(&directory));
+    if args.json {
+        say_json(&journal.document(&directory));
+    } else {
+        say(&journal.text(&directory));
+    }
+    let mut ending = journal.ending();
+    if let Some((halt, why)) = halted {
+        tell(&format!("tribunal: the hunt was stopped: {why}"));
+        ending = ending.merge(*halt);
+    }
+    match failure.or(stored.err()) {
+        Some(failure) if ending != Ending::Invalid => return Err(failure),
+        failure => failure.iter().for_each(|failure| tell(&format!("tribunal: {failure}"))),
+    }
+    Ok(if interrupts.interrupted() { ending.merge(Ending::Interrupted) } else { ending })
+}
+
+/// Validates the command line of a hunt, and gives what its cases have in common.
+pub(super) fn options_of(words: &[String]) -> Result<RunOptions, Failure> {
+    let parsed = Invocation::parse([&["tribunal".to_owned()], words].concat());
+    match parsed.map_err(|error| Failure::Usage(error.to_string()))? {
+        Invocation { command: Command::Hunt(args), environment, hunt, .. }
+            if environment.as_ref().is_none_or(|it| !it.is_simulated()) =>
+        {
+            let words = run_words(&args, environment.as_ref(), &hunt);
+            Ok(request(&args, &words, &hunt)?.0.template.options)
+        }
+        _ => Err(Failure::Usage("`hunt` needs real nodes, such as on = \"local\"".to_owned())),
+    }
+}
+
+fn listen() -> Result<Interrupts, Failure> {
+    Interrupts::listen()
+        .map_err(|error| Failure::SetUp(format!("signals cannot be handled: {error}")))
+}
+
+/// What follows `tribunal run` for every case.
+fn run_words(args: &HuntArgs, environment: Option<&Selection>, flags: &HuntFlags) -> Vec<String> {
+    let mut pinned = super::hunt::pinned(&args.pins);
+    pinned.run_time = None;
+    let mut words = vec![args.target.clone()];
+    words.extend(environment.map(|environment| format!("--on={environment}")));
+    words.extend(args.bug.as_ref().map(|bug| format!("--bug={bug}")));
+    [words, pinned.words(), flags.run_flags.clone()].concat()
+}
+
+/// Validates what was asked before anything starts, and gives the seed if there is one.
+fn request(
+    args: &HuntArgs,
+    words: &[String],
+    flags: &HuntFlags,
+) -> Result<(HuntRequest, Option<u64>), Failure> {
+    let words = ["tribunal", "run"].into_iter().chain(words.iter().map(String::as_str));
+    let (run, environment, Given::Only(mut given)) = parse_run(words)? else {
+        return Err(Failure::Usage("--resolved is not supported in a hunt".to_owned()));
+    };
+    if scenario_option::get(&run).is_some() {
+        return Err(Failure::Usage(
+            "a hunt draws its own scenarios: use `tribunal run`".to_owned(),
+        ));
+    }
+    let has_faults = given.iter().any(|id| id == "faults");
+    let faults = if has_faults { run.faults.clone() } else { vec![DEFAULT_FAULTS.to_owned()] };
+    let seed = args.seed.or(run.seed);
+    // The faults of the system's file are those of `run`.
+    given.push("faults".to_owned());
+    let mut options = RunOptions::load(run, environment, &Given::Only(given.clone()))?;
+    let of_file = options.system.configuration.iter().flat_map(|it| it.description.test.keys());
+    let pinned: BTreeSet<String> = of_file.cloned().chain(given).collect();
+    let is_of_run =
+        |name: &&String| *name != DEFAULT_FAULTS && !DAMAGE_FAULTS.contains(&name.as_str());
+    options.args.faults = faults.iter().filter(is_of_run).cloned().collect();
+    options.args.seed = None;
+    options.args.options.push(extra_options::EVENTS.to_owned());
+    if let Some(time) = args.pins.run_time {
+        options.args.time = time;
+    }
+    let spec = options.clone().resolve()?;
+    crate::case::Case::of(spec.request.clone())?;
+    options.args.faults = vec!["none".to_owned()];
+    // Final reads that are repeated until the nodes agree need no fixed wait before them.
+    let awaits_nodes = run_checks::requirements(&spec.request, &[], &spec.request.checks())
+        .is_some_and(|it| it.awaits_convergence && it.awaits_durability);
+    let settle_after_steps =
+        if awaits_nodes && !pinned.contains("settle") { SHORT_SETTLE } else { options.args.settle };
+    let template =
+        CaseTemplate { options, pinned, run_time: args.pins.run_time, settle_after_steps };
+    let cases_max = args.seeds.map_or(u64::MAX, |cases| args.shard.share(cases));
+    Ok((
+        HuntRequest { template, faults, cases_max, stops_on_violation: flags.stops_on_violation },
+        seed,
+    ))
+}
+
+fn cannot_use(directory: &Path, error: &std::io::Error) -> Failure {
+    Failure::SetUp(format!(
+        "{} cannot be used: {error}\nchoose another directory",
+        directory.display()
+    ))
+}
+
+/// Creates a hunt's directory, and keeps other processes out of it.
+fn lock(directory: &Path) -> Result<Flock<File>, Failure> {
+    let file = fs::create_dir_all(directory).and_then(|()| File::create(directory.join("lock")));
+    let file = file.map_err(|error| cannot_use(directory, &error))?;
+    Flock::lock(file, FlockArg::LockExclusiveNonblock)
+        .map_err(|_| Failure::SetUp(format!("another process is using {}", directory.display())))
+}
+
+/// Begins a hunt, or finds the one to go on with.
+fn open(
+    args: &HuntArgs,
+    subject: Subject,
+    seed: Option<u64>,
+) -> Result<(PathBuf, Flock<File>, Journal), Failure> {
+    let store = &args.store.store;
+    let is_same_system =
+        |it: &Journal| (&it.subject.system, it.subject.shard) == (&subject.system, subject.shard);
+    let latest = || {
+        let journals =
+            Journal::directories(store).into_iter().rev().filter_map(|it| Journal::read(&it).ok());
+        let journals: Vec<Journal> = journals.filter(is_same_system).collect();
+        let latest = journals.iter().find(|it| it.subject == subject).or(journals.first());
+        latest.map(|journal| journal.seed).ok_or_else(|| {
+            Failure::Nothing(format!(
+                "no hunt of this system and shard to go on with in {}",
+                store.display()
+            ))
+        })
+    };
+    let seed = if args.resume { latest()? } else { seed.unwrap_or_else(random_seed) };
+    let Shard { part, of } = subject.shard;
+    let shard = if of == 1 { String::new() } else { format!("-shard-{}-of-{of}", part + 1) };
+    let directory = store.join("hunts").join(format!("{}-real-{seed}{shard}", subject.system));
+    let lock = lock(&directory)?;
+    if args.fresh || !Journal::is_in(&directory) {
+        let _ = fs::remove_dir_all(directory.join(RUNS));
+        return Ok((directory, lock, Journal::new(subject, seed)));
+    }
+    let journal = Journal::read(&directory)?;
+    if journal.subject != subject {
+        let why = match journal.subject.flags == subject.flags {
+            true => "the system's file has changed since".to_owned(),
+            false => format!("it had other flags: {}", shell::command(&journal.subject.flags)),
+        };
+        return Err(Failure::Usage(format!(
+            "the hunt in {} cannot go on, because {why}\nbegin anew with another seed, or --fresh",
+            directory.display()
+        )));
+    }
+    Ok((directory, lock, journal))
+}
+
+/// Minimizes a stored run, which stays as it is.
+pub(super) fn shrink(args: &ShrinkArgs, run: RunDir, budget: Duration) -> Result<Ending, Failure> {
+    let mut original = Observed::read(run)?;
+    let (spec, name) = (original.spec.clone(), original.run.name());
+    // Repetitions read the system's file, which may have moved.
+    crate::system_file::SystemUnderTest::find(spec.system.argument)?;
+    needs::check_installed(spec.system, &spec.environment)?;
+    spec.request.install_node_names();
+    // Its steps name nodes, which now have their names.
+    original = Observed::read(original.run.clone())?;
+    let directory = args.store.store.join("hunts").join(format!("shrink-{}", original.run.time()));
+    let (_lock, interrupts, began) = (lock(&directory)?, listen()?, Instant::now());
+    let _ = fs::remove_dir_all(directory.join(RUNS));
+    let cancelled = || interrupts.interrupted() || args.runs.is_none() && began.elapsed() >= budget;
+    let mut runner = Runner::new(directory.clone(), None, &cancelled);
+    runner.repetitions_max = args.runs.unwrap_or(u64::MAX);
+    // A run of an earlier release does not say whether its nodes are shared.
+    let may_be_shared =
+        spec.environment.argument().is_some() || spec.request.args.services.compose.is_some();
+    if original.events.is_exclusive || may_be_shared && original.events.supported_faults.is_empty()
+    {
+        runner.share_nodes();
+    }
+    let mut finding = Finding::new(&mut original, &directory)
+        .ok_or_else(|| Failure::Nothing(format!("nothing to shrink: {name} is not invalid")))?;
+    say(&format!("shrinking {name}, which has {} faults", finding.faults));
+    let mut improved = |recipe: &_, observed, rate| {
+        let replaced = finding.improve(recipe, observed, rate, &directory);
+        replaced.iter().for_each(|run| remove_run(&directory, run));
+        // The last write, below, reports what goes wrong.
+        let _ = finding.write_scenario(&directory);
+    };
+    finding.is_minimized = minimize(&runner, &original, &mut improved);
+    finding.write_scenario(&directory)?;
+    say(&format!("{} runs\n\n{}", runner.repetitions(), finding.text(&directory)));
+    let halted = runner.why_halted().filter(|(_, why)| !why.is_empty());
+    halted.iter().for_each(|(_, why)| tell(&format!("tribunal: {why}")));
+    Ok(Ending::Invalid)
+}
+
+/// The hunt in a directory, or the latest one if it is a store.
+pub(super) fn hunt_in(directory: &Path) -> Option<PathBuf> {
+    Journal::is_in(directory)
+        .then(|| directory.to_owned())
+        .or_else(|| Journal::directories(directory).pop())
+}
+
+/// Joins the hunts of several machines.
+pub(super) fn merge(args: &MergeArgs) -> Result<Ending, Failure> {
+    let mut parts = Vec::new();
+    for given in &args.folders {
+        let directory = hunt_in(given).ok_or_else(|| {
+            Failure::Usage(format!("{} holds no hunt, as the others do", given.display()))
+        })?;
+        if fs::canonicalize(&directory).ok() == fs::canonicalize(&args.out).ok() {
+            return Err(Failure::Usage(format!(
+                "--out {} is one of the hunts",
+                args.out.display()
+            )));
+        }
+        parts.push((Journal::read(&directory)?, directory));
+    }
+    let subjects: Vec<Subject> = parts.iter().map(|(part, _)| part.subject.clone()).collect();
+    if let Some(other) = subjects.iter().find(|it| it.system != subjects[0].system) {
+        let (one, other) = (harmless(&subjects[0].system), harmless(&other.system));
+        return Err(Failure::Usage(format!("these are hunts of two systems, {one} and {other}")));
+    }
+    let mut merged =
+        Journal::new(Subject { shard: Shard::ALL, ..subjects[0].clone() }, parts[0].0.seed);
+    let mut findings = Vec::new();
+    for (position, (mut part, directory)) in parts.into_iter().enumerate() {
+        findings.extend(part.findings.drain(..).map(|it| (it, position, directory.clone())));
+        merged.merge_counts(part);
+    }
+    // A minimized finding explains cases that other shards had no time for.
+    findings.sort_by_key(|(finding, ..)| !finding.is_minimized);
+    fs::create_dir_all(&args.out).map_err(|error| cannot_use(&args.out, &error))?;
+    for (mut finding, position, directory) in findings {
+        let from = store_of(&finding.run).map(|store| directory.join(store));
+        finding.run =
+            format!("{RUNS}/{}-{}", position + 1, finding.run.trim_start_matches("runs/"));
+        let to = store_of(&finding.run).map(|store| args.out.join(store));
+        if let (None, Some(from), Some(to)) = (merged.add(finding), from, to) {
+            super::merge::copy(&from, &to).map_err(|error| cannot_use(&args.out, &error))?;
+        }
+    }
+    merged.write(&args.out).and_then(|()| merged.write_report(&args.out))?;
+    say(&merged.text(&args.out));
+    let of = subjects[0].shard.of;
+    let missing = (0..of).map(|part| Shard { part, of });
+    let missing: Vec<String> = missing
+        .filter(|shard| subjects.iter().all(|it| it.shard != *shard))
+        .map(|it| it.to_string())
+        .collect();
+    if missing.is_empty() {
+        return Ok(merged.ending());
+    }
+    tell(&format!("tribunal: these shards are missing: {}", missing.join(", ")));
+    Ok(merged.ending().merge(Ending::Unknown))
+}

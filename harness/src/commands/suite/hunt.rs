@@ -1,0 +1,58 @@
+//! A test that is a hunt on real nodes.
+
+use super::attempt::{Attempt, LOG, without_verdict};
+use crate::executor::{self, ExecutionError};
+use crate::exit::Ending;
+use crate::real_hunt::journal::Journal;
+use crate::real_hunt::summary::PAGE;
+use crate::shell;
+use crate::suite::Test;
+use std::path::Path;
+
+/// The command line of a test that has the key `hunt`, without the program's name.
+pub(super) fn words(test: &Test, store: &Path) -> Option<Vec<String>> {
+    let time = test.words.iter().find_map(|word| word.strip_prefix("--hunt="))?;
+    let (target, flags) = test.words.split_first()?;
+    let flags = flags.iter().filter(|word| !word.starts_with("--hunt=")).cloned();
+    let (mut environment, flags): (Vec<String>, Vec<String>) =
+        flags.partition(|it| it.starts_with("--on="));
+    if environment.is_empty() && !crate::system_file::is_path(target) {
+        environment.push("--on=local".to_owned());
+    }
+    let own = [
+        "hunt".to_owned(),
+        target.clone(),
+        format!("--time={time}"),
+        format!("--store={}", store.display()),
+    ];
+    Some([&own[..], &environment, &["--".to_owned()], &flags].concat())
+}
+
+pub(super) fn attempt(test: &Test, store: &Path, cancelled: &dyn Fn() -> bool) -> Option<Attempt> {
+    let execution = match executor::execute_words(&words(test, store)?, store, LOG, cancelled) {
+        Ok(execution) => execution,
+        Err(ExecutionError::Exited { last_lines, .. }) => {
+            return Some(without_verdict(&last_lines));
+        }
+        Err(error) => return Some(Attempt { why: Some(error.to_string()), ..Attempt::default() }),
+    };
+    let directory = Journal::directories(store).pop().unwrap_or_default();
+    let (verdict, journal) = match (execution.ending, Journal::read(&directory)) {
+        (Ending::Valid, Ok(journal)) => ("valid", journal),
+        (Ending::Invalid, Ok(journal)) => ("invalid", journal),
+        (Ending::Unknown, Ok(journal)) => ("unknown", journal),
+        (ending, _) => {
+            let interrupted = ending == Ending::Interrupted;
+            return Some(Attempt { interrupted, ..without_verdict(&execution.last_lines) });
+        }
+    };
+    let first = journal.findings.first().map(|finding| format!(": {}", finding.sentence));
+    let repeat = [vec!["tribunal".to_owned()], words(test, Path::new("store"))?].concat();
+    Some(Attempt {
+        verdict: Some(verdict),
+        why: (verdict != "valid").then(|| journal.headline() + &first.unwrap_or_default()),
+        report: directory.strip_prefix(store).ok().map(|it| it.join(PAGE).display().to_string()),
+        repeat_command: Some(shell::command(&repeat)),
+        ..Attempt::default()
+    })
+}

@@ -1,0 +1,163 @@
+//! How many clusters run at once. A starved node misses its time-outs, so another run is admitted
+//! only while the machine has CPU time and memory to spare.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// Clusters mostly wait, so a core carries several.
+const RUNS_PER_CORE_MAX: usize = 6;
+
+/// The share of CPU time up to which runs are admitted.
+const BUSY_MAX: f64 = 0.7;
+
+const FREE_MEMORY_KIB_MIN: u64 = 1 << 20;
+
+/// The load is sampled this often, and at most one run is admitted for each sample.
+const SAMPLE_EVERY: Duration = Duration::from_millis(400);
+
+#[derive(Debug)]
+pub(crate) struct Capacity(Mutex<State>);
+
+#[derive(Debug)]
+struct State {
+    /// A number of runs that is admitted whatever the load.
+    fixed: Option<usize>,
+    cases: usize,
+    repetitions: usize,
+    waiting_repetitions: usize,
+    peak: usize,
+    sampled: Instant,
+    /// Idle and total clock ticks at that time.
+    ticks: (u64, u64),
+    busy: f64,
+}
+
+/// What a run is for. Repetitions of a finding come before new cases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Case,
+    Repetition,
+}
+
+/// The right to one run, until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Slot<'a>(&'a Capacity, Purpose);
+
+impl Capacity {
+    pub(crate) fn new(fixed: Option<usize>) -> Self {
+        Self(Mutex::new(State {
+            fixed,
+            cases: 0,
+            repetitions: 0,
+            waiting_repetitions: 0,
+            peak: 0,
+            sampled: Instant::now(),
+            ticks: cpu_ticks().unwrap_or_default(),
+            busy: 0.0,
+        }))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn admit_only_one(&self) {
+        self.state().fixed = Some(1);
+    }
+
+    /// The most runs that went on at once.
+    pub(crate) fn peak(&self) -> usize {
+        self.state().peak
+    }
+
+    /// Waits for a slot; nothing if `stop` came first.
+    pub(crate) fn acquire(&self, purpose: Purpose, stop: &dyn Fn() -> bool) -> Option<Slot<'_>> {
+        let is_repetition = usize::from(purpose == Purpose::Repetition);
+        self.state().waiting_repetitions += is_repetition;
+        let slot = loop {
+            if stop() {
+                break None;
+            }
+            if self.state().admit(purpose) {
+                break Some(Slot(self, purpose));
+            }
+            std::thread::sleep(Duration::from_millis(10));
+        };
+        self.state().waiting_repetitions -= is_repetition;
+        slot
+    }
+}
+
+impl State {
+    fn count(&mut self, purpose: Purpose) -> &mut usize {
+        match purpose {
+            Purpose::Case => &mut self.cases,
+            Purpose::Repetition => &mut self.repetitions,
+        }
+    }
+
+    fn admit(&mut self, purpose: Purpose) -> bool {
+        let running = self.cases + self.repetitions;
+        // The search keeps a third of the runs, so that one finding cannot hide the others.
+        let yields = self.waiting_repetitions > 0 && 3 * (self.cases + 1) > running + 1;
+        let is_admitted = !(purpose == Purpose::Case && yields)
+            && self.fixed.map_or_else(|| running == 0 || self.has_room(running), |it| running < it);
+        *self.count(purpose) += usize::from(is_admitted);
+        self.peak = self.peak.max(self.cases + self.repetitions);
+        is_admitted
+    }
+
+    fn has_room(&mut self, running: usize) -> bool {
+        if self.sampled.elapsed() < SAMPLE_EVERY {
+            return false;
+        }
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let Some(ticks) = cpu_ticks() else { return running < cores };
+        let (idle, total) =
+            (ticks.0.saturating_sub(self.ticks.0), ticks.1.saturating_sub(self.ticks.1));
+        // Smoothed, since the clusters that pause now will be busy again.
+        self.busy += (1.0 - idle as f64 / total.max(1) as f64 - self.busy) / 3.0;
+        (self.sampled, self.ticks) = (Instant::now(), ticks);
+        running < RUNS_PER_CORE_MAX * cores
+            && self.busy < BUSY_MAX
+            && free_memory_kib().is_none_or(|free| free > FREE_MEMORY_KIB_MIN)
+    }
+}
+
+impl Drop for Slot<'_> {
+    fn drop(&mut self) {
+        *self.0.state().count(self.1) -= 1;
+    }
+}
+
+fn cpu_ticks() -> Option<(u64, u64)> {
+    let stat = std::fs::read_to_string("/proc/stat").ok()?;
+    let fields = stat.lines().next()?.split_whitespace().skip(1).take(8);
+    let ticks: Vec<u64> = fields.filter_map(|field| field.parse().ok()).collect();
+    Some((ticks.get(3)? + ticks.get(4)?, ticks.iter().sum()))
+}
+
+fn free_memory_kib() -> Option<u64> {
+    let info = std::fs::read_to_string("/proc/meminfo").ok()?;
+    info.split_once("MemAvailable:")?.1.split_whitespace().next()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Capacity, Purpose};
+
+    #[test]
+    fn repetitions_come_first_but_leave_a_third_to_the_search() {
+        let capacity = Capacity::new(Some(3));
+        let mut state = capacity.state();
+        state.waiting_repetitions = 1;
+        let order = [
+            Purpose::Case,
+            Purpose::Repetition,
+            Purpose::Repetition,
+            Purpose::Case,
+            Purpose::Repetition,
+        ];
+        assert_eq!(order.map(|purpose| state.admit(purpose)), [false, true, true, true, false]);
+    }
+}

@@ -1,0 +1,385 @@
+//! Draws the cases of a hunt on real nodes: load, settings, and faults. Pure.
+//!
+//! A case has either a random plan of a few classes of faults, or a scenario. A scenario takes the
+//! least-tried pairs of event and action. It waits for frequent events one after the other, and for
+//! rare ones meanwhile, while plain faults provoke them.
+
+use super::coverage::{Coverage, EventStats};
+use super::profile::{DAMAGE_FAULTS, Profile};
+use super::symptom::Cause;
+use crate::exit::Failure;
+use crate::hunt::swarm::{self, Pinned, weighted};
+use crate::spec::{RunOptions, RunSpec};
+use crate::{extra_options, scenario_option};
+use nemesis::catalogue::{self, Class};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use targets::events::Event;
+use targets::seed::{Seed, Stream};
+use workloads::catalogue::that_fit;
+
+/// About so long the faults of a scenario go on, unless failover is slow.
+const SCENARIO_MS: u64 = 10_000;
+
+/// The steps of a scenario that wait in the background, for start-up and for rare events.
+const STARTUP_STEPS: usize = 3;
+const RARE_STEPS: usize = 6;
+
+/// What `--time` leaves for nodes to return, since `end` stops the run earlier.
+const SPARE_MS: u64 = 120_000;
+
+/// What all cases have in common.
+#[derive(Clone, Debug)]
+pub(crate) struct CaseTemplate {
+    pub(crate) options: RunOptions,
+    /// The flags that the user or the system's file has set, by their long names.
+    pub(crate) pinned: BTreeSet<String>,
+    pub(crate) run_time: Option<Duration>,
+    /// `--settle` after a scenario, which ends with a cluster that has healed.
+    pub(crate) settle_after_steps: Duration,
+}
+
+impl CaseTemplate {
+    /// The run with these steps under a moderate load.
+    pub(crate) fn with_steps(&self, steps: &str) -> Result<RunSpec, Failure> {
+        let mut options = self.options.clone();
+        options.args.rate = options.args.rate.or(Some(200));
+        self.set_steps(&mut options, steps, SPARE_MS);
+        options.resolve()
+    }
+
+    /// `known` are causes of findings, which most cases avoid so that they can find something else.
+    pub(crate) fn draw(
+        &self,
+        seed: Seed,
+        profile: &Profile,
+        coverage: &mut Coverage,
+        known: &[Cause],
+    ) -> Result<RunSpec, Failure> {
+        let mut options = self.draw_load(seed);
+        let mut stream = seed.stream("faults");
+        let avoided = if stream.below(10) == 0 { &[] } else { known };
+        let names = options.clone().resolve()?.request.roster();
+        let damaged = stream.pick(&names.candidates).map(ToString::to_string).unwrap_or_default();
+        let mut draw = Draw { stream, profile, coverage, avoided, damaged };
+        let length_ms = self.run_time.map(|time| time.as_millis() as u64);
+        let steps = (draw.stream.below(10) < 7).then(|| draw.scenario(length_ms)).flatten();
+        match steps {
+            Some((steps, longest_ms)) => {
+                self.set_steps(&mut options, &steps, longest_ms + SPARE_MS);
+            }
+            None => draw.plan(&mut options, length_ms),
+        }
+        options.resolve()
+    }
+
+    fn draw_load(&self, seed: Seed) -> RunOptions {
+        let (mut options, mut stream) = (self.options.clone(), seed.stream("load"));
+        let is_free = |flag: &str| !self.pinned.contains(flag);
+        let (system, args) = (options.system, &mut options.args);
+        args.seed = Some(seed.0);
+        if is_free("rate") {
+            args.rate = Some(stream.spread(100, 800) as u32);
+        }
+        if is_free("clients") {
+            args.clients = stream.between(3, 10) as u32;
+        }
+        let given = extra_options::settings(args);
+        for (name, values) in system.configuration.iter().flat_map(|it| it.description.settings()) {
+            let value = stream.pick(&values).filter(|_| !given.contains_key(&name));
+            args.options
+                .extend(value.map(|it| format!("{}{name}={it}", extra_options::VARY_PREFIX)));
+        }
+        if system.configuration.is_none() {
+            let pinned = Pinned { options: args.options.clone(), ..Pinned::default() };
+            let bug = args.bug.as_ref().and_then(|it| crate::request::bug(system.target, it).ok());
+            args.options = swarm::draw(system.target, bug, &pinned, seed.0).options;
+            args.nodes =
+                if is_free("nodes") { [3, 3, 5][stream.below(3) as usize] } else { args.nodes };
+        }
+        // Another workload may not take the flags of the first, which shows most.
+        let mut other = options.clone();
+        let workloads = that_fit(system.target);
+        let workload =
+            stream.pick(&workloads).filter(|_| is_free("workload") && stream.below(3) == 0);
+        other.args.workload = workload.map_or(other.args.workload.clone(), |it| it.name.to_owned());
+        if other.clone().resolve().is_ok() { other } else { options }
+    }
+
+    fn set_steps(&self, options: &mut RunOptions, steps: &str, time_ms: u64) {
+        let args = &mut options.args;
+        scenario_option::set(args, steps);
+        args.time = Duration::from_millis(time_ms);
+        args.settle = self.settle_after_steps;
+    }
+}
+
+struct Draw<'a> {
+    stream: Stream,
+    profile: &'a Profile,
+    coverage: &'a mut Coverage,
+    avoided: &'a [Cause],
+    /// The only node whose files may be damaged.
+    damaged: String,
+}
+
+/// When an event can be waited for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Timing {
+    Frequent,
+    Rare,
+    Startup,
+}
+
+/// Log lines outnumber the other events, and are seen too late to hit a narrow window.
+fn source(event: &Event) -> (u64, &'static str) {
+    match event {
+        Event::File { .. } => (6, "file"),
+        Event::Log { .. } => (2, "log"),
+        _ => (1, "other"),
+    }
+}
+
+fn cause(action: &str, event: Option<&EventStats>) -> Cause {
+    let verb = action.split(' ').next().unwrap_or_default();
+    let event = event.map(|stats| (stats.event.clone(), stats.while_starting));
+    Cause { event, ..Cause::new(verb, action.ends_with("all") || action.ends_with("majority")) }
+}
+
+impl Draw<'_> {
+    fn is_avoided(&self, cause: &Cause) -> bool {
+        self.avoided.iter().any(|known| cause.includes(known))
+    }
+
+    /// Swarm testing: a few classes at a time, since faults hide each other.
+    fn plan(&mut self, options: &mut RunOptions, length_ms: Option<u64>) {
+        let mut classes = BTreeMap::<&str, (u64, Vec<&str>)>::new();
+        for name in self.profile.faults.iter().filter(|it| !DAMAGE_FAULTS.contains(&it.as_str())) {
+            let entry = catalogue::fault(name);
+            let victims = options.system.configuration.map_or(options.args.nodes, |_| u8::MAX);
+            if self.is_avoided(&cause(name, None)) || entry.is_some_and(|it| it.min_nodes > victims)
+            {
+                continue;
+            }
+            let weight = match entry.map(|entry| entry.class) {
+                Some(Class::Partition | Class::Kill | Class::Power | Class::Script) => 5,
+                Some(Class::Pause) | None => 3,
+                Some(_) => 1,
+            };
+            let class = entry.map_or(name.as_str(), |entry| entry.class.name());
+            classes.entry(class).or_insert((weight, Vec::new())).1.push(name);
+        }
+        let mut faults = Vec::new();
+        for _ in 0..self.stream.between(1, 3).min(classes.len() as u64) {
+            let choices: Vec<_> = classes.iter().map(|(class, it)| (it.0, *class)).collect();
+            let (_, mut names) =
+                classes.remove(weighted(&mut self.stream, &choices)).unwrap_or_default();
+            self.stream.shuffle(&mut names);
+            names.truncate(self.stream.between(1, 3) as usize);
+            faults.extend(names.into_iter().map(String::from));
+        }
+        let Profile { failover_ms, startup_ms, .. } = *self.profile;
+        let has_script = faults
+            .iter()
+            .filter_map(|it| catalogue::fault(it))
+            .any(|it| matches!(it.class, Class::Script | Class::Rejoin | Class::Members));
+        let fault_ms = self.stream.spread(failover_ms / 2, 3 * failover_ms).max(if has_script {
+            6000
+        } else {
+            0
+        });
+        let interval_ms = startup_ms + self.stream.spread(failover_ms, 2 * failover_ms + 1000);
+        let args = &mut options.args;
+        args.faults = if faults.is_empty() { vec!["none".to_owned()] } else { faults };
+        args.fault_length = Some(Duration::from_millis(fault_ms));
+        args.fault_interval = Some(Duration::from_millis(interval_ms));
+        let usual_ms = (3 * (fault_ms + interval_ms)).max(SCENARIO_MS);
+        args.time = Duration::from_millis(length_ms.unwrap_or(usual_ms));
+    }
+
+    /// The steps, and how long they may wait; nothing if no fault is left for them.
+    fn scenario(&mut self, length_ms: Option<u64>) -> Option<(String, u64)> {
+        let Profile { failover_ms, startup_ms, has_leader, .. } = *self.profile;
+        let (mut faults, mut planned_ms) = (Vec::new(), 0);
+        while planned_ms < length_ms.unwrap_or(SCENARIO_MS.max(5 * failover_ms)) {
+            let at_event =
+                (self.stream.below(3) > 0).then(|| self.step_at(Timing::Frequent)).flatten();
+            let step =
+                at_event.or_else(|| self.plain_step()).or_else(|| self.step_at(Timing::Frequent));
+            let (step, fault_ms) = step?;
+            // Clients need a cluster that serves, or the next fault tests nothing.
+            let election_ms = if has_leader || self.profile.victims == 1 { 0 } else { failover_ms };
+            let rest_ms = election_ms + self.stream.spread(300, 500 + failover_ms);
+            let leader = if has_leader { "; wait for a leader within 30s" } else { "" };
+            faults.push(format!("{step}; wait {fault_ms}ms; heal{leader}; wait {rest_ms}ms"));
+            planned_ms += fault_ms + startup_ms + rest_ms;
+        }
+        // Half of the cases let nodes recover in peace.
+        let startup_steps = self.stream.below(2) as usize * STARTUP_STEPS;
+        let timings =
+            [vec![Timing::Startup; startup_steps], vec![Timing::Rare; RARE_STEPS]].concat();
+        let background = timings.into_iter().filter_map(|timing| self.step_at(timing));
+        let steps = background.map(|(step, _)| step).chain(faults).collect::<Vec<_>>().join("; ");
+        Some((
+            format!("wait {}ms; {steps}; wait 500ms; end", self.profile.warm_up_ms),
+            3 * planned_ms,
+        ))
+    }
+
+    /// A crash may be short; whatever else is meant to outlast a failover.
+    fn length_ms(&mut self, action: &str) -> u64 {
+        let stops = !["isolate", "pause", "hold"].iter().any(|verb| action.starts_with(verb));
+        let is_whole_cluster = self.profile.victims == 1 || action.ends_with(" all");
+        match stops && (is_whole_cluster || self.stream.below(2) == 0) {
+            true => self.stream.spread(50, 300),
+            false => self.stream.spread(self.profile.failover_ms, 5 * self.profile.failover_ms / 2),
+        }
+    }
+
+    /// The least-drawn fault that waits for no event, and its length.
+    fn plain_step(&mut self) -> Option<(String, u64)> {
+        let has_roles = self.profile.has_leader && self.profile.victims > 1;
+        let victims: &[&str] =
+            if has_roles { &["the leader", "a follower", "any"] } else { &["any"] };
+        let mut steps = Vec::new();
+        for action in self.profile.actions() {
+            match action.ends_with(" all") {
+                true => steps.push(action.to_owned()),
+                false => steps.extend(victims.iter().map(|victim| format!("{action} {victim}"))),
+            }
+        }
+        steps.extend(
+            DAMAGE_FAULTS.into_iter().filter(|it| self.profile.allows(it)).map(String::from),
+        );
+        steps.retain(|step| !self.is_avoided(&cause(step, None)));
+        self.stream.shuffle(&mut steps);
+        let drawn = &mut self.coverage.drawn_faults;
+        // Damage has many files and offsets to try.
+        let share = |step: &str| if DAMAGE_FAULTS.contains(&step) { 8 } else { 1 };
+        let mut step =
+            steps.into_iter().min_by_key(|it| drawn.get(it).map(|times| times / share(it)))?;
+        *drawn.entry(step.clone()).or_default() += 1;
+        if DAMAGE_FAULTS.contains(&step.as_str()) {
+            step = format!("{step} {}", self.damaged);
+        }
+        let length_ms = self.length_ms(&step);
+        Some((format!("{step} for {length_ms}ms"), length_ms))
+    }
+
+    /// The least-tried pair of a random source of events.
+    fn choose_pair(&mut self, timing: Timing) -> Option<(String, &'static str)> {
+        let mut pairs = BTreeMap::<(u64, &str), Vec<(u64, &String, &'static str)>>::new();
+        for (name, stats) in &self.coverage.events {
+            let of_event = match self.coverage.short_interval_ms(stats) {
+                Some(_) => Timing::Frequent,
+                None if stats.while_starting => Timing::Startup,
+                None => Timing::Rare,
+            };
+            let actions = self.profile.actions_at(&stats.event, stats.while_starting).into_iter();
+            for action in
+                actions.filter(|it| of_event == timing && !self.is_avoided(&cause(it, Some(stats))))
+            {
+                pairs.entry(source(&stats.event)).or_default().push((
+                    stats.effort(action),
+                    name,
+                    action,
+                ));
+            }
+        }
+        let sources: Vec<_> = pairs.keys().map(|source| (source.0, *source)).collect();
+        let source = (!sources.is_empty()).then(|| weighted(&mut self.stream, &sources))?;
+        let mut pairs = pairs.remove(&source)?;
+        self.stream.shuffle(&mut pairs);
+        let (_, name, action) = pairs.into_iter().min_by_key(|(effort, ..)| *effort)?;
+        Some((name.clone(), action))
+    }
+
+    /// A step at an event, and the length of its fault.
+    fn step_at(&mut self, timing: Timing) -> Option<(String, u64)> {
+        let (name, action) = self.choose_pair(timing)?;
+        let stats = self.coverage.events.get_mut(&name)?;
+        *stats.armed.entry(action.to_owned()).or_default() += 1;
+        let stats = stats.clone();
+        // Recovery repeats operations, and a later one may matter.
+        let repeats = timing == Timing::Startup && self.coverage.repeats_in_startup(&stats);
+        let ordinal =
+            ["", "", "2nd ", "3rd "][if repeats { self.stream.below(4) as usize } else { 0 }];
+        let event = stats.event.to_string().replacen(' ', &format!(" {ordinal}"), 1);
+        let when = match self.coverage.short_interval_ms(&stats) {
+            Some(interval_ms) => {
+                let has_roles = self.profile.has_leader && self.profile.victims > 1;
+                let on = [" on the leader", " on a follower", ""]
+                    [if has_roles { self.stream.below(3) as usize } else { 2 }];
+                format!("{event}{on} within {}ms or skip", 1000 + 3 * interval_ms)
+            }
+            None if stats.while_starting => format!("meanwhile {event} while starting"),
+            None => format!("meanwhile {event}"),
+        };
+        let (length_ms, hold_ms) = (self.length_ms(action), self.stream.spread(10, 150));
+        Some(match action {
+            "hold" => (format!("{when}: hold {length_ms}ms"), 0),
+            _ if action == "fail" || !stats.event.is_of_file() => {
+                (format!("{when}: {action} for {length_ms}ms"), length_ms)
+            }
+            _ => (format!("{when}: hold {hold_ms}ms then {action} for {length_ms}ms"), length_ms),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        BTreeSet, CaseTemplate, Cause, Coverage, Profile, RunOptions, Seed, scenario_option,
+    };
+    use serde_json::json;
+
+    /// The scenarios of 200 cases of a system with a million appends and one rename.
+    fn scenarios(known: &[Cause]) -> String {
+        let file = |operation, path, times| {
+            let event =
+                json!({"kind": "file", "is_after": false, "operation": operation, "path": path});
+            json!({"event": event, "while_starting": false, "times": times})
+        };
+        let seen = json!([
+            file("write", "wal", 1_000_000),
+            file("rename", "snap", 1),
+            file("unlink", "wal", 1)
+        ]);
+        let mut coverage = Coverage::default();
+        coverage.add(&serde_json::from_value::<Vec<_>>(seen).unwrap(), &[], 10_000);
+        let faults =
+            ["kill-one", "partition-node", "power-all", "flip-bit"].map(String::from).into();
+        let profile = Profile {
+            faults,
+            victims: 3,
+            has_leader: true,
+            failover_ms: 500,
+            ..Profile::default()
+        };
+        let options = RunOptions::parse(["raft", "--faults", "none"]).unwrap();
+        let template = CaseTemplate {
+            options,
+            pinned: BTreeSet::new(),
+            run_time: None,
+            settle_after_steps: Default::default(),
+        };
+        let cases =
+            (0..200).map(|seed| template.draw(Seed(seed), &profile, &mut coverage, known).unwrap());
+        cases
+            .filter_map(|spec| scenario_option::get(&spec.request.args).map(String::from))
+            .collect()
+    }
+
+    #[test]
+    fn a_rare_event_is_tried_with_every_action_and_known_causes_are_mostly_avoided() {
+        let all = scenarios(&[]);
+        let at_rename: Vec<&str> =
+            all.split("; ").filter(|it| it.contains("rename snap")).collect();
+        for action in ["kill for", "isolate for", "power-off for", "power-off all for"] {
+            let times = at_rename.iter().filter(|step| step.contains(action)).count();
+            assert!(times > 30, "{action}: {times}");
+        }
+        let rest = scenarios(&[Cause::new("isolate", false)]);
+        assert!(4 * rest.matches("isolate").count() < all.matches("isolate").count());
+    }
+}

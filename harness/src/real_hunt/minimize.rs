@@ -1,0 +1,324 @@
+//! Makes a failing run on real nodes small and likely to fail again.
+//!
+//! ```text
+//!   guess the faults near the evidence --> remove faults --> shorten waits --> drop events
+//!        --> the weakest variant that fails every time --> its rate, in fresh runs
+//! ```
+//!
+//! Real runs fail only sometimes, so a candidate is tried more than once, and a short one takes its
+//! steps three times in each run. Every candidate that is kept has failed.
+
+use super::attempt::{AttemptError, Observed, Runner};
+use super::capacity::Purpose;
+use super::recipe::Recipe;
+use super::symptom::{Cause, Symptom};
+use crate::checks;
+use crate::injected::TimedStep;
+use crate::shrink::ddmin;
+use nemesis::engine::FiredTrigger;
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use targets::events::EventCount;
+
+/// The runs from which the rate is stated.
+const MEASURED_RUNS: usize = 10;
+
+/// A variant is taken if so many of them fail.
+const RELIABLE_RUNS: usize = 9;
+
+/// Before that it has to fail in every run of these batches.
+const SCREENING_BATCHES: [usize; 2] = [2, 3];
+
+/// A crash at a random time is tried at so many frequent events, each held so long.
+const AIMS: usize = 3;
+const AIM_HOLD_MS: u64 = 100;
+
+/// How long a candidate waits for writes that no node has.
+const QUICK_DEADLINE: &str = "converge-within=5s";
+
+const ROUNDS_MAX: usize = 3;
+
+/// So many faults near the evidence are guessed to be the cause, the nearest also with the fault
+/// before them.
+const GUESSES: usize = 12;
+const NEAREST: usize = 3;
+
+/// How often a scenario has failed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Rate {
+    pub(crate) failed: usize,
+    pub(crate) runs: usize,
+}
+
+/// Hears of each better scenario, with a run of it that failed and its rate, as far as known.
+pub(crate) type Improved<'a> = dyn FnMut(&Recipe, Option<Observed>, Rate) + 'a;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    /// A run that fails ends those after it.
+    UntilFailure,
+    Screen,
+    Measure,
+}
+
+struct Search<'a> {
+    runner: &'a Runner<'a>,
+    symptom: &'a Symptom,
+    events: &'a [EventCount],
+    best: Recipe,
+    improved: &'a mut Improved<'a>,
+}
+
+/// Minimizes an invalid run until that is done or the runner is stopped, and says whether it is
+/// done.
+pub(crate) fn minimize<'a>(
+    runner: &'a Runner<'a>,
+    original: &'a Observed,
+    improved: &'a mut Improved<'a>,
+) -> bool {
+    let Some((symptom, _)) = &original.violation else { return true };
+    let best = original.recipe();
+    let mut search = Search { runner, symptom, events: &original.events.events, best, improved };
+    if search.guess(&original.evidence_ms) || search.adopt_first(&[search.best.clone()], 4) {
+        search.remove_faults();
+        if !search.best.is_compact {
+            search.adopt_first(&[Recipe { is_compact: true, ..search.best.clone() }], 2);
+        }
+        search.drop_events();
+    }
+    search.make_reliable();
+    !runner.is_stopped()
+}
+
+impl Search<'_> {
+    /// Runs the recipes side by side, and gives each run that has a verdict.
+    fn run_all(&self, recipes: &[Recipe], mode: Mode) -> Vec<(usize, Option<Observed>)> {
+        // Most of a run that has lost writes is the wait for them. The rate is measured with it.
+        let is_quick = mode != Mode::Measure && self.symptom.is_of_lost_writes();
+        let (runner, symptom, first_failed) =
+            (self.runner, self.symptom, &AtomicUsize::new(usize::MAX));
+        std::thread::scope(|scope| {
+            let mut threads = Vec::new();
+            for (position, recipe) in recipes.iter().enumerate() {
+                let stop = move || {
+                    runner.is_stopped()
+                        || mode == Mode::UntilFailure
+                            && first_failed.load(Ordering::Relaxed) < position
+                };
+                let mut recipe = recipe.clone();
+                let deadline = is_quick.then(|| format!("{}{QUICK_DEADLINE}", checks::PREFIX));
+                recipe.options.args.options.extend(deadline);
+                let Ok(spec) = recipe.spec() else { continue };
+                let Some(slot) = runner.capacity.acquire(Purpose::Repetition, &stop) else { break };
+                threads.push(scope.spawn(move || {
+                    let (_slot, observed) = (slot, runner.repeat(&spec, &stop));
+                    if matches!(observed, Err(AttemptError::Interrupted)) {
+                        return None;
+                    }
+                    let is_like = |(seen, _): &(Symptom, String)| {
+                        seen.is_like(symptom) && !(is_quick && seen.may_be_lag())
+                    };
+                    let failed =
+                        observed.ok().filter(|it| it.violation.as_ref().is_some_and(is_like));
+                    if failed.is_some() {
+                        first_failed.fetch_min(position, Ordering::Relaxed);
+                    }
+                    Some((position, failed))
+                }));
+            }
+            threads.into_iter().filter_map(|thread| thread.join().ok().flatten()).collect()
+        })
+    }
+
+    /// Adopts the first candidate that fails in one of so many tries, and gives its position.
+    fn first_failing(&mut self, candidates: &[Recipe], tries: usize) -> Option<usize> {
+        let repeated: Vec<Recipe> = candidates.iter().cloned().map(with_most_rounds).collect();
+        let (position, observed) = (0..tries).find_map(|_| {
+            let mut runs = self.run_all(&repeated, Mode::UntilFailure).into_iter();
+            runs.find_map(|(position, failed)| Some((position, failed?)))
+        })?;
+        (self.improved)(&repeated[position], Some(observed), Rate::default());
+        self.best = candidates[position].clone();
+        Some(position)
+    }
+
+    fn adopt_first(&mut self, candidates: &[Recipe], tries: usize) -> bool {
+        self.first_failing(candidates, tries).is_some()
+    }
+
+    fn with_steps(&self, steps: Vec<TimedStep>) -> Recipe {
+        Recipe { steps, ..self.best.clone() }
+    }
+
+    /// Most violations come right before or after their cause, which saves most of a bisection.
+    fn guess(&mut self, evidence_ms: &[u64]) -> bool {
+        let guesses = likely_causes(&self.best.steps, evidence_ms).into_iter();
+        let guesses: Vec<Recipe> = guesses.map(|steps| self.with_steps(steps)).collect();
+        let compact = guesses.iter().map(|recipe| Recipe { is_compact: true, ..recipe.clone() });
+        // A bug may also need the state that only a longer run builds up.
+        self.adopt_first(&compact.collect::<Vec<_>>(), 1)
+            || self.adopt_first(&guesses[..guesses.len().min(NEAREST)], 1)
+    }
+
+    fn remove_faults(&mut self) {
+        ddmin::minimize(&self.best.steps.clone(), |removals| {
+            // The guesses have tried a run without faults.
+            let candidates = (0..removals.count()).map(|number| removals.without(number));
+            let candidates = candidates.filter(|steps| !steps.is_empty());
+            let candidates: Vec<Recipe> = candidates.map(|steps| self.with_steps(steps)).collect();
+            self.first_failing(&candidates, 2)
+        });
+    }
+
+    /// Replaces a fault at an event by one at any time, if that fails as well.
+    fn drop_events(&mut self) {
+        for position in 0..self.best.steps.len() {
+            let mut candidate = self.best.clone();
+            if without_event(&mut candidate.steps[position]).is_some()
+                && let (Rate { failed: 2, .. }, observed) = self.count(&candidate, 2, Mode::Screen)
+            {
+                (self.improved)(&candidate, observed, Rate::default());
+                self.best = candidate;
+            }
+        }
+    }
+
+    /// Runs a recipe so often, and gives a run that failed.
+    fn count(&self, recipe: &Recipe, runs: usize, mode: Mode) -> (Rate, Option<Observed>) {
+        let runs = self.run_all(&vec![recipe.clone(); runs], mode);
+        let rate =
+            Rate { failed: runs.iter().filter(|run| run.1.is_some()).count(), runs: runs.len() };
+        (rate, runs.into_iter().find_map(|run| run.1))
+    }
+
+    /// The stated rate comes from runs that had no part in choosing the variant.
+    fn make_reliable(&mut self) {
+        let [first_batch, second_batch] = SCREENING_BATCHES;
+        let (mut likeliest, mut measured) =
+            ((0, with_most_rounds(self.best.clone())), None::<Rate>);
+        for variants in self.variants() {
+            let batch: Vec<Recipe> =
+                variants.iter().flat_map(|it| vec![it.clone(); first_batch]).collect();
+            let mut failures = vec![0; variants.len()];
+            for (position, failed) in self.run_all(&batch, Mode::Screen) {
+                failures[position / first_batch] += usize::from(failed.is_some());
+            }
+            for (variant, mut failed) in variants.into_iter().zip(failures) {
+                if failed == first_batch {
+                    failed += self.count(&variant, second_batch, Mode::Screen).0.failed;
+                }
+                if failed == first_batch + second_batch {
+                    let (rate, observed) = self.count(&variant, MEASURED_RUNS, Mode::Measure);
+                    if measured.is_none_or(|best| rate.failed > best.failed) {
+                        (self.improved)(&variant, observed, rate);
+                        measured = Some(rate);
+                    }
+                    if rate.failed >= RELIABLE_RUNS {
+                        return;
+                    }
+                } else if failed >= likeliest.0.max(1) {
+                    likeliest = (failed, variant);
+                }
+            }
+        }
+        if measured.is_none() && !self.runner.is_stopped() {
+            let (rate, observed) = self.count(&likeliest.1, MEASURED_RUNS, Mode::Measure);
+            (self.improved)(&likeliest.1, observed, rate);
+        }
+    }
+
+    /// In groups, from the smallest to those that are most likely to fail.
+    fn variants(&self) -> [Vec<Recipe>; 3] {
+        let mut few_clients = self.best.clone();
+        few_clients.options.args.clients = 2;
+        let few_clients = (self.best.options.args.clients > 2).then_some(few_clients);
+        let mut stronger = self.aimed();
+        // Nodes that others use get no more load than was asked for.
+        stronger.extend((!self.runner.has_shared_nodes()).then(|| self.best.clone().stronger()));
+        let repeated = [&self.best].into_iter().chain(&stronger).cloned().map(with_most_rounds);
+        let repeated = repeated.filter(|it| it.faults() > self.best.faults()).collect();
+        [few_clients.into_iter().chain([self.best.clone()]).collect(), stronger, repeated]
+    }
+
+    /// A single crash at a random time, moved before each of the most frequent file operations.
+    fn aimed(&self) -> Vec<Recipe> {
+        let [step @ TimedStep { trigger: None, .. }] = &self.best.steps[..] else {
+            return Vec::new();
+        };
+        let verb = match Cause::of(step).class.as_str() {
+            "kill" => "kill",
+            "power" => "power-off",
+            _ => return Vec::new(),
+        };
+        let action = format!("{verb}{}", if step.hits_most { " all" } else { "" });
+        let mut events: Vec<_> =
+            self.events.iter().filter(|it| it.event.can_fail() && !it.while_starting).collect();
+        events.sort_by_key(|count| Reverse(count.times));
+        let aim = |count: &&EventCount| {
+            let trigger = Some(FiredTrigger::new(count.event.clone(), AIM_HOLD_MS, action.clone()));
+            self.with_steps(vec![TimedStep { trigger, ..step.clone() }])
+        };
+        events.iter().take(AIMS).map(aim).collect()
+    }
+}
+
+fn with_most_rounds(recipe: Recipe) -> Recipe {
+    Recipe { rounds: if recipe.steps.len() <= 2 { ROUNDS_MAX } else { 1 }, ..recipe }
+}
+
+/// Turns a step into the same action without its event.
+fn without_event(step: &mut TimedStep) -> Option<()> {
+    let trigger = step.trigger.take_if(|it| !it.while_starting)?;
+    let (verb, fault) = match trigger.action.trim_end_matches(" all") {
+        "fail" => ("kill", "kill"),
+        "hold" => ("pause", "pause"),
+        verb => (verb, step.fault.as_str()),
+    };
+    (step.words.0, step.fault) = (format!("{verb} {}", trigger.victim), fault.to_owned());
+    step.length_ms = step.length_ms.or(Some(trigger.hold_ms));
+    Some(())
+}
+
+/// No fault, then single faults and pairs, those next to the evidence first.
+fn likely_causes(steps: &[TimedStep], evidence_ms: &[u64]) -> Vec<Vec<TimedStep>> {
+    let distance = |step: &TimedStep| {
+        let to =
+            |ms: &u64| step.start_ms.saturating_sub(*ms).max(ms.saturating_sub(step.healed_ms));
+        evidence_ms.iter().map(to).min()
+    };
+    let mut order: Vec<usize> = (0..steps.len()).collect();
+    order.sort_by_key(|position| distance(&steps[*position]));
+    order.truncate(GUESSES);
+    let (nearest, others) = order.split_at(NEAREST.min(order.len()));
+    // A fault during start-up needs the crash before it.
+    let is_at_startup =
+        |at: &usize| steps[*at].trigger.as_ref().is_some_and(|it| it.while_starting);
+    let alone = |at: &usize| {
+        let crash = (0..=*at).rev().find(|before| !is_at_startup(before)).filter(|it| it != at);
+        crash.into_iter().chain([*at]).collect::<Vec<_>>()
+    };
+    let pairs =
+        nearest.iter().filter(|at| **at > 0 && !is_at_startup(at)).map(|at| vec![at - 1, *at]);
+    let guesses = nearest.iter().map(alone).chain(others.iter().map(alone)).chain(pairs);
+    let guesses = [Vec::new()].into_iter().chain(guesses);
+    guesses.map(|guess| guess.iter().map(|at| steps[*at].clone()).collect()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{TimedStep, likely_causes};
+
+    #[test]
+    fn the_faults_next_to_the_evidence_are_tried_first() {
+        let step = |s: u64| TimedStep {
+            start_ms: s * 1000,
+            healed_ms: s * 1000 + 500,
+            ..TimedStep::default()
+        };
+        let guesses = likely_causes(&[1, 3, 5, 7, 9].map(step), &[6990, 30_000]);
+        let starts = |steps: &Vec<TimedStep>| steps.iter().map(|it| it.start_ms / 1000).collect();
+        let guesses: Vec<Vec<u64>> = guesses.iter().map(starts).collect();
+        assert_eq!(guesses, [&[][..], &[7], &[5], &[9], &[3], &[1], &[5, 7], &[3, 5], &[7, 9]]);
+    }
+}

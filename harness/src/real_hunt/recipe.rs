@@ -1,0 +1,178 @@
+//! A failing run as a scenario that can be made smaller, or more likely to fail. Pure.
+
+use crate::exit::Failure;
+use crate::injected::{TimedStep, seconds};
+use crate::scenario_option;
+use crate::spec::{RunOptions, RunSpec};
+use std::time::Duration;
+
+/// In a compact scenario, the longest wait before a fault. Clients also go on so long at the end.
+const REST_MS: u64 = 1000;
+
+/// `--time` leaves so much for nodes to return, since `end` stops the run earlier.
+const SPARE_MS: u64 = 60_000;
+
+const RATE_MAX: u32 = 3000;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Recipe {
+    /// The run without its faults.
+    pub(crate) options: RunOptions,
+    pub(crate) steps: Vec<TimedStep>,
+    /// How often the steps are taken.
+    pub(crate) rounds: usize,
+    /// Whether the waits between faults are cut short.
+    pub(crate) is_compact: bool,
+    /// The length of the original main phase.
+    pub(crate) main_ms: u64,
+    /// How long the system takes to acknowledge its first write.
+    pub(crate) warm_up_ms: u64,
+}
+
+impl Recipe {
+    pub(crate) fn new(spec: &RunSpec, steps: &[TimedStep], main_ms: u64) -> Self {
+        let mut args = spec.request.args.clone();
+        (args.seed, args.fault_interval, args.fault_length) = (None, None, None);
+        args.faults = vec!["none".to_owned()];
+        let options =
+            RunOptions { system: spec.system, environment: spec.environment.clone(), args };
+        Self {
+            options,
+            steps: steps.to_vec(),
+            rounds: 1,
+            is_compact: false,
+            main_ms,
+            warm_up_ms: 0,
+        }
+    }
+
+    pub(crate) fn faults(&self) -> usize {
+        self.steps.len() * self.rounds
+    }
+
+    /// The same with longer faults under more load.
+    pub(crate) fn stronger(mut self) -> Self {
+        let args = &mut self.options.args;
+        args.clients = args.clients.max(10);
+        args.rate = args.rate.map(|rate| rate.max(RATE_MAX.min(rate.saturating_mul(3))));
+        for step in &mut self.steps {
+            step.length_ms = step.length_ms.map(|ms| 2 * ms);
+            if let Some(trigger) = step.trigger.as_mut().filter(|it| it.event.is_of_file()) {
+                trigger.hold_ms = (2 * trigger.hold_ms).max(50);
+            }
+        }
+        self
+    }
+
+    /// The lines of its scenario.
+    pub(crate) fn lines(&self) -> Vec<String> {
+        self.script().lines
+    }
+
+    fn script(&self) -> Script {
+        let mut script = Script::default();
+        let limit = |ms: u64| if self.is_compact { ms.min(REST_MS) } else { ms };
+        for _ in 0..self.rounds {
+            // Of the faults so far: when the last began, the last ended, and all were healed.
+            let (mut began_ms, mut ended_ms, mut healed_ms) = (0, 0, 0);
+            for (position, step) in self.steps.iter().enumerate() {
+                let armed_ms = step.armed_ms().max(began_ms);
+                if position == 0 {
+                    let warm_up_ms = step.armed_ms().min(self.warm_up_ms + REST_MS);
+                    script.wait(limit(step.armed_ms()).max(warm_up_ms).max(REST_MS / 2));
+                } else if step.trigger.as_ref().is_some_and(|it| it.while_starting) {
+                    // It has to be armed before the node starts.
+                } else if armed_ms < healed_ms {
+                    script.wait(armed_ms - began_ms);
+                } else {
+                    script.heal_after(ended_ms - began_ms);
+                    script.wait(limit(armed_ms - healed_ms));
+                }
+                script.lines.push(step.text());
+                script.longest_ms +=
+                    step.within_ms() + step.healed_ms.saturating_sub(step.start_ms);
+                began_ms = step.start_ms;
+                ended_ms = ended_ms.max(began_ms + step.length_ms.unwrap_or(0));
+                healed_ms = healed_ms.max(step.healed_ms);
+            }
+            if !self.steps.is_empty() {
+                script.heal_after(ended_ms - began_ms);
+            }
+        }
+        let last_ms = self.steps.iter().map(|step| step.healed_ms).max();
+        script.wait(match (last_ms, self.is_compact) {
+            (None, true) => self.warm_up_ms + 3 * REST_MS,
+            (None, false) => self.main_ms,
+            (Some(_), true) => REST_MS,
+            (Some(ms), false) => self.main_ms.saturating_sub(ms).clamp(REST_MS, 5 * REST_MS),
+        });
+        script.lines.push("end".to_owned());
+        script
+    }
+
+    /// A run of it, with a new seed.
+    pub(crate) fn spec(&self) -> Result<RunSpec, Failure> {
+        let (mut options, script) = (self.options.clone(), self.script());
+        options.args.time = Duration::from_secs((script.longest_ms + SPARE_MS).div_ceil(1000));
+        scenario_option::set(&mut options.args, &script.lines.join("\n"));
+        options.resolve()
+    }
+
+    /// The command that runs it, without its seed and `--scenario`.
+    pub(crate) fn command(&self) -> Result<Vec<String>, Failure> {
+        let mut words = self.spec()?.portable_words();
+        for flag in ["--seed", "--scenario"] {
+            if let Some(at) = words.iter().position(|word| word == flag) {
+                words.drain(at..at + 2);
+            }
+        }
+        Ok(words)
+    }
+}
+
+#[derive(Default)]
+struct Script {
+    lines: Vec<String>,
+    longest_ms: u64,
+}
+
+impl Script {
+    fn wait(&mut self, ms: u64) {
+        self.longest_ms += ms;
+        self.lines.extend((ms > 0).then(|| format!("wait {}", seconds(ms))));
+    }
+
+    fn heal_after(&mut self, ms: u64) {
+        self.wait(ms);
+        self.lines.push("heal".to_owned());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Recipe, RunOptions, TimedStep};
+
+    #[test]
+    fn a_compact_scenario_keeps_overlaps_and_shortens_the_rest() {
+        let step = |text: &str, start_ms, length_ms| TimedStep {
+            words: (text.to_owned(), String::new()),
+            start_ms,
+            length_ms: Some(length_ms),
+            healed_ms: start_ms + length_ms + 100,
+            ..TimedStep::default()
+        };
+        let steps = [
+            step("isolate n1", 5000, 3000),
+            step("kill n2", 6000, 500),
+            step("kill n3", 20_000, 200),
+        ];
+        let spec = RunOptions::parse(["raft"]).unwrap().resolve().unwrap();
+        let recipe = Recipe { is_compact: true, ..Recipe::new(&spec, &steps, 30_000) };
+        assert_eq!(
+            recipe.lines().join("; "),
+            "wait 1s; isolate n1 for 3s; wait 1s; kill n2 for 0.5s; wait 2s; heal; wait 1s; \
+             kill n3 for 0.2s; wait 0.2s; heal; wait 1s; end"
+        );
+        assert!(!recipe.command().unwrap().contains(&"--seed".to_owned()));
+    }
+}

@@ -1,0 +1,61 @@
+//! `events.json`: the events that a run has seen, and the faults that its environment supports.
+
+use crate::backends::{Nodes, Site};
+use crate::exit::Failure;
+use crate::store::RunDir;
+use nemesis::catalogue::FAULTS;
+use serde::{Deserialize, Serialize};
+use targets::events::EventCount;
+
+const FILE: &str = "events.json";
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct EventsFile {
+    /// Each event as a step names it, for people.
+    steps: Vec<String>,
+    pub(crate) events: Vec<EventCount>,
+    /// The values of `--faults` that are supported and allowed.
+    pub(crate) supported_faults: Vec<String>,
+    /// Whether the nodes were running before, and others may use them.
+    pub(crate) is_existing_service: bool,
+    /// Whether two runs at once would get in each other's way.
+    pub(crate) is_exclusive: bool,
+}
+
+/// A run that watches no events has the file only if its repetitions must take turns.
+pub(super) fn write(
+    run: &RunDir,
+    site: &Site,
+    events: Option<Vec<EventCount>>,
+) -> Result<(), Failure> {
+    let Nodes::Real { deployment, .. } = &site.nodes else { return Ok(()) };
+    let supported = FAULTS.iter().filter(|entry| site.why_not(entry).is_none()).map(|it| it.name);
+    let restart =
+        (deployment.runs_commands() && site.capabilities.process.is_ok()).then_some("restart");
+    let upgrade = deployment.upgrades_nodes().then_some("upgrade");
+    let step = |count: &EventCount| {
+        format!("{}{}", count.event, if count.while_starting { " while starting" } else { "" })
+    };
+    let (is_watched, events) = (events.is_some(), events.unwrap_or_default());
+    let file = EventsFile {
+        steps: events.iter().map(step).collect(),
+        events,
+        supported_faults: supported.chain(restart).chain(upgrade).map(String::from).collect(),
+        is_existing_service: deployment.outlives_run(),
+        // Nodes without links of their own share the ports of their machine.
+        is_exclusive: deployment.outlives_run()
+            || site.guard.is_some()
+            || site.capabilities.links.is_err(),
+    };
+    if !is_watched && !file.is_exclusive {
+        return Ok(());
+    }
+    let json = serde_json::to_vec_pretty(&file);
+    run.write(FILE, &json.map_err(|error| Failure::Internal(format!("{FILE}: {error}")))?)
+}
+
+/// That of a stored run; empty if it has none.
+pub(crate) fn read(run: &RunDir) -> EventsFile {
+    let stored = std::fs::read(run.file(FILE)).ok();
+    stored.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+}

@@ -1,0 +1,115 @@
+//! Faults at events, and damaged files: each finds its planted bug, and not in the correct store.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
+use crate::clusters::fault_notes;
+use crate::support::machine::{require_fuse, require_namespaces, require_python};
+use crate::support::tribunal;
+use std::fs;
+use tempfile::TempDir;
+
+const SERVER: &str = include_str!("../../../suites/crashes/server.py");
+const SYSTEM: &str = include_str!("../../../suites/crashes/tribunal.toml");
+
+/// A directory with the store of `suites/crashes`; nothing if it cannot run here.
+pub(crate) fn crash_store(bug: &str) -> Option<TempDir> {
+    (require_namespaces() && require_fuse() && require_python()).then_some(())?;
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("server.py"), SERVER).unwrap();
+    let system = format!("{SYSTEM}[system.environment]\nBUG = '{bug}'\n");
+    fs::write(directory.path().join("tribunal.toml"), system).unwrap();
+    Some(directory)
+}
+
+fn run(directory: &TempDir, steps: &str, compact_every: u32) -> (i32, String) {
+    let (steps, setting) =
+        (format!("wait 1s; {steps}; wait 1s; end"), format!("vary.compact-every={compact_every}"));
+    let flags = ["--rate", "300", "--settle", "100ms", "--time", "5m", "--set", &setting];
+    tribunal(directory.path(), &[&["run", "--scenario", &steps][..], &flags].concat())
+}
+
+#[test]
+fn a_crash_at_a_file_operation_finds_a_window_of_microseconds() {
+    for (bug, steps, compact_every) in [
+        ("early-truncate", "before 2nd rename snapshot: hold 20ms then kill for 50ms", 100),
+        (
+            "unlink-first",
+            "after unlink snap*: power-off for 50ms; wait 50ms; heal; after unlink: kill for 50ms",
+            20,
+        ),
+        ("counter-in-place", "after truncate compactions: kill for 50ms", 20),
+        (
+            "rewrite-in-recovery",
+            "kill n1 for 50ms; after truncate log while starting: kill for 50ms",
+            9999,
+        ),
+    ] {
+        let Some(directory) = crash_store(bug) else { return };
+        let (code, text) = run(&directory, &format!("{steps}; wait 50ms; heal"), compact_every);
+        assert_eq!(code, 1, "{bug}: {text}");
+    }
+}
+
+#[test]
+fn the_correct_store_survives_every_action_and_an_event_that_never_comes_is_unknown() {
+    let Some(directory) = crash_store("none") else { return };
+    let steps = [
+        "meanwhile before unlink never: kill",
+        "before rename snapshot: hold 20ms then power-off for 50ms",
+        "after truncate log while starting: kill for 50ms; wait 50ms; heal",
+        "before fsync log: fail for 100ms; wait 100ms; heal",
+        "after write log: hold 200ms",
+        "before write: hold 10ms then pause for 100ms; wait 100ms; heal",
+        "after log \"never\" within 100ms or skip: kill",
+    ];
+    let (code, text) = run(&directory, &steps.join("; "), 20);
+    assert!(code == 0 && text.contains("5 asked, 5 observed, 5 healed"), "{text}");
+    let events = fs::read_to_string(directory.path().join("store/latest/events.json")).unwrap();
+    assert!(events.contains("\"before fsync . while starting\""), "{events}");
+
+    let (code, text) = run(&directory, "kill n1; heal; after unlink within 200ms: kill", 20);
+    assert!(code == 2 && fault_notes(directory.path(), "skipped").len() == 1, "{text}");
+}
+
+#[test]
+fn a_truncated_log_loses_writes_and_a_file_that_stops_the_start_is_restored() {
+    let Some(directory) = crash_store("none") else { return };
+    let (code, text) = run(&directory, "truncate n1 in log; heal", 9999);
+    assert!(code == 1 && text.contains("1 observed"), "{text}");
+    let (code, text) =
+        run(&directory, "before 2nd rename snapshot: hold 1ms; truncate n1 in snapshot; heal", 20);
+    assert!(code == 0 && text.contains("2 observed, 2 healed"), "{text}");
+}
+
+#[test]
+fn bundled_nodes_have_elections_and_connections_as_events() {
+    if !require_namespaces() {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let steps = "wait 1s; kill the leader; after election: pause for 100ms; \
+                 meanwhile after connect 7000: isolate for 100ms; heal; wait 2s; end";
+    let flags =
+        ["run", "raft", "--nodes", "3", "--rate", "100", "--time", "5m", "--scenario", steps];
+    let (code, text) = tribunal(directory.path(), &flags);
+    let asked = fault_notes(directory.path(), "asked");
+    let events: Vec<_> =
+        asked.iter().filter_map(|it| it["seen"]["trigger"]["when"].as_str()).collect();
+    assert!(code != 1 && events == ["after election", "after connect 7000"], "{events:?}\n{text}");
+    assert_eq!(tribunal(directory.path(), &[&flags[..], &["--on", "sim"]].concat()).0, 64);
+}
+
+#[test]
+fn a_setting_without_values_or_without_a_use_is_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    for (from, to, set, hint) in [
+        ("[200, 20]", "[]", "vary.compact-every=1", "expected a list"),
+        ("{vary:compact-every}", "9", "vary.compact-every=1", "is used nowhere"),
+        ("{ip} {data}", "{ip} {vary:data}", "vary.compact-every=1", "has no values in [vary]"),
+        ("", "", "vary.compact-evry=1", "compact-every"),
+    ] {
+        fs::write(directory.path().join("tribunal.toml"), SYSTEM.replacen(from, to, 1)).unwrap();
+        let (code, text) = tribunal(directory.path(), &["run", "--dry-run", "--set", set]);
+        assert!(code == 64 && text.contains(hint), "{text}");
+    }
+}

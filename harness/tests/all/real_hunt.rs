@@ -1,0 +1,110 @@
+//! Hunts, shrinking and merging on real nodes.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
+use crate::events::crash_store;
+use crate::support::tribunal;
+use serde_json::Value;
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+fn words(text: &str) -> Vec<&str> {
+    text.split(' ').collect()
+}
+
+fn journal(directory: &Path) -> Value {
+    serde_json::from_slice(&fs::read(directory.join("findings.json")).unwrap_or_default())
+        .unwrap_or_default()
+}
+
+fn within_two_minutes(is_so: impl Fn() -> bool) -> bool {
+    let deadline = Instant::now() + Duration::from_secs(120);
+    while !is_so() && Instant::now() < deadline {
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    is_so()
+}
+
+/// Whether a process has this directory in its command line or as its working directory.
+fn is_used(directory: &Path) -> bool {
+    let uses = |process: fs::DirEntry| {
+        let words = fs::read_to_string(process.path().join("cmdline")).unwrap_or_default();
+        words.contains(directory.to_str().unwrap())
+            || fs::read_link(process.path().join("cwd")).is_ok_and(|it| it.starts_with(directory))
+    };
+    fs::read_dir("/proc").unwrap().flatten().any(uses)
+}
+
+#[test]
+fn a_hunt_finds_a_planted_bug_without_a_hint_and_merges_with_a_missing_shard() {
+    let Some(directory) = crash_store("early-ack") else { return };
+    let hunt = "hunt --seed 5 --shard 1/2 --threads 3 --stop-on violation";
+    let (code, text) = tribunal(directory.path(), &words(hunt));
+    assert!(code == 1 && text.contains("1 finding"), "{text}");
+    let (code, text) = tribunal(directory.path(), &words("merge store --out all"));
+    assert!(code == 1 && text.contains("missing: 2/2"), "{text}");
+    let merged = directory.path().join("all");
+    let run = journal(&merged)["findings"][0]["run"].as_str().unwrap().to_owned();
+    assert!(
+        merged.join(&run).join("report.html").exists() && merged.join("finding-1.txt").exists()
+    );
+    assert!(fs::read_to_string(merged.join("index.html")).unwrap().contains(&run));
+}
+
+#[test]
+fn a_real_run_shrinks_to_a_scenario_that_fails_again() {
+    let Some(directory) = crash_store("rewrite-in-recovery") else { return };
+    let steps = "wait 1s; pause n1 for 50ms; wait 300ms; kill n1 for 50ms; \
+                 after truncate log while starting: kill for 50ms; wait 50ms; heal; \
+                 wait 500ms; pause n1 for 50ms; wait 1s; end";
+    let flags =
+        words("run --rate 200 --clients 2 --settle 100ms --set vary.compact-every=9999 --scenario");
+    assert_eq!(tribunal(directory.path(), &[&flags[..], &[steps]].concat()).0, 1);
+    let (code, text) = tribunal(directory.path(), &["shrink", "--runs", "7"]);
+    assert!(code == 1 && text.contains("while starting") && !text.contains("pause"), "{text}");
+    let command = text.split_once("run it  tribunal ").unwrap().1.lines().next().unwrap();
+    let (code, text) = tribunal(directory.path(), &words(command));
+    assert_eq!(code, 1, "{text}");
+}
+
+#[test]
+fn kill_9_leaves_no_process_and_the_resumed_hunt_of_a_correct_store_keeps_no_run() {
+    let Some(directory) = crash_store("none") else { return };
+    let (path, flags) = (directory.path(), "hunt --seeds 4 --threads 2 --run-time 3s");
+    let hunt = path.join("store/hunts/crashes-real-7");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+    command.args(words(&format!("{flags} --seed 7"))).current_dir(path).stdout(Stdio::null());
+    let mut child = command.spawn().unwrap();
+    let has_begun = within_two_minutes(|| journal(&hunt)["position"].as_u64() > Some(0));
+    child.kill().unwrap();
+    child.wait().unwrap();
+    assert!(has_begun && within_two_minutes(|| !is_used(path)));
+
+    let (code, text) = tribunal(path, &words(&format!("{flags} --resume --clients 3")));
+    assert!(code == 64 && text.contains("other flags"), "{text}");
+    let (code, text) = tribunal(path, &words(&format!("{flags} --resume")));
+    assert!(
+        code == 0 && text.contains("nothing found") && text.contains("pairs of event"),
+        "{text}"
+    );
+    assert_eq!(fs::read_dir(hunt.join("runs")).unwrap().count(), 0);
+}
+
+#[test]
+fn a_system_that_never_starts_ends_the_hunt_and_a_hunt_without_cases_does_not_pass() {
+    let Some(directory) = crash_store("no-such-bug") else { return };
+    let (code, text) = tribunal(directory.path(), &["hunt"]);
+    assert!(code == 10 && text.contains("BUG is one of"), "{text}");
+    let (code, text) = tribunal(directory.path(), &words("hunt --faults kil"));
+    assert!(code == 64 && text.contains("kill"), "{text}");
+
+    let Some(directory) = crash_store("none") else { return };
+    let suite =
+        "[[test]]\nname = 'short'\ntarget = 'tribunal.toml'\nhunt = '1s'\nexpect = 'unknown'\n";
+    fs::write(directory.path().join("suite.toml"), suite).unwrap();
+    let (code, text) = tribunal(directory.path(), &words("suite suite.toml"));
+    let index = fs::read_to_string(directory.path().join("suite-results/index.html")).unwrap();
+    assert!(code == 0 && index.contains("/hunts/crashes-real-"), "{text}");
+}

@@ -1,0 +1,140 @@
+//! The text of a step that waits for an event.
+//!
+//! ```text
+//!   [meanwhile] before|after [3rd] EVENT [on TARGET] [while starting] [within DURATION [or skip]]:
+//!       [hold DURATION [then]] [ACTION [all] [for DURATION]]
+//! ```
+
+use super::{Parsed, Words, check};
+use crate::scenario::{Action, EventStep, Target};
+use targets::events::{Event, FileOperation};
+use targets::user_input::unknown_name;
+
+/// How long a step waits for its event by default.
+const EVENT_WITHIN_MS: u64 = 60_000;
+
+const OTHER_EVENTS: [&str; 4] = ["log", "connect", "transfer", "election"];
+
+impl<'a> Words<'a> {
+    /// `first` is the step's first word, which has been taken.
+    pub(super) fn at_event(&mut self, first: &'a str) -> Parsed<EventStep> {
+        let mut is_quoted = false;
+        let colon = self.rest.find(|c| {
+            is_quoted ^= c == '"';
+            c == ':' && !is_quoted
+        });
+        let Some(colon) = colon else {
+            let end = &self.rest[self.rest.len()..];
+            return Err(self.error(end, "expected `:` and an action, as in `after election: kill`"));
+        };
+        let reaction = &self.rest[colon + 1..];
+        self.rest = &self.rest[..colon];
+        let mut step = self.condition(first)?;
+        self.end()?;
+        self.rest = reaction;
+        self.reaction(&mut step)?;
+        Ok(step)
+    }
+
+    fn condition(&mut self, first: &'a str) -> Parsed<EventStep> {
+        let is_in_background = first == "meanwhile";
+        let moment = if is_in_background { self.next() } else { first };
+        if !["before", "after"].contains(&moment) {
+            return Err(self.error(moment, "expected `before` or `after`"));
+        }
+        let written = self.rest;
+        let number = self.peek().trim_end_matches(|c: char| c.is_ascii_lowercase());
+        let skipped = number.parse::<u32>().ok().and_then(|number| number.checked_sub(1));
+        skipped.iter().for_each(|_| _ = self.next());
+        let event = self.event(moment)?;
+        let target = match self.take(&["on"]) {
+            true => self.target()?,
+            false => Target::OneOf(self.roster.victims()),
+        };
+        let while_starting = self.take(&["while"]);
+        if while_starting && !self.take(&["starting"]) {
+            return Err(self.error(self.peek(), "expected `while starting`"));
+        }
+        let written = written[..written.len() - self.rest.len()].split_whitespace();
+        let when = written.fold(moment.to_owned(), |text, word| format!("{text} {word}"));
+        let within_ms = self.take(&["within"]).then(|| self.duration_ms()).transpose()?;
+        let is_optional = self.take(&["or"]);
+        if is_optional && !self.take(&["skip"]) {
+            return Err(self.error(self.peek(), "expected `or skip`"));
+        }
+        Ok(EventStep {
+            event,
+            when,
+            skipped: skipped.unwrap_or(0),
+            target,
+            while_starting,
+            within_ms: within_ms.unwrap_or(if is_in_background {
+                u64::MAX
+            } else {
+                EVENT_WITHIN_MS
+            }),
+            is_optional: is_optional || is_in_background,
+            is_in_background,
+            hold_ms: 0,
+            action: Action::Hold,
+            hits_all: false,
+            length_ms: None,
+        })
+    }
+
+    fn event(&mut self, moment: &str) -> Parsed<Event> {
+        let name = self.next();
+        if let Some(operation) = FileOperation::ALL.into_iter().find(|it| it.name() == name) {
+            let has_path = !["on", "while", "within"].contains(&self.peek());
+            let path = if has_path { self.next().to_owned() } else { String::new() };
+            return Ok(Event::File { is_after: moment == "after", operation, path });
+        }
+        let event = match name {
+            "log" => Event::Log { text: self.quoted()? },
+            "connect" => {
+                let port = self.next();
+                let port = port.parse().map_err(|_| self.error(port, "expected a port"))?;
+                Event::Connection { port }
+            }
+            "transfer" => Event::Transfer,
+            "election" => Event::Election,
+            _ => {
+                let known = FileOperation::ALL.map(FileOperation::name).into_iter();
+                let known: Vec<String> = known.chain(OTHER_EVENTS).map(String::from).collect();
+                return Err(self.error(name, unknown_name("event", name, &known)));
+            }
+        };
+        match moment {
+            "after" => Ok(event),
+            _ => Err(self.error(moment, "only file operations can be seen before: write `after`")),
+        }
+    }
+
+    fn quoted(&mut self) -> Parsed<String> {
+        let quoted = self.rest.trim_start().strip_prefix('"').and_then(|it| it.split_once('"'));
+        let (text, rest) = quoted
+            .ok_or_else(|| self.error(self.peek(), "expected a part of the line in quotes"))?;
+        self.rest = rest;
+        Ok(text.split_whitespace().collect::<Vec<_>>().join(" "))
+    }
+
+    fn reaction(&mut self, step: &mut EventStep) -> Parsed<()> {
+        if self.take(&["hold", "wait"]) {
+            step.hold_ms = self.duration_ms()?;
+            self.take(&["then"]);
+        }
+        let name = self.next();
+        step.action = match name {
+            "kill" | "pause" | "power-off" | "isolate" => self.action(name)?,
+            "fail" if step.event.can_fail() => Action::FailOperation,
+            "fail" => return Err(self.error(name, "`fail` is supported before a file operation")),
+            "" if step.hold_ms > 0 && step.event.is_of_file() => return Ok(()),
+            _ => return Err(self.error(name, "expected kill, power-off, pause, isolate or fail")),
+        };
+        check(&step.action, &Target::Leader, self.roster).map_err(|why| self.error(name, why))?;
+        self.take(&["it"]);
+        step.hits_all = !["isolate", "fail"].contains(&name) && self.take(&["all"]);
+        step.length_ms = self.take(&["for"]).then(|| self.duration_ms()).transpose()?;
+        Ok(())
+    }
+}

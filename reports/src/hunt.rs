@@ -1,0 +1,130 @@
+//! The page of a hunt on real nodes: its findings, and what it has and has not tried.
+
+use crate::ReportError;
+use crate::suite::STYLE;
+use askama::Template;
+
+/// The size of the chart's plot, in the units of its view box.
+const WIDTH: u64 = 600;
+const HEIGHT: u64 = 100;
+
+/// What the page says. All texts are data: the page escapes them.
+#[derive(Clone, Debug, Default, Template)]
+#[template(path = "hunt.html")]
+#[non_exhaustive]
+pub struct HuntPage {
+    /// The name of the system.
+    pub system: String,
+    /// The result in a few words.
+    pub headline: String,
+    /// Whether enough was tested and nothing was found.
+    pub passed: bool,
+    /// How much was tried, a sentence each.
+    pub effort: Vec<String>,
+    /// The distinct findings.
+    pub findings: Vec<FindingRow>,
+    /// The cases whose events were counted.
+    pub cases: u64,
+    /// Every event that was seen.
+    pub events: Vec<EventRow>,
+    /// How often each fault took effect.
+    pub faults: Vec<(String, u64)>,
+    /// Why cases had no result, and how many.
+    pub reasons: Vec<(String, u64)>,
+}
+
+/// A finding.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct FindingRow {
+    /// Its number in the hunt.
+    pub number: usize,
+    /// The check that failed.
+    pub check: String,
+    /// What is wrong.
+    pub sentence: String,
+    /// How far it is minimized, and its reproduction rate.
+    pub standing: String,
+    /// The failing cases that it explains.
+    pub cases: u64,
+    /// The steps of its scenario.
+    pub steps: Vec<String>,
+    /// The command that runs them.
+    pub command: String,
+    /// The relative path of its scenario.
+    pub file: String,
+    /// The relative path of a run's report.
+    pub report: String,
+}
+
+/// An event.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct EventRow {
+    /// As a step names it.
+    pub event: String,
+    /// How often it was seen.
+    pub times: u64,
+    /// In how many cases.
+    pub cases: u64,
+    /// How many cases came before the first of them.
+    pub first_case: u64,
+    /// The actions that were injected at it, and how often.
+    pub tried: Vec<(String, u64)>,
+    /// The actions that never were.
+    pub untried: Vec<String>,
+}
+
+impl HuntPage {
+    /// The page as one file, without scripts.
+    ///
+    /// # Errors
+    /// When the template fails: a mistake in this crate.
+    pub fn render_html(&self) -> Result<String, ReportError> {
+        Ok(self.render()?)
+    }
+
+    /// The events at which a fault was injected, and the others.
+    fn event_tables(&self) -> [(&'static str, Vec<&EventRow>); 2] {
+        let (never, reached) = self.events.iter().partition(|row| row.tried.is_empty());
+        [("Events at which faults were injected", reached), ("Events that no fault reached", never)]
+    }
+
+    /// The points of a step line: the events that were known after each case.
+    fn growth(&self) -> String {
+        let mut first_cases: Vec<u64> = self.events.iter().map(|row| row.first_case).collect();
+        first_cases.sort_unstable();
+        let height =
+            |known: usize| HEIGHT - known as u64 * HEIGHT / first_cases.len().max(1) as u64;
+        let steps = first_cases.iter().enumerate().map(|(known, case)| {
+            let x = case * WIDTH / self.cases.max(1);
+            format!("{x},{} {x},{} ", height(known), height(known + 1))
+        });
+        steps.collect::<String>() + &format!("{WIDTH},{}", height(first_cases.len()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{EventRow, FindingRow, HuntPage};
+
+    #[test]
+    fn text_of_the_system_stays_text_and_untried_events_are_listed() {
+        let hostile = || "<script>\"".to_owned();
+        let finding = FindingRow {
+            sentence: hostile(),
+            steps: vec![hostile()],
+            report: "javascript:x".to_owned(),
+            ..FindingRow::default()
+        };
+        let event =
+            EventRow { event: hostile(), untried: vec!["kill".into()], ..EventRow::default() };
+        let page = HuntPage { findings: vec![finding], events: vec![event], ..HuntPage::default() };
+        let html = page.render_html().unwrap();
+        assert!(!html.contains("<script>") && !html.contains("\"javascript:"), "{html}");
+        assert!(
+            html.contains("no fault reached (1)") && !html.contains("were injected ("),
+            "{html}"
+        );
+    }
+}

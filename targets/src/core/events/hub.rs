@@ -1,0 +1,243 @@
+//! Counts the events of a cluster, and fires the triggers that wait for them.
+
+use super::Event;
+use crate::links::NodeId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// So many kinds of events are counted. Log lines get only half of them, since they vary most.
+const KINDS_MAX: usize = 1000;
+
+/// The events of one cluster.
+#[derive(Debug, Default)]
+pub struct EventHub(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// Whether a node is starting. One that is missing has never been ready: no fault can reach its
+    /// first start, so that is not counted.
+    is_starting: BTreeMap<NodeId, bool>,
+    counts: BTreeMap<(Event, bool), u64>,
+    armed: BTreeMap<u64, Armed>,
+    last_id: u64,
+}
+
+#[derive(Debug)]
+struct Armed {
+    trigger: Trigger,
+    fired_on: Option<NodeId>,
+    /// The thread whose operation is held. Dropping the sender lets the operation go on.
+    held: Option<(i32, Sender<()>)>,
+}
+
+/// The event that a fault waits for.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Trigger {
+    /// Its pattern.
+    pub event: Event,
+    /// The nodes on which it counts.
+    pub nodes: Vec<NodeId>,
+    /// Whether it counts only until a node is ready, or only afterwards.
+    pub while_starting: bool,
+    /// How many such events pass first.
+    pub skipped: u32,
+}
+
+impl Trigger {
+    /// The next such event of these nodes, once they are ready.
+    pub fn new(event: Event, nodes: Vec<NodeId>) -> Self {
+        Self { event, nodes, while_starting: false, skipped: 0 }
+    }
+}
+
+/// How often a kind of event was seen.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct EventCount {
+    /// Its pattern.
+    pub event: Event,
+    /// Whether the node was not ready yet.
+    pub while_starting: bool,
+    /// On all nodes together.
+    pub times: u64,
+}
+
+/// A file operation that has fired a trigger.
+#[derive(Debug)]
+pub(crate) struct HeldOperation(Receiver<()>);
+
+impl HeldOperation {
+    /// Blocks until the operation is released, and says whether it has to fail.
+    pub(crate) fn must_fail(self) -> bool {
+        self.0.recv().is_ok()
+    }
+}
+
+impl EventHub {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits for an event until the result is dropped.
+    pub fn arm(self: &Arc<Self>, trigger: Trigger) -> ArmedTrigger {
+        let mut state = self.state();
+        state.last_id += 1;
+        let id = state.last_id;
+        state.armed.insert(id, Armed { trigger, fired_on: None, held: None });
+        ArmedTrigger { hub: Arc::clone(self), id }
+    }
+
+    /// Reports an event that cannot be held.
+    pub fn observe(&self, node: NodeId, event: &Event) {
+        self.observe_held(node, event, None);
+    }
+
+    /// Reports an event for which `thread` waits. If it fires a trigger, it has to be held.
+    pub(crate) fn observe_held(
+        &self,
+        node: NodeId,
+        event: &Event,
+        thread: Option<i32>,
+    ) -> Option<HeldOperation> {
+        let masked = event.masked();
+        let mut state = self.state();
+        let is_starting = *state.is_starting.get(&node)?;
+        let kinds_max = if event.is_of_file() { KINDS_MAX } else { KINDS_MAX / 2 };
+        if let Some(key) = masked.map(|masked| (masked, is_starting))
+            && (state.counts.len() < kinds_max || state.counts.contains_key(&key))
+        {
+            *state.counts.entry(key).or_default() += 1;
+        }
+        if state.armed.values().any(|armed| armed.fired_on == Some(node)) {
+            return None;
+        }
+        let armed = state.armed.values_mut().find_map(|armed| {
+            let Trigger { event: pattern, nodes, while_starting, skipped } = &mut armed.trigger;
+            let is_meant = armed.fired_on.is_none()
+                && *while_starting == is_starting
+                && nodes.contains(&node)
+                && pattern.matches(event);
+            let is_due = is_meant && *skipped == 0;
+            *skipped = skipped.saturating_sub(is_meant.into());
+            is_due.then_some(armed)
+        })?;
+        armed.fired_on = Some(node);
+        let (sender, receiver) = channel();
+        armed.held = Some((thread?, sender));
+        Some(HeldOperation(receiver))
+    }
+
+    /// Everything that was seen.
+    pub fn counts(&self) -> Vec<EventCount> {
+        let count = |((event, while_starting), times): (&(Event, bool), &u64)| EventCount {
+            event: event.clone(),
+            while_starting: *while_starting,
+            times: *times,
+        };
+        self.state().counts.iter().map(count).collect()
+    }
+
+    pub(crate) fn node_starts(&self, node: NodeId) {
+        self.state().is_starting.entry(node).and_modify(|is_starting| *is_starting = true);
+    }
+
+    pub(crate) fn node_is_ready(&self, node: NodeId) {
+        self.state().is_starting.insert(node, false);
+    }
+
+    fn take_held(&self, node: NodeId) -> Option<(i32, Sender<()>)> {
+        let mut state = self.state();
+        state.armed.values_mut().find(|armed| armed.fired_on == Some(node))?.held.take()
+    }
+
+    /// Lets the held operation of a node go on.
+    pub(crate) fn release(&self, node: NodeId) {
+        self.take_held(node);
+    }
+
+    /// Ends the held operation of a node that is about to be killed. A thread cannot die while it
+    /// waits for the disk and must not act on the response, so `kill` gets it first.
+    pub(crate) fn abandon(&self, node: NodeId, kill: impl FnOnce(i32)) {
+        if let Some((thread, fail)) = self.take_held(node) {
+            kill(thread);
+            let _ = fail.send(());
+        }
+    }
+}
+
+/// A trigger that waits or has fired. Dropping it lets a held operation go on.
+#[derive(Debug)]
+pub struct ArmedTrigger {
+    hub: Arc<EventHub>,
+    id: u64,
+}
+
+impl ArmedTrigger {
+    fn with<T>(&self, act: impl FnOnce(&mut Armed) -> T) -> Option<T> {
+        self.hub.state().armed.get_mut(&self.id).map(act)
+    }
+
+    /// The node on which it has fired.
+    pub fn fired_on(&self) -> Option<NodeId> {
+        self.with(|armed| armed.fired_on)?
+    }
+
+    /// Changes the nodes on which it can fire.
+    pub fn set_nodes(&self, nodes: Vec<NodeId>) {
+        self.with(|armed| armed.trigger.nodes = nodes);
+    }
+
+    /// Lets it wait for the next event.
+    pub fn rearm(&self) {
+        self.with(|armed| (armed.fired_on, armed.held) = (None, None));
+    }
+
+    /// Returns an I/O error for the held operation, and says whether there was one.
+    pub fn fail_operation(&self) -> bool {
+        let held = self.with(|armed| armed.held.take()).flatten();
+        held.is_some_and(|(_, fail)| fail.send(()).is_ok())
+    }
+}
+
+impl Drop for ArmedTrigger {
+    fn drop(&mut self) {
+        self.hub.state().armed.remove(&self.id);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Event, EventHub, NodeId, Trigger};
+    use crate::core::events::FileOperation;
+    use std::sync::Arc;
+
+    fn write(path: &str) -> Event {
+        Event::File { is_after: false, operation: FileOperation::Write, path: path.to_owned() }
+    }
+
+    #[test]
+    fn a_trigger_holds_only_the_operation_that_it_names() {
+        let (hub, [n1, n2]) = (Arc::new(EventHub::default()), [0, 1].map(NodeId));
+        let observe = |node, path| hub.observe_held(node, &write(path), Some(7));
+        let armed = hub.arm(Trigger { skipped: 1, ..Trigger::new(write("*.wal"), vec![n1]) });
+        assert!(observe(n1, "1.wal").is_none(), "the first start is not watched");
+        [n1, n2].into_iter().for_each(|node| hub.node_is_ready(node));
+        hub.node_starts(n1);
+        assert!(observe(n1, "1.wal").is_none());
+        hub.node_is_ready(n1);
+        for (node, path) in [(n2, "1.wal"), (n1, "1.db"), (n1, "1.wal")] {
+            assert!(observe(node, path).is_none() && armed.fired_on().is_none(), "{path}");
+        }
+        let held = observe(n1, "2.wal").unwrap();
+        assert!(armed.fail_operation() && held.must_fail());
+        armed.rearm();
+        let held = observe(n1, "3.wal").unwrap();
+        drop(armed);
+        assert!(!held.must_fail());
+        let counts: Vec<_> = hub.counts().iter().map(|it| (it.while_starting, it.times)).collect();
+        assert_eq!(counts, [(false, 1), (false, 4), (true, 1)]);
+    }
+}

@@ -1,0 +1,82 @@
+//! File operations as events. One that fires a trigger is held on a thread of its own, so that the
+//! node's other operations go on: that widens a window of microseconds to milliseconds.
+
+use super::super::undo::path;
+use super::{Server, UNPLUGGED, system};
+use crate::events::{Event, EventHub, FileOperation, HeldOperation};
+use crate::links::NodeId;
+use crate::threads;
+use fuser::Request;
+use std::ffi::OsStr;
+use std::fs::{File, read_link};
+use std::io;
+use std::sync::Arc;
+
+/// Where the operations of a disk are reported.
+#[derive(Clone, Debug)]
+pub(in super::super) struct Watch {
+    pub(in super::super) hub: Arc<EventHub>,
+    pub(in super::super) node: NodeId,
+    /// The directory that paths are relative to, if they are below it.
+    pub(in super::super) data: &'static str,
+}
+
+impl Server {
+    /// The path of a file, or of a name in a directory; nothing if events are not watched or the
+    /// file was removed.
+    pub(super) fn watched_path(
+        &self,
+        file: io::Result<Arc<File>>,
+        name: Option<&OsStr>,
+    ) -> Option<String> {
+        let watch = self.watch.as_ref()?;
+        let mut whole = read_link(path(&*file.ok()?)).ok()?;
+        whole.extend(name);
+        let inside = whole.strip_prefix(read_link(path(&self.root)).ok()?).ok()?;
+        let text = inside.strip_prefix(watch.data).unwrap_or(inside).to_string_lossy();
+        let text = if text.is_empty() { "." } else { &text };
+        (!text.ends_with(" (deleted)")).then(|| text.to_owned())
+    }
+
+    /// Does an operation and responds, at once unless a trigger holds it before or after.
+    pub(super) fn intercept<T: Send + 'static>(
+        &self,
+        request: &Request,
+        operation: FileOperation,
+        watched: Option<String>,
+        perform: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
+        respond: impl FnOnce(io::Result<T>) + Send + 'static,
+    ) {
+        // Pages that the kernel writes back by itself have no thread that could be held.
+        let thread = i32::try_from(request.pid()).ok().filter(|thread| *thread > 1);
+        let (Some(watch), Some(path), Some(_)) = (self.watch.clone(), watched, thread) else {
+            return respond(perform(self));
+        };
+        let observe = move |is_after| {
+            let event = Event::File { is_after, operation, path: path.clone() };
+            watch.hub.observe_held(watch.node, &event, thread)
+        };
+        let before = observe(false);
+        let finish = move |server: &Self, must_fail: bool| {
+            let result = if must_fail { Err(system(UNPLUGGED)) } else { perform(server) };
+            match result.is_ok().then(|| observe(true)).flatten() {
+                None => respond(result),
+                Some(held) => when_released(held, move |must_fail| {
+                    respond(if must_fail { Err(system(UNPLUGGED)) } else { result });
+                }),
+            }
+        };
+        match before {
+            None => finish(self, false),
+            Some(held) => {
+                let server = self.clone();
+                when_released(held, move |must_fail| finish(&server, must_fail));
+            }
+        }
+    }
+}
+
+fn when_released(held: HeldOperation, then: impl FnOnce(bool) + Send + 'static) {
+    // Without a thread the reply is dropped, which answers with an I/O error.
+    let _ = threads::try_spawn("held", move || then(held.must_fail()));
+}

@@ -1,0 +1,58 @@
+//! `[vary]`: settings with several values, of which a run takes one for each `{vary:NAME}`.
+
+use super::clients::ConfigError;
+use super::file::SystemFile;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+impl SystemFile {
+    /// The values of each setting as text; the first is the default.
+    pub fn settings(&self) -> BTreeMap<String, Vec<String>> {
+        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let texts = |(name, values): (&String, &Vec<Value>)| {
+            (name.clone(), values.iter().map(text).collect())
+        };
+        self.vary.iter().map(texts).collect()
+    }
+
+    /// A text with the `chosen` settings, and the defaults of the others.
+    pub(super) fn fill_settings(&self, text: &str, chosen: &BTreeMap<String, String>) -> String {
+        self.settings().iter().fold(text.to_owned(), |text, (name, values)| {
+            let value = chosen.get(name).or(values.first()).map_or("", String::as_str);
+            text.replace(&format!("{{vary:{name}}}"), value)
+        })
+    }
+
+    /// The same for every text of the file.
+    pub(super) fn with_settings(&self, chosen: &BTreeMap<String, String>) -> Self {
+        fn fill(value: &mut Value, text: &dyn Fn(&str) -> String) {
+            match value {
+                Value::String(string) => *string = text(string),
+                Value::Array(items) => items.iter_mut().for_each(|item| fill(item, text)),
+                Value::Object(pairs) => pairs.values_mut().for_each(|item| fill(item, text)),
+                _ => {}
+            }
+        }
+        let filled = serde_json::to_value(self).and_then(|mut value| {
+            fill(&mut value, &|text| self.fill_settings(text, chosen));
+            serde_json::from_value(value)
+        });
+        // A placeholder that is left is refused by name.
+        filled.unwrap_or_else(|_| self.clone())
+    }
+
+    /// `texts` is everything in which a setting may be used.
+    pub(super) fn check_settings(&self, texts: &str) -> Result<(), ConfigError> {
+        for (name, values) in &self.vary {
+            let is_plain = |it: &Value| it.is_string() || it.is_number() || it.is_boolean();
+            if values.is_empty() || !values.iter().all(is_plain) {
+                return Err(format!("[vary] {name}: expected a list of numbers or texts").into());
+            }
+            if !texts.contains(&format!("{{vary:{name}}}")) {
+                let hint = "write it where its value belongs";
+                return Err(format!("[vary] {{vary:{name}}} is used nowhere: {hint}").into());
+            }
+        }
+        Ok(())
+    }
+}
