@@ -12,7 +12,10 @@ use targets::links::{Endpoint, LinkMatrix, NodeId};
 impl<E: Environment> Engine<E> {
     /// Why the run has to stop: nodes that no fault has stopped are down, beyond the limit.
     pub fn breach(&self) -> Option<String> {
-        let is_stray = |node: &NodeId| self.state(*node) == NodeState::Dead { by: None };
+        // A fault that had a node when its host was lost can no longer bring it back.
+        let is_stray = |node: &NodeId| {
+            self.state(*node) == NodeState::Dead { by: None } || self.lost == Some(*node)
+        };
         let strays: Vec<String> =
             self.all_nodes().filter(is_stray).map(|it| it.to_string()).collect();
         let strays = Some(strays.join(", ")).filter(|it| !it.is_empty())?;

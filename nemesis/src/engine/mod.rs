@@ -295,6 +295,8 @@ pub struct Engine<E> {
     scenarios: Vec<scenarios::Progress>,
     /// Whether a scenario has ended the main phase.
     is_ended: bool,
+    /// A node whose host is lost.
+    lost: Option<NodeId>,
     roster: Roster,
     runner: Option<std::panic::AssertUnwindSafe<Box<dyn CommandRunner>>>,
     commands: Vec<commands::ActiveCommand>,
@@ -350,6 +352,7 @@ impl<E: Environment> Engine<E> {
             last_id: planned_ids,
             scenarios: Vec::new(),
             is_ended: false,
+            lost: None,
             roster: Roster::default(),
             runner: None,
             commands: Vec::new(),
@@ -487,6 +490,9 @@ impl<E: Environment> Engine<E> {
                     continue;
                 }
                 NodeEvent::Died { how } => {
+                    if how.starts_with(targets::environment::CONTACT_LOST) {
+                        self.lost = Some(node);
+                    }
                     self.died(node, state);
                     Happened::Died { node, how }
                 }

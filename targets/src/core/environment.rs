@@ -13,6 +13,9 @@ use std::sync::Arc;
 /// The place that a node is said to have reached when something else than the run has started it.
 pub const SUPERVISOR_RESTART: &str = "restarted by its supervisor";
 
+/// Begins the text of a death if only the contact with the node's host is known to be lost.
+pub const CONTACT_LOST: &str = checkers::crashes::CONTACT_LOST;
+
 /// What an environment can do; `Err` holds the reason why not and what would help.
 #[derive(Clone, Debug)]
 pub struct Capabilities {

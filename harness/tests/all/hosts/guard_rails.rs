@@ -162,6 +162,25 @@ fn a_failing_health_check_or_a_node_that_goes_down_stops_the_run() {
 }
 
 #[test]
+fn a_host_that_is_lost_during_a_kill_stops_the_run() {
+    let Some(mut staging) = set_up() else { return };
+    staging.start_redis("a", "0.0.0.0", 6379);
+    staging.write("hosts.toml", "hosts = ['a']\nfaults = ['kill']\n");
+    staging.write("faults.txt", "kill n1");
+    let mut controller = staging
+        .spawn("run redis.toml --on ssh:hosts.toml --scenario faults.txt --time 10m --rate 20");
+    assert!(within(60, || staging.read("store/latest/history.jsonl").contains("installed")));
+    for (pid, _) in Staging::find("a", "cache-a/tribunal") {
+        let _ = kill(pid, Signal::SIGKILL);
+    }
+    let has_stopped =
+        within(60, || staging.read("output").contains("stopping, healing and saving"));
+    controller.kill().unwrap();
+    controller.wait().unwrap();
+    assert!(has_stopped, "{}", staging.read("output"));
+}
+
+#[test]
 fn a_restart_by_a_supervisor_ends_the_kill_in_the_history() {
     let Some(staging) = set_up() else { return };
     staging.write("loop.sh", "until redis-server --protected-mode no --appendonly yes --appendfsync always; do sleep 1; done");
