@@ -72,6 +72,17 @@ fn the_correct_store_survives_every_action_and_an_event_that_never_comes_is_unkn
 }
 
 #[test]
+fn a_kill_after_an_operation_leaves_the_files_as_that_operation_did() {
+    let Some(directory) = crash_store("none") else { return };
+    let probe = "open('probe', 'w').close()\nos.unlink('probe')\nserve(Store(";
+    fs::write(directory.path().join("server.py"), SERVER.replace("serve(Store(", probe)).unwrap();
+    let steps =
+        "kill n1 for 50ms; after unlink probe while starting: kill for 50ms; wait 50ms; heal";
+    let (code, text) = run(&directory, steps, 200);
+    assert!(code == 0 && text.contains("2 observed"), "{text}");
+}
+
+#[test]
 fn a_truncated_log_loses_writes_and_a_file_that_stops_the_start_is_restored() {
     let Some(directory) = crash_store("none") else { return };
     let (code, text) = run(&directory, "truncate n1 in log; heal", 9999);

@@ -605,6 +605,8 @@ impl Filesystem for Server {
         mut reply: ReplyDirectory,
     ) {
         let list = || {
+            // An operation that was held changes names from another thread.
+            let _names = self.ground.state();
             let mut names: Vec<(u64, FileType, OsString)> =
                 [".", ".."].map(|name| (inode.0, FileType::Directory, name.into())).into();
             for entry in fs::read_dir(path(&*self.inode(inode)?))? {

@@ -61,9 +61,9 @@ impl Server {
             let result = if must_fail { Err(system(UNPLUGGED)) } else { perform(server) };
             match result.is_ok().then(|| observe(true)).flatten() {
                 None => respond(result),
-                Some(held) => when_released(held, move |must_fail| {
-                    respond(if must_fail { Err(system(UNPLUGGED)) } else { result });
-                }),
+                // Also for a thread that is killed: after an error, the kernel would go on caching
+                // names and sizes as they were before.
+                Some(held) => when_released(held, move |_| respond(result)),
             }
         };
         match before {
