@@ -6,6 +6,7 @@ The environment variable BUG names one of BUGS. Each bug needs a crash between t
 follow each other at once, so a kill at a random time hardly ever finds it.
 """
 
+import itertools
 import json
 import os
 import selectors
@@ -48,9 +49,9 @@ class Store:
         self.compactions = int(read("compactions", b"0"))
         self.values: dict[str, str] = json.loads(read("snapshot", b"{}"))
         whole = read("log", b"").rpartition(b"\n")
-        records = whole[0].splitlines()
-        for record in records:
-            key, _, value = record.decode().partition(" ")
+        records = [record.decode().split(" ") for record in whole[0].splitlines()]
+        # Nothing behind a damaged record can be trusted.
+        for key, value in itertools.takewhile(lambda fields: len(fields) == 2, records):
             self.values[key] = value
         self.records = len(records)
         self.log = os.open("log", os.O_WRONLY | os.O_CREAT | os.O_APPEND)

@@ -29,7 +29,8 @@ struct State {
     sampled: Instant,
     /// Idle and total clock ticks at that time.
     ticks: (u64, u64),
-    busy: f64,
+    /// The share of CPU time in use, once it is known.
+    busy: Option<f64>,
 }
 
 /// What a run is for. Repetitions of a finding come before new cases.
@@ -53,7 +54,7 @@ impl Capacity {
             peak: 0,
             sampled: Instant::now(),
             ticks: cpu_ticks().unwrap_or_default(),
-            busy: 0.0,
+            busy: None,
         }))
     }
 
@@ -115,11 +116,13 @@ impl State {
         let Some(ticks) = cpu_ticks() else { return running < cores };
         let (idle, total) =
             (ticks.0.saturating_sub(self.ticks.0), ticks.1.saturating_sub(self.ticks.1));
+        let sample = 1.0 - idle as f64 / total.max(1) as f64;
         // Smoothed, since the clusters that pause now will be busy again.
-        self.busy += (1.0 - idle as f64 / total.max(1) as f64 - self.busy) / 3.0;
+        let busy = self.busy.map_or(sample, |busy| busy + (sample - busy) / 3.0);
+        self.busy = Some(busy);
         (self.sampled, self.ticks) = (Instant::now(), ticks);
         running < RUNS_PER_CORE_MAX * cores
-            && self.busy < BUSY_MAX
+            && busy.max(sample) < BUSY_MAX
             && free_memory_kib().is_none_or(|free| free > FREE_MEMORY_KIB_MIN)
     }
 }

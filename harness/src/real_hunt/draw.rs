@@ -21,9 +21,9 @@ use workloads::catalogue::that_fit;
 /// About so long the faults of a scenario go on, unless failover is slow.
 const SCENARIO_MS: u64 = 10_000;
 
-/// The steps of a scenario that wait in the background, for start-up and for rare events.
+/// The steps of a scenario that wait from its beginning, for start-up and for rare events.
 const STARTUP_STEPS: usize = 3;
-const RARE_STEPS: usize = 6;
+const RARE_STEPS: usize = 4;
 
 /// What `--time` leaves for nodes to return, since `end` stops the run earlier.
 const SPARE_MS: u64 = 120_000;
@@ -211,6 +211,8 @@ impl Draw<'_> {
             let election_ms = if has_leader || self.profile.victims == 1 { 0 } else { failover_ms };
             let rest_ms = election_ms + self.stream.spread(300, 500 + failover_ms);
             let leader = if has_leader { "; wait for a leader within 30s" } else { "" };
+            // A rare event gets as many turns as the frequent ones.
+            faults.extend(self.step_at(Timing::Rare).map(|(step, _)| step));
             faults.push(format!("{step}; wait {fault_ms}ms; heal{leader}; wait {rest_ms}ms"));
             planned_ms += fault_ms + startup_ms + rest_ms;
         }

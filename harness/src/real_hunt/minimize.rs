@@ -217,14 +217,20 @@ impl Search<'_> {
                     if rate.failed >= RELIABLE_RUNS {
                         return;
                     }
-                } else if failed >= likeliest.0.max(1) {
+                }
+                if failed >= likeliest.0.max(1) {
                     likeliest = (failed, variant);
                 }
             }
         }
-        if measured.is_none() && !self.runner.is_stopped() {
-            let (rate, observed) = self.count(&likeliest.1, MEASURED_RUNS, Mode::Measure);
-            (self.improved)(&likeliest.1, observed, rate);
+        // More rounds can only make the likeliest variant fail more often.
+        let repeated = with_most_rounds(likeliest.1);
+        if measured.is_none_or(|rate| rate.failed + 1 < RELIABLE_RUNS) && !self.runner.is_stopped()
+        {
+            let (rate, observed) = self.count(&repeated, MEASURED_RUNS, Mode::Measure);
+            if measured.is_none_or(|best| rate.failed > best.failed) {
+                (self.improved)(&repeated, observed, rate);
+            }
         }
     }
 
@@ -233,9 +239,13 @@ impl Search<'_> {
         let mut few_clients = self.best.clone();
         few_clients.options.args.clients = 2;
         let few_clients = (self.best.options.args.clients > 2).then_some(few_clients);
-        let mut stronger = self.aimed();
+        let at_once = |recipe| Recipe { ends_at_once: true, ..recipe };
+        let mut stronger: Vec<Recipe> =
+            [self.best.clone()].into_iter().chain(self.aimed()).map(at_once).collect();
         // Nodes that others use get no more load than was asked for.
-        stronger.extend((!self.runner.has_shared_nodes()).then(|| self.best.clone().stronger()));
+        if !self.runner.has_shared_nodes() {
+            stronger.extend([self.best.clone().stronger(), at_once(self.best.clone().stronger())]);
+        }
         let repeated = [&self.best].into_iter().chain(&stronger).cloned().map(with_most_rounds);
         let repeated = repeated.filter(|it| it.faults() > self.best.faults()).collect();
         [few_clients.into_iter().chain([self.best.clone()]).collect(), stronger, repeated]

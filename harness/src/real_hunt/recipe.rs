@@ -23,6 +23,8 @@ pub(crate) struct Recipe {
     pub(crate) rounds: usize,
     /// Whether the waits between faults are cut short.
     pub(crate) is_compact: bool,
+    /// Whether clients stop with the last fault, so that nothing overwrites what it has lost.
+    pub(crate) ends_at_once: bool,
     /// The length of the original main phase.
     pub(crate) main_ms: u64,
     /// How long the system takes to acknowledge its first write.
@@ -41,6 +43,7 @@ impl Recipe {
             steps: steps.to_vec(),
             rounds: 1,
             is_compact: false,
+            ends_at_once: false,
             main_ms,
             warm_up_ms: 0,
         }
@@ -100,7 +103,9 @@ impl Recipe {
             }
         }
         let last_ms = self.steps.iter().map(|step| step.healed_ms).max();
+        script.lines.pop_if(|last| self.ends_at_once && last == "heal");
         script.wait(match (last_ms, self.is_compact) {
+            (Some(_), _) if self.ends_at_once => 0,
             (None, true) => self.warm_up_ms + 3 * REST_MS,
             (None, false) => self.main_ms,
             (Some(_), true) => REST_MS,
