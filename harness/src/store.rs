@@ -343,6 +343,25 @@ pub fn write_whole(path: &Path, contents: &[u8]) -> Result<(), Failure> {
     })
 }
 
+/// Copies files and folders. Links are left out: in what comes from elsewhere they may lead
+/// anywhere.
+pub(crate) fn copy_tree(from: &Path, to: &Path) -> std::io::Result<()> {
+    if !from.is_dir() || from.is_symlink() {
+        return Ok(());
+    }
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let (kind, to) = (entry.file_type()?, to.join(entry.file_name()));
+        if kind.is_dir() {
+            copy_tree(&entry.path(), &to)?;
+        } else if kind.is_file() {
+            fs::copy(entry.path(), to)?;
+        }
+    }
+    Ok(())
+}
+
 fn subfolders(path: &Path) -> Vec<PathBuf> {
     let Ok(entries) = fs::read_dir(path) else { return Vec::new() };
     let mut folders: Vec<PathBuf> = entries

@@ -1,15 +1,16 @@
 //! `tribunal hunt`: many random cases in the simulated world, until something is found.
 
+use super::pins::pinned;
 use super::print_json;
 use crate::backends::Selection;
 use crate::case::Case;
-use crate::cli_hunt::{HuntArgs, PinArgs};
+use crate::cli_hunt::HuntArgs;
 use crate::command_line::HuntFlags;
 use crate::executor;
 use crate::exit::{Ending, Failure};
 use crate::hunt::journal::{self, Began, Journal, StoredFinding};
 use crate::hunt::screen::{self, Live};
-use crate::hunt::swarm::{self, Pinned};
+use crate::hunt::swarm;
 use crate::hunt::{EndReason, Finding, HuntNews, HuntResult, HuntSpec, hunt_system};
 use crate::output::tell;
 use crate::request::{self, random_seed};
@@ -193,19 +194,6 @@ fn check_pins(system: SystemUnderTest, spec: &HuntSpec) -> Result<(), Failure> {
 /// As many cases at once as this machine has cores for.
 pub(super) fn cores() -> usize {
     executor::parallelism(&Selection::simulator())
-}
-
-pub(super) fn pinned(pins: &PinArgs) -> Pinned {
-    let reads = pins.reads.iter().map(|reads| format!("reads={reads}"));
-    Pinned {
-        workload: pins.workload.clone(),
-        nodes: pins.nodes,
-        clients: pins.clients,
-        rate: pins.rate,
-        faults: pins.faults.clone(),
-        options: pins.options.iter().cloned().chain(reads).collect(),
-        run_time: pins.run_time,
-    }
 }
 
 /// A hunt as it goes on.

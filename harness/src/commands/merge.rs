@@ -4,6 +4,7 @@ use super::suite::{self, artefacts};
 use crate::cli::MergeArgs;
 use crate::exit::{Ending, Failure};
 use crate::shard::Shard;
+use crate::store::copy_tree;
 use reports::suite::{Outcome, SuiteFacts, SuiteResults, TestFacts};
 use std::collections::BTreeSet;
 use std::fs;
@@ -47,7 +48,8 @@ pub(super) fn merge(args: &MergeArgs, deny_warnings: bool) -> Result<Ending, Fai
             let new = format!("runs/{:04}", test.number);
             // What was merged here before is not what this test did.
             let _ = fs::remove_dir_all(out.join(&new));
-            copy(&folder.join(&old), &out.join(&new)).map_err(|error| refused(&out, &error))?;
+            copy_tree(&folder.join(&old), &out.join(&new))
+                .map_err(|error| refused(&out, &error))?;
             let report = test.report.as_deref().and_then(|report| report.strip_prefix(&old));
             test.report = report.map(|report| format!("{new}{report}"));
             merged.warnings.insert(test.number, warnings);
@@ -119,23 +121,4 @@ fn missing(parts: &[&SuiteFacts], free: usize) -> impl Iterator<Item = TestFacts
         repeat_command: format!("tribunal suite --shard {shard}"),
         report: None,
     })
-}
-
-/// Copies files and folders. Links are left out: in what comes from elsewhere they may lead
-/// anywhere.
-pub(super) fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
-    if !from.is_dir() || from.is_symlink() {
-        return Ok(());
-    }
-    fs::create_dir_all(to)?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let (kind, to) = (entry.file_type()?, to.join(entry.file_name()));
-        if kind.is_dir() {
-            copy(&entry.path(), &to)?;
-        } else if kind.is_file() {
-            fs::copy(entry.path(), to)?;
-        }
-    }
-    Ok(())
 }

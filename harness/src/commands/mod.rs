@@ -15,6 +15,7 @@ mod matrix;
 mod member;
 mod merge;
 mod node;
+mod pins;
 mod real_hunt;
 mod replay;
 mod report;

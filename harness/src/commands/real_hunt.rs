@@ -18,7 +18,7 @@ use crate::runner::interrupt::Interrupts;
 use crate::screen::{harmless, say};
 use crate::shard::Shard;
 use crate::spec::{RunOptions, parse_run};
-use crate::store::RunDir;
+use crate::store::{RunDir, copy_tree};
 use crate::{extra_options, needs, run_checks, scenario_option, shell};
 use nix::fcntl::{Flock, FlockArg};
 use std::collections::BTreeSet;
@@ -124,7 +124,7 @@ fn listen() -> Result<Interrupts, Failure> {
 
 /// What follows `tribunal run` for every case.
 fn run_words(args: &HuntArgs, environment: Option<&Selection>, flags: &HuntFlags) -> Vec<String> {
-    let mut pinned = super::hunt::pinned(&args.pins);
+    let mut pinned = super::pins::pinned(&args.pins);
     pinned.run_time = None;
     let mut words = vec![args.target.clone()];
     words.extend(environment.map(|environment| format!("--on={environment}")));
@@ -322,7 +322,7 @@ pub(super) fn merge(args: &MergeArgs) -> Result<Ending, Failure> {
             format!("{RUNS}/{}-{}", position + 1, finding.run.trim_start_matches("runs/"));
         let to = store_of(&finding.run).map(|store| args.out.join(store));
         if let (None, Some(from), Some(to)) = (merged.add(finding), from, to) {
-            super::merge::copy(&from, &to).map_err(|error| cannot_use(&args.out, &error))?;
+            copy_tree(&from, &to).map_err(|error| cannot_use(&args.out, &error))?;
         }
     }
     merged.write(&args.out).and_then(|()| merged.write_report(&args.out))?;
