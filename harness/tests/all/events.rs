@@ -8,14 +8,14 @@ use crate::support::tribunal;
 use std::fs;
 use tempfile::TempDir;
 
-const SERVER: &str = include_str!("../../../suites/crashes/server.py");
+const SERVER: &str = include_str!("../../../suites/crashes/store.py");
 const SYSTEM: &str = include_str!("../../../suites/crashes/tribunal.toml");
 
 /// A directory with the store of `suites/crashes`; nothing if it cannot run here.
 pub(crate) fn crash_store(bug: &str) -> Option<TempDir> {
     (require_namespaces() && require_fuse() && require_python()).then_some(())?;
     let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("server.py"), SERVER).unwrap();
+    fs::write(directory.path().join("store.py"), SERVER).unwrap();
     let system = format!("{SYSTEM}[system.environment]\nBUG = '{bug}'\n");
     fs::write(directory.path().join("tribunal.toml"), system).unwrap();
     Some(directory)
@@ -75,7 +75,7 @@ fn the_correct_store_survives_every_action_and_an_event_that_never_comes_is_unkn
 fn a_kill_after_an_operation_leaves_the_files_as_that_operation_did() {
     let Some(directory) = crash_store("none") else { return };
     let probe = "open('probe', 'w').close()\nos.unlink('probe')\nserve(Store(";
-    fs::write(directory.path().join("server.py"), SERVER.replace("serve(Store(", probe)).unwrap();
+    fs::write(directory.path().join("store.py"), SERVER.replace("serve(Store(", probe)).unwrap();
     let steps =
         "kill n1 for 50ms; after unlink probe while starting: kill for 50ms; wait 50ms; heal";
     let (code, text) = run(&directory, steps, 200);
