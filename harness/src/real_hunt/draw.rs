@@ -103,7 +103,12 @@ impl CaseTemplate {
         let workload =
             stream.pick(&workloads).filter(|_| is_free("workload") && stream.below(3) == 0);
         other.args.workload = workload.map_or(other.args.workload.clone(), |it| it.name.to_owned());
-        if other.clone().resolve().is_ok() { other } else { options }
+        options = if other.clone().resolve().is_ok() { other } else { options };
+        // Few keys make clients contend; among many, a lost write is seldom overwritten.
+        let mut spread = options.clone();
+        spread.args.keys = Some(stream.spread(8, 64) as u32);
+        let has_many_keys = is_free("keys") && stream.below(2) == 0;
+        if has_many_keys && spread.clone().resolve().is_ok() { spread } else { options }
     }
 
     fn set_steps(&self, options: &mut RunOptions, steps: &str, time_ms: u64) {
@@ -336,7 +341,7 @@ mod tests {
     use serde_json::json;
 
     /// The scenarios of 200 cases of a system with a million appends and one rename.
-    fn scenarios(known: &[Cause]) -> String {
+    fn scenarios(known: &[Cause]) -> Vec<String> {
         let file = |operation, path, times| {
             let event =
                 json!({"kind": "file", "is_after": false, "operation": operation, "path": path});
@@ -375,13 +380,17 @@ mod tests {
     #[test]
     fn a_rare_event_is_tried_with_every_action_and_known_causes_are_mostly_avoided() {
         let all = scenarios(&[]);
-        let at_rename: Vec<&str> =
-            all.split("; ").filter(|it| it.contains("rename snap")).collect();
+        let at_rename: Vec<&str> = all
+            .iter()
+            .flat_map(|steps| steps.split("; "))
+            .filter(|it| it.contains("rename snap"))
+            .collect();
         for action in ["kill for", "isolate for", "power-off for", "power-off all for"] {
             let times = at_rename.iter().filter(|step| step.contains(action)).count();
             assert!(times > 30, "{action}: {times}");
         }
         let rest = scenarios(&[Cause::new("isolate", false)]);
-        assert!(4 * rest.matches("isolate").count() < all.matches("isolate").count());
+        let isolating = |cases: &[String]| cases.iter().filter(|it| it.contains("isolate")).count();
+        assert!(4 * isolating(&rest) < isolating(&all));
     }
 }

@@ -136,7 +136,7 @@ impl Journal {
                 count(coverage.events.len() as u64, "event")
             ),
         ];
-        let is_recent = |first_case: u64| 4 * first_case >= 3 * coverage.cases;
+        let is_recent = |first_case: u64| 4 * (first_case + 1) > 3 * coverage.cases;
         lines.push(match coverage.events.values().filter(|it| is_recent(it.first_case)).count() {
             0 => "no new event appeared in the last quarter of the cases".to_owned(),
             new => {

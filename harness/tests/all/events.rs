@@ -24,7 +24,8 @@ pub(crate) fn crash_store(bug: &str) -> Option<TempDir> {
 fn run(directory: &TempDir, steps: &str, compact_every: u32) -> (i32, String) {
     let (steps, setting) =
         (format!("wait 1s; {steps}; wait 1s; end"), format!("vary.compact-every={compact_every}"));
-    let flags = ["--rate", "300", "--settle", "100ms", "--time", "5m", "--set", &setting];
+    // With many keys, later writes cannot hide all that were lost.
+    let flags = ["--keys=200", "--rate=300", "--settle=100ms", "--time=5m", "--set", &setting];
     tribunal(directory.path(), &[&["run", "--scenario", &steps][..], &flags].concat())
 }
 
@@ -32,15 +33,11 @@ fn run(directory: &TempDir, steps: &str, compact_every: u32) -> (i32, String) {
 fn a_crash_at_a_file_operation_finds_a_window_of_microseconds() {
     for (bug, steps, compact_every) in [
         ("early-truncate", "before 2nd rename snapshot: hold 20ms then kill for 50ms", 100),
-        (
-            "unlink-first",
-            "after unlink snap*: power-off for 50ms; wait 50ms; heal; after unlink: kill for 50ms",
-            20,
-        ),
+        ("unlink-first", "after unlink snap*: kill for 50ms", 50),
         ("counter-in-place", "after truncate compactions: kill for 50ms", 20),
         (
             "rewrite-in-recovery",
-            "kill n1 for 50ms; after truncate log while starting: kill for 50ms",
+            "after 50th fsync: kill for 50ms; after truncate log while starting: kill for 50ms",
             9999,
         ),
     ] {
@@ -85,8 +82,12 @@ fn a_kill_after_an_operation_leaves_the_files_as_that_operation_did() {
 #[test]
 fn a_truncated_log_loses_writes_and_a_file_that_stops_the_start_is_restored() {
     let Some(directory) = crash_store("none") else { return };
-    let (code, text) = run(&directory, "truncate n1 in log; heal", 9999);
-    assert!(code == 1 && text.contains("1 observed"), "{text}");
+    let (code, text) = run(
+        &directory,
+        "after 200th fsync: hold 1ms; truncate n1 in log; heal; truncate n1 in log; heal",
+        9999,
+    );
+    assert!(code == 1 && text.contains("3 observed"), "{text}");
     let (code, text) =
         run(&directory, "before 2nd rename snapshot: hold 1ms; truncate n1 in snapshot; heal", 20);
     assert!(code == 0 && text.contains("2 observed, 2 healed"), "{text}");

@@ -59,8 +59,9 @@ fn a_real_run_shrinks_to_a_scenario_that_fails_again() {
     let steps = "wait 1s; pause n1 for 50ms; wait 300ms; kill n1 for 50ms; \
                  after truncate log while starting: kill for 50ms; wait 50ms; heal; \
                  wait 500ms; pause n1 for 50ms; wait 1s; end";
-    let flags =
-        words("run --rate 200 --clients 2 --settle 100ms --set vary.compact-every=9999 --scenario");
+    let flags = words(
+        "run --keys 200 --rate 200 --clients 2 --settle 100ms --set vary.compact-every=9999 --scenario",
+    );
     assert_eq!(tribunal(directory.path(), &[&flags[..], &[steps]].concat()).0, 1);
     let (code, text) = tribunal(directory.path(), &["shrink", "--runs", "7"]);
     assert!(code == 1 && text.contains("while starting") && !text.contains("pause"), "{text}");
