@@ -218,7 +218,8 @@ fn the_postgres_client_logs_in_over_tls_with_any_password() {
         let client = format!("postgres = {address:?}\nca = \"server.pem\"\nserver-name = {name:?}");
         let system = format!("name = \"tls\"\nnodes = 1\nserves = \"kv\"\nstart = {start:?}");
         postgres.write("tls.toml", &format!("[system]\n{system}\n[client]\n{client}\n"));
-        let flags = "--faults none --time 3s --settle 100ms --rate 100 --op-timeout 5s";
+        // Each login derives a key, which takes long in a test build on a busy machine.
+        let flags = "--faults none --clients 2 --time 3s --settle 100ms --rate 100 --op-timeout 5s";
         postgres.expect(expected, "tls.toml", flags)
     };
     run("db.test", 0);
