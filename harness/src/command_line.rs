@@ -66,6 +66,7 @@ pub(crate) struct Invocation {
 #[derive(Debug, Default)]
 pub(crate) struct HuntFlags {
     pub(crate) stops_on_violation: bool,
+    pub(crate) denies_warnings: bool,
     /// What follows `--`.
     pub(crate) run_flags: Vec<String>,
 }
@@ -100,6 +101,7 @@ impl Invocation {
         let mut hunt = HuntFlags::default();
         if let Command::Hunt(_) = &command {
             hunt.stops_on_violation = flags.contains_id(STOP_ON);
+            hunt.denies_warnings = flags.get_flag(DENY_WARNINGS);
             hunt.run_flags
                 .extend(flags.get_many::<String>(RUN_FLAGS).into_iter().flatten().cloned());
         }
@@ -193,6 +195,7 @@ fn with_deny_warnings(command: clap::Command) -> clap::Command {
         "run" => {
             "Exit with code 2 if a valid run has warnings, such as dropped or shortened faults"
         }
+        "hunt" => "On real nodes: exit with code 2 if a hunt without findings has warnings",
         "suite" | "merge" => "Fail tests that have warnings, such as dropped or shortened faults",
         _ => return command,
     };

@@ -21,6 +21,8 @@ pub struct HuntPage {
     pub passed: bool,
     /// How much was tried, a sentence each.
     pub effort: Vec<String>,
+    /// Where the hunt tested less than was requested.
+    pub warnings: Vec<String>,
     /// The distinct findings.
     pub findings: Vec<FindingRow>,
     /// The cases whose events were counted.

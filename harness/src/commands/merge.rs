@@ -16,7 +16,7 @@ const VALUES_MAX: usize = 5;
 /// Merges, and ends as one suite with all of these tests would have ended.
 pub(super) fn merge(args: &MergeArgs, deny_warnings: bool) -> Result<Ending, Failure> {
     if args.folders.iter().any(|directory| super::real_hunt::hunt_in(directory).is_some()) {
-        return super::real_hunt::merge(args);
+        return super::real_hunt::merge(args, deny_warnings);
     }
     fs::create_dir_all(&args.out).map_err(|error| refused(&args.out, &error))?;
     let out = fs::canonicalize(&args.out).map_err(|error| refused(&args.out, &error))?;

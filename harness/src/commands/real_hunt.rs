@@ -91,7 +91,7 @@ pub(super) fn hunt(
     } else {
         say(&journal.text(&directory));
     }
-    let mut ending = journal.ending();
+    let mut ending = ending_of(&journal, flags.denies_warnings);
     if let Some((halt, why)) = halted {
         tell(&format!("tribunal: the hunt was stopped: {why}"));
         ending = ending.merge(*halt);
@@ -101,6 +101,14 @@ pub(super) fn hunt(
         failure => failure.iter().for_each(|failure| tell(&format!("tribunal: {failure}"))),
     }
     Ok(if interrupts.interrupted() { ending.merge(Ending::Interrupted) } else { ending })
+}
+
+fn ending_of(journal: &Journal, denies_warnings: bool) -> Ending {
+    if denies_warnings && journal.ending() == Ending::Valid && !journal.warnings.is_empty() {
+        tell("tribunal: the hunt has warnings, and --deny-warnings was given");
+        return Ending::Unknown;
+    }
+    journal.ending()
 }
 
 /// Validates the command line of a hunt, and gives what its cases have in common.
@@ -287,7 +295,7 @@ pub(super) fn hunt_in(directory: &Path) -> Option<PathBuf> {
 }
 
 /// Joins the hunts of several machines.
-pub(super) fn merge(args: &MergeArgs) -> Result<Ending, Failure> {
+pub(super) fn merge(args: &MergeArgs, denies_warnings: bool) -> Result<Ending, Failure> {
     let mut parts = Vec::new();
     for given in &args.folders {
         let directory = hunt_in(given).ok_or_else(|| {
@@ -334,7 +342,7 @@ pub(super) fn merge(args: &MergeArgs) -> Result<Ending, Failure> {
         .map(|it| it.to_string())
         .collect();
     if missing.is_empty() {
-        return Ok(merged.ending());
+        return Ok(ending_of(&merged, denies_warnings));
     }
     tell(&format!("tribunal: these shards are missing: {}", missing.join(", ")));
     Ok(merged.ending().merge(Ending::Unknown))

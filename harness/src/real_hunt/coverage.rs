@@ -8,6 +8,9 @@ use targets::events::{Event, EventCount};
 /// So many events are kept. Log lines get only half of them, since they vary most.
 const EVENTS_MAX: usize = 2000;
 
+/// A node that is away so long may have to catch up in another way, such as from a snapshot.
+pub(super) const LONG_OUTAGE_MS: u64 = 15_000;
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Coverage {
     /// By the event as a step names it.
@@ -26,16 +29,15 @@ pub(crate) struct EventStats {
     pub(crate) event: Event,
     pub(crate) while_starting: bool,
     pub(crate) times: u64,
+    bursts: u64,
+    /// Whether every case in which it was seen had a long outage.
+    pub(crate) needs_long_outage: bool,
     /// The cases in which it was seen, and how many came before the first.
     pub(crate) cases: u64,
     pub(crate) first_case: u64,
     /// By action, how often a case has waited for it, and how often the fault was injected.
     pub(crate) armed: BTreeMap<String, u64>,
     pub(crate) fired: BTreeMap<String, u64>,
-}
-
-fn name(event: &Event, while_starting: bool) -> String {
-    format!("{event}{}", if while_starting { " while starting" } else { "" })
 }
 
 impl EventStats {
@@ -50,8 +52,9 @@ impl EventStats {
 impl Coverage {
     /// Counts what a case has seen and injected.
     pub(crate) fn add(&mut self, seen: &[EventCount], steps: &[TimedStep], main_ms: u64) {
-        for EventCount { event, while_starting, times, .. } in seen {
-            let name = name(event, *while_starting);
+        let has_long_outage = steps.iter().any(|step| step.length_ms >= Some(LONG_OUTAGE_MS));
+        for EventCount { event, while_starting, times, bursts, .. } in seen {
+            let name = event.in_step(*while_starting);
             let events_max = if event.is_of_file() { EVENTS_MAX } else { EVENTS_MAX / 2 };
             if self.events.len() >= events_max && !self.events.contains_key(&name) {
                 continue;
@@ -60,16 +63,20 @@ impl Coverage {
                 event: event.clone(),
                 while_starting: *while_starting,
                 times: 0,
+                bursts: 0,
+                needs_long_outage: true,
                 cases: 0,
                 first_case: self.cases,
                 armed: BTreeMap::new(),
                 fired: BTreeMap::new(),
             });
             (stats.times, stats.cases) = (stats.times + times, stats.cases + 1);
+            stats.bursts += bursts;
+            stats.needs_long_outage &= has_long_outage;
         }
         for trigger in steps.iter().filter_map(|step| step.trigger.as_ref()) {
-            if let Some(stats) = self.events.get_mut(&name(&trigger.event, trigger.while_starting))
-            {
+            let name = trigger.event.in_step(trigger.while_starting);
+            if let Some(stats) = self.events.get_mut(&name) {
                 *stats.fired.entry(trigger.action.clone()).or_default() += 1;
             }
         }
@@ -77,10 +84,11 @@ impl Coverage {
         (self.cases, self.watched_ms) = (self.cases + 1, self.watched_ms + main_ms);
     }
 
-    /// The mean time between two such events, if a case can afford to wait for one.
+    /// The mean time between two such events, if a case can afford to wait for one. Bursts are
+    /// counted, since forming a cluster repeats events that never come again.
     pub(crate) fn short_interval_ms(&self, stats: &EventStats) -> Option<u64> {
         let comes_by_itself = !stats.while_starting && 10 * stats.cases >= 9 * self.cases;
-        Some(self.watched_ms / stats.times.max(1)).filter(|ms| comes_by_itself && *ms <= 1000)
+        Some(self.watched_ms / stats.bursts.max(1)).filter(|ms| comes_by_itself && *ms <= 1000)
     }
 
     /// Whether one start of a node seems to have this event several times.
@@ -96,6 +104,8 @@ impl Coverage {
                 continue;
             };
             (ours.times, ours.cases) = (ours.times + theirs.times, ours.cases + theirs.cases);
+            ours.bursts += theirs.bursts;
+            ours.needs_long_outage &= theirs.needs_long_outage;
             ours.first_case = ours.first_case.min(theirs.first_case);
             add_counts(&mut ours.armed, theirs.armed);
             add_counts(&mut ours.fired, theirs.fired);

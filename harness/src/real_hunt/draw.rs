@@ -2,9 +2,10 @@
 //!
 //! A case has either a random plan of a few classes of faults, or a scenario. A scenario takes the
 //! least-tried pairs of event and action. It waits for frequent events one after the other, and for
-//! rare ones meanwhile, while plain faults provoke them.
+//! rare ones meanwhile, while plain faults provoke them. Some scenarios begin with a long outage of
+//! one node under heavy load, which provokes the events of catching up.
 
-use super::coverage::{Coverage, EventStats};
+use super::coverage::{Coverage, EventStats, LONG_OUTAGE_MS};
 use super::profile::{DAMAGE_FAULTS, Profile};
 use super::symptom::Cause;
 use crate::exit::Failure;
@@ -24,6 +25,10 @@ const SCENARIO_MS: u64 = 10_000;
 /// The steps of a scenario that wait from its beginning, for start-up and for rare events.
 const STARTUP_STEPS: usize = 3;
 const RARE_STEPS: usize = 4;
+
+/// The load under which a node falls behind.
+const HEAVY_RATE: u32 = 2000;
+const HEAVY_CLIENTS: u32 = 16;
 
 /// What `--time` leaves for nodes to return, since `end` stops the run earlier.
 const SPARE_MS: u64 = 120_000;
@@ -63,7 +68,13 @@ impl CaseTemplate {
         let damaged = stream.pick(&names.candidates).map(ToString::to_string).unwrap_or_default();
         let mut draw = Draw { stream, profile, coverage, avoided, damaged };
         let length_ms = self.run_time.map(|time| time.as_millis() as u64);
-        let steps = (draw.stream.below(10) < 7).then(|| draw.scenario(length_ms)).flatten();
+        let kind = draw.stream.below(10);
+        let may_lag = profile.victims > 2 && !profile.is_exclusive && length_ms.is_none();
+        let outage = (kind == 0 && may_lag).then(|| draw.long_outage()).flatten();
+        if outage.is_some() {
+            self.raise_load(&mut options);
+        }
+        let steps = (kind < 7).then(|| draw.scenario(length_ms, outage)).flatten();
         match steps {
             Some((steps, longest_ms)) => {
                 self.set_steps(&mut options, &steps, longest_ms + SPARE_MS);
@@ -111,6 +122,15 @@ impl CaseTemplate {
         if has_many_keys && spread.clone().resolve().is_ok() { spread } else { options }
     }
 
+    fn raise_load(&self, options: &mut RunOptions) {
+        if !self.pinned.contains("rate") {
+            options.args.rate = Some(HEAVY_RATE);
+        }
+        if !self.pinned.contains("clients") {
+            options.args.clients = HEAVY_CLIENTS;
+        }
+    }
+
     fn set_steps(&self, options: &mut RunOptions, steps: &str, time_ms: u64) {
         let args = &mut options.args;
         scenario_option::set(args, steps);
@@ -134,6 +154,7 @@ enum Timing {
     Frequent,
     Rare,
     Startup,
+    CatchUp,
 }
 
 /// Log lines outnumber the other events, and are seen too late to hit a narrow window.
@@ -202,13 +223,34 @@ impl Draw<'_> {
         args.time = Duration::from_millis(length_ms.unwrap_or(usual_ms));
     }
 
+    /// The steps that let a node fall far behind, with faults while it catches up, and their length.
+    fn long_outage(&mut self) -> Option<(String, u64)> {
+        let mut verbs = self.profile.actions();
+        verbs.retain(|it| ["kill", "isolate"].contains(it) && !self.is_avoided(&cause(it, None)));
+        let verb = *self.stream.pick(&verbs)?;
+        let victim = if self.profile.has_leader { "a follower" } else { "any" };
+        let length_ms = self.stream.between(LONG_OUTAGE_MS, 4 * LONG_OUTAGE_MS / 3);
+        let catch_up_ms = self.profile.startup_ms + 3000;
+        let mut steps =
+            vec![format!("{verb} {victim} for {length_ms}ms; wait {}ms", length_ms - 100)];
+        steps.extend((0..RARE_STEPS).filter_map(|_| Some(self.step_at(Timing::CatchUp)?.0)));
+        steps.push(format!("wait {catch_up_ms}ms; heal; wait {catch_up_ms}ms"));
+        Some((steps.join("; "), length_ms + 2 * catch_up_ms))
+    }
+
     /// The steps, and how long they may wait; nothing if no fault is left for them.
-    fn scenario(&mut self, length_ms: Option<u64>) -> Option<(String, u64)> {
+    fn scenario(
+        &mut self,
+        length_ms: Option<u64>,
+        outage: Option<(String, u64)>,
+    ) -> Option<(String, u64)> {
         let Profile { failover_ms, startup_ms, has_leader, .. } = *self.profile;
-        let (mut faults, mut planned_ms) = (Vec::new(), 0);
-        while planned_ms < length_ms.unwrap_or(SCENARIO_MS.max(5 * failover_ms)) {
-            let at_event =
-                (self.stream.below(3) > 0).then(|| self.step_at(Timing::Frequent)).flatten();
+        let (mut faults, mut planned_ms, mut turns) = (Vec::new(), 0, 0);
+        let usual_ms = if outage.is_some() { 1 } else { SCENARIO_MS.max(5 * failover_ms) };
+        while planned_ms < length_ms.unwrap_or(usual_ms) {
+            // Every third fault is a plain one, so a case has one even if no event comes.
+            let at_event = (turns % 3 != 1).then(|| self.step_at(Timing::Frequent)).flatten();
+            turns += 1;
             let step =
                 at_event.or_else(|| self.plain_step()).or_else(|| self.step_at(Timing::Frequent));
             let (step, fault_ms) = step?;
@@ -226,10 +268,12 @@ impl Draw<'_> {
         let timings =
             [vec![Timing::Startup; startup_steps], vec![Timing::Rare; RARE_STEPS]].concat();
         let background = timings.into_iter().filter_map(|timing| self.step_at(timing));
-        let steps = background.map(|(step, _)| step).chain(faults).collect::<Vec<_>>().join("; ");
+        let (outage, outage_ms) = outage.unzip();
+        let steps = outage.into_iter().chain(background.map(|(step, _)| step)).chain(faults);
+        let steps = steps.collect::<Vec<_>>().join("; ");
         Some((
             format!("wait {}ms; {steps}; wait 500ms; end", self.profile.warm_up_ms),
-            3 * planned_ms,
+            3 * planned_ms + outage_ms.unwrap_or(0),
         ))
     }
 
@@ -279,6 +323,7 @@ impl Draw<'_> {
         for (name, stats) in &self.coverage.events {
             let of_event = match self.coverage.short_interval_ms(stats) {
                 Some(_) => Timing::Frequent,
+                None if stats.needs_long_outage => Timing::CatchUp,
                 None if stats.while_starting => Timing::Startup,
                 None => Timing::Rare,
             };
@@ -345,7 +390,7 @@ mod tests {
         let file = |operation, path, times| {
             let event =
                 json!({"kind": "file", "is_after": false, "operation": operation, "path": path});
-            json!({"event": event, "while_starting": false, "times": times})
+            json!({"event": event, "while_starting": false, "times": times, "bursts": times})
         };
         let seen = json!([
             file("write", "wal", 1_000_000),
@@ -389,6 +434,9 @@ mod tests {
             let times = at_rename.iter().filter(|step| step.contains(action)).count();
             assert!(times > 30, "{action}: {times}");
         }
+        let lagging =
+            all.iter().filter(|it| it.split("; ").nth(1).unwrap().contains("follower for 1"));
+        assert!(lagging.count() > 5);
         let rest = scenarios(&[Cause::new("isolate", false)]);
         let isolating = |cases: &[String]| cases.iter().filter(|it| it.contains("isolate")).count();
         assert!(4 * isolating(&rest) < isolating(&all));

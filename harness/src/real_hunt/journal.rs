@@ -28,6 +28,8 @@ const FORMAT: u32 = 1;
 const PENDING_MAX: usize = 12;
 const FINDINGS_MAX: usize = 100;
 
+const WARNINGS_MAX: usize = 20;
+
 /// What is hunted. A journal goes on only with the same.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Subject {
@@ -55,6 +57,8 @@ pub(crate) struct Journal {
     pub(crate) tally: Tally,
     pub(crate) coverage: Coverage,
     pub(crate) findings: Vec<Finding>,
+    /// Where the hunt tests less than was requested.
+    pub(crate) warnings: Vec<String>,
     last_number: usize,
 }
 
@@ -157,6 +161,7 @@ impl Journal {
             tally: Tally::default(),
             coverage: Coverage::default(),
             findings: Vec::new(),
+            warnings: Vec::new(),
             last_number: 0,
         }
     }
@@ -193,6 +198,14 @@ impl Journal {
         let json =
             serde_json::to_vec(self).map_err(|error| Failure::Internal(error.to_string()))?;
         write_whole(&directory.join(FILE), &json)
+    }
+
+    /// Says whether the warning is new.
+    pub(crate) fn add_warning(&mut self, text: &str) -> bool {
+        let is_new =
+            self.warnings.len() < WARNINGS_MAX && self.warnings.iter().all(|it| it != text);
+        self.warnings.extend(is_new.then(|| text.to_owned()));
+        is_new
     }
 
     /// Adds a failing case or the finding of another shard. If it is a duplicate, its run is no
@@ -268,6 +281,7 @@ impl Journal {
         ours.acknowledged += theirs.acknowledged;
         add_counts(&mut ours.faults, theirs.faults);
         add_counts(&mut ours.reasons, theirs.reasons);
+        other.warnings.iter().for_each(|text| _ = self.add_warning(text));
         self.coverage.merge(other.coverage);
         self.wall_ms = self.wall_ms.max(other.wall_ms);
         self.calibration_cases += other.calibration_cases;

@@ -28,7 +28,7 @@ use attempt::{AttemptError, Observed, RUNS, Runner};
 use capacity::Purpose;
 use draw::CaseTemplate;
 use journal::{Finding, Journal, remove_run, store_of};
-use profile::Profile;
+use profile::{FAILOVER_MS_MAX, Profile};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
@@ -103,6 +103,7 @@ impl<'a> Hunt<'a> {
         if profile.is_exclusive {
             self.runner.share_nodes();
         }
+        self.warn(&mut self.journal(), &profile.warnings);
         self.journal().profile = Some(profile.clone());
         let is_searching = AtomicBool::new(true);
         std::thread::scope(|scope| {
@@ -126,6 +127,13 @@ impl<'a> Hunt<'a> {
     fn save(&self, journal: &Journal) {
         if let Err(failure) = journal.write(&self.runner.directory) {
             self.fail(failure);
+        }
+    }
+
+    /// Announces the warnings that are new.
+    fn warn(&self, journal: &mut Journal, warnings: &[String]) {
+        for warning in warnings.iter().filter(|it| journal.add_warning(it)) {
+            (self.announce)(&summary::warning_text(warning));
         }
     }
 
@@ -184,7 +192,8 @@ impl<'a> Hunt<'a> {
             let took_over = observed.steps.first().and_then(|fault| {
                 let elected_ms = observed.elections_ms.iter().find(|ms| **ms > fault.start_ms)?;
                 // A leader that only returns has no successor.
-                (*elected_ms <= fault.healed_ms && fault.healed_ms < fault.start_ms + 45_000)
+                (*elected_ms <= fault.healed_ms
+                    && fault.healed_ms < fault.start_ms + FAILOVER_MS_MAX)
                     .then(|| elected_ms - fault.start_ms)
             });
             took_over.into_iter().for_each(|ms| profile.set_failover_ms(ms));
@@ -263,6 +272,7 @@ impl<'a> Hunt<'a> {
     fn record(&self, mut observed: Observed) {
         let (mut journal, directory) = (self.journal(), &self.runner.directory);
         journal.tally.add(&observed.tried);
+        self.warn(&mut journal, &observed.events.setup_warnings);
         journal.coverage.add(&observed.events.events, &observed.steps, observed.main_ms);
         let Some(finding) = Finding::new(&mut observed, directory) else {
             return self.save(&journal);

@@ -1,10 +1,12 @@
 //! What calibration finds out about a system, and the faults that follow from it. Pure.
 
+use super::symptom::Cause;
 use crate::exit::Failure;
 use crate::request::Request;
 use crate::trial::events::EventsFile;
 use nemesis::catalogue::{self, Class, Entry, FAULTS};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use targets::events::Event;
 
 /// In `--faults` of a hunt: what it injects by itself.
@@ -16,10 +18,17 @@ pub(crate) const DAMAGE_FAULTS: [&str; 2] = ["flip-bit", "truncate"];
 /// No election is assumed to be quicker.
 const FAILOVER_MS_MIN: u64 = 500;
 
+/// Calibration waits so long for a new leader.
+pub(super) const FAILOVER_MS_MAX: u64 = 45_000;
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Profile {
     /// The faults that cases may have.
     pub(crate) faults: Vec<String>,
+    /// The faults that each value of `--faults` stands for, except `default`.
+    pub(crate) requested: BTreeMap<String, Vec<String>>,
+    /// About faults that were left out, because the environment does not support them.
+    pub(crate) warnings: Vec<String>,
     /// The nodes that get faults.
     pub(crate) victims: usize,
     pub(crate) has_leader: bool,
@@ -44,8 +53,7 @@ impl Profile {
         let victims = roster.victims().len();
         let is_supported = |name: &str| seen.supported_faults.iter().any(|it| it == name);
         let fits = |entry: &&Entry| {
-            is_supported(entry.name)
-                && usize::from(entry.min_nodes) <= victims
+            usize::from(entry.min_nodes) <= victims
                 && (has_leader || !entry.needs_leader())
                 && (entry.class != Class::Members || request.target.system.changes_members())
         };
@@ -59,15 +67,23 @@ impl Profile {
                     && (entry.class != Class::Corrupt || !roster.is_users_system)
             }
         };
-        let mut faults: Vec<String> = Vec::new();
+        let (mut faults, mut requested) = (Vec::<String>::new(), BTreeMap::new());
+        let mut dropped = BTreeMap::<&str, Vec<&str>>::new();
         for name in asked.iter().filter(|name| *name != "none") {
             let entries = match catalogue::fault(name) {
                 Some(entry) => vec![entry],
                 None if name == DEFAULT_FAULTS => FAULTS.iter().filter(is_default).collect(),
                 None => catalogue::members(name),
             };
-            let mut names: Vec<&str> =
-                entries.iter().copied().filter(fits).map(|it| it.name).collect();
+            let fitting = entries.iter().copied().filter(fits).map(|it| it.name);
+            let (mut names, others): (Vec<&str>, Vec<_>) = fitting.partition(|it| is_supported(it));
+            // Only containers have a CPU limit, so its absence is no fault of the set-up.
+            let is_pace = |it: &str| catalogue::fault(it).is_some_and(|it| it.class == Class::Pace);
+            let is_expected = |it: &str| name == DEFAULT_FAULTS && is_pace(it);
+            for other in others.into_iter().filter(|it| !is_expected(it)) {
+                let reason = seen.unsupported_faults.get(other).map_or("", String::as_str);
+                dropped.entry(reason).or_default().push(other);
+            }
             if name == DEFAULT_FAULTS && !seen.is_existing_service {
                 names.extend(roster.commands.keys().map(String::as_str));
                 names.extend(is_supported("restart").then_some("restart"));
@@ -86,13 +102,22 @@ impl Profile {
                      allow no such fault\nsee: tribunal list faults, tribunal doctor"
                 )));
             }
-            faults.extend(names.into_iter().map(String::from));
+            let names: Vec<String> = names.into_iter().map(String::from).collect();
+            if name != DEFAULT_FAULTS && !names.is_empty() {
+                requested.insert(name.clone(), names.clone());
+            }
+            faults.extend(names);
         }
         faults.sort();
         faults.dedup();
         let (is_exclusive, failover_ms) = (seen.is_exclusive, 4 * FAILOVER_MS_MIN);
+        let warning = |(reason, names): (&str, Vec<&str>)| {
+            format!("{reason}\nnot injected for that reason: {}", names.join(", "))
+        };
         Ok(Self {
             faults,
+            requested,
+            warnings: dropped.into_iter().map(warning).collect(),
             victims,
             has_leader,
             is_exclusive,
@@ -100,6 +125,19 @@ impl Profile {
             startup_ms: 1000,
             failover_ms,
         })
+    }
+
+    /// The values of `--faults` that none of these faults stands for.
+    pub(crate) fn untested(&self, observed: &BTreeMap<String, u64>) -> Vec<&str> {
+        // A step has a verb for a name, and counts for its class.
+        let counts_for = |seen: &String, name: &String| {
+            seen == name
+                || catalogue::fault(seen).is_none()
+                    && Cause::new(seen, false).class == Cause::new(name, false).class
+        };
+        let is_tested = |name: &String| observed.keys().any(|seen| counts_for(seen, name));
+        let untested = self.requested.iter().filter(|(_, names)| !names.iter().any(is_tested));
+        untested.map(|(value, _)| value.as_str()).collect()
     }
 
     pub(crate) fn allows(&self, name: &str) -> bool {
@@ -115,7 +153,8 @@ impl Profile {
         let mut verbs = self.actions().into_iter().filter(|action| !action.ends_with(" all"));
         let verb = verbs.next().filter(|_| self.has_leader && self.victims > 1)?;
         Some(format!(
-            "wait {}ms; {verb} the leader; wait for a new leader within 45s; heal; wait 2s; end",
+            "wait {}ms; {verb} the leader; wait for a new leader within {FAILOVER_MS_MAX}ms; \
+             heal; wait 2s; end",
             self.warm_up_ms
         ))
     }

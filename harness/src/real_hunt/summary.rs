@@ -23,6 +23,11 @@ fn duration(ms: u64) -> String {
     }
 }
 
+pub(super) fn warning_text(warning: &str) -> String {
+    let lines: Vec<String> = warning.lines().map(harmless_sentence).collect();
+    format!("WARNING: {}", lines.join("\n  "))
+}
+
 impl Finding {
     fn command_in(&self, directory: &Path) -> String {
         let file = directory.join(self.file());
@@ -68,11 +73,17 @@ impl Finding {
 }
 
 impl Journal {
-    /// A hunt passes only if it got past calibration, and most of its cases have tested something.
+    /// The values of `--faults` that have never taken effect.
+    fn untested_faults(&self) -> Vec<&str> {
+        self.profile.iter().flat_map(|profile| profile.untested(&self.tally.faults)).collect()
+    }
+
+    /// A hunt passes only if it got past calibration, most of its cases have tested something, and
+    /// each fault that was asked for has taken effect.
     pub(crate) fn ending(&self) -> Ending {
         match self.tally.valid {
             _ if !self.findings.is_empty() => Ending::Invalid,
-            _ if self.profile.is_none() => Ending::Unknown,
+            _ if self.profile.is_none() || !self.untested_faults().is_empty() => Ending::Unknown,
             valid if 2 * valid > self.tally.cases && self.tally.cases > self.calibration_cases => {
                 Ending::Valid
             }
@@ -89,6 +100,10 @@ impl Journal {
             Ending::Valid => format!("nothing found in {cases}, in {time}"),
             _ if self.tally.cases <= self.calibration_cases || self.profile.is_none() => {
                 format!("no case was finished in {time}, beside those of the calibration")
+            }
+            _ if 2 * self.tally.valid > self.tally.cases => {
+                let faults = self.untested_faults().join(", ");
+                format!("{faults} never took effect in {cases}, in {time}")
             }
             _ => format!("only {} of {cases} tested something, in {time}", self.tally.valid),
         }
@@ -175,6 +190,7 @@ impl Journal {
     pub(crate) fn text(&self, directory: &Path) -> String {
         let mut text: String =
             self.distinct().iter().map(|it| format!("\n{}\n", it.text(directory))).collect();
+        self.warnings.iter().for_each(|it| text += &format!("\n{}\n", warning_text(it)));
         let word = match self.ending() {
             Ending::Invalid => "INVALID",
             Ending::Valid => "VALID",
@@ -197,7 +213,7 @@ impl Journal {
             "target": self.subject.system, "seed": self.seed, "shard": self.subject.shard.to_string(),
             "directory": directory.display().to_string(), "wall_ms": self.wall_ms, "tally": self.tally,
             "events": self.coverage.events.len(), "pairs": pairs, "pairs_tried": tried,
-            "calibration": self.profile, "findings": self.distinct(),
+            "calibration": self.profile, "findings": self.distinct(), "warnings": self.warnings,
         })
     }
 
@@ -208,6 +224,7 @@ impl Journal {
         (page.passed, page.effort) = (self.ending() == Ending::Valid, self.effort());
         (page.events, page.reasons, page.cases) =
             (self.event_rows(), self.reasons(), self.coverage.cases);
+        page.warnings.clone_from(&self.warnings);
         page.faults = self.tally.faults.clone().into_iter().collect();
         for finding in self.distinct() {
             finding.write_scenario(directory)?;

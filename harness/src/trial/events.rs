@@ -1,10 +1,12 @@
 //! `events.json`: the events that a run has seen, and the faults that its environment supports.
 
 use crate::backends::{Nodes, Site};
+use crate::case::Case;
 use crate::exit::Failure;
 use crate::store::RunDir;
 use nemesis::catalogue::FAULTS;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use targets::events::EventCount;
 
 const FILE: &str = "events.json";
@@ -16,6 +18,12 @@ pub(crate) struct EventsFile {
     pub(crate) events: Vec<EventCount>,
     /// The values of `--faults` that are supported and allowed.
     pub(crate) supported_faults: Vec<String>,
+    /// Why the others are not.
+    #[serde(default)]
+    pub(crate) unsupported_faults: BTreeMap<String, String>,
+    /// The run's warnings that do not depend on the timing of its faults.
+    #[serde(default)]
+    pub(crate) setup_warnings: Vec<String>,
     /// Whether the nodes were running before, and others may use them.
     pub(crate) is_existing_service: bool,
     /// Whether two runs at once would get in each other's way.
@@ -25,6 +33,7 @@ pub(crate) struct EventsFile {
 /// A run that watches no events has the file only if its repetitions must take turns.
 pub(super) fn write(
     run: &RunDir,
+    case: &Case,
     site: &Site,
     events: Option<Vec<EventCount>>,
 ) -> Result<(), Failure> {
@@ -33,14 +42,14 @@ pub(super) fn write(
     let restart =
         (deployment.runs_commands() && site.capabilities.process.is_ok()).then_some("restart");
     let upgrade = deployment.upgrades_nodes().then_some("upgrade");
-    let step = |count: &EventCount| {
-        format!("{}{}", count.event, if count.while_starting { " while starting" } else { "" })
-    };
+    let unsupported = FAULTS.iter().filter_map(|it| Some((it.name.to_owned(), site.why_not(it)?)));
     let (is_watched, events) = (events.is_some(), events.unwrap_or_default());
     let file = EventsFile {
-        steps: events.iter().map(step).collect(),
+        steps: events.iter().map(|count| count.event.in_step(count.while_starting)).collect(),
         events,
         supported_faults: supported.chain(restart).chain(upgrade).map(String::from).collect(),
+        unsupported_faults: unsupported.collect(),
+        setup_warnings: super::warnings::of_site(case, site, &[]).warnings,
         is_existing_service: deployment.outlives_run(),
         // Nodes without links of their own share the ports of their machine.
         is_exclusive: deployment.outlives_run()

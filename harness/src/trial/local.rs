@@ -120,7 +120,7 @@ pub(super) fn take_place(
     drop(health);
     let environment: Option<Box<dyn Environment>> = nemesis.join();
     let mut warnings = steps.map(|steps| steps.tear_down()).unwrap_or_default();
-    let written = super::events::write(run, site, events.map(|hub| hub.counts()));
+    let written = super::events::write(run, case, site, events.map(|hub| hub.counts()));
     warnings.extend(written.err().map(|failure| failure.to_string()));
     let mut recorded = match recorded {
         Ok(recorded) => recorded,

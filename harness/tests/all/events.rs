@@ -66,6 +66,10 @@ fn the_correct_store_survives_every_action_and_an_event_that_never_comes_is_unkn
 
     let (code, text) = run(&directory, "kill n1; heal; after unlink within 200ms: kill", 20);
     assert!(code == 2 && fault_notes(directory.path(), "skipped").len() == 1, "{text}");
+    for steps in ["meanwhile after unlink: kill", "after unlink within 200ms or skip: kill"] {
+        let (code, text) = run(&directory, steps, 20);
+        assert!(code == 2 && text.contains("none of the scenario's"), "{text}");
+    }
 }
 
 #[test]

@@ -109,3 +109,28 @@ fn a_system_that_never_starts_ends_the_hunt_and_a_hunt_without_cases_does_not_pa
     let index = fs::read_to_string(directory.path().join("suite-results/index.html")).unwrap();
     assert!(code == 0 && index.contains("/hunts/crashes-real-"), "{text}");
 }
+
+#[test]
+fn a_hunt_does_not_pass_if_a_requested_fault_never_took_effect() {
+    let Some(directory) = crash_store("none") else { return };
+    // One case has at most three classes of faults.
+    let hunt = "hunt --seeds 1 --run-time 3s --faults kill,power,pause,clock,disk-full,disk-slow";
+    let (code, text) = tribunal(directory.path(), &words(hunt));
+    assert!(code == 2 && text.contains("never took effect"), "{text}");
+}
+
+#[test]
+fn the_warnings_of_a_hunt_are_merged_and_can_be_denied() {
+    let Some(directory) = crash_store("none") else { return };
+    let hunt = "hunt --seeds 1 --run-time 1s --faults none --seed 1";
+    assert_eq!(tribunal(directory.path(), &words(hunt)).0, 0);
+    assert_eq!(tribunal(directory.path(), &words("merge store --out a --deny-warnings")).0, 0);
+    let hunt = directory.path().join("store/hunts/crashes-real-1");
+    let mut stored = journal(&hunt);
+    stored["warnings"] = ["no <disks>"].as_slice().into();
+    fs::write(hunt.join("findings.json"), stored.to_string()).unwrap();
+    let (code, text) = tribunal(directory.path(), &words("merge store --out b --deny-warnings"));
+    assert!(code == 2 && text.contains("WARNING: no <disks>"), "{text}");
+    let page = fs::read_to_string(directory.path().join("b/index.html")).unwrap();
+    assert!(page.contains("Warning:") && !page.contains("<disks>"));
+}

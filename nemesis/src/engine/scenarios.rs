@@ -100,6 +100,8 @@ impl<E: Environment> Engine<E> {
             let is_required = progress.scenario.latest_fault_ms.is_none() || !progress.has_injected;
             if is_required && rest.any(matters) {
                 self.give_up(&mut progress, "--time was over");
+            } else {
+                self.require_an_event(&mut progress);
             }
             self.disarm(&mut progress);
         }
@@ -120,6 +122,7 @@ impl<E: Environment> Engine<E> {
             Outcome::Missed => false,
             Outcome::Injected(id) => {
                 progress.injected.push(id);
+                progress.has_injected = true;
                 false
             }
         });
@@ -141,7 +144,20 @@ impl<E: Environment> Engine<E> {
                 }
             }
         }
+        if progress.background.is_empty() {
+            self.require_an_event(progress);
+        }
         !progress.background.is_empty()
+    }
+
+    /// Each optional event may fail to come, but a scenario without any fault has tested nothing.
+    fn require_an_event(&mut self, progress: &mut Progress) {
+        let is_event = |step: &Step| matches!(step.kind, StepKind::AtEvent(_));
+        let first = progress.scenario.steps.iter().position(is_event);
+        if let Some(position) = first.filter(|_| !progress.has_injected) {
+            progress.position = position;
+            self.give_up(progress, "none of the scenario's events came");
+        }
     }
 
     fn disarm(&mut self, progress: &mut Progress) {
@@ -168,6 +184,7 @@ impl<E: Environment> Engine<E> {
             }
             Outcome::Injected(id) => {
                 progress.injected.push(id);
+                progress.has_injected = true;
                 progress.last_leader = leader.or(progress.last_leader);
             }
         }

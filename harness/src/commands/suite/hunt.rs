@@ -7,6 +7,7 @@ use crate::real_hunt::journal::Journal;
 use crate::real_hunt::summary::PAGE;
 use crate::shell;
 use crate::suite::Test;
+use reports::Warnings;
 use std::path::Path;
 
 /// The command line of a test that has the key `hunt`, without the program's name.
@@ -48,8 +49,11 @@ pub(super) fn attempt(test: &Test, store: &Path, cancelled: &dyn Fn() -> bool) -
     };
     let first = journal.findings.first().map(|finding| format!(": {}", finding.sentence));
     let repeat = [vec!["tribunal".to_owned()], words(test, Path::new("store"))?].concat();
+    let mut warnings = Warnings::default();
+    warnings.warnings.clone_from(&journal.warnings);
     Some(Attempt {
         verdict: Some(verdict),
+        warnings,
         why: (verdict != "valid").then(|| journal.headline() + &first.unwrap_or_default()),
         report: directory.strip_prefix(store).ok().map(|it| it.join(PAGE).display().to_string()),
         repeat_command: Some(shell::command(&repeat)),

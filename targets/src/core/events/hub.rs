@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 /// So many kinds of events are counted. Log lines get only half of them, since they vary most.
 const KINDS_MAX: usize = 1000;
@@ -19,9 +20,28 @@ struct State {
     /// Whether a node is starting. One that is missing has never been ready: no fault can reach its
     /// first start, so that is not counted.
     is_starting: BTreeMap<NodeId, bool>,
-    counts: BTreeMap<(Event, bool), u64>,
+    counts: BTreeMap<(Event, bool), Occurrences>,
     armed: BTreeMap<u64, Armed>,
     last_id: u64,
+}
+
+/// Events that are closer together than this count as one burst.
+const BURST: Duration = Duration::from_millis(200);
+
+#[derive(Debug, Default)]
+struct Occurrences {
+    times: u64,
+    bursts: u64,
+    burst_began: Option<Instant>,
+}
+
+impl Occurrences {
+    fn add(&mut self, now: Instant) {
+        self.times += 1;
+        if self.burst_began.is_none_or(|began| now - began >= BURST) {
+            (self.bursts, self.burst_began) = (self.bursts + 1, Some(now));
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -63,6 +83,16 @@ pub struct EventCount {
     pub while_starting: bool,
     /// On all nodes together.
     pub times: u64,
+    /// The same, with those within 200 ms counted once.
+    #[serde(default)]
+    pub bursts: u64,
+}
+
+impl Event {
+    /// The event as a step of a scenario names it.
+    pub fn in_step(&self, while_starting: bool) -> String {
+        format!("{self}{}", if while_starting { " while starting" } else { "" })
+    }
 }
 
 /// A file operation that has fired a trigger.
@@ -109,7 +139,7 @@ impl EventHub {
         if let Some(key) = masked.map(|masked| (masked, is_starting))
             && (state.counts.len() < kinds_max || state.counts.contains_key(&key))
         {
-            *state.counts.entry(key).or_default() += 1;
+            state.counts.entry(key).or_default().add(Instant::now());
         }
         if state.armed.values().any(|armed| armed.fired_on == Some(node)) {
             return None;
@@ -132,10 +162,11 @@ impl EventHub {
 
     /// Everything that was seen.
     pub fn counts(&self) -> Vec<EventCount> {
-        let count = |((event, while_starting), times): (&(Event, bool), &u64)| EventCount {
+        let count = |((event, while_starting), seen): (&(Event, bool), &Occurrences)| EventCount {
             event: event.clone(),
             while_starting: *while_starting,
-            times: *times,
+            times: seen.times,
+            bursts: seen.bursts,
         };
         self.state().counts.iter().map(count).collect()
     }

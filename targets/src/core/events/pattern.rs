@@ -65,9 +65,14 @@ pub fn mask_path(path: &str) -> String {
 
 /// `12:03:01 n2 became leader at term 7` becomes `became leader at term`.
 pub fn mask_line(line: &str) -> String {
-    let mut masked = String::new();
+    let (mut masked, mut is_in_path, mut previous) = (String::new(), false, " ");
     for token in tokens(line) {
+        // An absolute path names the run's directory, which the next run does not have.
+        is_in_path |= token == "/" && " \"'=([".contains(previous);
+        is_in_path &= !" \"')],".contains(token);
+        previous = token;
         let is_kept = match token {
+            _ if is_in_path => false,
             " " => !masked.ends_with(' '),
             _ if is_word(token) => {
                 let has_digit = token.bytes().any(|byte| byte.is_ascii_digit());
@@ -120,6 +125,7 @@ mod tests {
         for (line, masked) in [
             ("raft2026/01/02 10:11:12 INFO: 8e9e05c5 became leader", "INFO: * became leader"),
             ("7:M 26 Dec 2026 10:00:01.123 # DB saved; 10.0.0.2:63 ok", "M * DB saved* ok"),
+            ("reading /home/ci/store/calm/wal in r/w mode", "reading * in r/w mode"),
         ] {
             assert_eq!(mask_line(line), masked);
         }
