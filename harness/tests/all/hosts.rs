@@ -183,13 +183,17 @@ fn nodes_on_hosts_meet_faults_and_leave_nothing_behind() {
     let refusal = seen.lines().find(|line| line.contains("links REFUSED"));
     assert!(output.status.success() || refusal.is_some(), "{seen}{output:?}");
     let has_links = require(Prerequisite::PacketQueue, refusal.map(str::to_owned));
-    let faults = if has_links { "kill,pause,partition" } else { "kill,pause" };
-    let arguments = ["run", "raft", "--on", "ssh:staging.toml", "--faults", faults];
-    let more = ["--time", "8s", "--rate", "300", "--seed", "3"];
+    // Steps wait for each other. A plan by the clock drops faults on a slow machine.
+    let verbs = &["pause", "kill", "isolate"][..if has_links { 3 } else { 2 }];
+    let step = |verb| format!("wait 1s; {verb} the leader; wait for a new leader; heal; ");
+    let steps = verbs.iter().map(step).collect::<String>() + "wait 2s; end";
+    let arguments = ["run", "raft", "--on", "ssh:staging.toml", "--scenario", &steps];
+    let more = ["--time", "5m", "--rate", "300"];
     let output = staging.tribunal(&[&arguments[..], &more].concat()).output().expect("it starts");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     assert_eq!(output.status.code(), Some(0), "{text}{}", String::from_utf8_lossy(&output.stderr));
-    assert!(text.contains("VALID: raft") && !text.contains("faults: 0 asked"), "{text}");
+    let faults = format!("faults: {0} asked, {0} observed, {0} healed", verbs.len());
+    assert!(text.contains("VALID: raft") && text.contains(&faults), "{text}");
     assert!(within(5, || HOSTS.iter().all(|host| Staging::processes(host).is_empty())));
     let left = fs::read_dir(staging.folder.path().join("cache-a/tribunal")).expect("the cache");
     assert_eq!(left.count(), 1, "only the program stays");
@@ -209,12 +213,12 @@ fn nodes_on_hosts_meet_faults_and_leave_nothing_behind() {
     assert!(code == Some(10) && text.contains("does not grant \"kill\""), "{text}");
 
     // A controller that dies in the middle of a pause leaves nothing, either.
-    let arguments = ["run", "raft", "--on", "ssh:a,b,c", "--faults", "pause", "--time", "60s"];
-    let long = ["--fault-length", "60s", "--fault-interval", "100ms", "--rate", "50"];
+    let arguments = ["run", "raft", "--on", "ssh:a,b,c", "--scenario", "pause n1; wait 4m"];
+    let long = ["--time", "5m", "--rate", "50"];
     let mut command = staging.tribunal(&[&arguments[..], &long].concat());
     let mut controller = command.stdout(Stdio::null()).spawn().expect("it starts");
     let is_paused = || HOSTS.iter().any(|host| Staging::processes(host).contains(&true));
-    assert!(within(40, is_paused), "a node is paused");
+    assert!(within(120, is_paused), "a node is paused");
     controller.kill().expect("it runs");
     controller.wait().expect("it ends");
     assert!(within(10, || HOSTS.iter().all(|host| Staging::processes(host).is_empty())));
