@@ -105,7 +105,7 @@ fn planned_operations(request: &Request) -> u64 {
     u64::from(rate_per_s) * request.args.time.as_millis() as u64 / 1000
 }
 
-fn disk_faults(plan: &[PlannedFault], names: &[String]) -> Vec<DiskFault> {
+pub(crate) fn disk_faults(plan: &[PlannedFault], names: &[String]) -> Vec<DiskFault> {
     let mut faults = Vec::new();
     for planned in plan {
         let (nodes, destroys_data) = match &planned.does {

@@ -2,8 +2,9 @@
 //!
 //! ```text
 //!   event --> live     each event as it comes                  linearizable objects
-//!         '-> again    the history so far, whenever it has     what is asked of it besides, if a
-//!                      grown by half                           violation stays one whatever comes
+//!         |-> again    the history so far, whenever it has     what is asked of it besides, if a
+//!         |            grown by half                           violation stays one whatever comes
+//!         '-> crashes  each death of a real node
 //! ```
 //!
 //! Judging again costs as much as judging twice more in the end. A simulated run waits for it, so
@@ -15,11 +16,15 @@
 
 use crate::cli::{On, StopOn};
 use crate::request::Request;
+use crate::{injected, run_checks};
 use checkers::budget::Budget;
 use checkers::consistency::Consistency;
+use checkers::crashes;
+use checkers::history::notes::Note;
 use checkers::history::{Event, EventType, History};
 use checkers::linearizable::{Live, Violation};
 use checkers::verdict::{Evidence, Verdict};
+use nemesis::plan::PlannedFault;
 use std::thread::{self, JoinHandle};
 use workloads::eventual::EVENTUAL;
 use workloads::question::Question;
@@ -35,6 +40,14 @@ const EVENTS_MIN: usize = 500;
 pub struct Watch {
     live: Vec<Live>,
     again: Option<Again>,
+    crashes: Option<Crashes>,
+}
+
+/// Tells a crash from a death that a disk fault explains.
+#[derive(Debug)]
+struct Crashes {
+    plan: Vec<PlannedFault>,
+    nodes: Vec<String>,
 }
 
 /// Questions that are asked again and again.
@@ -57,7 +70,7 @@ struct Asked {
 
 impl From<Live> for Watch {
     fn from(live: Live) -> Self {
-        Self { live: vec![live], again: None }
+        Self { live: vec![live], again: None, crashes: None }
     }
 }
 
@@ -80,14 +93,43 @@ impl Watch {
             beside: request.args.on != On::Sim,
             running: None,
         });
-        Some(Self { live, again })
+        Some(Self { live, again, crashes: None })
+    }
+
+    /// The same for a run on real nodes, which a crash ends as well.
+    pub(crate) fn with_crashes(request: &Request, plan: &[PlannedFault]) -> Option<Self> {
+        request.args.stop_on?;
+        let crashes = Crashes { plan: plan.to_vec(), nodes: request.node_names() };
+        let crashes = request.checks().enforces("crashes").then_some(crashes);
+        let (live, again) = Self::of(request).map(|it| (it.live, it.again)).unwrap_or_default();
+        Some(Self { live, again, crashes })
     }
 
     /// Takes the last event of the history. A violation is given once.
     pub fn event(&mut self, index: usize, event: &Event, history: &History) -> Option<Violation> {
         let found =
             self.live.iter_mut().find_map(|live| live.event(index, event, &history.symbols));
+        let found = found.or_else(|| self.crashes.as_ref()?.event(index, event, history));
         found.or_else(|| self.again.as_mut()?.event(event, history))
+    }
+}
+
+impl Crashes {
+    fn event(&self, index: usize, event: &Event, history: &History) -> Option<Violation> {
+        let Note::Died { .. } = Note::from_event(history, event)? else { return None };
+        let plan = [&self.plan[..], &injected::unplanned(history)].concat();
+        let disk_faults = run_checks::disk_faults(&plan, &self.nodes);
+        let Verdict::Invalid { evidence } = crashes::check("", history, &disk_faults).verdict
+        else {
+            return None;
+        };
+        // Its other findings, such as a node that is not ready yet, may still be revoked.
+        let is_this_death = evidence.ops().iter().any(|op| op.invoke_index == index);
+        is_this_death.then(|| Violation {
+            index,
+            key: None,
+            sentence: evidence.sentence().to_owned(),
+        })
     }
 }
 

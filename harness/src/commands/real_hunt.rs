@@ -1,7 +1,7 @@
 //! `hunt`, `shrink` and `merge` for runs on real nodes.
 
 use crate::backends::Selection;
-use crate::cli::{Command, MergeArgs, ShrinkArgs};
+use crate::cli::{Command, MergeArgs, ShrinkArgs, StopOn};
 use crate::cli_hunt::HuntArgs;
 use crate::command_line::{Given, HuntFlags, Invocation};
 use crate::exit::{Ending, Failure};
@@ -166,7 +166,7 @@ fn request(
     let is_of_run =
         |name: &&String| *name != DEFAULT_FAULTS && !DAMAGE_FAULTS.contains(&name.as_str());
     options.args.faults = faults.iter().filter(is_of_run).cloned().collect();
-    options.args.seed = None;
+    (options.args.seed, options.args.stop_on) = (None, Some(StopOn::Violation));
     options.args.options.push(extra_options::EVENTS.to_owned());
     if let Some(time) = args.pins.run_time {
         options.args.time = time;

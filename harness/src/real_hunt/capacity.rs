@@ -10,6 +10,9 @@ const RUNS_PER_CORE_MAX: usize = 6;
 /// The share of CPU time up to which runs are admitted.
 const BUSY_MAX: f64 = 0.7;
 
+/// Repetitions are about half as long as cases.
+const REPETITIONS_IN_A_ROW_MAX: usize = 4;
+
 const FREE_MEMORY_KIB_MIN: u64 = 1 << 20;
 
 /// The load is sampled this often, and at most one run is admitted for each sample.
@@ -25,6 +28,8 @@ struct State {
     cases: usize,
     repetitions: usize,
     waiting_repetitions: usize,
+    waiting_cases: usize,
+    repetitions_in_a_row: usize,
     peak: usize,
     sampled: Instant,
     /// Idle and total clock ticks at that time.
@@ -51,6 +56,8 @@ impl Capacity {
             cases: 0,
             repetitions: 0,
             waiting_repetitions: 0,
+            waiting_cases: 0,
+            repetitions_in_a_row: 0,
             peak: 0,
             sampled: Instant::now(),
             ticks: cpu_ticks().unwrap_or_default(),
@@ -73,8 +80,7 @@ impl Capacity {
 
     /// Waits for a slot; nothing if `stop` came first.
     pub(crate) fn acquire(&self, purpose: Purpose, stop: &dyn Fn() -> bool) -> Option<Slot<'_>> {
-        let is_repetition = usize::from(purpose == Purpose::Repetition);
-        self.state().waiting_repetitions += is_repetition;
+        *self.state().waiting(purpose) += 1;
         let slot = loop {
             if stop() {
                 break None;
@@ -84,7 +90,7 @@ impl Capacity {
             }
             std::thread::sleep(Duration::from_millis(10));
         };
-        self.state().waiting_repetitions -= is_repetition;
+        *self.state().waiting(purpose) -= 1;
         slot
     }
 }
@@ -97,13 +103,33 @@ impl State {
         }
     }
 
+    fn waiting(&mut self, purpose: Purpose) -> &mut usize {
+        match purpose {
+            Purpose::Case => &mut self.waiting_cases,
+            Purpose::Repetition => &mut self.waiting_repetitions,
+        }
+    }
+
     fn admit(&mut self, purpose: Purpose) -> bool {
         let running = self.cases + self.repetitions;
         // The search keeps a third of the runs, so that one finding cannot hide the others.
-        let yields = self.waiting_repetitions > 0 && 3 * (self.cases + 1) > running + 1;
-        let is_admitted = !(purpose == Purpose::Case && yields)
+        // Where fewer than three go on at once, it takes turns instead.
+        let is_search_due =
+            self.cases == 0 && self.repetitions_in_a_row >= REPETITIONS_IN_A_ROW_MAX;
+        let yields = match purpose {
+            Purpose::Case => {
+                self.waiting_repetitions > 0 && 3 * (self.cases + 1) > running + 1 && !is_search_due
+            }
+            Purpose::Repetition => self.waiting_cases > 0 && is_search_due,
+        };
+        let is_admitted = !yields
             && self.fixed.map_or_else(|| running == 0 || self.has_room(running), |it| running < it);
         *self.count(purpose) += usize::from(is_admitted);
+        if is_admitted {
+            let is_repetition = purpose == Purpose::Repetition;
+            self.repetitions_in_a_row =
+                if is_repetition { self.repetitions_in_a_row + 1 } else { 0 };
+        }
         self.peak = self.peak.max(self.cases + self.repetitions);
         is_admitted
     }
@@ -162,5 +188,19 @@ mod tests {
             Purpose::Repetition,
         ];
         assert_eq!(order.map(|purpose| state.admit(purpose)), [false, true, true, true, false]);
+    }
+
+    #[test]
+    fn with_one_run_at_a_time_the_search_still_gets_turns() {
+        let capacity = Capacity::new(Some(1));
+        let mut state = capacity.state();
+        (state.waiting_repetitions, state.waiting_cases) = (1, 1);
+        let mut cases = 0;
+        for _ in 0..10 {
+            assert!(state.admit(Purpose::Repetition) || state.admit(Purpose::Case));
+            cases += std::mem::take(&mut state.cases);
+            state.repetitions = 0;
+        }
+        assert_eq!(cases, 2);
     }
 }

@@ -1,5 +1,6 @@
 //! A failing run as a scenario that can be made smaller, or more likely to fail. Pure.
 
+use crate::cli::StopOn;
 use crate::exit::Failure;
 use crate::injected::{TimedStep, seconds};
 use crate::scenario_option;
@@ -36,6 +37,7 @@ impl Recipe {
         let mut args = spec.request.args.clone();
         (args.seed, args.fault_interval, args.fault_length) = (None, None, None);
         args.faults = vec!["none".to_owned()];
+        args.stop_on = Some(StopOn::Violation);
         let options =
             RunOptions { system: spec.system, environment: spec.environment.clone(), args };
         Self {

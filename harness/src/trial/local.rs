@@ -8,7 +8,6 @@ use crate::cluster::{self, Cluster};
 use crate::cluster_steps::ClusterSteps;
 use crate::exit::Failure;
 use crate::greeting;
-use crate::judge;
 use crate::node_logs::PatternSearch;
 use crate::progress::Progress;
 use crate::runner::interrupt::Interrupts;
@@ -16,6 +15,7 @@ use crate::runner::nemesis_thread::NemesisThread;
 use crate::runner::recorder::Recorder;
 use crate::runner::{Conductor, Recorded};
 use crate::store::RunDir;
+use crate::watch::Watch;
 use checkers::history::notes::text_note;
 use nemesis::engine::{Engine, EngineOptions};
 use nemesis::fault::Need;
@@ -95,7 +95,8 @@ pub(super) fn take_place(
         case,
         scheduler: case.scheduler()?,
         clients,
-        recorder: Recorder::new(history, request.args.nodes).watched(judge::watch(request)),
+        recorder: Recorder::new(history, request.args.nodes)
+            .watched(Watch::with_crashes(request, &case.plan)),
         reports,
         nemesis: &nemesis,
         interrupts,

@@ -129,3 +129,19 @@ fn a_setting_without_values_or_without_a_use_is_refused() {
         assert!(code == 64 && text.contains(hint), "{text}");
     }
 }
+
+#[test]
+fn stop_on_violation_ends_a_run_at_a_crash_but_not_at_a_stop_under_a_disk_fault() {
+    let run_until_violation = |directory: &TempDir, steps: &str| {
+        let flags = ["run", "--stop-on=violation", "--time=5m", "--set=vary.compact-every=20"];
+        tribunal(directory.path(), &[&flags[..], &["--scenario", steps]].concat())
+    };
+    let Some(directory) = crash_store("counter-in-place") else { return };
+    let (code, text) = run_until_violation(&directory, "after truncate compactions: kill for 50ms");
+    assert!(code == 1 && text.contains("made it certain: n1 died"), "{text}");
+
+    let Some(directory) = crash_store("none") else { return };
+    let steps = "wait 1s; before fsync log: fail for 100ms; wait 100ms; heal; wait 1s; end";
+    let (code, text) = run_until_violation(&directory, steps);
+    assert!(code == 0 && text.contains("1 stops under disk faults"), "{text}");
+}
