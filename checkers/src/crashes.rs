@@ -97,6 +97,8 @@ struct Scan<'a> {
     begun: BTreeMap<u32, Option<u64>>,
     /// By fault: the note that says that it could not be healed, and the nodes that it names.
     unhealed: BTreeMap<u32, (usize, Vec<String>)>,
+    /// The faults that have excused a node's death after they were healed.
+    late_stops: BTreeSet<(u32, String)>,
     findings: Vec<Finding>,
     expected: usize,
     unreachable: BTreeSet<String>,
@@ -149,7 +151,7 @@ impl Scan<'_> {
     fn death(&mut self, index: usize, time_ns: u64, node: String, how: &str) {
         if how.starts_with(CONTACT_LOST) || self.unreachable.contains(&node) {
             self.unreachable.insert(node);
-        } else if self.has_disk_fault(&node, time_ns) {
+        } else if self.excuse_death(&node, time_ns) {
             self.expected += 1;
         } else if !how.starts_with(KILLED_AGAIN) {
             let mut lines = how.lines().map(|line| quoted(line, LINE_CHARS_MAX));
@@ -165,23 +167,38 @@ impl Scan<'_> {
         }
     }
 
-    fn has_disk_fault(&self, node: &str, time_ns: u64) -> bool {
-        self.disk_faults.iter().filter(|fault| fault.node == node).any(|fault| {
-            self.begun.get(&fault.id).is_some_and(|healed_ns| {
-                fault.is_lasting || healed_ns.is_none_or(|ns| time_ns <= ns + FAIL_STOP_WITHIN_NS)
-            })
-        })
+    /// The disk faults of a node that have begun, with the time at which each was healed.
+    fn disk_faults_of(&self, node: &str) -> impl Iterator<Item = (&DiskFault, Option<u64>)> {
+        let of_node = self.disk_faults.iter().filter(move |fault| fault.node == node);
+        of_node.filter_map(|fault| Some((fault, *self.begun.get(&fault.id)?)))
+    }
+
+    /// Only the process that saw a disk error may stop after the disk is healed, so that happens
+    /// at most once.
+    fn excuse_death(&mut self, node: &str, time_ns: u64) -> bool {
+        if self.disk_faults_of(node).any(|(it, healed_ns)| it.is_lasting || healed_ns.is_none()) {
+            return true;
+        }
+        let is_recent = |ns: u64| time_ns <= ns + FAIL_STOP_WITHIN_NS;
+        let recent = self.disk_faults_of(node).filter(|(_, ns)| ns.is_some_and(is_recent));
+        let ids: Vec<u32> = recent.map(|(fault, _)| fault.id).collect();
+        ids.into_iter().any(|id| self.late_stops.insert((id, node.to_owned())))
     }
 
     /// A node may also hang while it starts. One that answered later was only slow.
     fn add_nodes_that_stayed_down(&mut self, history: &History) {
-        for (index, nodes) in std::mem::take(&mut self.unhealed).into_values() {
+        for (id, (index, nodes)) in std::mem::take(&mut self.unhealed) {
             let events = history.events();
             for node in nodes {
                 let name = history.symbols.get(&node);
                 let answers = |event: &Event| event.kind == EventType::Ok && event.node == name;
+                // A node is restarted on a healed disk, so the fault that failed is no excuse.
+                let excuses = |(fault, healed_ns): (&DiskFault, Option<u64>)| {
+                    let is_in_force = healed_ns.is_none_or(|ns| events[index].time_ns <= ns);
+                    fault.is_lasting || fault.id != id && is_in_force
+                };
                 let is_explained = self.unreachable.contains(&node)
-                    || self.has_disk_fault(&node, events[index].time_ns)
+                    || self.disk_faults_of(&node).any(excuses)
                     || self.findings.iter().any(|finding| finding.node == node);
                 if !is_explained && !events[index..].iter().any(answers) {
                     let what = "did not become ready again after a fault".to_owned();
@@ -266,6 +283,28 @@ mod tests {
         ] {
             assert_eq!(verdict(ms, node, "exit code 1", faults).word(), expected, "{ms} {node}");
         }
+    }
+
+    #[test]
+    fn a_node_has_to_start_again_after_a_disk_error() {
+        let faults = [DiskFault::transient(1, "n2".to_owned())];
+        let died = Note::Died { node: "n2".to_owned(), how: "exit code 1".to_owned() };
+        let mut run = Builder::default();
+        run.fault(1, FaultStep::Asked);
+        run.fault(1, FaultStep::Healed);
+        for expected in ["valid", "invalid"] {
+            run.note(&died);
+            assert_eq!(check("db", &run.history, &faults).verdict.word(), expected);
+        }
+
+        let mut run = Builder::default();
+        run.fault(1, FaultStep::Asked);
+        let (fault, text) = ("disk-errors".to_owned(), String::new());
+        let seen = serde_json::json!({"not_serving": ["n2"]});
+        run.note(&Note::Fault(FaultNote { id: 1, fault, step: FaultStep::HealFailed, text, seen }));
+        assert_eq!(check("db", &run.history, &faults).verdict.word(), "invalid");
+        let lasting = [DiskFault::lasting(1, "n2".to_owned())];
+        assert_eq!(check("db", &run.history, &lasting).verdict, Verdict::Valid);
     }
 
     #[test]

@@ -31,8 +31,20 @@ pub struct HuntPage {
     pub events: Vec<EventRow>,
     /// How often each fault took effect.
     pub faults: Vec<(String, u64)>,
-    /// Why cases had no result, and how many.
-    pub reasons: Vec<(String, u64)>,
+    /// Why cases had no result.
+    pub reasons: Vec<ReasonRow>,
+}
+
+/// Why cases had no result.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct ReasonRow {
+    /// With numbers masked.
+    pub reason: String,
+    /// How many cases.
+    pub cases: u64,
+    /// The relative path of the report of one.
+    pub report: Option<String>,
 }
 
 /// A finding.

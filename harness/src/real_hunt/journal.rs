@@ -17,6 +17,7 @@ use crate::hunt::tally::Tally;
 use crate::shard::Shard;
 use crate::store::write_whole;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -27,6 +28,9 @@ const FORMAT: u32 = 1;
 /// counted with a finding like them, which bounds the disk space.
 const PENDING_MAX: usize = 12;
 const FINDINGS_MAX: usize = 100;
+
+/// So many cases without a result keep their run.
+const EXAMPLES_MAX: usize = 8;
 
 const WARNINGS_MAX: usize = 20;
 
@@ -57,6 +61,9 @@ pub(crate) struct Journal {
     pub(crate) tally: Tally,
     pub(crate) coverage: Coverage,
     pub(crate) findings: Vec<Finding>,
+    /// By reason, the run of the first case that had no result for it.
+    #[serde(default)]
+    pub(crate) examples: BTreeMap<String, String>,
     /// Where the hunt tests less than was requested.
     pub(crate) warnings: Vec<String>,
     last_number: usize,
@@ -161,6 +168,7 @@ impl Journal {
             tally: Tally::default(),
             coverage: Coverage::default(),
             findings: Vec::new(),
+            examples: BTreeMap::new(),
             warnings: Vec::new(),
             last_number: 0,
         }
@@ -198,6 +206,24 @@ impl Journal {
         let json =
             serde_json::to_vec(self).map_err(|error| Failure::Internal(error.to_string()))?;
         write_whole(&directory.join(FILE), &json)
+    }
+
+    /// Counts a case. A cluster that never recovers is only `unknown`, so the first run of each
+    /// reason stays in `directory` to be looked at.
+    pub(crate) fn count_case(&mut self, observed: &mut Observed, directory: &Path) {
+        let known = self.tally.reasons.clone();
+        self.tally.add(&observed.tried);
+        let new = self.tally.reasons.keys().find(|reason| !known.contains_key(*reason));
+        if let Some(reason) = new.filter(|_| self.examples.len() < EXAMPLES_MAX) {
+            self.examples.insert(reason.clone(), observed.keep(directory));
+        }
+        self.coverage.add(&observed.events.events, &observed.steps, observed.main_ms);
+    }
+
+    /// The directories below `runs` that have to stay.
+    pub(crate) fn kept_stores(&self) -> Vec<PathBuf> {
+        let runs = self.findings.iter().map(|finding| &finding.run).chain(self.examples.values());
+        runs.filter_map(|run| store_of(run)).collect()
     }
 
     /// Says whether the warning is new.

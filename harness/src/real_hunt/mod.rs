@@ -27,7 +27,7 @@ use crate::store::RunDir;
 use attempt::{AttemptError, Observed, RUNS, Runner};
 use capacity::Purpose;
 use draw::CaseTemplate;
-use journal::{Finding, Journal, remove_run, store_of};
+use journal::{Finding, Journal, remove_run};
 use profile::{FAILOVER_MS_MAX, Profile};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
@@ -140,8 +140,7 @@ impl<'a> Hunt<'a> {
     /// Removes the runs that a killed hunt has left, and takes over those that failed.
     fn recover_runs(&self) {
         let directory = &self.runner.directory;
-        let kept: Vec<_> =
-            self.journal().findings.iter().filter_map(|it| store_of(&it.run)).collect();
+        let kept = self.journal().kept_stores();
         // On shared nodes, `tribunal heal` may still need a run.
         let is_needed = self.journal().profile.as_ref().is_some_and(|profile| profile.is_exclusive);
         for entry in std::fs::read_dir(directory.join(RUNS)).into_iter().flatten().flatten() {
@@ -271,9 +270,8 @@ impl<'a> Hunt<'a> {
     /// Counts a case, and keeps it if it is a new finding.
     fn record(&self, mut observed: Observed) {
         let (mut journal, directory) = (self.journal(), &self.runner.directory);
-        journal.tally.add(&observed.tried);
+        journal.count_case(&mut observed, directory);
         self.warn(&mut journal, &observed.events.setup_warnings);
-        journal.coverage.add(&observed.events.events, &observed.steps, observed.main_ms);
         let Some(finding) = Finding::new(&mut observed, directory) else {
             return self.save(&journal);
         };

@@ -5,7 +5,7 @@ use crate::exit::{Ending, Failure};
 use crate::screen::{harmless, harmless_sentence};
 use crate::shell;
 use crate::store::write_whole;
-use reports::hunt::{EventRow, FindingRow, HuntPage};
+use reports::hunt::{EventRow, FindingRow, HuntPage, ReasonRow};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -174,9 +174,15 @@ impl Journal {
     }
 
     /// Why cases tested too little, the most frequent reason first.
-    fn reasons(&self) -> Vec<(String, u64)> {
-        let mut reasons: Vec<_> = self.tally.reasons.clone().into_iter().collect();
-        reasons.sort_by_key(|(_, cases)| std::cmp::Reverse(*cases));
+    fn reasons(&self) -> Vec<ReasonRow> {
+        let row = |(reason, cases): (&String, &u64)| {
+            let mut row = ReasonRow::default();
+            (row.reason, row.cases) = (reason.clone(), *cases);
+            row.report = self.examples.get(reason).map(|run| format!("{run}/report.html"));
+            row
+        };
+        let mut reasons: Vec<_> = self.tally.reasons.iter().map(row).collect();
+        reasons.sort_by_key(|row| std::cmp::Reverse(row.cases));
         reasons
     }
 
@@ -197,7 +203,7 @@ impl Journal {
             _ => "UNKNOWN",
         };
         text += &format!("\n{word}: {}\n  {}\n", self.headline(), self.effort().join("\n  "));
-        for (reason, cases) in self.reasons().iter().take(3) {
+        for ReasonRow { reason, cases, .. } in self.reasons().iter().take(3) {
             text +=
                 &format!("  {} without a result: {}\n", count(*cases, "case"), harmless(reason));
         }

@@ -11,8 +11,18 @@ const CRASHES: &str = "crashes";
 const TELLING_CHECKS: [&str; 3] = [CRASHES, "integrity", "durability"];
 
 /// Words of the line in which a program says why it ends.
-const FATAL_WORDS: [&str; 7] =
-    ["panic", "fatal", "assert", "abort", "exception", "corrupt", "error"];
+const FATAL_WORDS: [&str; 10] = [
+    "panic",
+    "fatal",
+    "assert",
+    "abort",
+    "exception",
+    "corrupt",
+    "error",
+    "unable",
+    "cannot",
+    "failed",
+];
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Symptom {

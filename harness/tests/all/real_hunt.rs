@@ -71,7 +71,7 @@ fn a_real_run_shrinks_to_a_scenario_that_fails_again() {
 }
 
 #[test]
-fn kill_9_leaves_no_process_and_the_resumed_hunt_of_a_correct_store_keeps_no_run() {
+fn kill_9_leaves_no_process_and_the_resumed_hunt_of_a_correct_store_keeps_no_valid_run() {
     let Some(directory) = crash_store("none") else { return };
     let (path, flags) = (directory.path(), "hunt --seeds 4 --threads 2 --run-time 3s");
     let hunt = path.join("store/hunts/crashes-real-7");
@@ -90,7 +90,8 @@ fn kill_9_leaves_no_process_and_the_resumed_hunt_of_a_correct_store_keeps_no_run
         code == 0 && text.contains("nothing found") && text.contains("pairs of event"),
         "{text}"
     );
-    assert_eq!(fs::read_dir(hunt.join("runs")).unwrap().count(), 0);
+    let undecided = journal(&hunt)["examples"].as_object().unwrap().len();
+    assert_eq!(fs::read_dir(hunt.join("runs")).unwrap().count(), undecided);
 }
 
 #[test]
@@ -133,4 +134,19 @@ fn the_warnings_of_a_hunt_are_merged_and_can_be_denied() {
     assert!(code == 2 && text.contains("WARNING: no <disks>"), "{text}");
     let page = fs::read_to_string(directory.path().join("b/index.html")).unwrap();
     assert!(page.contains("Warning:") && !page.contains("<disks>"));
+}
+
+#[test]
+fn a_case_without_a_result_keeps_its_run() {
+    let Some(directory) = crash_store("none") else { return };
+    let file = directory.path().join("tribunal.toml");
+    let system = fs::read_to_string(&file).unwrap();
+    fs::write(file, system.replace("ok = [200]", "ok = [299]")).unwrap();
+    let hunt = "hunt --seeds 1 --run-time 1s --faults none --seed 1 -- --check all=false";
+    let (code, text) = tribunal(directory.path(), &words(hunt));
+    let hunt = directory.path().join("store/hunts/crashes-real-1");
+    let examples = journal(&hunt)["examples"].take();
+    let run = examples.as_object().unwrap().values().next().unwrap().as_str().unwrap();
+    assert!(code == 2 && hunt.join(run).join("report.html").exists(), "{text}");
+    assert!(fs::read_to_string(hunt.join("index.html")).unwrap().contains(run));
 }

@@ -34,6 +34,16 @@ fn is_identifier(word: &str) -> bool {
     is_hex && (has_digit || word.len() >= 8) || word.len() > WORD_CHARS_MAX
 }
 
+/// Whether a word of a file's name mixes cases, or digits and letters, as generated names do.
+fn looks_random(word: &str) -> bool {
+    let bytes = word.as_bytes();
+    let has_inner_capital = bytes.iter().skip(1).any(u8::is_ascii_uppercase);
+    let has_inner_digit =
+        bytes.windows(2).any(|it| it[0].is_ascii_digit() && !it[1].is_ascii_digit());
+    has_inner_capital && bytes.iter().any(u8::is_ascii_lowercase)
+        || has_inner_digit && bytes.len() >= 6
+}
+
 /// Appends a wildcard, which swallows the punctuation between it and an earlier one.
 fn push_wildcard(masked: &mut String) {
     let before = masked.trim_end_matches(|c: char| !c.is_ascii_alphabetic() && c != '*');
@@ -48,8 +58,11 @@ pub fn mask_path(path: &str) -> String {
     let mask_name = |name: &str| {
         let mut masked = String::new();
         for token in tokens(name) {
-            let has = |test: fn(&u8) -> bool| token.bytes().skip(1).any(|byte| test(&byte));
-            let is_random = has(u8::is_ascii_uppercase) && has(u8::is_ascii_lowercase);
+            // A group of a UUID may have no digit.
+            let is_group = token.len() == 4
+                && token.bytes().all(|byte| byte.is_ascii_hexdigit())
+                && masked.ends_with("*-");
+            let is_random = is_group || looks_random(token);
             if !is_word(token) && !".-_+=@".contains(token) || is_random || is_identifier(token) {
                 push_wildcard(&mut masked);
                 continue;
@@ -118,6 +131,9 @@ mod tests {
             ("member/wal/0000000000000000-00000000000003e8.wal", "member/wal/*.wal"),
             ("version-2/log.100000001", "version-*/log.*"),
             ("raft/S-R3F-hJk2Lq9x/msgs/12.blk", "raft/S-R*F-*/msgs/*.blk"),
+            ("S-R3F-yG5N7K21/a", "S-R*F-*/a"),
+            ("S-R3F-whn4kdxa/a", "S-R*F-*/a"),
+            ("index-0b9f3c1e-edab-4c1d-aeec-93d1f2a07b55.wt", "index-*.wt"),
             ("temp-rewriteaof-bg-812.aof", "temp-rewriteaof-bg-*.aof"),
         ] {
             assert_eq!(mask_path(path), masked);
