@@ -145,3 +145,18 @@ fn stop_on_violation_ends_a_run_at_a_crash_but_not_at_a_stop_under_a_disk_fault(
     let (code, text) = run_until_violation(&directory, steps);
     assert!(code == 0 && text.contains("1 stops under disk faults"), "{text}");
 }
+
+#[test]
+fn a_recovery_that_outlasts_the_deadline_is_no_crash_while_it_uses_its_files() {
+    let Some(directory) = crash_store("none") else { return };
+    let script = "[ -e $2/started ] && for i in $(seq 120); do echo >$2/work; sleep 0.2; done\n\
+                  touch $2/started; exec python3 -S store.py $@";
+    fs::write(directory.path().join("slow.sh"), script).unwrap();
+    let file = directory.path().join("tribunal.toml");
+    let system = fs::read_to_string(&file).unwrap();
+    fs::write(file, system.replace("python3 -S store.py", "sh slow.sh")).unwrap();
+    let steps = "wait 1s; kill n1; heal; wait 1s; end";
+    let flags = ["run", "--events", "--time=5m", "--check=progress=false", "--scenario", steps];
+    let (code, text) = tribunal(directory.path(), &flags);
+    assert!(code == 0 && text.contains("1 asked, 1 observed, 1 healed"), "{text}");
+}

@@ -11,8 +11,12 @@ use crate::fault::Fault;
 use crate::script::Script;
 use crate::shape::list;
 use serde_json::{Value, json};
+use std::time::Duration;
 use targets::environment::{Environment, ProcessSeen};
 use targets::links::{LinkMatrix, NodeId};
+
+/// A node that keeps using its files is waited for so long.
+const RECOVERY_MAX: Duration = Duration::from_secs(300);
 
 /// When a start that failed is tried again.
 const RETRY_MS: u64 = 100;
@@ -199,6 +203,7 @@ impl<E: Environment> Engine<E> {
             let Some(index) = self.index_of(id) else {
                 continue;
             };
+            let deadline_ms = self.extend_for_recovery(index, deadline_ms);
             let mut reasons = Vec::new();
             if self.now_ms >= self.active[index].retry_ms || self.now_ms >= deadline_ms {
                 self.stirred = true;
@@ -218,6 +223,24 @@ impl<E: Environment> Engine<E> {
                 self.finish_undo(index, &left, reasons);
             }
         }
+    }
+
+    /// A node that still works through its files is slow, and has not crashed. One that is
+    /// restarted again and again gets no more time.
+    fn extend_for_recovery(&mut self, index: usize, mut deadline_ms: u64) -> u64 {
+        let Some(hub) = self.environment.events().filter(|_| self.now_ms >= deadline_ms) else {
+            return deadline_ms;
+        };
+        let plausible = self.options.serving_deadline / 2..RECOVERY_MAX;
+        let is_recovering =
+            |node| hub.recovery_time(node).is_some_and(|it| plausible.contains(&it));
+        if self.owned_by(self.active[index].planned.id).into_iter().any(is_recovering)
+            && let Stage::Undoing { deadline_ms: stored, .. } = &mut self.active[index].stage
+        {
+            deadline_ms = self.now_ms + 1000;
+            *stored = deadline_ms;
+        }
+        deadline_ms
     }
 
     /// Links that did not look clear may only have been busy: with what was queued on them, or

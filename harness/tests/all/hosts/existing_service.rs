@@ -155,3 +155,20 @@ fn partitions_cut_the_ports_of_the_service_and_no_others() {
     });
     assert!(service > 0 && other == 0, "{service} and {other} connections failed: {text}");
 }
+
+#[test]
+fn a_hunt_runs_one_case_at_a_time_and_keeps_to_the_grants() {
+    let Some(mut staging) = set_up() else { return };
+    staging.start_redis("a", "0.0.0.0", 6379);
+    staging.write_inventory("'a'", "'pause'");
+    let flags = "--seed 1 --seeds 2 --threads 4 --run-time 4s --rate 100 -- --settle 100ms";
+    let (code, text) = staging.said(&format!("hunt redis.toml --on ssh:hosts.toml {flags}"));
+    assert!(matches!(code, Some(0 | 2)) && text.contains("up to 1 cluster at once"), "{text}");
+    assert!(text.contains("does not grant \"kill\""), "{text}");
+    let journal = fs::read(staging.folder.path().join("store/hunts/redis-real-1/findings.json"));
+    let journal: serde_json::Value = serde_json::from_slice(&journal.unwrap()).unwrap();
+    let faults = journal["tally"]["faults"].as_object().unwrap();
+    assert!(!faults.is_empty() && faults.keys().all(|it| it.starts_with("pause")), "{faults:?}");
+    assert_eq!(redis_cli("a", "ping"), "PONG");
+    assert!(!staging.folder.path().join("restarted").exists());
+}

@@ -20,6 +20,8 @@ struct State {
     /// Whether a node is starting. One that is missing has never been ready: no fault can reach its
     /// first start, so that is not counted.
     is_starting: BTreeMap<NodeId, bool>,
+    /// When a node was started, and when it last used a file before it was ready.
+    recoveries: BTreeMap<NodeId, (Instant, Option<Instant>)>,
     counts: BTreeMap<(Event, bool), Occurrences>,
     armed: BTreeMap<u64, Armed>,
     last_id: u64,
@@ -27,6 +29,9 @@ struct State {
 
 /// Events that are closer together than this count as one burst.
 const BURST: Duration = Duration::from_millis(200);
+
+/// A starting node that has changed no file for so long is not recovering.
+const IDLE_AFTER: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Default)]
 struct Occurrences {
@@ -135,6 +140,9 @@ impl EventHub {
         let masked = event.masked();
         let mut state = self.state();
         let is_starting = *state.is_starting.get(&node)?;
+        if let Some(recovery) = state.recoveries.get_mut(&node).filter(|_| event.is_of_file()) {
+            recovery.1 = Some(Instant::now());
+        }
         let kinds_max = if event.is_of_file() { KINDS_MAX } else { KINDS_MAX / 2 };
         if let Some(key) = masked.map(|masked| (masked, is_starting))
             && (state.counts.len() < kinds_max || state.counts.contains_key(&key))
@@ -172,11 +180,21 @@ impl EventHub {
     }
 
     pub(crate) fn node_starts(&self, node: NodeId) {
-        self.state().is_starting.entry(node).and_modify(|is_starting| *is_starting = true);
+        let mut state = self.state();
+        state.is_starting.entry(node).and_modify(|is_starting| *is_starting = true);
+        state.recoveries.insert(node, (Instant::now(), None));
     }
 
     pub(crate) fn node_is_ready(&self, node: NodeId) {
-        self.state().is_starting.insert(node, false);
+        let mut state = self.state();
+        state.is_starting.insert(node, false);
+        state.recoveries.remove(&node);
+    }
+
+    /// How long a node has been starting, if it is still at work on its files.
+    pub fn recovery_time(&self, node: NodeId) -> Option<Duration> {
+        let (began, last_used) = *self.state().recoveries.get(&node)?;
+        (last_used?.elapsed() < IDLE_AFTER).then(|| began.elapsed())
     }
 
     fn take_held(&self, node: NodeId) -> Option<(i32, Sender<()>)> {
