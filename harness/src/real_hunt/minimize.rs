@@ -155,7 +155,12 @@ impl Search<'_> {
     fn guess(&mut self, evidence_ms: &[u64]) -> bool {
         let guesses = likely_causes(&self.best.steps, evidence_ms).into_iter();
         let guesses: Vec<Recipe> = guesses.map(|steps| self.with_steps(steps)).collect();
-        let compact = guesses.iter().map(|recipe| Recipe { is_compact: true, ..recipe.clone() });
+        // A crash may have hit a narrow window by luck, and then fails again only if it is aimed.
+        let steps = guesses.iter().flat_map(|recipe| &recipe.steps);
+        let aimed = steps.map(|step| self.aimed_at_files(step)).find(|it| !it.is_empty());
+        let (nearest, others) = guesses.split_at(guesses.len().min(1 + NEAREST));
+        let candidates = nearest.iter().chain(aimed.iter().flatten()).chain(others);
+        let compact = candidates.map(|recipe| Recipe { is_compact: true, ..recipe.clone() });
         // A bug may also need the state that only a longer run builds up.
         self.adopt_first(&compact.collect::<Vec<_>>(), 1)
             || self.adopt_first(&guesses[..guesses.len().min(NEAREST)], 1)
@@ -251,11 +256,15 @@ impl Search<'_> {
         [few_clients.into_iter().chain([self.best.clone()]).collect(), stronger, repeated]
     }
 
-    /// A single crash at a random time, moved before each of the most frequent file operations.
+    /// The variants of a single crash at another moment.
     fn aimed(&self) -> Vec<Recipe> {
-        let [step @ TimedStep { trigger: None, .. }] = &self.best.steps[..] else {
-            return Vec::new();
-        };
+        let [step] = &self.best.steps[..] else { return Vec::new() };
+        let is_held = step.trigger.as_ref().is_some_and(|it| it.event.is_of_file());
+        if is_held { Vec::new() } else { self.aimed_at_files(step) }
+    }
+
+    /// A crash alone, moved before each of the most frequent file operations.
+    fn aimed_at_files(&self, step: &TimedStep) -> Vec<Recipe> {
         let verb = match Cause::of(step).class.as_str() {
             "kill" => "kill",
             "power" => "power-off",
