@@ -30,9 +30,12 @@ const RELIABLE_RUNS: usize = 9;
 /// Before that it has to fail in every run of these batches.
 const SCREENING_BATCHES: [usize; 2] = [2, 3];
 
-/// A crash at a random time is tried at so many frequent events, each held so long.
+/// A crash at a random time is tried at so many frequent events.
 const AIMS: usize = 3;
-const AIM_HOLD_MS: u64 = 100;
+
+/// During a long hold, background work may save what a short one would lose.
+const SHORT_HOLD_MS: u64 = 10;
+const LONG_HOLD_MS: u64 = 100;
 
 /// How long a candidate waits for writes that no node has.
 const QUICK_DEADLINE: &str = "converge-within=5s";
@@ -158,9 +161,10 @@ impl Search<'_> {
         // A crash may have hit a narrow window by luck, and then fails again only if it is aimed.
         let steps = guesses.iter().flat_map(|recipe| &recipe.steps);
         let aimed = steps.map(|step| self.aimed_at_files(step)).find(|it| !it.is_empty());
+        let aimed = aimed.into_iter().flatten().map(|it| Recipe { ends_at_once: true, ..it });
         let (nearest, others) = guesses.split_at(guesses.len().min(1 + NEAREST));
-        let candidates = nearest.iter().chain(aimed.iter().flatten()).chain(others);
-        let compact = candidates.map(|recipe| Recipe { is_compact: true, ..recipe.clone() });
+        let candidates = nearest.iter().cloned().chain(aimed).chain(others.iter().cloned());
+        let compact = candidates.map(|recipe| Recipe { is_compact: true, ..recipe });
         // A bug may also need the state that only a longer run builds up.
         self.adopt_first(&compact.collect::<Vec<_>>(), 1)
             || self.adopt_first(&guesses[..guesses.len().min(NEAREST)], 1)
@@ -259,8 +263,17 @@ impl Search<'_> {
     /// The variants of a single crash at another moment.
     fn aimed(&self) -> Vec<Recipe> {
         let [step] = &self.best.steps[..] else { return Vec::new() };
-        let is_held = step.trigger.as_ref().is_some_and(|it| it.event.is_of_file());
-        if is_held { Vec::new() } else { self.aimed_at_files(step) }
+        let mut brief = step.clone();
+        match brief.trigger.as_mut().filter(|it| it.event.is_of_file()) {
+            None => self.aimed_at_files(step),
+            Some(trigger) if trigger.action == "hold" || trigger.hold_ms <= SHORT_HOLD_MS => {
+                Vec::new()
+            }
+            Some(trigger) => {
+                trigger.hold_ms = SHORT_HOLD_MS;
+                vec![self.with_steps(vec![brief])]
+            }
+        }
     }
 
     /// A crash alone, moved before each of the most frequent file operations.
@@ -274,11 +287,12 @@ impl Search<'_> {
         let mut events: Vec<_> =
             self.events.iter().filter(|it| it.event.can_fail() && !it.while_starting).collect();
         events.sort_by_key(|count| Reverse(count.times));
-        let aim = |count: &&EventCount| {
-            let trigger = Some(FiredTrigger::new(count.event.clone(), AIM_HOLD_MS, action.clone()));
+        let aim = |count: &EventCount, hold_ms| {
+            let trigger = Some(FiredTrigger::new(count.event.clone(), hold_ms, action.clone()));
             self.with_steps(vec![TimedStep { trigger, ..step.clone() }])
         };
-        events.iter().take(AIMS).map(aim).collect()
+        let brief = events.iter().take(AIMS).map(|count| aim(count, SHORT_HOLD_MS));
+        brief.chain(events.first().map(|count| aim(count, LONG_HOLD_MS))).collect()
     }
 }
 

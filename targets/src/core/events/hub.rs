@@ -3,7 +3,7 @@
 use super::Event;
 use crate::links::NodeId;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -20,6 +20,8 @@ struct State {
     /// Whether a node is starting. One that is missing has never been ready: no fault can reach its
     /// first start, so that is not counted.
     is_starting: BTreeMap<NodeId, bool>,
+    /// Nodes that are being killed. A process that was held now could not die.
+    dying: BTreeSet<NodeId>,
     /// When a node was started, and when it last used a file before it was ready.
     recoveries: BTreeMap<NodeId, (Instant, Option<Instant>)>,
     counts: BTreeMap<(Event, bool), Occurrences>,
@@ -149,7 +151,8 @@ impl EventHub {
         {
             state.counts.entry(key).or_default().add(Instant::now());
         }
-        if state.armed.values().any(|armed| armed.fired_on == Some(node)) {
+        let has_fired = state.armed.values().any(|armed| armed.fired_on == Some(node));
+        if has_fired || state.dying.contains(&node) {
             return None;
         }
         let armed = state.armed.values_mut().find_map(|armed| {
@@ -182,6 +185,7 @@ impl EventHub {
     pub(crate) fn node_starts(&self, node: NodeId) {
         let mut state = self.state();
         state.is_starting.entry(node).and_modify(|is_starting| *is_starting = true);
+        state.dying.remove(&node);
         state.recoveries.insert(node, (Instant::now(), None));
     }
 
@@ -210,6 +214,7 @@ impl EventHub {
     /// Ends the held operation of a node that is about to be killed. A thread cannot die while it
     /// waits for the disk and must not act on the response, so `kill` gets it first.
     pub(crate) fn abandon(&self, node: NodeId, kill: impl FnOnce(i32)) {
+        self.state().dying.insert(node);
         if let Some((thread, fail)) = self.take_held(node) {
             kill(thread);
             let _ = fail.send(());
@@ -288,5 +293,17 @@ mod tests {
         assert!(!held.must_fail());
         let counts: Vec<_> = hub.counts().iter().map(|it| (it.while_starting, it.times)).collect();
         assert_eq!(counts, [(false, 1), (false, 4), (true, 1)]);
+    }
+
+    #[test]
+    fn nothing_is_held_from_a_kill_until_the_next_start() {
+        let (hub, node) = (Arc::new(EventHub::default()), NodeId(0));
+        let _armed = hub.arm(Trigger::new(write("*.wal"), vec![node]));
+        hub.node_is_ready(node);
+        hub.abandon(node, |_| panic!("nothing is held"));
+        assert!(hub.observe_held(node, &write("1.wal"), Some(7)).is_none());
+        hub.node_starts(node);
+        hub.node_is_ready(node);
+        assert!(hub.observe_held(node, &write("1.wal"), Some(7)).is_some());
     }
 }
