@@ -163,7 +163,11 @@ impl Search<'_> {
         let aimed = steps.map(|step| self.aimed_at_files(step)).find(|it| !it.is_empty());
         let aimed = aimed.into_iter().flatten().map(|it| Recipe { ends_at_once: true, ..it });
         let (nearest, others) = guesses.split_at(guesses.len().min(1 + NEAREST));
-        let candidates = nearest.iter().cloned().chain(aimed).chain(others.iter().cloned());
+        let (calm, singles) = nearest.split_at(1);
+        let outages =
+            whole_outages(&self.best.steps).into_iter().map(|it| self.with_steps(vec![it]));
+        let candidates = calm.iter().cloned().chain(outages).chain(singles.iter().cloned());
+        let candidates = candidates.chain(aimed).chain(others.iter().cloned());
         let compact = candidates.map(|recipe| Recipe { is_compact: true, ..recipe });
         // A bug may also need the state that only a longer run builds up.
         self.adopt_first(&compact.collect::<Vec<_>>(), 1)
@@ -311,6 +315,21 @@ fn without_event(step: &mut TimedStep) -> Option<()> {
     (step.words.0, step.fault) = (format!("{verb} {}", trigger.victim), fault.to_owned());
     step.length_ms = step.length_ms.or(Some(trigger.hold_ms));
     Some(())
+}
+
+/// One crash of all nodes for each class, at any time. Its event may have needed an earlier fault,
+/// and the writes that it loses are near every fault.
+fn whole_outages(steps: &[TimedStep]) -> Vec<TimedStep> {
+    let first_of = |class: &str| {
+        let is_meant = |step: &&TimedStep| {
+            let is_of_all = step.trigger.as_ref().map_or(step.hits_most, |it| it.victim == "all");
+            is_of_all && Cause::of(step).class == class
+        };
+        let mut step = steps.iter().find(is_meant)?.clone();
+        without_event(&mut step);
+        Some(step)
+    };
+    ["power", "kill"].into_iter().filter_map(first_of).collect()
 }
 
 /// No fault, then single faults and pairs, those next to the evidence first.
