@@ -223,7 +223,7 @@ impl Draw<'_> {
         args.time = Duration::from_millis(length_ms.unwrap_or(usual_ms));
     }
 
-    /// The steps that let a node fall far behind, with faults while it catches up, and their length.
+    /// Steps that let a node fall far behind, with faults while it catches up, and their length.
     fn long_outage(&mut self) -> Option<(String, u64)> {
         let mut verbs = self.profile.actions();
         verbs.retain(|it| ["kill", "isolate"].contains(it) && !self.is_avoided(&cause(it, None)));
