@@ -3,12 +3,11 @@
 
 use crate::exit::Failure;
 use crate::request::Request;
-use crate::screen::harmless_sentence;
+use crate::screen::{harmless, harmless_sentence};
 use crate::store::RunDir;
 use nemesis::engine::CommandRunner;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
-use std::time::Duration;
 use targets::address_book::AddressBook;
 use targets::environments::cluster::RealCluster;
 use targets::external::{LeaderWatch, Operator, StepError, SystemFile};
@@ -16,11 +15,6 @@ use targets::links::NodeId;
 use targets::remote_client::ClientOptions;
 use targets::system::ClientSeat;
 use targets::threads;
-
-/// How long a cluster that answers clients may take to show a leader: one that `[leader]` describes
-/// has to, and one whose client merely can ask may have none.
-const DESCRIBED_LEADER_WITHIN: Duration = Duration::from_secs(60);
-const POSSIBLE_LEADER_WITHIN: Duration = Duration::from_secs(3);
 
 /// So many lines of a step's output are shown.
 const OUTPUT_LINES: usize = 12;
@@ -83,30 +77,9 @@ impl ClusterSteps {
         &self,
         interrupted: &dyn Fn() -> bool,
     ) -> Result<Option<NodeId>, Failure> {
-        // The log of a service that was running has its last election behind it.
-        let is_required = self
-            .file
-            .leader
-            .as_ref()
-            .is_some_and(|it| it.log.is_none() || self.file.system.compose.is_none());
-        let patience = match is_required {
-            true => DESCRIBED_LEADER_WITHIN,
-            false if self.file.finds_leader() => POSSIBLE_LEADER_WITHIN,
-            false => return Ok(None),
-        };
-        match self.leader.await_leader(patience, interrupted) {
-            None if is_required && !interrupted() => Err(Failure::SetUp(format!(
-                "[leader] did not identify a leader within {patience:?}: it must succeed on \
-                 exactly one node\n{}",
-                self.leader
-                    .last_answers()
-                    .iter()
-                    .map(|it| harmless_sentence(it))
-                    .collect::<Vec<_>>()
-                    .join("\n")
-            ))),
-            leader => Ok(leader),
-        }
+        self.leader.await_first(&self.file, interrupted).map_err(|why| {
+            Failure::SetUp(Vec::from_iter(why.lines().map(harmless_sentence)).join("\n"))
+        })
     }
 
     /// Runs the teardown steps, and says which failed.
@@ -141,14 +114,9 @@ impl CommandRunner for Commands {
     fn start(&self, fault: &str, node: NodeId, is_undo: bool) -> Receiver<Result<String, String>> {
         let (operator, fault, (sender, result)) =
             (Arc::clone(&self.operator), fault.to_owned(), channel());
-        let last_line = |output: &str| {
-            crate::screen::harmless(output.trim_end().lines().last().unwrap_or("no output"))
-        };
         threads::spawn("fault", move || {
-            sender.send(match operator.run_fault(&fault, node, is_undo) {
-                Ok(output) => Ok(last_line(&output)),
-                Err(error) => Err(format!("{} on {node}: {}", error.why, last_line(&error.output))),
-            })
+            let result = operator.run_fault_briefly(&fault, node, is_undo);
+            sender.send(result.map(|it| harmless(&it)).map_err(|it| harmless_sentence(&it)))
         });
         result
     }

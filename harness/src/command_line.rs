@@ -10,6 +10,7 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, CommandFactory, FromArgMatches};
 use std::ffi::{OsStr, OsString};
+use std::time::Duration;
 
 /// A hidden flag of `run`: the other flags are complete, so a description adds none.
 pub(crate) const RESOLVED: &str = "resolved";
@@ -21,6 +22,8 @@ pub(crate) const DENY_WARNINGS: &str = "deny-warnings";
 pub(crate) const DRY_RUN: &str = "dry-run";
 
 const CHECK: &str = "check";
+const DEBUG: &str = "debug";
+const UNTIL: &str = "until";
 const RUN_FLAGS: &str = "run-flags";
 const STOP_ON: &str = "stop-on";
 
@@ -60,6 +63,14 @@ pub(crate) struct Invocation {
     pub(crate) deny_warnings: bool,
     pub(crate) is_dry_run: bool,
     pub(crate) hunt: HuntFlags,
+    pub(crate) replay: ReplayFlags,
+}
+
+/// The flags of `replay` that only simulated programs have.
+#[derive(Debug, Default)]
+pub(crate) struct ReplayFlags {
+    pub(crate) until: Option<Duration>,
+    pub(crate) debug: Option<String>,
 }
 
 /// The flags of `hunt` that only real nodes have.
@@ -105,6 +116,11 @@ impl Invocation {
             hunt.run_flags
                 .extend(flags.get_many::<String>(RUN_FLAGS).into_iter().flatten().cloned());
         }
+        let mut replay = ReplayFlags::default();
+        if let Command::Replay(_) = &command {
+            (replay.until, replay.debug) =
+                (flags.get_one(UNTIL).copied(), flags.get_one(DEBUG).cloned());
+        }
         let is_given = |id: &&str| flags.value_source(id) == Some(ValueSource::CommandLine);
         let ids = flags.ids().map(clap::Id::as_str).filter(is_given);
         let ids: Vec<String> = ids.map(str::to_owned).collect();
@@ -119,6 +135,7 @@ impl Invocation {
             deny_warnings,
             is_dry_run,
             hunt,
+            replay,
         })
     }
 }
@@ -134,6 +151,7 @@ pub fn parser() -> clap::Command {
                 .args(scenario_flags())
                 .arg(Arg::new(RESOLVED).long(RESOLVED).action(ArgAction::SetTrue).hide(true)),
             "hunt" => with_all_backends(with_hunt_flags(command)),
+            "replay" => with_all_backends(command.args(replay_flags())),
             "schema" => command.mut_arg("of", |of| of.value_parser(schema_parser())),
             _ => with_all_backends(command),
         })
@@ -161,8 +179,9 @@ fn scenario_command() -> clap::Command {
 
 fn with_hunt_flags(command: clap::Command) -> clap::Command {
     let on = "Environment of the nodes [default: sim for a bundled system, otherwise as for `run`]";
-    let stop_on = "On real nodes: stop at the first violation, without minimizing it";
-    let run_flags = "On real nodes: additional `run` flags for every case";
+    let stop_on =
+        "On real nodes and simulated servers: stop at the first violation, without minimizing it";
+    let run_flags = "On real nodes and simulated servers: additional `run` flags for every case";
     let command = command
         .mut_arg("target", |target| target.required(false).default_value("tribunal.toml"))
         .next_help_heading(None);
@@ -175,6 +194,19 @@ fn with_hunt_flags(command: clap::Command) -> clap::Command {
             .help(stop_on),
         Arg::new(RUN_FLAGS).value_name("RUN FLAGS").num_args(1..).last(true).help(run_flags),
     ])
+}
+
+fn replay_flags() -> [Arg; 2] {
+    let until = "For simulated programs: stop at this time of the run, and keep the nodes' files";
+    let debug = "With --until: leave this node stopped, so that a debugger can attach";
+    [
+        Arg::new(UNTIL)
+            .long(UNTIL)
+            .value_name("TIME")
+            .value_parser(crate::cli_values::duration)
+            .help(until),
+        Arg::new(DEBUG).long(DEBUG).value_name("NODE").requires(UNTIL).help(debug),
+    ]
 }
 
 fn scenario_flags() -> [Arg; 3] {
@@ -201,7 +233,9 @@ fn with_deny_warnings(command: clap::Command) -> clap::Command {
         "run" => {
             "Exit with code 2 if a valid run has warnings, such as dropped or shortened faults"
         }
-        "hunt" => "On real nodes: exit with code 2 if a hunt without findings has warnings",
+        "hunt" => {
+            "On real nodes and simulated servers: exit with code 2 if a hunt without findings has warnings"
+        }
         "suite" | "merge" => "Fail tests that have warnings, such as dropped or shortened faults",
         _ => return command,
     };

@@ -125,6 +125,10 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         targets::environments::virtual_time::serve_machine();
         return ExitCode::SUCCESS;
     }
+    if words.len() == 2 && words[1] == targets::external::CLIENTS_FLAG {
+        let served = targets::external::serve_clients().map_err(|error| error.to_string());
+        return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(exit::Failure::SetUp));
+    }
     if let Some(addition) = Addition::parse(&words) {
         return commands::dispatch_addition(&addition);
     }

@@ -44,6 +44,11 @@ pub(crate) fn last_lines(nodes: &Path, node: NodeId) -> Vec<String> {
     tails.flat_map(|tail| excerpt(&tail)).collect()
 }
 
+/// The same of a log in memory.
+pub(crate) fn last_lines_of(log: &str) -> Vec<String> {
+    excerpt(&log[log.floor_char_boundary(log.len().saturating_sub(TAIL_BYTES as usize))..])
+}
+
 fn read_tail(log: &Path) -> io::Result<String> {
     let mut file = File::open(log)?;
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;

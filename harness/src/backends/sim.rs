@@ -25,8 +25,8 @@ impl Backend for Simulator {
 
     fn prepare(&self, launch: &Launch<'_>) -> Result<Preparation, Failure> {
         let mut site = Site::simulated();
-        if launch.system.target.system.is_a_program() {
-            site.capabilities.disk = Err(targets::sim::NO_DISK_FAULTS.to_owned());
+        if let Some(configuration) = launch.system.configuration {
+            site.capabilities = configuration.simulated_capabilities();
         }
         Ok(site.into())
     }

@@ -21,6 +21,7 @@ use crate::trial;
 use nemesis::plan::MIN_MAIN_PHASE_MS;
 use std::path::Path;
 use std::time::{Duration, Instant};
+use targets::external::SystemConfig;
 
 /// Without any bound a hunt takes so long.
 const TIME_DEFAULT: Duration = Duration::from_secs(60);
@@ -41,7 +42,11 @@ pub(super) fn hunt(
     flags: &HuntFlags,
 ) -> Result<Ending, Failure> {
     let system = SystemUnderTest::find_unambiguous(&args.target)?;
-    if environment.map_or(system.target.system.is_a_program(), |it| !it.is_simulated()) {
+    // Servers are hunted by their events wherever they run.
+    let has_servers = system.configuration.is_some_and(SystemConfig::has_servers);
+    if has_servers
+        || environment.map_or(system.target.system.is_a_program(), |it| !it.is_simulated())
+    {
         return super::real_hunt::hunt(args, environment, flags);
     }
     if !flags.run_flags.is_empty() {

@@ -43,7 +43,7 @@ use targets::environments;
 
 /// Does what was asked and says how it ended.
 pub(crate) fn dispatch(invocation: Invocation) -> ExitCode {
-    let Invocation { command, environment, given, deny_warnings, is_dry_run, hunt, .. } =
+    let Invocation { command, environment, given, deny_warnings, is_dry_run, hunt, replay, .. } =
         invocation;
     let or_default = || environment.clone().unwrap_or_else(Selection::local);
     match command {
@@ -58,7 +58,7 @@ pub(crate) fn dispatch(invocation: Invocation) -> ExitCode {
         Command::Suite(args) => conclude(suite::suite(&args, deny_warnings)),
         Command::Merge(args) => conclude(merge::merge(&args, deny_warnings)),
         Command::Matrix(args) => conclude(matrix::matrix(&args, &or_default())),
-        Command::Replay(args) => replay::replay(&args, environment),
+        Command::Replay(args) => replay::replay(&args, environment, &replay),
         Command::Shrink(args) => conclude(shrink::shrink(&args, &given)),
         Command::Check(args) => conclude(check::check(&args)),
         Command::Report(args) => conclude(report::report(&args)),

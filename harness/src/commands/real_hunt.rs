@@ -1,4 +1,4 @@
-//! `hunt`, `shrink` and `merge` for runs on real nodes.
+//! `hunt`, `shrink` and `merge` for runs on real nodes and on simulated servers.
 
 use crate::backends::Selection;
 use crate::cli::{Command, MergeArgs, ShrinkArgs, StopOn};
@@ -58,7 +58,8 @@ pub(super) fn hunt(
     let time = args.time.or(args.seeds.is_none().then_some(TIME_DEFAULT));
     let (began, seed) = (Instant::now(), journal.seed);
     let cancelled = || interrupts.interrupted() || time.is_some_and(|time| began.elapsed() >= time);
-    let runner = Runner::new(directory.clone(), args.threads.map(usize::from), &cancelled);
+    let threads = args.threads.map(usize::from).or(simulated_parallelism(&spec.environment));
+    let runner = Runner::new(directory.clone(), threads, &cancelled);
     let announce = |text: &str| {
         if !args.json {
             say(text);
@@ -103,6 +104,11 @@ pub(super) fn hunt(
     Ok(if interrupts.interrupted() { ending.merge(Ending::Interrupted) } else { ending })
 }
 
+/// A simulated run takes one core, and no load changes its result.
+fn simulated_parallelism(environment: &Selection) -> Option<usize> {
+    environment.is_simulated().then(|| crate::executor::parallelism(environment))
+}
+
 fn ending_of(journal: &Journal, denies_warnings: bool) -> Ending {
     if denies_warnings && journal.ending() == Ending::Valid && !journal.warnings.is_empty() {
         tell("tribunal: the hunt has warnings, and --deny-warnings was given");
@@ -116,13 +122,19 @@ pub(super) fn options_of(words: &[String]) -> Result<RunOptions, Failure> {
     let parsed = Invocation::parse([&["tribunal".to_owned()], words].concat());
     match parsed.map_err(|error| Failure::Usage(error.to_string()))? {
         Invocation { command: Command::Hunt(args), environment, hunt, .. }
-            if environment.as_ref().is_none_or(|it| !it.is_simulated()) =>
+            if environment.as_ref().is_none_or(|it| !it.is_simulated())
+                || has_servers(&args.target) =>
         {
             let words = run_words(&args, environment.as_ref(), &hunt);
             Ok(request(&args, &words, &hunt)?.0.template.options)
         }
         _ => Err(Failure::Usage("`hunt` needs real nodes, such as on = \"local\"".to_owned())),
     }
+}
+
+fn has_servers(target: &str) -> bool {
+    let system = crate::system_file::SystemUnderTest::find(target);
+    system.is_ok_and(|it| it.configuration.is_some_and(SystemConfig::has_servers))
 }
 
 fn listen() -> Result<Interrupts, Failure> {
@@ -261,7 +273,8 @@ pub(super) fn shrink(args: &ShrinkArgs, run: RunDir, budget: Duration) -> Result
     let (_lock, interrupts, began) = (lock(&directory)?, listen()?, Instant::now());
     let _ = fs::remove_dir_all(directory.join(RUNS));
     let cancelled = || interrupts.interrupted() || args.runs.is_none() && began.elapsed() >= budget;
-    let mut runner = Runner::new(directory.clone(), None, &cancelled);
+    let mut runner =
+        Runner::new(directory.clone(), simulated_parallelism(&spec.environment), &cancelled);
     runner.repetitions_max = args.runs.unwrap_or(u64::MAX);
     // A run of an earlier release does not say whether its nodes are shared.
     let may_be_shared =

@@ -7,6 +7,7 @@
 use crate::backends::Selection;
 use crate::case::Case;
 use crate::cli::ReplayArgs;
+use crate::command_line::ReplayFlags;
 use crate::exit::{Ending, Failure, conclude};
 use crate::hunt::swarm;
 use crate::output::tell;
@@ -17,11 +18,12 @@ use crate::spec::RunSpec;
 use crate::store::{RunDir, RunRecord};
 use crate::system_file::SystemUnderTest;
 use crate::trial;
-use crate::trial::simulated::{StoredTrial, keep};
+use crate::trial::simulated::{Halt, StoredTrial, keep_until};
 use std::fs;
 use std::io::Read;
 use std::process::ExitCode;
 use targets::catalogue::{Target, all, example};
+use targets::links::NodeId;
 
 /// What is to be played again.
 struct Original {
@@ -34,7 +36,11 @@ struct Original {
 }
 
 /// Plays a stored run, or the case of a hunt's seed, again: in `environment`, or where it was.
-pub(super) fn replay(args: &ReplayArgs, environment: Option<Selection>) -> ExitCode {
+pub(super) fn replay(
+    args: &ReplayArgs,
+    environment: Option<Selection>,
+    flags: &ReplayFlags,
+) -> ExitCode {
     let original = match find(args).and_then(|found| found.moved(args, environment)) {
         Ok(original) => original,
         Err(failure) => return conclude(Err(failure)),
@@ -44,14 +50,34 @@ pub(super) fn replay(args: &ReplayArgs, environment: Option<Selection>) -> ExitC
         let hint = "a simulated run is deterministic: use rounds with --on local";
         return conclude(Err(Failure::Usage(format!("--rounds: {hint}"))));
     }
+    original.spec.request.install_node_names();
+    let halt = match halt_of(flags, &original.spec) {
+        Ok(halt) => halt,
+        Err(failure) => return conclude(Err(failure)),
+    };
     if is_simulated {
-        return conclude(replay_simulated(args, &original));
+        return conclude(replay_simulated(args, &original, halt));
     }
     if args.trace {
         let hint = "only simulated runs can be traced: remove --on local or --trace";
         return conclude(Err(Failure::Usage(format!("--trace: {hint}"))));
     }
     replay_real(args, &original)
+}
+
+fn halt_of(flags: &ReplayFlags, spec: &RunSpec) -> Result<Option<Halt>, Failure> {
+    let Some(at) = flags.until else { return Ok(None) };
+    if !spec.environment.is_simulated() || !spec.system.target.system.is_a_program() {
+        let hint = "only your own programs in the simulator can be stopped; see also --trace";
+        return Err(Failure::Usage(format!("--until: {hint}")));
+    }
+    let names = spec.request.node_names();
+    let find = |name: &String| {
+        let position = names.iter().position(|known| known == name);
+        let unknown = || format!("--debug {name}: the nodes are {}", names.join(", "));
+        position.map(|at| NodeId(at as u8)).ok_or_else(|| Failure::Usage(unknown()))
+    };
+    Ok(Some(Halt { at, debugged: flags.debug.as_ref().map(find).transpose()? }))
 }
 
 impl Original {
@@ -79,16 +105,23 @@ fn replay_real(args: &ReplayArgs, original: &Original) -> ExitCode {
     spec.launch(&run, |site| trial::run_again(&case, origin, &run, &spec.environment, site))
 }
 
-fn replay_simulated(args: &ReplayArgs, original: &Original) -> Result<Ending, Failure> {
+fn replay_simulated(
+    args: &ReplayArgs,
+    original: &Original,
+    halt: Option<Halt>,
+) -> Result<Ending, Failure> {
     let interrupts = Interrupts::listen()
         .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
     let (case, store) = (&original.case, &args.store.store);
-    let kept = keep(case, store, &original.origin, args.trace, Some(&interrupts))?;
+    let kept = keep_until(case, store, &original.origin, (args.trace, halt), Some(&interrupts))?;
     let StoredTrial { run, record, simulated, sentence, report, failures, ending } = &kept;
     say(&screen::opening(&record.facts, &run.path().display().to_string(), &record.claim));
     let mut next = vec![("report", report.clone())];
     if args.trace {
         next.push(("trace", run.file("trace.txt").display().to_string()));
+    }
+    if halt.is_some() {
+        next.push(("files", run.file("nodes").display().to_string()));
     }
     next.push(("check", record.facts.check_command.clone()));
     next.extend(failures.iter().map(|failure| ("error", failure.to_string())));

@@ -98,6 +98,7 @@ pub fn execute(command: Command) -> ExitCode {
             deny_warnings: false,
             is_dry_run: false,
             hunt: Default::default(),
+            replay: Default::default(),
         }),
     }
 }

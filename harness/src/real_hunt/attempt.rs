@@ -275,6 +275,12 @@ impl Observed {
         main_ns
     }
 
+    /// Whether a replay has confirmed its violation.
+    pub(super) fn replays(&self) -> bool {
+        let notes = crate::trial::warnings::read(&self.run).notes;
+        notes.iter().any(|note| note == crate::trial::programs::REPEATABLE)
+    }
+
     /// The same faults as a scenario.
     pub(super) fn recipe(&self) -> Recipe {
         let warm_up_ms = self.first_write_ms.unwrap_or(0) / 500 * 500;

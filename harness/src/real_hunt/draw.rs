@@ -30,6 +30,8 @@ const RARE_STEPS: usize = 4;
 const HEAVY_RATE: u32 = 2000;
 const HEAVY_CLIENTS: u32 = 16;
 
+const SIMULATED_RATE_DIVISOR: u32 = 8;
+
 /// What `--time` leaves for nodes to return, since `end` stops the run earlier.
 const SPARE_MS: u64 = 120_000;
 
@@ -48,7 +50,7 @@ impl CaseTemplate {
     /// The run with these steps under a moderate load.
     pub(crate) fn with_steps(&self, steps: &str) -> Result<RunSpec, Failure> {
         let mut options = self.options.clone();
-        options.args.rate = options.args.rate.or(Some(200));
+        options.args.rate = options.args.rate.or(Some(self.scaled(200)));
         self.set_steps(&mut options, steps, SPARE_MS);
         options.resolve()
     }
@@ -84,13 +86,18 @@ impl CaseTemplate {
         options.resolve()
     }
 
+    /// A simulation skips only idle time, so it tries more faults under a lighter load.
+    fn scaled(&self, rate: u32) -> u32 {
+        if self.options.environment.is_simulated() { rate / SIMULATED_RATE_DIVISOR } else { rate }
+    }
+
     fn draw_load(&self, seed: Seed) -> RunOptions {
         let (mut options, mut stream) = (self.options.clone(), seed.stream("load"));
         let is_free = |flag: &str| !self.pinned.contains(flag);
         let (system, args) = (options.system, &mut options.args);
         args.seed = Some(seed.0);
         if is_free("rate") {
-            args.rate = Some(stream.spread(100, 800) as u32);
+            args.rate = Some(self.scaled(stream.spread(100, 800) as u32));
         }
         if is_free("clients") {
             args.clients = stream.between(3, 10) as u32;
@@ -124,7 +131,7 @@ impl CaseTemplate {
 
     fn raise_load(&self, options: &mut RunOptions) {
         if !self.pinned.contains("rate") {
-            options.args.rate = Some(HEAVY_RATE);
+            options.args.rate = Some(self.scaled(HEAVY_RATE));
         }
         if !self.pinned.contains("clients") {
             options.args.clients = HEAVY_CLIENTS;

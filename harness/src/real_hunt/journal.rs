@@ -87,6 +87,9 @@ pub(crate) struct Finding {
     pub(crate) command: Vec<String>,
     pub(crate) rate: Rate,
     pub(crate) is_minimized: bool,
+    /// Its run was simulated, and a replay of it was identical.
+    #[serde(default)]
+    pub(crate) replays: bool,
 }
 
 impl Finding {
@@ -106,6 +109,7 @@ impl Finding {
             command: Vec::new(),
             rate: Rate::default(),
             is_minimized: false,
+            replays: observed.replays(),
         };
         let recipe = observed.recipe();
         finding.improve(&recipe, None, Rate::default(), directory);
@@ -125,6 +129,7 @@ impl Finding {
         self.command = recipe.command().unwrap_or_default();
         let mut observed = observed?;
         (self.symptom, self.sentence) = observed.violation.clone()?;
+        self.replays = observed.replays();
         Some(std::mem::replace(&mut self.run, observed.keep(directory)))
     }
 

@@ -6,13 +6,15 @@
 //! ```
 //!
 //! Real runs fail only sometimes, so a candidate is tried more than once, and a short one takes its
-//! steps three times in each run. Every candidate that is kept has failed.
+//! steps three times in each run. Every candidate that is kept has failed. For simulated servers,
+//! each try is another seed, and the last step lowers the load instead.
 
 use super::attempt::{AttemptError, Observed, Runner};
 use super::capacity::Purpose;
 use super::recipe::Recipe;
 use super::symptom::{Cause, Symptom};
 use crate::checks;
+use crate::cli::RunArgs;
 use crate::injected::TimedStep;
 use crate::shrink::ddmin;
 use nemesis::engine::FiredTrigger;
@@ -41,6 +43,9 @@ const LONG_HOLD_MS: u64 = 100;
 const QUICK_DEADLINE: &str = "converge-within=5s";
 
 const ROUNDS_MAX: usize = 3;
+
+/// The rates that are tried for a simulated run, in operations a second.
+const LIGHT_RATES: [u32; 4] = [2, 5, 10, 25];
 
 /// So many faults near the evidence are guessed to be the cause, the nearest also with the fault
 /// before them.
@@ -90,7 +95,10 @@ pub(crate) fn minimize<'a>(
         }
         search.drop_events();
     }
-    search.make_reliable();
+    match search.best.is_simulated() {
+        true => search.lighten(),
+        false => search.make_reliable(),
+    }
     !runner.is_stopped()
 }
 
@@ -98,7 +106,8 @@ impl Search<'_> {
     /// Runs the recipes side by side, and gives each run that has a verdict.
     fn run_all(&self, recipes: &[Recipe], mode: Mode) -> Vec<(usize, Option<Observed>)> {
         // Most of a run that has lost writes is the wait for them. The rate is measured with it.
-        let is_quick = mode != Mode::Measure && self.symptom.is_of_lost_writes();
+        let is_quick =
+            mode != Mode::Measure && !self.best.is_simulated() && self.symptom.is_of_lost_writes();
         let (runner, symptom, first_failed) =
             (self.runner, self.symptom, &AtomicUsize::new(usize::MAX));
         std::thread::scope(|scope| {
@@ -137,6 +146,8 @@ impl Search<'_> {
     /// Adopts the first candidate that fails in one of so many tries, and gives its position.
     fn first_failing(&mut self, candidates: &[Recipe], tries: usize) -> Option<usize> {
         let repeated: Vec<Recipe> = candidates.iter().cloned().map(with_most_rounds).collect();
+        // One failing seed is enough for a simulated run, and more tries stand in for the rounds.
+        let tries = if self.best.is_simulated() { tries * ROUNDS_MAX } else { tries };
         let (position, observed) = (0..tries).find_map(|_| {
             let mut runs = self.run_all(&repeated, Mode::UntilFailure).into_iter();
             runs.find_map(|(position, failed)| Some((position, failed?)))
@@ -247,6 +258,23 @@ impl Search<'_> {
         }
     }
 
+    /// Lowers the load of a simulated run, which needs no rate of reproduction: it replays.
+    fn lighten(&mut self) {
+        self.adopt_first(&[Recipe { ends_at_once: true, ..self.best.clone() }], 1);
+        let with = |best: &Recipe, change: &dyn Fn(&mut RunArgs)| {
+            let mut recipe = best.clone();
+            change(&mut recipe.options.args);
+            recipe
+        };
+        let rate = self.best.options.args.rate.filter(|rate| *rate > 0).unwrap_or(u32::MAX);
+        let rates = LIGHT_RATES.into_iter().filter(|light| *light < rate);
+        let slower = rates.map(|rate| with(&self.best, &|args| args.rate = Some(rate)));
+        self.adopt_first(&Vec::from_iter(slower), 2);
+        let fewer = (1..self.best.options.args.clients.min(4))
+            .map(|clients| with(&self.best, &|args| args.clients = clients));
+        self.adopt_first(&Vec::from_iter(fewer), 1);
+    }
+
     /// In groups, from the smallest to those that are most likely to fail.
     fn variants(&self) -> [Vec<Recipe>; 3] {
         let mut few_clients = self.best.clone();
@@ -301,7 +329,10 @@ impl Search<'_> {
 }
 
 fn with_most_rounds(recipe: Recipe) -> Recipe {
-    Recipe { rounds: if recipe.steps.len() <= 2 { ROUNDS_MAX } else { 1 }, ..recipe }
+    Recipe {
+        rounds: if recipe.steps.len() <= 2 && !recipe.is_simulated() { ROUNDS_MAX } else { 1 },
+        ..recipe
+    }
 }
 
 /// Turns a step into the same action without its event.

@@ -51,6 +51,10 @@ impl Recipe {
         }
     }
 
+    pub(crate) fn is_simulated(&self) -> bool {
+        self.options.environment.is_simulated()
+    }
+
     pub(crate) fn faults(&self) -> usize {
         self.steps.len() * self.rounds
     }

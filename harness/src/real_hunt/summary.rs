@@ -30,6 +30,9 @@ pub(super) fn warning_text(warning: &str) -> String {
 
 impl Finding {
     fn command_in(&self, directory: &Path) -> String {
+        if self.replays {
+            return format!("tribunal replay {}", shell::path(&directory.join(&self.run)));
+        }
         let file = directory.join(self.file());
         format!("{} --scenario {}", shell::command(&self.command), shell::path(&file))
     }
@@ -38,6 +41,7 @@ impl Finding {
         let faults = count(self.faults as u64, "fault");
         let state = if self.is_minimized { "minimized to" } else { "not fully minimized, with" };
         match self.rate.runs {
+            0 if self.replays => format!("{state} {faults}; a replay was identical"),
             0 => format!("{state} {faults}; its reproduction rate was not measured"),
             runs => format!("{state} {faults}; reproduced in {} of {runs} runs", self.rate.failed),
         }

@@ -30,9 +30,12 @@ impl Request {
     pub(super) fn check_scenarios(&self, supported: &Capabilities) -> Result<(), Failure> {
         let scenarios = self.parse_scenarios()?;
         if self.args.on == On::Sim
+            && !self.has_servers()
             && (self.watches_events() || scenarios.iter().any(Scenario::has_end))
         {
-            return Err(Failure::Usage("events and `end` need real nodes: use --on local".into()));
+            return Err(Failure::Usage(
+                "events and `end` need real nodes or simulated TCP servers: use --on local".into(),
+            ));
         }
         for scenario in scenarios {
             let refusal = if let Some(why) = scenario.missing(supported) {

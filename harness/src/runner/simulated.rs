@@ -19,18 +19,25 @@ use super::scheduler::{NextStep, Scheduler};
 use crate::case::Case;
 use crate::exit::Failure;
 use crate::judge;
+use crate::node_logs;
 use crate::progress::Progress;
 use crate::screen::harmless_sentence;
+use crate::watch::Watch;
 use checkers::history::Op;
 use checkers::history::notes::{FaultStep, Note, Phase};
 use checkers::history::trace::Trace;
-use nemesis::engine::{Engine, EngineOptions};
+use nemesis::engine::{CommandRunner, Engine, EngineOptions, Happened};
 use nemesis::ledger::Ledger;
+use std::sync::mpsc::Receiver;
 use std::time::Duration;
 use targets::environment::{NodeEvent, NodeNews};
+use targets::events::EventCount;
+use targets::external::SystemFile;
 use targets::links::NodeId;
 use targets::protocol;
-use targets::sim::{Advanced, Calm, Completion, ProgramOutput, Simulation};
+use targets::sim::{
+    Advanced, Calm, Completion, FaultCommands, ProgramOutput, ServerOptions, Simulation,
+};
 use targets::sys::with_block_cache;
 use targets::system::SimulationSpec;
 
@@ -38,6 +45,9 @@ const MS: u64 = 1_000_000;
 
 /// How long the nodes may take to serve and to elect somebody before the run begins regardless.
 const LEADER_WITHIN_NS: u64 = 10_000 * MS;
+
+/// How long a server may take to be ready after a restart, as on real nodes.
+const SERVING_WITHIN: Duration = Duration::from_secs(20);
 
 /// What a simulated run leaves.
 #[derive(Debug)]
@@ -61,32 +71,51 @@ pub fn play(
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<Simulated, Failure> {
-    play_with_programs(case, recorder, trace_ns, stop, progress).map(|(simulated, _)| simulated)
+    let inspection = Inspection { trace_ns, ..Inspection::default() };
+    play_with_programs(case, recorder, &inspection, stop, progress).map(|(simulated, _)| simulated)
 }
 
+/// What is wanted of a simulated run beside its history.
+#[derive(Default)]
+pub(crate) struct Inspection<'a> {
+    /// The window that a trace is kept of.
+    pub(crate) trace_ns: Option<(u64, u64)>,
+    /// The run's time at which everything stops as it is.
+    pub(crate) until_ns: Option<u64>,
+    /// Gets the world at the end of the run, if that holds external programs.
+    pub(crate) last_look: Option<&'a LastLook<'a>>,
+}
+
+/// Sees a world whose nodes are still there, and what they have written.
+pub(crate) type LastLook<'a> = dyn Fn(&mut dyn Simulation, &Programs) -> Result<(), Failure> + 'a;
+
 /// What external programs leave of a simulated run.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(crate) struct Programs {
     pub(crate) output: ProgramOutput,
     /// The world's time when the run began.
     pub(crate) start_ns: u64,
+    /// The length of the history, to which checks may add notes afterwards.
+    pub(crate) history_length: usize,
+    /// The nodes' events, if they were watched.
+    pub(crate) events: Option<Vec<EventCount>>,
 }
 
 /// As [`play`], with what the nodes leave if they are external programs.
 pub(crate) fn play_with_programs(
     case: &Case,
     recorder: Recorder,
-    trace_ns: Option<(u64, u64)>,
+    inspection: &Inspection<'_>,
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<(Simulated, Option<Programs>), Failure> {
-    with_block_cache(|| simulate(case, recorder, trace_ns, stop, progress))
+    with_block_cache(|| simulate(case, recorder, inspection, stop, progress))
 }
 
 fn simulate(
     case: &Case,
     recorder: Recorder,
-    trace_ns: Option<(u64, u64)>,
+    inspection: &Inspection<'_>,
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<(Simulated, Option<Programs>), Failure> {
@@ -105,18 +134,33 @@ fn simulate(
     let is_program = request.target.system.is_a_program();
     let failure = if is_program { Failure::SetUp } else { Failure::Internal };
     let mut world = world.map_err(|error| failure(error.to_string()))?;
-    let news = bring_up(&mut *world, request.target.elects)?;
+    let (news, commands) = match world.servers() {
+        Some(servers) => {
+            progress.phase("set-up", 0);
+            servers.set_up(server_options(case), stop);
+            let file = request.description().map(|config| config.description.clone());
+            (
+                Vec::new(),
+                file.map(|file| SimulatedCommands { file, start: servers.fault_commands() }),
+            )
+        }
+        None => (bring_up(&mut *world, request.target.elects)?, None),
+    };
+    let has_servers = commands.is_some();
     let start_ns = world.now_ns();
-    if let Some((from_ns, to_ns)) = trace_ns {
+    if let Some((from_ns, to_ns)) = inspection.trace_ns {
         world.keep_trace((start_ns + from_ns, start_ns.saturating_add(to_ns)));
     }
     let stream = request.seed.stream("nemesis engine");
     let ledger = Ledger::in_memory();
     let calm_delay = Duration::from_micros(args.link_delay.1.into());
-    let options = EngineOptions { calm_delay, ..EngineOptions::default() };
+    let mut options = EngineOptions { calm_delay, ..EngineOptions::default() };
+    if has_servers {
+        options.serving_deadline = SERVING_WITHIN;
+    }
     let mut engine = Engine::new(world, case.plan.clone(), ledger, stream, options)
         .map_err(|error| Failure::Internal(error.to_string()))?;
-    engine.follow(request.scenarios(), request.roster(), None);
+    engine.follow(request.scenarios(), request.roster(), commands.map(|it| Box::new(it) as _));
     engine.hear(news);
     let scheduler = case.scheduler()?;
     let mut stage = Stage {
@@ -124,7 +168,13 @@ fn simulate(
         engine,
         main_ns: if scheduler.is_prepared() { u64::MAX } else { 0 },
         scheduler,
-        recorder: recorder.watched(judge::watch(request)),
+        recorder: recorder.watched(match has_servers {
+            true => Watch::with_crashes(request, &case.plan),
+            false => judge::watch(request),
+        }),
+        until_ns: inspection.until_ns.unwrap_or(u64::MAX),
+        has_servers,
+        leader: None,
         start_ns,
         running: vec![None; args.clients as usize],
         healed: true,
@@ -134,13 +184,54 @@ fn simulate(
         progress,
     };
     let final_reads = stage.phases(case);
-    let output = stage.engine.environment_mut().take_program_output();
-    let simulated = stage.finish(final_reads);
-    if let Some(why) = output.as_ref().and_then(|output| output.failure.as_ref()) {
-        let lines: Vec<String> = why.lines().map(harmless_sentence).collect();
-        return Err(Failure::SetUp(lines.join("\n")));
+    let (simulated, mut world) = stage.finish(final_reads);
+    let Some(output) = world.take_program_output() else { return Ok((simulated, None)) };
+    let (history_length, events) =
+        (simulated.recorded.history.events().len(), world.events().map(|hub| hub.counts()));
+    let programs = Programs { output, start_ns, history_length, events };
+    let mut failure = programs.output.failure.clone();
+    if let (None, Some(last_look)) = (&failure, inspection.last_look) {
+        last_look(&mut *world, &programs)?;
+        failure = world.take_program_output().and_then(|output| output.failure);
     }
-    Ok((simulated, output.map(|output| Programs { output, start_ns })))
+    match failure {
+        Some(why) => {
+            Err(Failure::SetUp(Vec::from_iter(why.lines().map(harmless_sentence)).join("\n")))
+        }
+        None => Ok((simulated, Some(programs))),
+    }
+}
+
+fn server_options(case: &Case) -> ServerOptions {
+    let (request, mut options) = (&case.request, ServerOptions::default());
+    let needs_leader = |name: &str| {
+        nemesis::catalogue::fault(name).is_some_and(nemesis::catalogue::Entry::needs_leader)
+    };
+    options.watches_events = request.watches_events();
+    options.follows_leader = request.args.ask.contains("leader")
+        || !request.scenarios().is_empty()
+        || case.plan.iter().any(|planned| needs_leader(&planned.fault));
+    options
+}
+
+/// The faults of a system's file that are commands.
+struct SimulatedCommands {
+    file: SystemFile,
+    start: FaultCommands,
+}
+
+impl CommandRunner for SimulatedCommands {
+    fn start(&self, fault: &str, node: NodeId, is_undo: bool) -> Receiver<Result<String, String>> {
+        (self.start)(fault, node, is_undo)
+    }
+
+    fn has_undo(&self, fault: &str) -> bool {
+        self.file.faults.get(fault).is_some_and(|fault| fault.undo.is_some())
+    }
+
+    fn lasting_undo(&self, _: &str, _: NodeId) -> Option<(String, Vec<String>)> {
+        None
+    }
 }
 
 /// Starts every node and waits until all serve and, where they elect, one leads, as real clusters
@@ -181,6 +272,11 @@ struct Stage<'a> {
     /// By thread: what it is doing, and whom it asked first.
     running: Vec<Option<(Op, NodeId)>>,
     healed: bool,
+    /// The run's time at which everything stops as it is.
+    until_ns: u64,
+    has_servers: bool,
+    /// The leader of servers, which is confirmed with every probe, and its term.
+    leader: Option<(NodeId, u64)>,
     /// How often the user and the progress line are looked at; a power of two.
     turns_between_looks: u32,
     stop: &'a dyn Fn() -> bool,
@@ -235,12 +331,18 @@ impl Stage<'_> {
     }
 
     fn is_stopped(&self) -> bool {
-        (self.stop)() || self.engine.environment().has_failed()
+        (self.stop)() || self.engine.environment().has_failed() || self.is_halted()
+    }
+
+    fn is_halted(&self) -> bool {
+        self.until_ns < u64::MAX && self.now_ns() >= self.until_ns
     }
 
     /// Carries out the rounds of reads of one phase. `are_final` says that it is the last one.
     fn read_every_node(&mut self, rounds: &mut EveryNode, are_final: bool) {
-        while rounds.begin_round(self.recorder.history(), self.now_ns(), &mut self.scheduler) {
+        while !self.is_halted()
+            && rounds.begin_round(self.recorder.history(), self.now_ns(), &mut self.scheduler)
+        {
             if are_final && rounds.is_in_first_round() {
                 self.recorder.note_every_node(self.now_ns());
             }
@@ -252,6 +354,9 @@ impl Stage<'_> {
     fn operate(&mut self, length: Option<Duration>) {
         for turn in 0_u32.. {
             if turn & (self.turns_between_looks - 1) == 0 {
+                if self.is_halted() {
+                    return;
+                }
                 if self.is_stopped() {
                     self.scheduler.stop();
                 }
@@ -261,7 +366,8 @@ impl Stage<'_> {
                 self.scheduler.stop();
             }
             let now_ns = self.now_ns();
-            match self.scheduler.next(now_ns) {
+            let is_ended = self.has_servers && length.is_some() && self.engine.is_ended();
+            match if is_ended { self.scheduler.done() } else { self.scheduler.next(now_ns) } {
                 NextStep::Done => return,
                 NextStep::Invoke { thread, process, node, op } => {
                     self.recorder.invoke(now_ns, process, node, &op);
@@ -276,7 +382,7 @@ impl Stage<'_> {
     /// Lets time pass until something happens, at most until then.
     fn advance(&mut self, until_ns: u64) {
         let wake_ns = self.wake_ms.map_or(u64::MAX, |ms| self.main_ns.saturating_add(ms * MS));
-        let until_ns = until_ns.min(wake_ns);
+        let until_ns = until_ns.min(wake_ns).min(self.until_ns);
         let world_ns = self.start_ns.saturating_add(until_ns);
         match self.engine.environment_mut().advance(world_ns) {
             Advanced::Completed(completion) => self.complete(&completion),
@@ -293,11 +399,14 @@ impl Stage<'_> {
     }
 
     fn heal(&mut self) {
+        if self.is_halted() {
+            return;
+        }
         // A fault that could not be undone at its end has one more chance now.
         self.healed = true;
         self.engine.begin_heal();
         self.poll();
-        while !self.engine.is_healed() {
+        while !self.engine.is_healed() && !self.is_halted() {
             self.advance(u64::MAX);
         }
     }
@@ -315,7 +424,19 @@ impl Stage<'_> {
     fn poll(&mut self) {
         let now_ns = self.now_ns();
         let main_ns = now_ns.saturating_sub(self.main_ns);
-        for happened in self.engine.poll(Duration::from_nanos(main_ns)) {
+        for mut happened in self.engine.poll(Duration::from_nanos(main_ns)) {
+            match (&mut happened, self.engine.environment_mut().servers()) {
+                (&mut Happened::Leader { node, term }, Some(_))
+                    if self.leader.replace((node, term)) == Some((node, term)) =>
+                {
+                    continue;
+                }
+                (Happened::Died { node, how }, Some(servers)) => {
+                    let lines = node_logs::last_lines_of(servers.log(*node));
+                    how.extend(lines.iter().flat_map(|line| ["\n", line]));
+                }
+                _ => {}
+            }
             let NemesisReport { note, leader } = translate(happened);
             if let Note::Fault(fault) = &note {
                 self.healed &= fault.step != FaultStep::HealFailed;
@@ -342,7 +463,7 @@ impl Stage<'_> {
         self.engine.environment().now_ns() - self.start_ns
     }
 
-    fn finish(mut self, final_reads: bool) -> Simulated {
+    fn finish(mut self, final_reads: bool) -> (Simulated, Box<dyn Simulation>) {
         self.progress.finish();
         let simulated_ns = self.engine.environment().now_ns();
         let mut world = self.engine.into_environment();
@@ -353,7 +474,7 @@ impl Stage<'_> {
         let recorded = Recorded { history, file, final_reads, interrupted, healed, violation };
         let start_ns = self.start_ns;
         let trace = world.take_trace().map(|trace| since_start(trace, start_ns));
-        Simulated { recorded, trace, places: world.places(), simulated_ns }
+        (Simulated { recorded, trace, places: world.places(), simulated_ns }, world)
     }
 }
 

@@ -86,14 +86,17 @@ impl RunOptions {
         let Self { system, environment, args } = self.configure()?;
         let system = system.with_settings(&crate::extra_options::settings(&args))?;
         check_nodes(system, &args)?;
-        let mut capabilities = environment.capabilities();
-        if environment.is_simulated() && system.target.system.is_a_program() {
-            capabilities.disk = Err(targets::sim::NO_DISK_FAULTS.to_owned());
-        }
+        let simulated = system.configuration.filter(|_| environment.is_simulated());
+        let capabilities = simulated
+            .map_or_else(|| environment.capabilities(), SystemConfig::simulated_capabilities);
         let request = Request::validate(system.target, args, &capabilities)?;
-        if environment.is_simulated() && !request.checks().log_patterns.is_empty() {
+        if environment.is_simulated()
+            && !request.has_servers()
+            && !request.checks().log_patterns.is_empty()
+        {
             return Err(Failure::Usage(
-                "--check log-pattern: the logs of simulated nodes are not searched".to_owned(),
+                "--check log-pattern: in the simulator, only the logs of TCP servers are searched"
+                    .to_owned(),
             ));
         }
         let runs_already = system.configuration.is_some_and(|it| it.description.runs_already());

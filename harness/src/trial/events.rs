@@ -37,12 +37,16 @@ pub(super) fn write(
     site: &Site,
     events: Option<Vec<EventCount>>,
 ) -> Result<(), Failure> {
-    let Nodes::Real { deployment, .. } = &site.nodes else { return Ok(()) };
+    // Simulated servers can do what local nodes can.
+    let deployment =
+        if let Nodes::Real { deployment, .. } = &site.nodes { Some(deployment) } else { None };
+    let outlives_run = deployment.is_some_and(|it| it.outlives_run());
     let supported = FAULTS.iter().filter(|entry| site.why_not(entry).is_none()).map(|it| it.name);
-    let restart =
-        (deployment.runs_commands() && site.capabilities.process.is_ok()).then_some("restart");
-    let upgrade = deployment.upgrades_nodes().then_some("upgrade");
-    let delete = deployment.lacks_deletion().is_none().then_some("delete");
+    let restart = (deployment.is_none_or(|it| it.runs_commands())
+        && site.capabilities.process.is_ok())
+    .then_some("restart");
+    let upgrade = deployment.is_none_or(|it| it.upgrades_nodes()).then_some("upgrade");
+    let delete = deployment.is_some_and(|it| it.lacks_deletion().is_none()).then_some("delete");
     let unsupported = FAULTS.iter().filter_map(|it| Some((it.name.to_owned(), site.why_not(it)?)));
     let (is_watched, events) = (events.is_some(), events.unwrap_or_default());
     let file = EventsFile {
@@ -56,11 +60,9 @@ pub(super) fn write(
             .collect(),
         unsupported_faults: unsupported.collect(),
         setup_warnings: super::warnings::of_site(case, site, &[]).warnings,
-        is_existing_service: deployment.outlives_run(),
+        is_existing_service: outlives_run,
         // Nodes without links of their own share the ports of their machine.
-        is_exclusive: deployment.outlives_run()
-            || site.guard.is_some()
-            || site.capabilities.links.is_err(),
+        is_exclusive: outlives_run || site.guard.is_some() || site.capabilities.links.is_err(),
     };
     if !is_watched && !file.is_exclusive {
         return Ok(());

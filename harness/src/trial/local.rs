@@ -151,7 +151,7 @@ pub(super) fn take_place(
 }
 
 /// Adds the log lines that match the user's patterns to the history, once the logs are complete.
-fn record_log_matches(search: PatternSearch, run: &RunDir, recorded: &mut Recorded) {
+pub(super) fn record_log_matches(search: PatternSearch, run: &RunDir, recorded: &mut Recorded) {
     match search.finish() {
         Ok(notes) => late_notes::append(run, recorded, &notes, |(f, node, text), ns, symbols| {
             text_note(f, Some((node, text)), ns, symbols)

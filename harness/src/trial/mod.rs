@@ -194,7 +194,10 @@ impl Trial<'_> {
                 let stop = || interrupts.interrupted();
                 let mut progress = Progress::new(request.args.progress);
                 let (simulated, left) =
-                    simulated::take_place(self.case, run, &stop, &mut progress)?;
+                    simulated::take_place(self.case, run, None, &stop, &mut progress)?;
+                if let Some(seen) = left.as_ref().and_then(|it| it.events.clone()) {
+                    events::write(run, self.case, self.site, Some(seen))?;
+                }
                 programs = left;
                 (simulated.recorded, Vec::new())
             }
@@ -214,12 +217,17 @@ impl Trial<'_> {
         )?;
         let mut later = warnings::of_history(self.case, &recorded);
         later.warnings.extend(of_teardown);
+        let mut trace = None;
         if let (Some(programs), checkers::verdict::Verdict::Invalid { .. }) =
             (&programs, &judged.verdict)
             && !recorded.interrupted
         {
             let stop = || interrupts.interrupted();
-            later.append(programs::confirm(self.case, &recorded.history, programs, &stop));
+            let (history, window) =
+                (&recorded.history, simulated::window(&judged, &recorded.history));
+            let (said, seen) = programs::confirm(self.case, (history, programs), window, &stop);
+            later.append(said);
+            trace = seen;
         }
         let mut failure = interrupts.breach().map(|why| format!("{STOPPED_EARLY}: {why}"));
         if let Some(guard) = guard {
@@ -255,7 +263,7 @@ impl Trial<'_> {
             run,
             &mut record,
             &recorded,
-            &judged,
+            (&judged, trace.as_ref()),
             &warnings,
             failure.or(denial),
             request.args.json,
@@ -404,6 +412,7 @@ fn store(
         Err(why) => format!("not generated: {why}"),
     };
     failures.extend(run.write_record(record).err());
+    failures.extend(trace.and_then(|trace| simulated::write_trace(run, trace).err()));
     Stored { ending, report, failures }
 }
 
@@ -413,14 +422,14 @@ fn conclude(
     run: &RunDir,
     record: &mut RunRecord,
     recorded: &Recorded,
-    judged: &HistoryVerdict,
+    (judged, trace): (&HistoryVerdict, Option<&Trace>),
     warnings: &Warnings,
     failure: Option<String>,
     as_json: bool,
 ) -> Result<Ending, Failure> {
     let HistoryVerdict { verdict, judgements, stats } = judged;
     let Stored { ending, report, mut failures } =
-        store(run, record, recorded, judged, None, failure.is_some());
+        store(run, record, recorded, judged, trace, failure.is_some());
     failures.extend(warnings::write(run, warnings).err());
     let mut next = vec![("report", report), ("check", record.facts.check_command.clone())];
     if let Some(Violation { index, sentence, .. }) = &recorded.violation {

@@ -7,10 +7,11 @@ use crate::exit::Failure;
 use crate::progress::Progress;
 use crate::report_page::StoredContext;
 use crate::runner::recorder::Recorder;
-use crate::runner::simulated::{Programs, Simulated, play_with_programs};
-use crate::screen::harmless_sentence;
+use crate::runner::simulated::{Inspection, Programs, Simulated, play_with_programs};
+use crate::screen::{harmless_sentence, say};
 use crate::store::RunDir;
 use checkers::history::History;
+use checkers::history::trace::Trace;
 use reports::Warnings;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,10 +19,13 @@ use std::fs::{self, File};
 use std::io::Read;
 use targets::external::SystemConfig;
 use targets::links::NodeId;
-use targets::sim::ProgramOutput;
+use targets::sim::{ProgramOutput, Simulation};
 
 /// What a replay depends on beside `run.json`: a value or a hash for each name.
 const DEPENDENCIES_FILE: &str = "programs.json";
+
+/// The note of a run whose violation was confirmed.
+pub(crate) const REPEATABLE: &str = "the violation is repeatable: a replay was identical";
 
 pub(super) fn store(run: &RunDir, programs: &Programs) -> Result<(), Failure> {
     let unwritten = |error| Failure::ControlLost(format!("cannot write the nodes' logs: {error}"));
@@ -31,11 +35,47 @@ pub(super) fn store(run: &RunDir, programs: &Programs) -> Result<(), Failure> {
         // Once more, because a program may have written a secret in two parts.
         fs::write(path, targets::secrets::mask(log).as_bytes()).map_err(unwritten)?;
     }
+    if !programs.output.clients_log.is_empty() {
+        run.write("clients.log", targets::secrets::mask(&programs.output.clients_log).as_bytes())?;
+    }
     let origin_us = ProgramOutput::EPOCH_SECONDS * 1_000_000 + programs.start_ns / 1000;
     let context = StoredContext { origin_unix_us: origin_us.cast_signed(), first_key: 0 };
     context.write(run).map_err(unwritten)?;
     let text = serde_json::to_vec_pretty(&dependencies(&programs.output));
     run.write(DEPENDENCIES_FILE, &text.expect("strings can be serialized"))
+}
+
+/// Copies each node's data and configuration into its directory.
+pub(super) fn store_files(run: &RunDir, world: &mut dyn Simulation) -> Result<(), Failure> {
+    let nodes = std::path::absolute(run.file("nodes"));
+    let nodes = nodes.map_err(|error| Failure::ControlLost(error.to_string()))?;
+    for node in (0..world.nodes()).map(NodeId) {
+        world.export_files(node, &nodes.join(node.to_string()));
+    }
+    Ok(())
+}
+
+/// Leaves a node stopped and untraced, until the user interrupts.
+pub(super) fn await_debugger(
+    run: &RunDir,
+    world: &mut dyn Simulation,
+    node: NodeId,
+    stop: &dyn Fn() -> bool,
+) -> Result<(), Failure> {
+    let processes = world.detach(node);
+    if processes.is_empty() {
+        return Err(Failure::Nothing(format!("--debug: {node} is not running at that time")));
+    }
+    let files = harmless_sentence(&run.file("nodes").display().to_string());
+    say(&format!("{node} is stopped; the logs and files of all nodes are in {files}"));
+    for (pid, name) in processes {
+        say(&format!("  gdb -p {pid}    # {}", harmless_sentence(&name)));
+    }
+    say("press Ctrl-C when you are done");
+    while !stop() {
+        std::thread::sleep(std::time::Duration::from_millis(50));
+    }
+    Ok(())
 }
 
 fn dependencies(output: &ProgramOutput) -> BTreeMap<String, String> {
@@ -87,11 +127,13 @@ pub(crate) fn explain_difference(before: &RunDir, replay: &RunDir) -> Option<Str
 /// Plays a case of external programs in memory. Nothing if it was stopped.
 pub(crate) fn play(
     case: &Case,
+    trace_ns: Option<(u64, u64)>,
     stop: &dyn Fn() -> bool,
 ) -> Result<Option<(Simulated, Programs)>, Failure> {
     let recorder = Recorder::in_memory(case.request.args.nodes);
     let mut silent = Progress::new(cli::Progress::None);
-    let (simulated, programs) = play_with_programs(case, recorder, None, stop, &mut silent)?;
+    let inspection = Inspection { trace_ns, ..Inspection::default() };
+    let (simulated, programs) = play_with_programs(case, recorder, &inspection, stop, &mut silent)?;
     Ok(programs.filter(|_| !simulated.recorded.interrupted).map(|it| (simulated, it)))
 }
 
@@ -103,8 +145,8 @@ pub(crate) fn first_difference(
     fn position<T: PartialEq>(one: &[T], other: &[T]) -> Option<usize> {
         (0..one.len().max(other.len())).find(|at| one.get(*at) != other.get(*at))
     }
-    let [events, others] = [one.0, other.0].map(|history| {
-        let events = history.events().iter();
+    let [events, others] = [one, other].map(|(history, programs)| {
+        let events = history.events().iter().take(programs.history_length);
         Vec::from_iter(events.map(|event| (*event, history.datum(event.value))))
     });
     let in_history =
@@ -119,25 +161,28 @@ pub(crate) fn first_difference(
     in_history.into_iter().chain(in_log).reduce(|first, second| format!("{first}, and {second}"))
 }
 
-/// Replays a violation once, and says whether it is repeatable.
+/// Replays a violation once, and says whether it is repeatable. If so, the replay's trace of this
+/// window is also that of the run.
 pub(super) fn confirm(
     case: &Case,
-    history: &History,
-    programs: &Programs,
+    original: (&History, &Programs),
+    window_ns: (u64, u64),
     stop: &dyn Fn() -> bool,
-) -> Warnings {
+) -> (Warnings, Option<Trace>) {
     let mut said = Warnings::default();
-    let difference = match play(case, stop) {
-        Ok(None) => return said,
+    let why = match play(case, Some(window_ns), stop) {
+        Ok(None) => return (said, None),
         Ok(Some((again, left))) => {
-            first_difference((history, programs), (&again.recorded.history, &left))
-                .map(|place| format!("a replay differs at {place}"))
+            match first_difference(original, (&again.recorded.history, &left)) {
+                Some(place) => format!("a replay differs at {place}"),
+                None => {
+                    said.notes.push(REPEATABLE.to_owned());
+                    return (said, again.trace);
+                }
+            }
         }
-        Err(failure) => Some(failure.to_string()),
+        Err(failure) => failure.to_string(),
     };
-    match difference {
-        None => said.notes.push("the violation is repeatable: a replay was identical".to_owned()),
-        Some(why) => said.warnings.push(format!("the violation may not be repeatable: {why}")),
-    }
-    said
+    said.warnings.push(format!("the violation may not be repeatable: {why}"));
+    (said, None)
 }

@@ -12,28 +12,57 @@ use crate::case::Case;
 use crate::cli;
 use crate::exit::{Ending, Failure};
 use crate::judge::{self, HistoryVerdict, Spend};
+use crate::node_logs::PatternSearch;
 use crate::panics;
 use crate::progress::Progress;
 use crate::runner::interrupt::Interrupts;
 use crate::runner::recorder::Recorder;
-use crate::runner::simulated::{Programs, Simulated, play, play_with_programs};
+use crate::runner::simulated::{Inspection, Programs, Simulated, play, play_with_programs};
 use crate::shell;
 use crate::store::{RunDir, RunRecord};
 use checkers::history::History;
 use checkers::history::trace::Trace;
 use checkers::verdict::Verdict;
 use std::path::Path;
+use std::time::Duration;
+use targets::links::NodeId;
+use targets::sim::Simulation;
+
+/// Where a replay of external programs stops, and the node that is left for a debugger there.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Halt {
+    pub(crate) at: Duration,
+    pub(crate) debugged: Option<NodeId>,
+}
 
 /// Plays a case and records it into the file.
 pub(super) fn take_place(
     case: &Case,
     run: &RunDir,
+    halt: Option<Halt>,
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<(Simulated, Option<Programs>), Failure> {
-    let recorder = Recorder::new(create_history(run)?, case.request.args.nodes);
-    let (simulated, programs) = play_caught(case, recorder, None, stop, progress)?;
-    programs.iter().try_for_each(|programs| programs::store(run, programs))?;
+    let request = &case.request;
+    let recorder = Recorder::new(create_history(run)?, request.args.nodes);
+    let last_look = |world: &mut dyn Simulation, programs: &Programs| {
+        programs::store(run, programs)?;
+        if halt.is_some() || request.args.keep_data {
+            programs::store_files(run, world)?;
+        }
+        let halt = halt.filter(|it| world.now_ns() - programs.start_ns >= it.at.as_nanos() as u64);
+        halt.and_then(|it| it.debugged)
+            .map_or(Ok(()), |node| programs::await_debugger(run, world, node, stop))
+    };
+    let until_ns = halt.map(|it| u64::try_from(it.at.as_nanos()).unwrap_or(u64::MAX));
+    let inspection = Inspection { trace_ns: None, until_ns, last_look: Some(&last_look) };
+    let (mut simulated, programs) = play_caught(case, recorder, &inspection, stop, progress)?;
+    if request.has_servers() {
+        let (patterns, recorded) = (request.checks().log_patterns, &mut simulated.recorded);
+        let search = PatternSearch::start(run.file("nodes"), request.args.nodes, patterns);
+        super::local::record_log_matches(search, run, recorded);
+        super::user_checker::record(request, run, recorded, &|| false);
+    }
     Ok((simulated, programs))
 }
 
@@ -41,12 +70,12 @@ pub(super) fn take_place(
 fn play_caught(
     case: &Case,
     recorder: Recorder,
-    trace_ns: Option<(u64, u64)>,
+    inspection: &Inspection<'_>,
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<(Simulated, Option<Programs>), Failure> {
     let target = case.request.target.name;
-    let play = || play_with_programs(case, recorder, trace_ns, stop, progress);
+    let play = || play_with_programs(case, recorder, inspection, stop, progress);
     panics::caught(play).unwrap_or_else(|panicked| {
         let panics::Panicked { message, place } = &panicked;
         let words = format!("panicked at {place}: {message}");
@@ -113,6 +142,17 @@ pub fn keep(
     traced: bool,
     interrupts: Option<&Interrupts>,
 ) -> Result<StoredTrial, Failure> {
+    keep_until(case, store_dir, origin, (traced, None), interrupts)
+}
+
+/// As [`keep`], for a run that may be halted.
+pub(crate) fn keep_until(
+    case: &Case,
+    store_dir: &Path,
+    origin: &str,
+    (traced, halt): (bool, Option<Halt>),
+    interrupts: Option<&Interrupts>,
+) -> Result<StoredTrial, Failure> {
     let stop = || interrupts.is_some_and(Interrupts::interrupted);
     let impatient = || interrupts.is_some_and(Interrupts::impatient);
     // What cannot be played leaves no folder behind.
@@ -135,25 +175,26 @@ pub fn keep(
     run.write_record(&record)?;
     let nodes = case.request.args.nodes;
     let mut progress = Progress::new(cli::Progress::None);
-    let (mut simulated, _) = take_place(case, &run, &stop, &mut progress)?;
+    let (mut simulated, _) = take_place(case, &run, halt, &stop, &mut progress)?;
     note_what_was_recorded(&mut record, &simulated.recorded);
     let spend = Spend::time(case.request.args.check_budget);
     let sentence = judge::judge_run(&record, &simulated.recorded.history, spend, impatient)?;
     if traced {
-        let window = window(&sentence, &simulated.recorded.history);
+        let trace_ns = Some(window(&sentence, &simulated.recorded.history));
+        let until_ns = halt.map(|it| it.at.as_nanos() as u64);
+        let inspection = Inspection { trace_ns, until_ns, last_look: None };
         let again =
-            play_caught(case, Recorder::in_memory(nodes), Some(window), &stop, &mut progress)?;
+            play_caught(case, Recorder::in_memory(nodes), &inspection, &stop, &mut progress)?;
         simulated.trace = again.0.trace;
     }
     let trace = simulated.trace.as_ref();
-    let Stored { report, mut failures, ending } =
+    let Stored { report, failures, ending } =
         store(&run, &mut record, &simulated.recorded, &sentence, trace, false);
-    failures.extend(trace.and_then(|trace| write_trace(&run, trace).err()));
     Ok(StoredTrial { run, record, simulated, sentence, ending, report, failures })
 }
 
 /// The part of a run that is worth a look from inside: around the evidence, or else its end.
-fn window(judged: &HistoryVerdict, history: &History) -> (u64, u64) {
+pub(super) fn window(judged: &HistoryVerdict, history: &History) -> (u64, u64) {
     let evidence = judged.judgements.iter().find_map(|judgement| match &judgement.verdict {
         Verdict::Invalid { evidence } => evidence.span_ns(),
         _ => None,
@@ -165,7 +206,7 @@ fn window(judged: &HistoryVerdict, history: &History) -> (u64, u64) {
 }
 
 /// Writes a trace for people and for programs.
-fn write_trace(run: &RunDir, trace: &Trace) -> Result<(), Failure> {
+pub(super) fn write_trace(run: &RunDir, trace: &Trace) -> Result<(), Failure> {
     run.write("trace.txt", reports::trace_text(trace).as_bytes())?;
     let json = serde_json::to_vec(trace)
         .map_err(|error| Failure::Internal(format!("trace.json: {error}")))?;

@@ -6,6 +6,9 @@ use std::time::Duration;
 /// Only the end of a longer log is kept: between half of this and all of it.
 const LOG_BYTES_MAX: usize = 16 << 20;
 
+/// The line that stands in a log where output is missing.
+pub const LOG_GAP: &str = "[tribunal: output was left out here, because the log is too large]";
+
 const TAIL_LINES: usize = 8;
 const TAIL_BYTES: usize = 2000;
 
@@ -17,6 +20,8 @@ pub struct ProgramOutput {
     pub failure: Option<String>,
     /// The standard error of each node. A line begins with its virtual time.
     pub logs: Vec<String>,
+    /// The output of client programs and of commands, if the nodes are servers.
+    pub clients_log: String,
     /// The executables that ran, and the files of the system's directory that they opened.
     pub files: BTreeSet<String>,
 }
@@ -43,7 +48,7 @@ impl ProgramOutput {
             log.push_str(line);
             if log.len() > LOG_BYTES_MAX {
                 let from = log.floor_char_boundary(log.len() - LOG_BYTES_MAX / 2);
-                log.replace_range(..from, "[tribunal: earlier output was left out]\n");
+                log.replace_range(..from, &format!("{LOG_GAP}\n"));
             }
         }
     }

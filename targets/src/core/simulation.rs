@@ -7,6 +7,9 @@ use crate::links::NodeId;
 use checkers::history::trace::Trace;
 use checkers::history::{Op, Outcome};
 use serde::{Deserialize, Serialize};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::mpsc::Receiver;
 
 /// What a world is like while nothing goes wrong. Times are drawn uniformly between the two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,4 +79,45 @@ pub trait Simulation: Environment {
     fn take_program_output(&mut self) -> Option<ProgramOutput> {
         None
     }
+
+    /// Copies the files of an external program to a directory.
+    fn export_files(&mut self, _node: NodeId, _directory: &Path) {}
+
+    /// Leaves the processes of an external program stopped, for a debugger, and gives their ids and
+    /// names. The world must not be advanced afterwards.
+    fn detach(&mut self, _node: NodeId) -> Vec<(u32, String)> {
+        Vec::new()
+    }
+
+    /// Present if the nodes are external TCP servers.
+    fn servers(&mut self) -> Option<&mut dyn SimulatedServers> {
+        None
+    }
+}
+
+/// What a run wants to know of simulated servers. Both cost time.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct ServerOptions {
+    /// Whether their events are counted, and can trigger faults.
+    pub watches_events: bool,
+    /// Whether the leader is probed as often as on real nodes.
+    pub follows_leader: bool,
+}
+
+/// Starts the command of a fault on a node, or its undo. The result comes in virtual time.
+pub type FaultCommands =
+    Arc<dyn Fn(&str, NodeId, bool) -> Receiver<Result<String, String>> + Send + Sync>;
+
+/// What only a world of external TCP servers can do.
+pub trait SimulatedServers {
+    /// Starts all nodes, and lets time pass until the cluster is set up, the world has failed, or
+    /// `stop` says so.
+    fn set_up(&mut self, options: ServerOptions, stop: &dyn Fn() -> bool);
+
+    /// What runs the faults that are commands.
+    fn fault_commands(&self) -> FaultCommands;
+
+    /// The log of a node so far.
+    fn log(&self, node: NodeId) -> &str;
 }

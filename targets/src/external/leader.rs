@@ -10,6 +10,7 @@
 //! where every node accepts writes, no leader is known.
 
 use super::clients::{Connection, LEADER};
+use super::file::SystemFile;
 use super::operator::Operator;
 use super::steps::{Step, Timeout};
 use crate::client::{AnyClient, Client};
@@ -19,13 +20,20 @@ use crate::protocol::Note;
 use crate::remote_client::ClientOptions;
 use crate::threads;
 use checkers::history::{Datum, Op, Outcome};
+use std::panic::RefUnwindSafe;
 use std::path::Path;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 /// The pause between two probes of a node; a command costs more than a request.
 const REQUEST_EVERY: Duration = Duration::from_millis(100);
 const COMMAND_EVERY: Duration = Duration::from_millis(300);
+
+/// How long a cluster that answers clients may take to show a leader: one that `[leader]` describes
+/// has to, and one whose client merely can ask may have none.
+const DESCRIBED_LEADER_WITHIN: Duration = Duration::from_secs(60);
+const POSSIBLE_LEADER_WITHIN: Duration = Duration::from_secs(3);
 
 /// Follows the leader until it is dropped.
 #[derive(Debug)]
@@ -34,10 +42,17 @@ pub struct LeaderWatch {
     _logs: Vec<LogWatch>,
 }
 
-#[derive(Debug)]
 struct Shared {
     claims: Mutex<Claims>,
-    announcer: Announcer,
+    announce: Box<dyn Fn(NodeId, Note) + Send + Sync + RefUnwindSafe>,
+    /// What the pauses between probes are multiplied by.
+    pause_factor: AtomicU32,
+}
+
+impl std::fmt::Debug for Shared {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.claims.fmt(f)
+    }
 }
 
 /// What a node says about itself.
@@ -52,23 +67,72 @@ impl LeaderWatch {
     /// Begins to read the logs in the directories below `nodes`, if the leader is found there. To
     /// be called before the nodes start.
     pub fn new(operator: &Operator, announcer: Announcer, nodes: &Path) -> Self {
-        let claims = Mutex::new(Claims::new(operator.book.nodes()));
-        let shared = Arc::new(Shared { claims, announcer });
+        let announce = move |node, note| announcer.announce(node, note);
+        let shared = Self::announcing(operator.book.nodes(), announce).shared;
         let probe = operator.config.description.leader.clone().unwrap_or_default();
         let pattern = probe.log.and_then(|pattern| regex::bytes::Regex::new(&pattern).ok());
         let watch = |node: NodeId| {
             let (pattern, shared) = (pattern.clone()?, Arc::clone(&shared));
             Some(LogWatch::new(&nodes.join(node.to_string()).join("stderr.log"), move |line| {
                 if pattern.is_match(line) {
-                    // A later line wins, whatever the earlier leaders have logged.
-                    let rank = shared.claims().takeovers as i64 + 1;
-                    shared.record(node, Answer::Follows, false);
-                    shared.record(node, Answer::Leads { rank }, true);
+                    shared.note_logged(node);
                 }
             }))
         };
-        let logs = operator.select(probe.on.as_deref()).into_iter().filter_map(watch).collect();
+        let logs =
+            operator.topology.select(probe.on.as_deref()).into_iter().filter_map(watch).collect();
         Self { shared, _logs: logs }
+    }
+
+    /// One that reads no log by itself.
+    pub(super) fn announcing(
+        nodes: usize,
+        announce: impl Fn(NodeId, Note) + Send + Sync + RefUnwindSafe + 'static,
+    ) -> Self {
+        let (claims, announce) = (Mutex::new(Claims::new(nodes)), Box::new(announce));
+        Self {
+            shared: Arc::new(Shared { claims, announce, pause_factor: 1.into() }),
+            _logs: Vec::new(),
+        }
+    }
+
+    /// A line of this node's log says that it leads.
+    pub(super) fn note_logged(&self, node: NodeId) {
+        self.shared.note_logged(node);
+    }
+
+    pub(super) fn slow_down(&self, factor: u32) {
+        self.shared.pause_factor.store(factor, Ordering::Relaxed);
+    }
+
+    /// Waits for the first leader, if the file has a way to find one.
+    ///
+    /// # Errors
+    /// `[leader]` has found none, with each node's last answer on a line.
+    pub fn await_first(
+        &self,
+        file: &SystemFile,
+        interrupted: &dyn Fn() -> bool,
+    ) -> Result<Option<NodeId>, String> {
+        // The log of a service that was running has its last election behind it.
+        let is_required = file
+            .leader
+            .as_ref()
+            .is_some_and(|it| it.log.is_none() || file.system.compose.is_none());
+        let patience = match is_required {
+            true => DESCRIBED_LEADER_WITHIN,
+            false if file.finds_leader() => POSSIBLE_LEADER_WITHIN,
+            false => return Ok(None),
+        };
+        match self.await_leader(patience, interrupted) {
+            None if is_required && !interrupted() => Err(format!(
+                "[leader] did not identify a leader within {patience:?}: it must succeed on exactly \
+                 one node\n{}",
+                Vec::from_iter(self.last_answers().iter().map(|it| it.replace('\n', " ")))
+                    .join("\n")
+            )),
+            leader => Ok(leader),
+        }
     }
 
     /// Begins to probe the nodes, unless their logs are read. `client` makes one of the run's.
@@ -81,7 +145,11 @@ impl LeaderWatch {
         client: &dyn Fn() -> Result<AnyClient, String>,
     ) -> Result<(), String> {
         let probe = operator.config.description.leader.clone().unwrap_or_default();
-        for node in operator.select(probe.on.as_deref()).into_iter().filter(|_| probe.log.is_none())
+        for node in operator
+            .topology
+            .select(probe.on.as_deref())
+            .into_iter()
+            .filter(|_| probe.log.is_none())
         {
             let (shared, operator) = (Arc::downgrade(&self.shared), Arc::clone(operator));
             if let Some(step) = probe.step() {
@@ -183,6 +251,7 @@ fn repeat(
         let Some(shared) = shared.upgrade() else { return };
         shared.claims().nodes[usize::from(node.0)].words = words;
         shared.record(node, answer, true);
+        let pause = pause * shared.pause_factor.load(Ordering::Relaxed);
         drop(shared);
         std::thread::sleep(pause);
     }
@@ -193,11 +262,18 @@ impl Shared {
         self.claims.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// A later line wins, whatever the earlier leaders have logged.
+    fn note_logged(&self, node: NodeId) {
+        let rank = self.claims().takeovers as i64 + 1;
+        self.record(node, Answer::Follows, false);
+        self.record(node, Answer::Leads { rank }, true);
+    }
+
     fn record(&self, node: NodeId, answer: Answer, announces: bool) {
         let mut claims = self.claims();
         claims.record(node, answer);
         if let Some((node, note)) = announces.then(|| claims.announcement(node)).flatten() {
-            self.announcer.announce(node, note);
+            (self.announce)(node, note);
         }
     }
 }

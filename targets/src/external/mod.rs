@@ -11,6 +11,7 @@
 //!   answer        what answers mean                  diagnosis     why an answer is none, for `try`
 //!   shape         what an operation can return       exact_json    JSON without rounding
 //!   settings      the values of `[vary]`             simulation    its start in the simulator
+//!   greeting      the first requests                 simulated_clients   its clients there
 //!   assertions    what the Antithesis SDKs report from nodes and test commands
 //!   maelstrom     nodes that speak Maelstrom's protocol; workload: what these serve
 //! ```
@@ -25,6 +26,7 @@ pub mod description;
 pub mod diagnosis;
 mod exact_json;
 mod file;
+pub mod greeting;
 mod launch;
 mod leader;
 mod maelstrom;
@@ -33,6 +35,7 @@ mod roles;
 mod seat;
 mod settings;
 mod shape;
+mod simulated_clients;
 mod simulation;
 mod start;
 mod steps;
@@ -47,6 +50,7 @@ pub use maelstrom::is_missing_key;
 pub use operator::{Operator, StepError};
 pub use roles::{Role, Topology, TopologyNode, Upgrade};
 pub use seat::CONFIG_DIRECTORY;
+pub use simulated_clients::{CLIENTS_FLAG, serve_clients};
 pub use steps::{ClusterSteps, FaultCommand, LeaderProbe, Step, Timeout};
 pub use workload::Workload;
 

@@ -51,9 +51,19 @@ pub struct Operator {
 impl Operator {
     /// An operator of a cluster whose nodes have been started. Commands are recorded in `log`.
     pub fn new(config: SystemConfig, cluster: &RealCluster, log: &Path) -> Self {
-        let (book, shells) = (cluster.address_book(), cluster.shells());
+        let operator = Self::with_shells(config, cluster.address_book(), cluster.shells(), log);
+        Self { network: cluster.clients_network(), ..operator }
+    }
+
+    /// The same for a process that is in the clients' network already.
+    pub(super) fn with_shells(
+        config: SystemConfig,
+        book: AddressBook,
+        shells: Vec<Option<Arc<dyn NodeShell>>>,
+        log: &Path,
+    ) -> Self {
         let topology = config.description.topology(book.nodes() as u8);
-        Self { config, topology, book, network: cluster.clients_network(), shells, log: log.into() }
+        Self { config, topology, book, network: ClientsNetwork::OWN, shells, log: log.into() }
     }
 
     /// Runs the set-up steps, and waits until the readiness checks succeed or the run is
@@ -121,6 +131,25 @@ impl Operator {
         Ok(output)
     }
 
+    /// As [`Self::run_fault`], with only the last line of the output.
+    ///
+    /// # Errors
+    /// Why it failed, with that line.
+    pub fn run_fault_briefly(
+        &self,
+        name: &str,
+        node: NodeId,
+        is_undo: bool,
+    ) -> Result<String, String> {
+        let last_line = |output: &str| {
+            format!("{:.200}", output.trim_end().lines().last().unwrap_or("no output"))
+        };
+        match self.run_fault(name, node, is_undo) {
+            Ok(output) => Ok(last_line(&output)),
+            Err(error) => Err(format!("{} on {node}: {}", error.why, last_line(&error.output))),
+        }
+    }
+
     /// The addresses of all nodes, for a command on this one.
     fn addresses_at(&self, node: NodeId) -> Vec<SocketAddr> {
         let shell = self.shells[usize::from(node.0)].as_ref();
@@ -136,18 +165,9 @@ impl Operator {
         Some((container, Seat::new(usize::from(node.0), &self.book.all()).fill_words(&kept).ok()?))
     }
 
-    /// The nodes that `on` names; by default the servers.
-    pub(super) fn select(&self, on: Option<&str>) -> Vec<NodeId> {
-        match on {
-            None => self.topology.servers(),
-            Some("all") => (0..self.book.nodes() as u8).map(NodeId).collect(),
-            Some(name) => NodeId::select(&self.topology.labels(), name),
-        }
-    }
-
     fn on_their_nodes<'a>(&'a self, steps: &'a [Step]) -> impl Iterator<Item = (&'a Step, NodeId)> {
         steps.iter().flat_map(|step| {
-            let nodes = match self.select(step.on.as_deref()) {
+            let nodes = match self.topology.select(step.on.as_deref()) {
                 servers if step.on.is_none() => vec![servers.first().copied().unwrap_or_default()],
                 nodes => nodes,
             };

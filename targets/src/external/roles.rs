@@ -108,6 +108,15 @@ pub(super) struct Proxy {
 }
 
 impl Topology {
+    /// The nodes that `on` names; by default the servers.
+    pub(super) fn select(&self, on: Option<&str>) -> Vec<NodeId> {
+        match on {
+            None => self.servers(),
+            Some("all") => (0..self.nodes().len() as u8).map(NodeId).collect(),
+            Some(name) => NodeId::select(&self.labels(), name),
+        }
+    }
+
     /// `count` is the number of nodes of a system that has neither roles nor services.
     pub(super) fn new(
         system: &Start,

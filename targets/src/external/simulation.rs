@@ -1,16 +1,22 @@
 //! Which systems of a user can run in the simulator, and how their nodes start there.
 
-use super::description::Speaks;
+use super::description::{Speaks, Start};
 use super::seat::Seat;
+use super::simulated_clients::{CLIENTS_FLAG, ClientSettings, SETTINGS_FILE, server_addresses};
 use super::template::escape_foreign_braces;
 use super::workload::Workload;
 use super::{SystemConfig, maelstrom};
 use crate::core::simulation::Simulation;
+use crate::environment::Capabilities;
 use crate::environments::cluster::NODE_PORT;
-use crate::environments::virtual_time::{ASSERTIONS_FILE, DATA_DIRECTORY, Launch};
+use crate::environments::linux::namespace::address;
+use crate::environments::sim::servers::{self, Launches, ServerWorld};
+use crate::environments::virtual_time::{ASSERTIONS_FILE, DATA_DIRECTORY, Launch, ProcessSpec};
+use crate::links::LinkMatrix;
 use crate::system::SimulationSpec;
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::io;
 use std::net::SocketAddr;
 
 /// Any other variable of the user's shell would make a replay depend on that shell.
@@ -29,17 +35,41 @@ impl SystemConfig {
     /// What keeps this system out of the simulator, if anything does.
     pub fn why_not_simulated(&self) -> Option<&'static str> {
         let (file, system) = (&self.description, &self.description.system);
+        let is_maelstrom = system.speaks == Some(Speaks::Maelstrom);
+        let has_steps =
+            file.has_commands() || file.leader.is_some() || file.cluster.all().next().is_some();
+        let has_image = system.image.is_some() || file.roles.values().any(|it| it.image.is_some());
+        let has_user =
+            nix::unistd::geteuid().is_root() && file.roles.values().any(|it| it.user.is_some());
         let reasons = [
-            (system.speaks != Some(Speaks::Maelstrom), "only Maelstrom nodes are supported"),
-            (system.image.is_some(), "`image` is not supported"),
-            (system.serves.as_deref() == Some("kafka"), "offset commits are not supported"),
-            (!file.roles.is_empty() || file.workload.is_some(), "it has roles or its own workload"),
+            (file.runs_already(), "its nodes are running already"),
+            (has_image, "`image` is not supported"),
+            (has_user, "`user` is not supported; run tribunal as that user"),
+            (file.client.has("commands"), "test commands are not supported"),
             (
-                file.has_commands() || file.leader.is_some() || file.cluster.all().next().is_some(),
-                "[cluster], [leader] and [faults] are not supported",
+                is_maelstrom && system.serves.as_deref() == Some("kafka"),
+                "offset commits are not supported",
+            ),
+            (
+                is_maelstrom && (!file.roles.is_empty() || file.workload.is_some()),
+                "it has roles or its own workload",
+            ),
+            (
+                is_maelstrom && has_steps,
+                "[cluster], [leader] and [faults] are not supported for Maelstrom nodes",
             ),
         ];
         reasons.into_iter().find_map(|(applies, why)| applies.then_some(why))
+    }
+
+    /// Whether its nodes are TCP servers, and not Maelstrom nodes.
+    pub fn has_servers(&self) -> bool {
+        self.description.system.speaks.is_none()
+    }
+
+    /// The faults that the simulator supports for this system.
+    pub fn simulated_capabilities(&self) -> Capabilities {
+        if self.has_servers() { servers::capabilities() } else { Capabilities::ALL }
     }
 
     /// The variables that simulated nodes get from this process.
@@ -54,36 +84,98 @@ impl SystemConfig {
     ) -> Result<Box<dyn Simulation>, Box<dyn Error>> {
         let system = &self.description.system;
         self.why_not_simulated().map_or(Ok(()), Err)?;
+        if self.has_servers() {
+            return Ok(Box::new(ServerWorld::new(self.server_launches(spec)?, spec)));
+        }
         let (workload, _) = Workload::named(system.serves.as_deref()).ok_or("unknown workload")?;
         // Maelstrom nodes have no network, but their commands may still mention an address.
         let addresses =
             (1..=spec.nodes).map(|node| SocketAddr::from(([127, 0, 0, node], NODE_PORT)));
         let addresses: Vec<SocketAddr> = addresses.collect();
-        let launch = |me| {
-            let launch = self.launch(Seat { data: DATA_DIRECTORY, ..Seat::new(me, &addresses) });
-            launch.map(|launch| Launch { sync_us: spec.calm.sync_us, ..launch })
-        };
+        let base = Launch { sync_us: spec.calm.sync_us, ..Launch::default() };
+        let launch =
+            |me| self.launch(Seat::new(me, &addresses), std::slice::from_ref(system), &base);
         let launches = (0..addresses.len()).map(launch).collect::<Result<_, _>>()?;
         Ok(maelstrom::simulate(system, workload, launches, spec))
     }
 
-    fn launch(&self, seat: Seat<'_>) -> Result<Launch, Box<dyn Error>> {
-        let system = &self.description.system;
-        let mut variables = Self::inherited_variables();
-        variables.extend(FIXED.map(|(name, value)| (name.to_owned(), value.to_owned())));
-        for (name, value) in &system.environment {
-            variables.insert(name.clone(), seat.fill(value)?);
-        }
-        let mut launch = Launch {
-            words: seat.fill_words(&system.start.words()?)?,
-            directory: self.folder.canonicalize()?.to_string_lossy().into_owned(),
-            environment: variables.iter().map(|(name, value)| format!("{name}={value}")).collect(),
+    fn server_launches(&self, spec: &SimulationSpec) -> Result<Launches, Box<dyn Error>> {
+        let (file, topology) = (&self.description, self.description.topology(spec.nodes));
+        let (labels, addresses) = (topology.labels(), server_addresses(spec.nodes));
+        let names = labels.iter().map(|label| label.name.clone()).chain(["clients".to_owned()]);
+        let hosts: Vec<_> =
+            LinkMatrix::clear(spec.nodes).endpoints().map(address).zip(names).collect();
+        let base = |at: usize, logs_stdout| Launch {
+            sync_us: spec.calm.sync_us,
+            address: Some(hosts[at].0),
+            hosts: hosts.clone(),
+            logs_stdout,
             ..Launch::default()
         };
-        launch.words.first().ok_or("no start command: set `start`")?;
+        let mut nodes = Vec::new();
+        for (me, node) in topology.nodes().iter().enumerate() {
+            let seat = Seat { labels: &labels, ..Seat::new(me, &addresses) };
+            let [first, upgraded] = [false, true].map(|is_upgraded| {
+                let roles =
+                    file.roles_on(node).map(|(_, role)| role.over(&file.system, is_upgraded));
+                self.launch(seat, &Vec::from_iter(roles), &base(me, true))
+            });
+            nodes.push([first?, upgraded?]);
+        }
+        let settings = ClientSettings::new(self, self.folder.canonicalize()?, spec);
+        let mut variables = fixed_variables();
+        let value = |name: String| Some((name.clone(), std::env::var(name).ok()?));
+        variables.extend(self.variables().into_iter().filter_map(value));
+        let words = vec!["/proc/self/exe".to_owned(), CLIENTS_FLAG.to_owned()];
+        let clients = Launch {
+            processes: vec![self.process(words, &variables)?],
+            files: vec![(SETTINGS_FILE.to_owned(), serde_json::to_string(&settings)?)],
+            ..base(nodes.len(), false)
+        };
+        let probe = file.leader.clone().unwrap_or_default();
+        let pattern = probe.log.map(|pattern| regex::Regex::new(&pattern)).transpose()?;
+        let leader_log = pattern.map(|pattern| (pattern, topology.select(probe.on.as_deref())));
+        Ok(Launches { nodes, clients, leader_log })
+    }
+
+    /// A node with one process for each of `starts`.
+    fn launch(
+        &self,
+        seat: Seat<'_>,
+        starts: &[Start],
+        base: &Launch,
+    ) -> Result<Launch, Box<dyn Error>> {
+        let (seat, mut launch) = (Seat { data: DATA_DIRECTORY, ..seat }, base.clone());
+        for start in starts {
+            let mut variables = fixed_variables();
+            for (name, value) in &start.environment {
+                variables.insert(name.clone(), seat.fill(value)?);
+            }
+            let words = seat.fill_words(&start.start.words()?)?;
+            words.first().ok_or("no start command: set `start`")?;
+            launch.processes.push(self.process(words, &variables)?);
+        }
         for (name, template) in &self.files {
             launch.files.push((seat.file(name), seat.fill(&escape_foreign_braces(template))?));
         }
         Ok(launch)
     }
+
+    fn process(
+        &self,
+        words: Vec<String>,
+        variables: &BTreeMap<String, String>,
+    ) -> io::Result<ProcessSpec> {
+        Ok(ProcessSpec {
+            words,
+            directory: self.folder.canonicalize()?.to_string_lossy().into_owned(),
+            environment: variables.iter().map(|(name, value)| format!("{name}={value}")).collect(),
+        })
+    }
+}
+
+fn fixed_variables() -> BTreeMap<String, String> {
+    let mut variables = SystemConfig::inherited_variables();
+    variables.extend(FIXED.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    variables
 }

@@ -20,6 +20,7 @@ use super::supervisor::supervise;
 use crate::environments::cluster::NODE_PORT;
 use crate::environments::cluster::process::UPGRADED;
 use crate::environments::linux::sys::{exit_now, leave_behind};
+use crate::links::NodeId;
 use crate::node::{NodeConfig, NodeError, Status};
 use nix::errno::Errno;
 use nix::sys::signal::{SigSet, Signal, kill};
@@ -55,11 +56,9 @@ pub(super) fn become_node(
         let seat = Seat { data: &data, labels: &labels, ..Seat::new(me, &node.nodes) };
         write_files(files, seat)?;
         let own = &topology.nodes()[me];
-        let beside =
-            description.roles.iter().filter(|(_, it)| it.with.as_ref() == Some(&own.label.role));
         let is_upgraded = std::env::var_os(UPGRADED).is_some();
         let (mut commands, mut asked) = (Vec::new(), Vec::new());
-        for (name, role) in [(&own.label.role, &own.role)].into_iter().chain(beside) {
+        for (name, role) in description.roles_on(own) {
             let start = role.over(&description.system, is_upgraded);
             commands.push((name.clone(), command(&start, role, folder, seat)?));
             asked.extend(question(description, role, seat)?);
@@ -83,6 +82,36 @@ pub(super) fn become_node(
         Ok(Err(several)) => supervise(several).map_or_else(refuse, |code| exit_now(code)),
         Err(reason) => refuse(reason),
     }
+}
+
+impl SystemFile {
+    /// The role of each process on a node, with its name.
+    pub(super) fn roles_on<'a>(
+        &'a self,
+        node: &'a TopologyNode,
+    ) -> impl Iterator<Item = (&'a String, &'a Role)> {
+        let beside = self.roles.iter().filter(|(_, it)| it.with.as_ref() == Some(&node.label.role));
+        [(&node.label.role, &node.role)].into_iter().chain(beside)
+    }
+}
+
+/// Asks a node from outside, until it is ready or no longer awaited.
+pub(super) fn await_ready(
+    config: &SystemConfig,
+    nodes: &[SocketAddr],
+    node: NodeId,
+    is_awaited: &dyn Fn() -> bool,
+) -> Result<(), String> {
+    let (file, me) = (&config.description, usize::from(node.0));
+    let http = HttpProbe::new(&config.folder, &file.client, &config.ready_headers);
+    let http = http.map_err(|error| error.to_string())?;
+    for (_, role) in file.roles_on(&file.topology(nodes.len() as u8).nodes()[me]) {
+        let Some(question) = question(file, role, Seat::new(me, nodes))? else { continue };
+        while is_awaited() && !is_ready(&question, &http) {
+            std::thread::sleep(ASK_EVERY);
+        }
+    }
+    Ok(())
 }
 
 /// What shows that a node is ready.

@@ -20,13 +20,14 @@ pub(super) fn compare_two_runs(system: SystemUnderTest) -> Result<Ending, Failur
     options.args.time = RUN_TIME;
     let mut request = options.resolve()?.request;
     request.faults.retain(|fault| !fault.needs_leader());
+    request.install_node_names();
     let case = Case::of(request)?;
     let interrupts = Interrupts::listen()
         .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
     let (request, began) = (&case.request, Instant::now());
     say(&format!("simulating {} twice, with seed {}", request.target.name, request.seed.0));
     let stop = || interrupts.interrupted();
-    let (Some(one), Some(other)) = (play(&case, &stop)?, play(&case, &stop)?) else {
+    let (Some(one), Some(other)) = (play(&case, None, &stop)?, play(&case, None, &stop)?) else {
         return Ok(Ending::Interrupted);
     };
     let history = &one.0.recorded.history;

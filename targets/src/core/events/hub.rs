@@ -4,7 +4,7 @@ use super::Event;
 use crate::links::NodeId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -27,6 +27,14 @@ struct State {
     counts: BTreeMap<(Event, bool), Occurrences>,
     armed: BTreeMap<u64, Armed>,
     last_id: u64,
+    /// The time, if it is simulated.
+    virtual_now: Option<Instant>,
+}
+
+impl State {
+    fn now(&self) -> Instant {
+        self.virtual_now.unwrap_or_else(Instant::now)
+    }
 }
 
 /// Events that are closer together than this count as one burst.
@@ -111,11 +119,29 @@ impl HeldOperation {
     pub(crate) fn must_fail(self) -> bool {
         self.0.recv().is_ok()
     }
+
+    /// The same without blocking: nothing while it is held.
+    pub(crate) fn poll(&self) -> Option<bool> {
+        match self.0.try_recv() {
+            Err(TryRecvError::Empty) => None,
+            released => Some(released.is_ok()),
+        }
+    }
 }
 
 impl EventHub {
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Replaces the real time, of which only differences matter.
+    pub(crate) fn set_virtual_time(&self, now: Instant) {
+        self.state().virtual_now = Some(now);
+    }
+
+    /// Whether a trigger has fired and is still there.
+    pub(crate) fn has_fired(&self, node: NodeId) -> bool {
+        self.state().armed.values().any(|armed| armed.fired_on == Some(node))
     }
 
     /// Waits for an event until the result is dropped.
@@ -141,15 +167,15 @@ impl EventHub {
     ) -> Option<HeldOperation> {
         let masked = event.masked();
         let mut state = self.state();
-        let is_starting = *state.is_starting.get(&node)?;
+        let (is_starting, now) = (*state.is_starting.get(&node)?, state.now());
         if let Some(recovery) = state.recoveries.get_mut(&node).filter(|_| event.is_of_file()) {
-            recovery.1 = Some(Instant::now());
+            recovery.1 = Some(now);
         }
         let kinds_max = if event.is_of_file() { KINDS_MAX } else { KINDS_MAX / 2 };
         if let Some(key) = masked.map(|masked| (masked, is_starting))
             && (state.counts.len() < kinds_max || state.counts.contains_key(&key))
         {
-            state.counts.entry(key).or_default().add(Instant::now());
+            state.counts.entry(key).or_default().add(now);
         }
         let has_fired = state.armed.values().any(|armed| armed.fired_on == Some(node));
         if has_fired || state.dying.contains(&node) {
@@ -186,7 +212,8 @@ impl EventHub {
         let mut state = self.state();
         state.is_starting.entry(node).and_modify(|is_starting| *is_starting = true);
         state.dying.remove(&node);
-        state.recoveries.insert(node, (Instant::now(), None));
+        let now = state.now();
+        state.recoveries.insert(node, (now, None));
     }
 
     pub(crate) fn node_is_ready(&self, node: NodeId) {
@@ -197,8 +224,9 @@ impl EventHub {
 
     /// How long a node has been starting, if it is still at work on its files.
     pub fn recovery_time(&self, node: NodeId) -> Option<Duration> {
-        let (began, last_used) = *self.state().recoveries.get(&node)?;
-        (last_used?.elapsed() < IDLE_AFTER).then(|| began.elapsed())
+        let state = self.state();
+        let ((began, last_used), now) = (*state.recoveries.get(&node)?, state.now());
+        (now - last_used? < IDLE_AFTER).then(|| now - began)
     }
 
     fn take_held(&self, node: NodeId) -> Option<(i32, Sender<()>)> {

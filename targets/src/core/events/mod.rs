@@ -79,7 +79,7 @@ impl FileOperation {
 }
 
 /// Damage to a file of a node that does not run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum FileDamage {
     /// One bit is inverted.

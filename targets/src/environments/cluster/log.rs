@@ -21,8 +21,7 @@ const LOG_BYTES_MAX: u64 = 16 << 20;
 const TAIL_BYTES: usize = 64 << 10;
 const WITH_TAILS_BYTES_MAX: u64 = 20 << 20;
 
-/// The line that stands in a log where output is missing.
-pub const LOG_GAP: &str = "[tribunal: output was left out here, because the log is too large]";
+pub use crate::core::program_output::LOG_GAP;
 
 /// How long the last output of a dead process may take to reach its log.
 const DRAINED_WITHIN: Duration = Duration::from_secs(1);

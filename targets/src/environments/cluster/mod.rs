@@ -168,13 +168,17 @@ impl Announcer {
 const EVENT_LINE_BYTES_MAX: usize = 4096;
 
 /// The ends of a process that are crashes even while it shuts down.
-const FATAL_SIGNALS: [&str; 5] = ["signal 4", "signal 6", "signal 7", "signal 8", "signal 11"];
+pub(crate) const FATAL_SIGNALS: [&str; 5] =
+    ["signal 4", "signal 6", "signal 7", "signal 8", "signal 11"];
 
 /// The network in which clients live. Threads that enter it open their sockets there.
 #[derive(Clone, Debug)]
 pub struct ClientsNetwork(Option<Arc<OwnedFd>>, Option<NameFile>);
 
 impl ClientsNetwork {
+    /// The network that this process is in.
+    pub(crate) const OWN: Self = Self(None, None);
+
     /// Moves the calling thread there, for good. Sockets that it opened before stay where they are.
     /// Without namespaces there is nowhere to go, and nothing happens.
     ///
@@ -377,7 +381,7 @@ impl RealCluster {
     }
 }
 
-const NO_MEMBERS: &str = "this system does not support membership changes";
+pub(crate) const NO_MEMBERS: &str = "this system does not support membership changes";
 
 impl Environment for RealCluster {
     fn nodes(&self) -> u8 {

@@ -22,7 +22,7 @@
 //!   disk      what survives a crash                        life     start, boot, kill, pause
 //!   places    what was reached                           program  nodes that are external programs
 //!   speech    how its clients speak                       boxed    a protocol of unknown type
-//!   tracing   for people who look at a run
+//!   tracing   for people who look at a run                servers  a world of TCP servers
 //! ```
 //!
 //! SHORTCUTS. Every transmission counts 200 bytes on a link with a rate, and links carry whole
@@ -41,15 +41,18 @@ mod node;
 mod places;
 mod program;
 mod queue;
+pub(crate) mod servers;
 mod simulation;
 mod speech;
 mod tracing;
 mod turn;
 
-pub use crate::core::simulation::{Advanced, Calm, Completion, ProgramOutput, Simulation};
+pub use crate::core::simulation::{
+    Advanced, Calm, Completion, FaultCommands, ProgramOutput, ServerOptions, SimulatedServers,
+    Simulation,
+};
 pub(crate) use boxed::Parcel;
 pub(crate) use callers::client_and_number;
-pub use program::NO_DISK_FAULTS;
 pub(crate) use program::{ProgramHooks, program_world};
 
 use crate::environment::NodeNews;
@@ -211,6 +214,7 @@ impl<P: Protocol> World<P> {
             What::Timers { node } => self.timers(usize::from(node), due.ticket),
             What::Held { node } => self.held(usize::from(node), due.ticket),
             What::Patience { caller } => self.patience(caller),
+            What::Retransmission => unreachable!("only servers have connections"),
         }
     }
 

@@ -179,13 +179,26 @@ impl<C: Clone> Network<C> {
         &mut self,
         queue: &mut Queue,
         now_ns: u64,
+        link: (usize, usize),
+        message: (u64, Transport, C),
+    ) -> Result<(), Loss> {
+        self.send_bytes(queue, now_ns, link, message, MESSAGE_BYTES)
+    }
+
+    /// The same for something whose length is known.
+    #[inline]
+    pub(super) fn send_bytes(
+        &mut self,
+        queue: &mut Queue,
+        now_ns: u64,
         (from, to): (usize, usize),
         (id, transport, cargo): (u64, Transport, C),
+        length: usize,
     ) -> Result<(), Loss> {
         let index = from * self.ports + to;
         let least_ns = self.least_ns();
         let line = &mut self.lines[index];
-        let fate = line.course.admit(&line.effective, now_ns, MESSAGE_BYTES);
+        let fate = line.course.admit(&line.effective, now_ns, length);
         let Fate::Goes { first, second, overtakes } = fate else {
             line.counters.dropped += 1;
             return Err(if line.link.drop { Loss::Cut } else { Loss::Chance });

@@ -5,14 +5,15 @@ use super::boxed::Parcel;
 use super::speech::Speech;
 use super::{Simulation, World, WorldSpec};
 use crate::core::simulation::ProgramOutput;
+use crate::environments::virtual_time::Action;
 use crate::interfaces::Interface;
 use crate::links::NodeId;
 use crate::protocol::Protocol;
 use crate::service::Answer;
 use checkers::history::{Op, Outcome};
 
-/// Why disk faults are unavailable.
-pub const NO_DISK_FAULTS: &str = "the simulator has no disk faults for programs; use --on local";
+/// Their ids and names.
+type Processes = Vec<(u32, String)>;
 
 /// What a world has to know of such nodes. A request is an [`Op`], and a response an [`Outcome`].
 pub(crate) struct ProgramHooks<P: Protocol> {
@@ -20,11 +21,22 @@ pub(crate) struct ProgramHooks<P: Protocol> {
     pub(crate) set_time: fn(&mut P, u64, i64),
     /// How the program has ended, if it has.
     pub(crate) end: fn(&P) -> Option<String>,
-    pub(crate) wipe: fn(&P::Config, NodeId),
+    /// Does something to a node's machine at once.
+    pub(crate) act: fn(&P::Config, NodeId, Action),
+    pub(crate) processes: fn(&P::Config, NodeId) -> Processes,
     pub(crate) has_failed: fn(&P::Config) -> bool,
     pub(crate) take_output: fn(&P::Config) -> ProgramOutput,
     /// The outcome of an operation that got no response.
     pub(crate) lost: fn(Interface, &Op, &'static str) -> Outcome,
+}
+
+impl<P: Protocol> World<P> {
+    /// Does nothing unless the nodes are programs.
+    pub(super) fn act_on_program(&self, node: NodeId, action: Action) {
+        if let Some(program) = &self.program {
+            (program.act)(&self.spec.config, node, action);
+        }
+    }
 }
 
 pub(crate) fn program_world<P>(

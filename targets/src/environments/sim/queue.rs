@@ -38,6 +38,8 @@ pub(super) enum What {
         /// Which caller.
         caller: u32,
     },
+    /// The lost segments of a connection are sent again.
+    Retransmission,
 }
 
 /// Something that comes up.

@@ -3,6 +3,7 @@
 
 use crate::links::NodeId;
 use checkers::history::trace::{Trace, TraceEvent, Traced};
+use std::collections::BTreeSet;
 use std::fmt::{self, Write};
 
 /// The most events of a trace.
@@ -18,13 +19,16 @@ pub(super) struct Tracer {
     states: Vec<String>,
     /// Messages with lower numbers were sent before the window.
     first_id: Option<u64>,
+    /// Messages under way that are left out.
+    hidden: BTreeSet<u64>,
 }
 
 impl Tracer {
     /// A tracer of this window.
     pub(super) fn new(window_ns: (u64, u64), nodes: u8) -> Self {
         let trace = Trace { window_ns, ..Trace::default() };
-        Self { trace, states: vec![String::new(); usize::from(nodes)], first_id: None }
+        let states = vec![String::new(); usize::from(nodes)];
+        Self { trace, states, first_id: None, hidden: BTreeSet::new() }
     }
 
     /// Whether something that happens now is written down.
@@ -49,6 +53,24 @@ impl Tracer {
         self.first_id.get_or_insert(id);
         let text = bounded(format_args!("{text:?}"));
         self.add(now_ns, || Traced::Sent { id, from, to, text });
+    }
+
+    /// A message leaves that is not shown.
+    pub(super) fn hide(&mut self, id: u64) {
+        self.hidden.insert(id);
+    }
+
+    /// Shows something that is no transmission as a message that takes no time.
+    pub(super) fn exchanged(
+        &mut self,
+        now_ns: u64,
+        (from, to): (String, String),
+        text: &dyn fmt::Debug,
+    ) {
+        // Far above the numbers of transmissions, and still exact in JavaScript.
+        let id = (1 << 52) + self.trace.events.len() as u64;
+        self.add(now_ns, || Traced::Sent { id, from, to, text: bounded(format_args!("{text:?}")) });
+        self.add(now_ns, || Traced::Delivered { id });
     }
 
     /// A message was taken in.
@@ -88,8 +110,8 @@ impl Tracer {
         self.add(now_ns, || Traced::Node { node: node.to_string(), text: bounded(text) });
     }
 
-    fn knows(&self, id: u64) -> bool {
-        self.first_id.is_some_and(|first| id >= first)
+    fn knows(&mut self, id: u64) -> bool {
+        !self.hidden.remove(&id) && self.first_id.is_some_and(|first| id >= first)
     }
 
     fn add(&mut self, now_ns: u64, what: impl FnOnce() -> Traced) {

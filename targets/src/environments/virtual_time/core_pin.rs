@@ -3,17 +3,18 @@
 
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use nix::unistd::{Pid, gettid};
-use std::sync::{Mutex, PoisonError};
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 
-/// The cores of this process's worlds, so that parallel cases spread out.
-static TAKEN: Mutex<Vec<usize>> = Mutex::new(Vec::new());
+const WORLDS_PER_CORE_MAX: usize = 64;
 
 /// Pins the calling thread, and the processes that it starts, until this is dropped.
 #[derive(Debug)]
 pub(crate) struct CorePin {
     thread: Pid,
     allowed: CpuSet,
-    core: usize,
+    /// Its name is a place on the core, so that the worlds of all processes spread out.
+    _claim: UnixDatagram,
 }
 
 impl CorePin {
@@ -21,21 +22,24 @@ impl CorePin {
     pub(crate) fn take() -> Option<Self> {
         let (thread, current) = (gettid(), sched_getcpu().ok()?);
         let allowed = sched_getaffinity(thread).ok()?;
-        let mut taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
-        let cores = (0..CpuSet::count()).filter(|core| allowed.is_set(*core) == Ok(true));
-        let worlds_on = |core: &usize| taken.iter().filter(|it| *it == core).count();
-        let core = cores.min_by_key(|core| (worlds_on(core), *core != current))?;
+        let mut cores =
+            Vec::from_iter((0..CpuSet::count()).filter(|core| allowed.is_set(*core) == Ok(true)));
+        cores.sort_by_key(|core| *core != current);
+        let mut places =
+            (0..WORLDS_PER_CORE_MAX).flat_map(|at| cores.iter().map(move |it| (*it, at)));
+        let (core, _claim) = places.find_map(|(core, place)| {
+            let name =
+                SocketAddr::from_abstract_name(format!("tribunal core {core} {place}")).ok()?;
+            Some((core, UnixDatagram::bind_addr(&name).ok()?))
+        })?;
         let mut only = CpuSet::new();
         only.set(core).and_then(|()| sched_setaffinity(thread, &only)).ok()?;
-        taken.push(core);
-        Some(Self { thread, allowed, core })
+        Some(Self { thread, allowed, _claim })
     }
 }
 
 impl Drop for CorePin {
     fn drop(&mut self) {
-        let mut taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
-        let _ = taken.iter().position(|core| *core == self.core).map(|at| taken.swap_remove(at));
         let _ = sched_setaffinity(self.thread, &self.allowed);
     }
 }

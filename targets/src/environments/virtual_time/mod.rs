@@ -17,7 +17,10 @@ mod wire;
 
 pub(crate) use core_pin::CorePin;
 pub(crate) use machine::Machine;
-pub(crate) use wire::{ASSERTIONS_FILE, DATA_DIRECTORY, Launch, Report, Step};
+pub(crate) use wire::{
+    ASSERTIONS_FILE, Action, Content, DATA_DIRECTORY, FileEvent, Launch, MachineError, ProcessSpec,
+    Report, Segment, Step,
+};
 
 /// The only argument with which this executable is a machine.
 pub const MACHINE_FLAG: &str = machine::FLAG;
@@ -27,9 +30,9 @@ pub fn serve_machine() {
     #[cfg(target_arch = "x86_64")]
     let served = tracer::serve();
     #[cfg(not(target_arch = "x86_64"))]
-    let served = Err(wire::MachineError::Architecture);
+    let served = Err(MachineError::Architecture);
     if let Err(error) = served {
         // If this fails, the simulator is gone.
-        let _ = wire::send(&mut std::io::stdout(), &Err::<Report, _>(error));
+        let _ = wire::send(&mut std::io::stdout(), &wire::Reply::Failed(error));
     }
 }

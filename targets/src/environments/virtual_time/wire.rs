@@ -1,8 +1,12 @@
 //! What the simulator and a machine tell each other. A frame is a length (4 bytes) and `postcard`.
 
+use crate::environment::Disk;
+use crate::events::{FileDamage, FileOperation};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read, Write};
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::PathBuf;
 
 /// Where every node sees its own data. It is in memory, and survives the node's restarts.
 pub(crate) const DATA_DIRECTORY: &str = "/dev/shm/node/data";
@@ -14,20 +18,93 @@ pub(crate) const ASSERTIONS_FILE: &str = "/dev/shm/node/assertions";
 /// The most that a program may write to its standard output between two waits.
 pub(super) const OUTPUT_BYTES_MAX: usize = 64 << 20;
 
-/// How to start a program.
+/// A process to start.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Launch {
+pub(crate) struct ProcessSpec {
     pub(crate) words: Vec<String>,
     pub(crate) directory: String,
     /// The whole environment, as `NAME=VALUE`.
     pub(crate) environment: Vec<String>,
+}
+
+/// How to start a node. It lasts as long as all its processes do.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Launch {
+    pub(crate) processes: Vec<ProcessSpec>,
     /// Paths and contents, written unless they exist.
     pub(crate) files: Vec<(String, String)>,
     /// The least and the most time that a sync takes.
     pub(crate) sync_us: (u32, u32),
     pub(crate) seed: u64,
-    /// Whether its data is removed first.
-    pub(crate) is_wiped: bool,
+    /// Without one, a network socket ends the run.
+    pub(crate) address: Option<Ipv4Addr>,
+    /// The addresses and names of all hosts that it can reach.
+    pub(crate) hosts: Vec<(Ipv4Addr, String)>,
+    /// Whether standard output is reported as standard error.
+    pub(crate) logs_stdout: bool,
+}
+
+/// What is done to a machine at the beginning of a step.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Action {
+    /// Kills what runs, and starts this.
+    Launch(Launch),
+    Kill,
+    /// Kills what runs, and takes back what was not synced.
+    PowerOff {
+        torn: Option<u64>,
+    },
+    Terminate,
+    Wipe,
+    /// A [`Disk`] as JSON: `postcard` cannot read its optional fields.
+    SetDisk(String),
+    Damage {
+        damage: FileDamage,
+        pattern: String,
+        seed: u64,
+    },
+    Restore,
+    /// Lets the held file operation go on.
+    Release {
+        must_fail: bool,
+    },
+    /// Starts a command beside the node.
+    Run {
+        id: u64,
+        process: ProcessSpec,
+    },
+    Cancel {
+        id: u64,
+    },
+    /// Copies the node's files to this directory.
+    Export(PathBuf),
+    /// Stops the node's processes, and no longer traces them.
+    Detach,
+}
+
+impl Action {
+    pub(crate) fn set_disk(disk: &Disk) -> Self {
+        Self::SetDisk(serde_json::to_string(disk).expect("it holds only numbers"))
+    }
+}
+
+/// A part of a TCP connection. The simulator delivers those of one direction once, in order.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Segment {
+    pub(crate) from: SocketAddrV4,
+    pub(crate) to: SocketAddrV4,
+    pub(crate) content: Content,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Content {
+    Open,
+    Accepted,
+    Data(Vec<u8>),
+    /// The receiver has room for so many more bytes.
+    Window(usize),
+    Finish,
+    Reset,
 }
 
 /// Lets the program run at one moment, until all its threads wait.
@@ -37,9 +114,30 @@ pub(crate) struct Step {
     pub(crate) now_ns: u64,
     /// How far its wall clock is ahead of that.
     pub(crate) wall_ahead_ns: i64,
-    /// Kills what runs, and starts this.
-    pub(crate) launch: Option<Launch>,
+    /// No thread runs, but connections are still accepted and data is buffered.
+    pub(crate) is_paused: bool,
+    /// Whether each [`FileEvent`] is reported.
+    pub(crate) watches_files: bool,
+    pub(crate) actions: Vec<Action>,
     pub(crate) stdin: Vec<u8>,
+    pub(crate) segments: Vec<Segment>,
+}
+
+/// What a machine sends during a step.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Reply {
+    /// The simulator answers whether the operation is held.
+    Event(FileEvent),
+    Done(Report),
+    Failed(MachineError),
+}
+
+/// An operation on a file, with its path below the data directory.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct FileEvent {
+    pub(crate) is_after: bool,
+    pub(crate) operation: FileOperation,
+    pub(crate) path: String,
 }
 
 /// What happened in a step.
@@ -47,19 +145,28 @@ pub(crate) struct Step {
 pub(crate) struct Report {
     pub(crate) stdout: Vec<u8>,
     pub(crate) stderr: Vec<u8>,
+    pub(crate) segments: Vec<Segment>,
     /// The node's clock at the end, before which nobody may see the output.
     pub(crate) until_ns: u64,
     /// When a thread can run next without any input.
     pub(crate) wake_ns: Option<u64>,
     /// How the program has ended: `exit code 1`, `signal 11`.
     pub(crate) end: Option<String>,
+    /// Commands that have ended: their ids, how, and the end of their output.
+    pub(crate) commands: Vec<(u64, String, String)>,
+    /// The path and the offset of the damage that was asked for.
+    pub(crate) damaged: Option<(String, u64)>,
     /// Executables that it started, and what it opened in its own directory.
     pub(crate) files: Vec<String>,
 }
 
 impl Report {
+    /// Whether nobody else could react to it.
     pub(crate) fn is_silent(&self) -> bool {
-        self.stdout.is_empty() && self.end.is_none()
+        self.stdout.is_empty()
+            && self.segments.is_empty()
+            && self.commands.is_empty()
+            && self.end.is_none()
     }
 }
 
@@ -109,6 +216,7 @@ pub(super) fn send(out: &mut impl Write, message: &impl Serialize) -> io::Result
 pub(super) fn receive<T: DeserializeOwned>(input: &mut impl Read) -> io::Result<T> {
     let (mut length, mut frame) = ([0; 4], Vec::new());
     input.read_exact(&mut length)?;
-    input.take(u32::from_le_bytes(length).into()).read_to_end(&mut frame)?;
+    frame.resize(u32::from_le_bytes(length) as usize, 0);
+    input.read_exact(&mut frame)?;
     postcard::from_bytes(&frame).map_err(io::Error::other)
 }

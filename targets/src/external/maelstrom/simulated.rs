@@ -7,7 +7,9 @@ use super::services::Services;
 use super::words::{Words, wrong_echo};
 use crate::core::simulation::{ProgramOutput, Simulation};
 use crate::environments::sim::{Parcel, ProgramHooks, WorldSpec, client_and_number, program_world};
-use crate::environments::virtual_time::{CorePin, Launch, Machine, Report, Step};
+use crate::environments::virtual_time::{
+    Action, CorePin, Launch, Machine, MachineError, Report, Step,
+};
 use crate::external::answer::{silence, unreadable};
 use crate::external::description::Start;
 use crate::external::exact_json;
@@ -46,6 +48,24 @@ struct Cluster {
     asked_nodes: BTreeMap<String, usize>,
     output: ProgramOutput,
     _core: Option<CorePin>,
+}
+
+impl Cluster {
+    /// Nothing if the node cannot be simulated, which is then the failure of the world.
+    fn step(&mut self, at: usize, step: &Step) -> Option<Report> {
+        let mut attempt = || -> Result<Report, MachineError> {
+            match &mut self.machines[at] {
+                Some(machine) => machine.step(step, |_| false),
+                none => none.insert(Machine::start()?).step(step, |_| false),
+            }
+        };
+        let node = NodeId(at as u8);
+        let words =
+            |why| format!("{node} cannot be simulated: {why}\nto test it anyway: --on local");
+        let result = attempt().map_err(words);
+        self.output.failure = self.output.failure.take().or(result.as_ref().err().cloned());
+        result.ok()
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -132,7 +152,16 @@ pub(in crate::external) fn simulate(
             (node.world_ns, node.wall_ahead_ns) = (world_ns, ahead_ns);
         },
         end: |node| node.end.clone(),
-        wipe: |cluster, node| cluster.lock().launches[usize::from(node.0)].is_wiped = true,
+        act: |cluster, node, action| {
+            let step = Step { is_paused: true, actions: vec![action], ..Step::default() };
+            cluster.lock().step(node.0.into(), &step);
+        },
+        processes: |cluster, node| {
+            cluster.lock().machines[usize::from(node.0)]
+                .iter()
+                .flat_map(Machine::processes)
+                .collect()
+        },
         has_failed: |cluster| cluster.lock().output.failure.is_some(),
         take_output: |cluster| std::mem::take(&mut cluster.lock().output),
         lost: |interface, op, why| silence(interface, op, why.to_owned()),
@@ -182,9 +211,8 @@ impl Protocol for Node {
         let mut launch = None;
         match input {
             Input::Start => {
-                let next = &mut cluster.launches[self.me];
-                launch = Some(Launch { seed: context.entropy, ..next.clone() });
-                next.is_wiped = false;
+                launch =
+                    Some(Launch { seed: context.entropy, ..cluster.launches[self.me].clone() });
                 self.send(&self.router.init());
                 effects.push(Effect::SetTimer { timer: Timer::Init, after_ns: STARTS_WITHIN_NS });
             }
@@ -213,10 +241,8 @@ impl Protocol for Node {
             return;
         }
         let has_work = !self.stdin.is_empty() || self.wake_ns.is_some_and(|ns| ns <= now_ns);
-        if has_work && let Err(why) = self.run(cluster, now_ns, launch) {
-            let node = NodeId(self.me as u8);
-            cluster.output.failure =
-                Some(format!("{node} cannot be simulated: {why}\nto test it anyway: --on local"));
+        if has_work {
+            self.run(cluster, now_ns, launch);
         }
         let times = [
             self.wake_ns,
@@ -269,23 +295,15 @@ impl Node {
     }
 
     /// Runs the program until it waits.
-    fn run(
-        &mut self,
-        cluster: &mut Cluster,
-        now_ns: u64,
-        launch: Option<Launch>,
-    ) -> Result<(), Box<dyn std::error::Error>> {
-        let machine = match &mut cluster.machines[self.me] {
-            Some(machine) => machine,
-            none => none.insert(Machine::start()?),
-        };
+    fn run(&mut self, cluster: &mut Cluster, now_ns: u64, launch: Option<Launch>) {
         let wall_ahead_ns = self.wall_ahead_ns + self.world_ns.cast_signed() - now_ns.cast_signed();
-        let stdin = std::mem::take(&mut self.stdin);
-        let mut report = machine.step(&Step { now_ns, wall_ahead_ns, launch, stdin })?;
+        let (actions, stdin) =
+            (Vec::from_iter(launch.map(Action::Launch)), std::mem::take(&mut self.stdin));
+        let step = Step { now_ns, wall_ahead_ns, actions, stdin, ..Step::default() };
+        let Some(mut report) = cluster.step(self.me, &step) else { return };
         cluster.output.files.extend(report.files.drain(..));
         self.wake_ns = report.wake_ns;
         self.ahead.extend(Some(report).filter(|it| !it.is_silent() || !it.stderr.is_empty()));
-        Ok(())
     }
 
     /// Lets the world see what the program has written, and that it has ended.

@@ -16,10 +16,10 @@ const FILE_BYTES_MAX: u64 = 256 << 20;
 const ENTRIES_MAX: usize = 20_000;
 
 /// A damaged file, and what it was before.
-pub(super) struct Damaged {
+pub(crate) struct Damaged {
     /// Its path below the data directory.
-    pub(super) name: String,
-    pub(super) offset: u64,
+    pub(crate) name: String,
+    pub(crate) offset: u64,
     file: File,
     original: Vec<u8>,
     checksum: u32,
@@ -33,7 +33,7 @@ impl std::fmt::Debug for Damaged {
 
 impl Damaged {
     /// Every kind of file is equally likely, however many there are of it.
-    pub(super) fn apply(
+    pub(crate) fn apply(
         data: &Path,
         damage: FileDamage,
         pattern: &str,
@@ -63,7 +63,7 @@ impl Damaged {
     }
 
     /// Puts the original back. Over a file that the node has changed, that would be new damage.
-    pub(super) fn restore(self) -> io::Result<()> {
+    pub(crate) fn restore(self) -> io::Result<()> {
         match crc32fast::hash(&contents(&self.file)?) == self.checksum {
             true => self.file.write_all_at(&self.original, 0),
             false => Ok(()),

@@ -16,6 +16,8 @@ mod serve;
 mod tests;
 mod undo;
 
+pub(crate) use damage::Damaged;
+
 use super::nursery::{Nursery, enter_own_mounts};
 use crate::environment::Disk;
 use crate::events::{EventHub, FileDamage};
@@ -23,7 +25,6 @@ use crate::links::NodeId;
 use crate::node::DISK_SOURCE as SOURCE;
 use crate::seed::Stream;
 use crate::threads;
-use damage::Damaged;
 use fuser::{Config, Session, SessionACL};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns, unshare};
@@ -54,11 +55,12 @@ pub(crate) fn missing() -> Option<String> {
 #[derive(Debug)]
 struct Ground(Mutex<State>);
 
+/// Simulated disks have one too, without the file system.
 #[derive(Debug)]
-struct State {
-    undo: Undo,
+pub(crate) struct State {
+    pub(crate) undo: Undo,
     /// What the disk does.
-    does: Disk,
+    pub(crate) does: Disk,
     /// Counts power failures.
     session: u64,
     writes: u64,
@@ -67,8 +69,28 @@ struct State {
 }
 
 impl State {
+    /// `attic` is a directory of the same file system, for removed files.
+    pub(crate) fn new(attic: PathBuf, salt: u64) -> io::Result<Self> {
+        Ok(Self { undo: Undo::new(attic)?, does: Disk::default(), session: 0, writes: 0, salt })
+    }
+
+    /// Says whether other blocks are readable now.
+    pub(crate) fn set(&mut self, does: &Disk) -> bool {
+        let has_changed = (self.does.corrupt_ppm > 0) != (does.corrupt_ppm > 0);
+        if has_changed {
+            self.salt = mixed(self.salt);
+        }
+        self.does = *does;
+        has_changed
+    }
+
+    pub(crate) fn next_write_fails(&mut self) -> bool {
+        self.writes += 1;
+        mixed(self.writes ^ self.session << 40) % 1_000_000 < u64::from(self.does.write_error_ppm)
+    }
+
     /// Whether something cannot be read in this part of a file.
-    fn is_unreadable(&self, inode: u64, offset: u64, length: u64) -> bool {
+    pub(crate) fn is_unreadable(&self, inode: u64, offset: u64, length: u64) -> bool {
         let ppm = u64::from(self.does.corrupt_ppm);
         let blocks = offset / BLOCK_BYTES..offset.saturating_add(length).div_ceil(BLOCK_BYTES);
         let lot = |block: u64| mixed(mixed(self.salt ^ inode) ^ block) % 1_000_000;
@@ -106,9 +128,7 @@ pub(crate) struct NodeDisk {
 impl NodeDisk {
     /// A disk over this folder, not mounted yet.
     pub(crate) fn new(folder: &Path) -> io::Result<Self> {
-        let undo = Undo::new(folder.with_extension("undo"))?;
-        let salt = std::fs::metadata(folder)?.ino();
-        let state = State { undo, does: Disk::default(), session: 0, writes: 0, salt };
+        let state = State::new(folder.with_extension("undo"), std::fs::metadata(folder)?.ino())?;
         let ground = Arc::new(Ground(Mutex::new(state)));
         let (folder, watch, damaged) = (folder.to_owned(), None, None);
         Ok(Self { folder, ground, is_mounted: false, is_stale: false, data: "", watch, damaged })
@@ -148,12 +168,7 @@ impl NodeDisk {
 
     /// Sets what the disk does from now on.
     pub(crate) fn set(&mut self, does: &Disk) {
-        let mut state = self.ground.state();
-        if (state.does.corrupt_ppm > 0) != (does.corrupt_ppm > 0) {
-            state.salt = mixed(state.salt);
-            self.is_stale = true;
-        }
-        state.does = *does;
+        self.is_stale |= self.ground.state().set(does);
     }
 
     /// Mounts the disk where the nodes of this nursery see it, if it is not there.

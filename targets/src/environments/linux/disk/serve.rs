@@ -5,7 +5,7 @@ mod watch;
 
 pub(super) use watch::Watch;
 
-use super::undo::{mixed, path};
+use super::undo::path;
 use super::{Ground, State};
 use crate::events::FileOperation;
 use fuser::{
@@ -154,9 +154,7 @@ impl Server {
     fn write_at(&self, handle: FileHandle, offset: u64, data: &[u8]) -> io::Result<u32> {
         let file = self.opened(handle)?;
         let mut disk = self.disk()?;
-        disk.writes += 1;
-        let lot = mixed(disk.writes ^ self.session << 40) % 1_000_000;
-        if lot < u64::from(disk.does.write_error_ppm) {
+        if disk.next_write_fails() {
             return Err(system(UNPLUGGED));
         }
         let end = offset.saturating_add(data.len() as u64);

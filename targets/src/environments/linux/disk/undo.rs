@@ -51,7 +51,7 @@ enum Change {
 
 /// The log of one disk.
 #[derive(Debug)]
-pub(super) struct Undo {
+pub(crate) struct Undo {
     /// Removed files are here until their removal is durable.
     attic: PathBuf,
     next_in_attic: u64,
@@ -62,14 +62,14 @@ pub(super) struct Undo {
 
 impl Undo {
     /// A log that keeps removed files in this folder, which must be of the same file system.
-    pub(super) fn new(attic: PathBuf) -> io::Result<Self> {
+    pub(crate) fn new(attic: PathBuf) -> io::Result<Self> {
         fs::create_dir_all(&attic)?;
         let (files, changes) = (HashMap::new(), Vec::new());
         Ok(Self { attic, next_in_attic: 0, files, kept_bytes: 0, changes })
     }
 
     /// To be called before `length` bytes from `offset` on are written or cut off.
-    pub(super) fn before_write(
+    pub(crate) fn before_write(
         &mut self,
         inode: u64,
         file: &Arc<File>,
@@ -110,13 +110,13 @@ impl Undo {
     }
 
     /// A name that was not there before.
-    pub(super) fn made(&mut self, folder: &Arc<File>, name: &OsStr, is_folder: bool) {
+    pub(crate) fn made(&mut self, folder: &Arc<File>, name: &OsStr, is_folder: bool) {
         let (folder, name) = (Arc::clone(folder), name.to_owned());
         self.changes.push(Change::Made { folder, name, is_folder });
     }
 
     /// Removes a file, or an empty folder.
-    pub(super) fn remove(&mut self, folder: &Arc<File>, name: &OsStr) -> io::Result<()> {
+    pub(crate) fn remove(&mut self, folder: &Arc<File>, name: &OsStr) -> io::Result<()> {
         let (place, kept) = (path(folder).join(name), self.place_in_attic());
         if fs::symlink_metadata(&place)?.is_dir() && fs::read_dir(&place)?.next().is_some() {
             return Err(io::ErrorKind::DirectoryNotEmpty.into());
@@ -128,7 +128,7 @@ impl Undo {
     }
 
     /// Gives a file or folder another name; what had it before is gone.
-    pub(super) fn rename(
+    pub(crate) fn rename(
         &mut self,
         from: (&Arc<File>, &OsStr),
         to: (&Arc<File>, &OsStr),
@@ -158,13 +158,13 @@ impl Undo {
     }
 
     /// The file is durable, and with it every name.
-    pub(super) fn synced(&mut self, inode: u64) {
+    pub(crate) fn synced(&mut self, inode: u64) {
         self.forget_bytes(inode);
         self.names_synced();
     }
 
     /// All names are durable.
-    pub(super) fn names_synced(&mut self) {
+    pub(crate) fn names_synced(&mut self) {
         for change in self.changes.drain(..) {
             if let Change::Removed { kept, .. } | Change::Moved { replaced: Some(kept), .. } =
                 change
@@ -176,14 +176,14 @@ impl Undo {
     }
 
     /// Everything is durable.
-    pub(super) fn write_back(&mut self) {
+    pub(crate) fn write_back(&mut self) {
         self.files.clear();
         self.kept_bytes = 0;
         self.names_synced();
     }
 
     /// Everything is durable, and nobody uses the disk any more.
-    pub(super) fn close(&mut self) {
+    pub(crate) fn close(&mut self) {
         self.write_back();
         // Whoever looks at the run's folder afterwards has no use for it.
         let _ = fs::remove_dir_all(&self.attic);
@@ -191,7 +191,7 @@ impl Undo {
 
     /// The power fails: everything that is not durable is gone. With a seed, parts of it are not:
     /// blocks that were overwritten, and the beginning of what was appended.
-    pub(super) fn lose(&mut self, torn: Option<u64>) -> io::Result<()> {
+    pub(crate) fn lose(&mut self, torn: Option<u64>) -> io::Result<()> {
         self.kept_bytes = 0;
         let bytes = self
             .files

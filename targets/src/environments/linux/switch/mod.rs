@@ -13,7 +13,7 @@
 
 mod fabric;
 pub(crate) mod packet;
-mod traffic;
+pub(crate) mod traffic;
 mod wire;
 
 pub(crate) use wire::{Cables, Directory, Wire};

@@ -10,7 +10,7 @@ const LARGE_BYTES: usize = 32 << 10;
 const WINDOW_NS: u64 = 10_000_000;
 
 #[derive(Debug)]
-pub(super) struct TrafficWatch {
+pub(crate) struct TrafficWatch {
     hub: Arc<EventHub>,
     nodes: usize,
     /// For each directed link, when its window began and the bytes since.
@@ -18,26 +18,37 @@ pub(super) struct TrafficWatch {
 }
 
 impl TrafficWatch {
-    pub(super) fn new(hub: Arc<EventHub>, nodes: usize) -> Self {
+    pub(crate) fn new(hub: Arc<EventHub>, nodes: usize) -> Self {
         Self { hub, nodes, windows: vec![(0, 0); nodes * nodes] }
     }
 
     /// `from` and `to` are positions of the switch, of which the last is the clients'.
     pub(super) fn inspect(&mut self, from: usize, to: usize, now_ns: u64, packet: &[u8]) {
+        self.observe((from, to), now_ns, opened_port(packet), packet.len());
+    }
+
+    /// The same for a packet that is known by the port that it opens, if any, and its length.
+    pub(crate) fn observe(
+        &mut self,
+        (from, to): (usize, usize),
+        now_ns: u64,
+        opened_port: Option<u16>,
+        length: usize,
+    ) {
         if from.max(to) >= self.nodes {
             return;
         }
-        if let Some(port) = opened_port(packet) {
+        if let Some(port) = opened_port {
             self.hub.observe(NodeId(from as u8), &Event::Connection { port });
         }
         let (began_ns, bytes) = &mut self.windows[from * self.nodes + to];
         if now_ns > *began_ns + WINDOW_NS {
             (*began_ns, *bytes) = (now_ns, 0);
         }
-        if *bytes < LARGE_BYTES && *bytes + packet.len() >= LARGE_BYTES {
+        if *bytes < LARGE_BYTES && *bytes + length >= LARGE_BYTES {
             self.hub.observe(NodeId(to as u8), &Event::Transfer);
         }
-        *bytes += packet.len();
+        *bytes += length;
     }
 }
 

@@ -1,13 +1,14 @@
-//! The system calls that stop a thread, other than those on descriptors.
+//! The system calls that stop a thread, and who handles each.
 
 use super::memory::{Memory, SECOND_NS};
+use super::signals::Signals;
 use super::state::{
     Awaited, Call, CallError, CallResult, Handled, NEVER, Next, Program, Wait, unsupported,
 };
-use super::{policy, sys};
-use crate::environments::virtual_time::wire::ASSERTIONS_FILE;
+use super::{sockets, sys};
 use nix::errno::Errno;
-use std::fs;
+use std::fs::File;
+use std::path::PathBuf;
 use syscalls::Sysno;
 
 /// A real sleep is late by the kernel's timer slack, and loops rely on that to make progress.
@@ -24,7 +25,7 @@ impl Program {
         let thread = self.thread(id);
         let (pid, it) = (thread.pid, thread.registers);
         let arguments = [it.rdi, it.rsi, it.rdx, it.r10, it.r8, it.r9];
-        let (call, [a, b, c, d, ..]) =
+        let (call, [a, b, c, ..]) =
             (Call { thread: id, pid, arguments, memory: Memory(id) }, arguments);
         let memory = call.memory;
         if it.cs != USER_CS {
@@ -35,10 +36,23 @@ impl Program {
         let zeroes = |address, length| memory.write(address, &vec![0; length]);
         let written = match name {
             Sysno::futex => return self.futex(&call),
-            Sysno::read | Sysno::readv | Sysno::recvfrom | Sysno::recvmsg => {
+            Sysno::pread64 | Sysno::preadv if self.disk.does.corrupt_ppm == 0 => {
+                return Ok(Handled::NATIVELY);
+            }
+            Sysno::read
+            | Sysno::readv
+            | Sysno::pread64
+            | Sysno::preadv
+            | Sysno::recvfrom
+            | Sysno::recvmsg => {
                 return self.read(&call, name);
             }
-            Sysno::write | Sysno::writev | Sysno::sendto | Sysno::sendmsg => {
+            Sysno::write
+            | Sysno::writev
+            | Sysno::pwrite64
+            | Sysno::pwritev
+            | Sysno::sendto
+            | Sysno::sendmsg => {
                 return self.write(&call, name);
             }
             Sysno::epoll_wait | Sysno::epoll_pwait => return self.epoll_wait(&call),
@@ -67,14 +81,28 @@ impl Program {
             }
             Sysno::sched_yield => return Ok(sleep(self.now_ns + YIELD_NS)),
             Sysno::pause => return Ok(sleep(NEVER)),
-            Sysno::fsync | Sysno::fdatasync | Sysno::sync | Sysno::syncfs => {
-                let takes_us = self.schedule.between(self.sync_us.0.into(), self.sync_us.1.into());
-                let wait = Wait { on: Awaited::Sync, until_ns: self.now_ns + takes_us * 1000 };
-                return Ok(Handled::Later(wait, Next::Return(0)));
+            Sysno::alarm => {
+                let (left_ns, _) = self.set_alarm(pid, u64::from(a as u32) * SECOND_NS, 0);
+                return Ok(Handled::returns(left_ns.div_ceil(SECOND_NS)));
             }
-            // Cancelling a timer is harmless, since none can be set.
-            Sysno::alarm if a == 0 => Ok(()),
-            Sysno::setitimer if memory.time_ns(b + 16, 1000)? == Some(0) => zeroes(c, 32),
+            Sysno::setitimer => {
+                let [interval_ns, after_ns] = [b, b + 16].map(|at| memory.time_ns(at, 1000));
+                let (interval_ns, after_ns) = (interval_ns?.unwrap_or(0), after_ns?.unwrap_or(0));
+                let (left_ns, interval_ns) = match a as i32 {
+                    libc::ITIMER_REAL => self.set_alarm(pid, after_ns, interval_ns),
+                    _ if after_ns == 0 => (0, 0),
+                    _ => return Err(unsupported("a timer of CPU time")),
+                };
+                let value = if c == 0 { 0 } else { c + 16 };
+                memory.write_time(c, interval_ns, 1000).and(memory.write_time(value, left_ns, 1000))
+            }
+            Sysno::rt_sigsuspend => {
+                let wanted = !memory.word(a)? & !Signals::of(id).ignored;
+                return self.await_signal(&call, wanted, None);
+            }
+            Sysno::rt_sigtimedwait => {
+                return self.await_signal(&call, memory.word(a)?, memory.time_ns(c, 1)?);
+            }
             // Ruby asks for this timer to repeat its own signals, and works without it.
             Sysno::timer_create if b != 0 && memory.word(b + 8)? as i32 == libc::SIGVTALRM => {
                 Err(Errno::ENOSYS)
@@ -102,17 +130,20 @@ impl Program {
             | Sysno::epoll_pwait2
             | Sysno::openat2
             | Sysno::pidfd_open
+            | Sysno::copy_file_range
             | Sysno::sendfile
             | Sysno::splice => Err(Errno::ENOSYS),
 
-            Sysno::open => return self.open(&call, a),
-            Sysno::openat => return self.open(&call, b),
-            Sysno::socket if a as i32 == libc::AF_UNIX => return Ok(Handled::NATIVELY),
-            Sysno::socket => return Err(unsupported("a network socket")),
-            // Nothing in the node listens, and services of the real machine are not deterministic.
-            Sysno::connect => Err(Errno::ENOENT),
+            Sysno::socket => return self.create_socket(&call),
+            Sysno::bind => return self.bind(&call),
+            Sysno::connect => return self.connect(&call),
+            Sysno::accept | Sysno::accept4 => return self.accept(&call),
+            Sysno::getsockname => return self.tell_address(&call, false),
+            Sysno::getpeername => return self.tell_address(&call, true),
+            Sysno::getsockopt => return self.socket_option(&call),
+            Sysno::setsockopt => return Ok(sockets::set_socket_option(&call)),
 
-            Sysno::wait4 => return self.wait_for_child(&call, c, d),
+            Sysno::wait4 | Sysno::waitid => return self.wait_for_child(&call, name),
             Sysno::kill | Sysno::tgkill | Sysno::tkill => {
                 let signal = if name == Sysno::tgkill { c } else { b } as i32;
                 if signal == libc::SIGSTOP {
@@ -133,9 +164,42 @@ impl Program {
             Sysno::execve | Sysno::execveat | Sysno::exit | Sysno::exit_group => {
                 return Ok(Handled::NATIVELY);
             }
-            _ => return Err(unsupported(format!("the system call {name}"))),
+            _ => return self.handle_file_call(&call, name),
         };
         written.map(|()| Handled::returns(0)).map_err(CallError::from)
+    }
+
+    fn handle_file_call(&mut self, call: &Call, name: Sysno) -> CallResult {
+        const HERE: i32 = libc::AT_FDCWD;
+        let [a, b, c, d, e, _] = call.arguments;
+        let (base, other_base, path) = (a as i32, c as i32, |address| call.memory.path(address));
+        match name {
+            Sysno::open => self.open(call, HERE, a, b),
+            Sysno::openat => self.open(call, base, b, c),
+            Sysno::creat => self.open(call, HERE, a, (libc::O_CREAT | libc::O_TRUNC) as u64),
+            Sysno::mkdir => self.create_name(call, HERE, &path(a)?),
+            Sysno::mkdirat => self.create_name(call, base, &path(b)?),
+            Sysno::link | Sysno::symlink => self.create_name(call, HERE, &path(b)?),
+            Sysno::linkat => self.create_name(call, other_base, &path(d)?),
+            Sysno::symlinkat => self.create_name(call, b as i32, &path(c)?),
+            Sysno::unlink | Sysno::rmdir => self.remove(call, (HERE, a), name == Sysno::rmdir),
+            Sysno::unlinkat => self.remove(call, (base, b), c as i32 & libc::AT_REMOVEDIR != 0),
+            Sysno::rename => self.rename(call, [(HERE, a), (HERE, b)], 0),
+            Sysno::renameat => self.rename(call, [(base, b), (other_base, d)], 0),
+            Sysno::renameat2 => self.rename(call, [(base, b), (other_base, d)], e),
+            Sysno::ftruncate => self.truncate(call, &self.copy(call, a)?, b),
+            Sysno::truncate => {
+                let directory = PathBuf::from(format!("/proc/{}/cwd", call.thread));
+                self.truncate(call, &File::open(directory.join(path(a)?))?, b)
+            }
+            Sysno::fallocate => self.allocate(call),
+            Sysno::fsync | Sysno::fdatasync => self.sync(call, Some(a)),
+            // These promise nothing about durability.
+            Sysno::sync_file_range => Ok(Handled::returns(0)),
+            Sysno::msync if c as i32 & libc::MS_SYNC == 0 => Ok(Handled::returns(0)),
+            Sysno::sync | Sysno::syncfs | Sysno::msync => self.sync(call, None),
+            _ => Err(unsupported(format!("the system call {name}"))),
+        }
     }
 
     /// When a wait ends. Its time is relative, or else a reading of this clock.
@@ -194,33 +258,18 @@ impl Program {
         Ok(Handled::returns(waiters.len() as u64))
     }
 
-    fn open(&mut self, call: &Call, path: u64) -> CallResult {
-        let path = call.memory.path(path)?;
-        if policy::is_hidden(&path) {
-            return Err(Errno::ENOENT.into());
-        }
-        if path == ASSERTIONS_FILE {
-            return Err(unsupported("assertions of an Antithesis SDK"));
-        }
-        let is_own = !path.starts_with('/') || path.starts_with(&self.directory);
-        let directory = std::path::PathBuf::from(format!("/proc/{}/cwd", call.thread));
-        if let Some(Ok(file)) = is_own.then(|| fs::canonicalize(directory.join(path)))
-            && file.starts_with(&self.directory)
-            && (file.is_file() || file.is_dir())
-        {
-            self.note_file(file.to_string_lossy().into_owned());
-        }
-        Ok(Handled::NATIVELY)
-    }
-
     /// Asks the kernel without blocking, and again after the next exit if no child has ended.
-    fn wait_for_child(&mut self, call: &Call, options: u64, usage: u64) -> CallResult {
-        let (id, no_hang) = (call.thread, libc::WNOHANG as u64);
-        let before = self.thread(id).registers;
-        sys::set_registers(id, &sys::Registers { rdx: options | no_hang, ..before })?;
-        let Some(result) = self.execute_call(id)? else { return Ok(Handled::NATIVELY) };
-        if result != 0 || options & no_hang != 0 {
-            sys::set_registers(id, &sys::Registers { rdx: options, ..self.thread(id).registers })?;
+    fn wait_for_child(&mut self, call: &Call, name: Sysno) -> CallResult {
+        let (id, no_hang, is_waitid) = (call.thread, libc::WNOHANG as u64, name == Sysno::waitid);
+        let ([_, _, c, d, e, _], before) = (call.arguments, self.thread(id).registers);
+        let (options, usage) = if is_waitid { (d, e) } else { (c, d) };
+        let result = self.execute_changed(id, |it| match is_waitid {
+            true => sys::Registers { r10: options | no_hang, ..it },
+            false => sys::Registers { rdx: options | no_hang, ..it },
+        })?;
+        // `waitid` returns 0 in any case, and puts a signal's number first if a child has ended.
+        let has_ended = result != Some(0) || is_waitid && call.memory.futex(c) != Ok(0);
+        if has_ended || options & no_hang != 0 {
             let _ = call.memory.write(usage, &[0; size_of::<libc::rusage>()]);
             return Ok(Handled::NATIVELY);
         }

@@ -11,6 +11,7 @@ use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::{PollFd, PollFlags, PollTimeout};
 use nix::sys::stat::{fstat, makedev};
+use socket2::SockRef;
 use std::os::fd::{AsFd, OwnedFd};
 use syscalls::Sysno;
 
@@ -39,7 +40,7 @@ pub(super) fn readiness<'a>(
 }
 
 impl Program {
-    fn copy(&self, call: &Call, descriptor: u64) -> Result<OwnedFd, CallError> {
+    pub(super) fn copy(&self, call: &Call, descriptor: u64) -> Result<OwnedFd, CallError> {
         match sys::copy_descriptor(&self.processes[&call.pid], descriptor as i32) {
             Err(Errno::EBADF) => Err(Errno::EBADF.into()),
             copy => Ok(copy.map_err(MachineError::refused("pidfd_getfd"))?),
@@ -61,11 +62,16 @@ impl Program {
         }
         if status.st_mode & libc::S_IFMT == libc::S_IFREG {
             self.thread(call.thread).busy_calls = 0;
+            if self.disk.does.corrupt_ppm > 0 {
+                let length =
+                    buffers(call, name)?.iter().fold(0, |sum, it| it[1].saturating_add(sum));
+                self.check_readable(copy, offset(call, name), length)?;
+            }
             return Ok(Handled::NATIVELY);
         }
         let (may_block, copies) = (may_block(call, name, &copy)?, vec![(copy, PollFlags::POLLIN)]);
         match readiness(copies.iter())?[0].is_empty() {
-            true if may_block => Ok(until_ready(copies)),
+            true if may_block => self.until_ready(call, copies).ok_or(Errno::EAGAIN.into()),
             true => Ok(Handled::NATIVELY),
             false => {
                 self.thread(call.thread).busy_calls = 0;
@@ -79,16 +85,27 @@ impl Program {
         let status = fstat(&copy)?;
         self.thread(call.thread).busy_calls = 0;
         let is_pipe = status.st_mode & libc::S_IFMT == libc::S_IFIFO;
-        let output = self.streams.outputs.iter().position(|it| is_pipe && it.1 == status.st_ino);
+        let mut outputs = self.streams.iter().flat_map(|streams| &streams.outputs);
+        let output = outputs.position(|it| is_pipe && it.1 == status.st_ino);
         if let (Some(output), Sysno::write | Sysno::writev) = (output, name) {
-            return self.capture(call, name, output == 0);
+            let out = if output == 0 { &mut self.report.stdout } else { &mut self.report.stderr };
+            return gather(call, name, out).map(Handled::returns);
+        }
+        let is_socket_call = matches!(name, Sysno::sendto | Sysno::sendmsg);
+        if status.st_dev == self.device
+            && status.st_mode & libc::S_IFMT == libc::S_IFREG
+            && !is_socket_call
+        {
+            let mut bytes = Vec::new();
+            gather(call, name, &mut bytes)?;
+            return self.write_file(call, (copy, status.st_ino), &bytes, offset(call, name));
         }
         if status.st_mode & libc::S_IFMT == libc::S_IFREG || !may_block(call, name, &copy)? {
             return Ok(Handled::NATIVELY);
         }
         let copies = vec![(copy, PollFlags::POLLOUT)];
         if readiness(copies.iter())?[0].is_empty() {
-            return Ok(until_ready(copies));
+            return self.until_ready(call, copies).ok_or(Errno::EAGAIN.into());
         }
         // There may be room for only a part, and the kernel would wait for the rest.
         let (copy, flags) = (&copies[0].0, flags_of(&copies[0].0)?);
@@ -98,22 +115,18 @@ impl Program {
         Ok(Handled::NATIVELY)
     }
 
-    fn capture(&mut self, call: &Call, name: Sysno, is_stdout: bool) -> CallResult {
-        let [_, address, length, ..] = call.arguments;
-        let parts = match name {
-            Sysno::write => vec![address, length],
-            _ if length > libc::UIO_MAXIOV as u64 => return Err(Errno::EINVAL.into()),
-            _ => call.memory.words(address, 2 * length as usize)?,
+    /// Blocks a call on one descriptor; nothing once the socket's own timeout is over.
+    pub(super) fn until_ready(&mut self, call: &Call, copies: Copies) -> Option<Handled> {
+        let socket = SockRef::from(&copies[0].0);
+        let timeout = match copies[0].1 {
+            PollFlags::POLLIN => socket.read_timeout(),
+            _ => socket.write_timeout(),
         };
-        let out = if is_stdout { &mut self.report.stdout } else { &mut self.report.stderr };
-        let before = out.len();
-        for [address, length] in parts.as_chunks().0 {
-            if out.len().saturating_add(*length as usize) > OUTPUT_BYTES_MAX {
-                return Err(unsupported("more than 64 MiB of output at one moment"));
-            }
-            out.extend(call.memory.read(*address, *length as usize)?);
-        }
-        Ok(Handled::returns((out.len() - before) as u64))
+        let timeout_ns = timeout.ok().flatten().map(|it| it.as_nanos().try_into().unwrap_or(NEVER));
+        let deadline_ns = timeout_ns.map_or(NEVER, |ns| self.now_ns.saturating_add(ns));
+        let until_ns = *self.thread(call.thread).deadline_ns.get_or_insert(deadline_ns);
+        let on = Awaited::Descriptors { copies, is_restarted: true };
+        (until_ns > self.now_ns).then_some(Handled::Later(Wait { on, until_ns }, Next::Call))
     }
 
     pub(super) fn epoll_wait(&mut self, call: &Call) -> CallResult {
@@ -243,7 +256,31 @@ fn may_block(call: &Call, name: Sysno, descriptor: &OwnedFd) -> Result<bool, Err
     Ok(flags as i32 & libc::MSG_DONTWAIT == 0 && !flags_of(descriptor)?.contains(OFlag::O_NONBLOCK))
 }
 
-fn until_ready(copies: Copies) -> Handled {
-    let on = Awaited::Descriptors { copies, is_restarted: true };
-    Handled::Later(Wait { on, until_ns: NEVER }, Next::Call)
+/// The address and the length of each buffer of a read or a write.
+fn buffers(call: &Call, name: Sysno) -> Result<Vec<[u64; 2]>, Errno> {
+    let [_, address, length, ..] = call.arguments;
+    match name {
+        Sysno::read | Sysno::write | Sysno::pread64 | Sysno::pwrite64 => {
+            Ok(vec![[address, length]])
+        }
+        _ if length > libc::UIO_MAXIOV as u64 => Err(Errno::EINVAL),
+        _ => Ok(call.memory.words(address, 2 * length as usize)?.as_chunks().0.to_vec()),
+    }
+}
+
+fn offset(call: &Call, name: Sysno) -> Option<u64> {
+    matches!(name, Sysno::pread64 | Sysno::preadv | Sysno::pwrite64 | Sysno::pwritev)
+        .then_some(call.arguments[3])
+}
+
+/// Appends what a call writes, and gives its length.
+fn gather(call: &Call, name: Sysno, out: &mut Vec<u8>) -> Result<u64, CallError> {
+    let before = out.len();
+    for [address, length] in buffers(call, name)? {
+        if out.len().saturating_add(length as usize) > OUTPUT_BYTES_MAX {
+            return Err(unsupported("more than 64 MiB of output at one moment"));
+        }
+        out.extend(call.memory.read(address, length as usize)?);
+    }
+    Ok((out.len() - before) as u64)
 }

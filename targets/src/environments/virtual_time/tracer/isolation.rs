@@ -2,20 +2,28 @@
 //! same in every run. They are not a sandbox: a program sees the user's files.
 
 use super::{policy, sys};
-use crate::environments::virtual_time::wire::{DATA_DIRECTORY, Launch, MachineError};
+use crate::environments::virtual_time::wire::{DATA_DIRECTORY, Launch, MachineError, ProcessSpec};
 use nix::errno::Errno;
+use nix::fcntl::AT_FDCWD;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{Signal, raise};
+use nix::sys::stat::{Mode, UtimensatFlags, utimensat};
+use nix::sys::time::TimeSpec;
 use nix::unistd::{self, getegid, geteuid};
 use std::convert::Infallible;
 use std::ffi::CString;
-use std::os::fd::OwnedFd;
+use std::os::fd::BorrowedFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 use std::{fs, io};
+
+/// Programs see the size of their disk, so it must not depend on the machine's memory.
+const DISK_SIZE: &str = "size=2g,nr_inodes=1m";
+const HOSTS_FILE: &str = "/dev/shm/.hosts";
 
 const STACK_BYTES: u64 = 8 << 20;
 const DESCRIPTORS_MAX: u64 = 4096;
@@ -43,52 +51,74 @@ pub(super) fn enter_namespaces() -> Result<(), MachineError> {
         sys::exit_now(0);
     }
     set_pdeathsig(Signal::SIGKILL)?;
-    let new = |kind, path| mount(Some(kind), path, Some(kind), MsFlags::MS_NOSUID, None::<&str>);
+    let disk_flags = MsFlags::MS_NOSUID | MsFlags::MS_NOATIME;
     mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_PRIVATE, None::<&str>)
-        .and_then(|()| new("proc", "/proc"))
-        .and_then(|()| new("tmpfs", "/dev/shm"))
+        .and_then(|()| mount(Some("proc"), "/proc", Some("proc"), MsFlags::MS_NOSUID, None::<&str>))
+        .and_then(|()| mount(Some("tmpfs"), "/dev/shm", Some("tmpfs"), disk_flags, Some(DISK_SIZE)))
         .map_err(MachineError::refused("mounting /proc and /dev/shm in a namespace"))?;
     unistd::sethostname("localhost")?;
     Ok(())
 }
 
-pub(super) fn prepare_files(launch: &Launch) -> io::Result<()> {
-    if launch.is_wiped && Path::new(DATA_DIRECTORY).exists() {
-        fs::remove_dir_all(DATA_DIRECTORY)?;
+pub(super) fn prepare_files(launch: &Launch, now: SystemTime) -> io::Result<()> {
+    let create = |path: &Path, text: Option<&str>| {
+        let new: Vec<&Path> = path.ancestors().take_while(|it| !it.exists()).collect();
+        fs::create_dir_all(path.parent().filter(|_| text.is_some()).unwrap_or(path))?;
+        text.filter(|_| !new.is_empty()).map(|text| fs::write(path, text)).transpose()?;
+        path.ancestors()
+            .take(new.len() + 1)
+            .filter(|_| !new.is_empty())
+            .for_each(|it| set_file_time(it, now));
+        io::Result::Ok(())
+    };
+    create(Path::new(DATA_DIRECTORY), None)?;
+    launch.files.iter().try_for_each(|(path, text)| create(Path::new(path), Some(text)))?;
+    if launch.hosts.is_empty() || Path::new(HOSTS_FILE).exists() || !fs::exists("/etc/hosts")? {
+        return Ok(());
     }
-    fs::create_dir_all(DATA_DIRECTORY)?;
-    for (path, text) in launch.files.iter().filter(|(path, _)| !Path::new(path).exists()) {
-        Path::new(path).parent().map(fs::create_dir_all).transpose()?;
-        fs::write(path, text)?;
-    }
-    Ok(())
+    let lines = launch.hosts.iter().map(|(address, name)| format!("{address} {name}\n"));
+    create(Path::new(HOSTS_FILE), Some(&(lines.collect::<String>() + "127.0.0.1 localhost\n")))?;
+    Ok(mount(Some(HOSTS_FILE), "/etc/hosts", None::<&str>, MsFlags::MS_BIND, None::<&str>)?)
+}
+
+/// Replaces the real times that the kernel has given a file, except that of its last change.
+pub(super) fn set_file_time(path: &Path, time: SystemTime) {
+    let time =
+        TimeSpec::from_duration(time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default());
+    // A time is not worth a failure.
+    let _ = utimensat(AT_FDCWD, path, &time, &time, UtimensatFlags::NoFollowSymlink);
 }
 
 /// Forks a child that stops for its tracer, and then becomes the program.
-pub(super) fn fork_program(launch: &Launch, stdio: [&OwnedFd; 3]) -> Result<i32, Errno> {
+pub(super) fn fork_program(
+    process: &ProcessSpec,
+    stdio: [BorrowedFd<'_>; 3],
+) -> Result<i32, Errno> {
     if let Some(pid) = sys::fork()? {
         return Ok(pid);
     }
-    if sys::trace_me().is_err() {
+    let prepared = unistd::dup2_stdin(stdio[0])
+        .and_then(|()| unistd::dup2_stdout(stdio[1]))
+        .and_then(|()| unistd::dup2_stderr(stdio[2]))
+        .and_then(|()| unistd::setsid());
+    // Before it stops: the tracer's sockets must close when the tracer closes them.
+    sys::close_other_descriptors();
+    if prepared.and_then(|_| sys::trace_me()).is_err() {
         sys::exit_now(1);
     }
-    let Err(error) = raise(Signal::SIGSTOP).map_err(io::Error::from).and_then(|()| {
-        unistd::dup2_stdin(stdio[0])?;
-        unistd::dup2_stdout(stdio[1])?;
-        unistd::dup2_stderr(stdio[2])?;
-        execute(launch)
-    });
-    eprintln!("tribunal: cannot start {}: {error}", launch.words[0]);
+    let Err(error) =
+        raise(Signal::SIGSTOP).map_err(io::Error::from).and_then(|()| execute(process));
+    eprintln!("tribunal: cannot start {}: {error}", process.words[0]);
     sys::exit_now(127)
 }
 
-fn execute(launch: &Launch) -> io::Result<Infallible> {
+fn execute(process: &ProcessSpec) -> io::Result<Infallible> {
     let strings = |texts: &[String]| -> io::Result<Vec<CString>> {
         texts.iter().map(|text| Ok(CString::new(text.as_str())?)).collect()
     };
-    let (words, environment) = (strings(&launch.words)?, strings(&launch.environment)?);
-    std::env::set_current_dir(&launch.directory)?;
-    let program = CString::new(find_program(launch)?.into_os_string().into_encoded_bytes())?;
+    let (words, environment) = (strings(&process.words)?, strings(&process.environment)?);
+    std::env::set_current_dir(&process.directory)?;
+    let program = CString::new(find_program(process)?.into_os_string().into_encoded_bytes())?;
     // The size of the stack moves every mapping.
     for (resource, wanted) in [
         (Resource::RLIMIT_STACK, STACK_BYTES),
@@ -98,7 +128,7 @@ fn execute(launch: &Launch) -> io::Result<Infallible> {
         let limit = getrlimit(resource)?.1.min(wanted);
         setrlimit(resource, limit, limit)?;
     }
-    unistd::setsid()?;
+    nix::sys::stat::umask(Mode::from_bits_truncate(0o022));
     crate::environments::linux::sys::drop_capabilities();
     let refused = |what| move |errno| io::Error::other(MachineError::refused(what)(errno));
     sys::forget_origin().map_err(refused("fixed addresses or trapping rdtsc"))?;
@@ -106,12 +136,12 @@ fn execute(launch: &Launch) -> io::Result<Infallible> {
     Ok(unistd::execve(&program, &words, &environment)?)
 }
 
-fn find_program(launch: &Launch) -> io::Result<PathBuf> {
-    let name = &launch.words[0];
+fn find_program(process: &ProcessSpec) -> io::Result<PathBuf> {
+    let name = &process.words[0];
     if name.contains('/') {
         return Ok(name.into());
     }
-    let path = launch.environment.iter().find_map(|variable| variable.strip_prefix("PATH="));
+    let path = process.environment.iter().find_map(|variable| variable.strip_prefix("PATH="));
     let is_executable = |file: &PathBuf| {
         file.metadata().is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0)
     };

@@ -1,6 +1,7 @@
 //! Waiting for the kernel's reports on threads: their stops, births, ends and signals.
 
 use super::memory::Memory;
+use super::signals::Signals;
 use super::state::{Awaited, Next, Program, Thread};
 use super::sys::{self, Registers};
 use super::vdso;
@@ -43,7 +44,14 @@ impl Program {
                 true => format!("exit code {}", libc::WEXITSTATUS(status)),
                 false => format!("signal {}", libc::WTERMSIG(status)),
             };
-            self.report.end = (thread == self.main_pid).then_some(end).or(self.report.end.take());
+            self.alarms.remove(&thread);
+            self.end_command(thread, &end);
+            if let Some(at) = self.node_pids.iter().position(|pid| *pid == thread) {
+                self.node_pids.remove(at);
+                if !self.is_terminating || self.node_pids.is_empty() || end != "exit code 0" {
+                    self.report.end.get_or_insert(end);
+                }
+            }
         }
         Ok((thread, status))
     }
@@ -57,6 +65,21 @@ impl Program {
         let registers = sys::registers(id)?;
         self.thread(id).registers = registers;
         Ok(Some(registers.rax.cast_signed()))
+    }
+
+    /// The same with other arguments, which the program does not get to see.
+    pub(super) fn execute_changed(
+        &mut self,
+        id: i32,
+        change: impl FnOnce(Registers) -> Registers,
+    ) -> Result<Option<i64>, MachineError> {
+        let before = self.thread(id).registers;
+        sys::set_registers(id, &change(before))?;
+        let Some(result) = self.execute_call(id)? else { return Ok(None) };
+        let after = Registers { rax: result.cast_unsigned(), ..before };
+        self.thread(id).registers = after;
+        sys::set_registers(id, &after)?;
+        Ok(Some(result))
     }
 
     /// Takes charge of a new thread, which has not run yet.
@@ -95,13 +118,15 @@ impl Program {
                 {
                     Next::Return(0)
                 }
-                Some(Awaited::ChildExit) => thread.next,
+                Some(Awaited::ChildExit | Awaited::Signal) => thread.next,
                 Some(Awaited::Vfork(child)) if !self.threads.contains_key(child) => thread.next,
                 Some(Awaited::LastThread) if self.thread_count(thread.pid) == 1 => thread.next,
-                None | Some(Awaited::Vfork(_) | Awaited::LastThread | Awaited::Sync) => continue,
-                Some(_) if !may_have_signals || !has_signal(id) => continue,
-                Some(Awaited::Descriptors { is_restarted: true, .. }) => Next::Restart,
-                Some(_) => Next::Return(-i64::from(libc::EINTR)),
+                _ => {
+                    if may_have_signals {
+                        self.thread(id).interrupt(id);
+                    }
+                    continue;
+                }
             };
             self.thread(id).wake_with(next);
         }
@@ -167,18 +192,22 @@ impl Program {
     }
 }
 
-/// Whether a signal is pending that would interrupt the thread's wait.
-fn has_signal(id: i32) -> bool {
-    let status = fs::read_to_string(format!("/proc/{id}/status")).unwrap_or_default();
-    let set = |name: &str| {
-        let digits = status.lines().find_map(|line| line.strip_prefix(name));
-        digits.and_then(|it| u64::from_str_radix(it.trim(), 16).ok()).unwrap_or(0)
-    };
-    // A traced thread is also sent the signals that it ignores.
-    let harmless = [libc::SIGCHLD, libc::SIGCONT, libc::SIGURG, libc::SIGWINCH];
-    let harmless = harmless.iter().fold(0, |all, signal| all | 1 << (signal - 1));
-    let ignored = set("SigIgn:") | harmless & !set("SigCgt:");
-    (set("SigPnd:") | set("ShdPnd:")) & !set("SigBlk:") & !ignored != 0
+impl Thread {
+    /// Ends its wait if a signal is pending. If it does not wait, its next wait is checked.
+    pub(super) fn interrupt(&mut self, id: i32) {
+        self.may_have_signal = true;
+        let next = match self.wait.as_ref().map(|wait| &wait.on) {
+            Some(Awaited::Descriptors { is_restarted: true, .. }) => Next::Restart,
+            Some(Awaited::Descriptors { .. } | Awaited::Time | Awaited::Futex { .. }) => {
+                Next::Return(-i64::from(libc::EINTR))
+            }
+            _ => return,
+        };
+        self.may_have_signal = false;
+        if Signals::of(id).interrupt() {
+            self.wake_with(next);
+        }
+    }
 }
 
 /// Counts CPU time and not real time, so that a loaded machine does not end a run.

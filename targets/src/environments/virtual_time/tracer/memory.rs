@@ -39,7 +39,8 @@ impl Memory {
     }
 
     pub(super) fn path(self, address: u64) -> Result<String, Errno> {
-        let bytes = self.read_up_to(address, 512)?;
+        let bytes = self.read_up_to(address, 256)?;
+        let bytes = if bytes.contains(&0) { bytes } else { self.read_up_to(address, 4096)? };
         let path = bytes.split(|byte| *byte == 0).next().unwrap_or_default();
         Ok(String::from_utf8_lossy(path).into_owned())
     }

@@ -3,7 +3,7 @@
 use super::calls::rewound;
 use super::descriptors::readiness;
 use super::memory::Memory;
-use super::state::{Awaited, CallError, Handled, NEVER, Next, Program, Wait};
+use super::state::{Awaited, CallError, FileProgress, Handled, NEVER, Next, Program, Wait};
 use super::sys::{self, Registers};
 use crate::environments::virtual_time::wire::{MachineError, Report, Step};
 use std::io::{ErrorKind, Write};
@@ -27,37 +27,65 @@ const RDTSCP: [u8; 3] = [0x0f, 0x01, 0xf9];
 impl Program {
     pub(super) fn run_step(&mut self, step: Step) -> Result<Report, MachineError> {
         (self.now_ns, self.wall_ahead_ns) = (self.now_ns.max(step.now_ns), step.wall_ahead_ns);
-        self.streams.pending.extend(step.stdin);
+        self.watches_files = step.watches_files;
         self.clock_page.set_bases(|clock| self.clock_base_ns(clock));
-        let horizon_ns = step.now_ns + STEP_NS_MAX;
-        self.report.wake_ns = loop {
-            self.feed_stdin()?;
-            let ready = self.ready_threads()?;
-            if ready.is_empty() || self.report.end.is_some() {
-                let waits = self.threads.values().flat_map(|it| &it.wait);
-                match waits.map(|wait| wait.until_ns).min().filter(|ns| *ns != NEVER) {
-                    // Short sleeps are frequent, and each step costs two context switches.
-                    Some(ns) if ns <= horizon_ns && self.report.is_silent() => self.now_ns = ns,
-                    wake_ns => break wake_ns,
-                }
-            } else if self.now_ns > horizon_ns {
-                break Some(self.now_ns);
-            } else {
-                let chosen = self.schedule.below(ready.len() as u64);
-                self.run_slice(ready[chosen as usize])?;
-            }
-        };
-        if self.report.end.is_some() {
+        step.actions.into_iter().try_for_each(|action| self.act(action))?;
+        self.streams.iter_mut().for_each(|streams| streams.pending.extend(&step.stdin));
+        step.segments.into_iter().try_for_each(|segment| self.connections.receive(segment))?;
+        let is_exchanged = !step.is_paused && self.run_threads(step.now_ns + STEP_NS_MAX)?;
+        if let (Some(_), Some(streams)) = (&self.report.end, &self.streams) {
             // Why a program could not start is written before its writes are trapped.
             let mut early = [0; 1024];
-            let length = nix::unistd::read(&self.streams.outputs[1].0, &mut early).unwrap_or(0);
+            let length = nix::unistd::read(&streams.outputs[1].0, &mut early).unwrap_or(0);
             self.report.stderr.extend(&early[..length]);
+            self.kill_everything();
+        }
+        if !is_exchanged {
+            self.connections.exchange(&mut self.report.segments)?;
         }
         Ok(Report { until_ns: self.now_ns, ..std::mem::take(&mut self.report) })
     }
 
+    /// Says whether the connections were looked at after the last thread ran.
+    fn run_threads(&mut self, horizon_ns: u64) -> Result<bool, MachineError> {
+        let mut is_exchanged = false;
+        loop {
+            self.feed_stdin()?;
+            self.ring_alarms()?;
+            if self.report.end.is_some() {
+                return Ok(false);
+            }
+            let ready = self.ready_threads()?;
+            if ready.is_empty() {
+                if !std::mem::replace(&mut is_exchanged, true)
+                    && self.connections.exchange(&mut self.report.segments)?
+                {
+                    continue;
+                }
+                let waits = self.threads.values().flat_map(|it| &it.wait).map(|it| it.until_ns);
+                let alarms = self.alarms.values().map(|(due_ns, _)| *due_ns);
+                let may_go_on = !std::mem::take(&mut self.has_held) && self.report.is_silent();
+                match waits.chain(alarms).min().filter(|ns| *ns != NEVER) {
+                    // Short sleeps are frequent, and each step costs two context switches.
+                    Some(ns) if ns <= horizon_ns && may_go_on => self.now_ns = ns,
+                    wake_ns => {
+                        self.report.wake_ns = wake_ns;
+                        return Ok(true);
+                    }
+                }
+            } else if self.now_ns > horizon_ns {
+                (self.report.wake_ns, self.has_held) = (Some(self.now_ns), false);
+                return Ok(false);
+            } else {
+                let chosen = self.schedule.below(ready.len() as u64);
+                self.run_slice(ready[chosen as usize])?;
+                is_exchanged = false;
+            }
+        }
+    }
+
     fn feed_stdin(&mut self) -> Result<(), MachineError> {
-        let streams = &mut self.streams;
+        let Some(streams) = &mut self.streams else { return Ok(()) };
         if streams.pending.is_empty() {
             return Ok(());
         }
@@ -105,7 +133,8 @@ impl Program {
                     sys::set_registers(id, &Registers { rax, orig_rax, ..registers })?;
                 }
             }
-            thread.deadline_ns = None;
+            (thread.deadline_ns, thread.file_progress) = (None, FileProgress::Begun);
+            thread.may_have_signal = false;
             self.clock_page.publish(self.now_ns);
             sys::resume(id, signal)?;
             let status = self.await_stop(id)?;
@@ -146,6 +175,9 @@ impl Program {
                 thread.busy_calls = 0;
             }
             (thread.wait, thread.next) = (wait, next);
+            if thread.may_have_signal {
+                thread.interrupt(id);
+            }
         }
         Ok(())
     }

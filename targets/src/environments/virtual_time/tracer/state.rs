@@ -1,16 +1,21 @@
-//! A traced program: its threads, what each waits for, and its clocks. Plain data.
+//! A traced program: its threads, what each waits for, its clocks, sockets and disk.
 
+use super::connections::Connections;
 use super::memory::{Memory, SECOND_NS};
 use super::sys::Registers;
 use super::vdso::ClockPage;
 use crate::core::simulation::ProgramOutput;
+use crate::environments::linux::disk;
 use crate::environments::virtual_time::wire::{MachineError, Report};
-use crate::seed::Stream;
+use crate::seed::{Seed, Stream};
 use nix::errno::Errno;
 use nix::poll::PollFlags;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::File;
-use std::os::fd::OwnedFd;
+use std::io::{self, BufReader};
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::fs::MetadataExt;
+use std::sync::Arc;
 
 pub(super) const NEVER: u64 = u64::MAX;
 
@@ -52,6 +57,22 @@ pub(super) enum Awaited {
     /// The main thread has called `exit`, which is reported only after all others have ended.
     LastThread,
     Sync,
+    /// The simulator holds its file operation.
+    Release,
+    /// Any signal, after which the call is handled again.
+    Signal,
+}
+
+/// How far a file operation is, whose call is handled again after each wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FileProgress {
+    Begun,
+    /// Its event was reported.
+    Admitted,
+    /// It has taken the time of a sync.
+    Delayed,
+    /// Only opening the file is left.
+    Truncated,
 }
 
 #[derive(Debug)]
@@ -86,6 +107,16 @@ pub(super) enum CallError {
     Machine(#[from] MachineError),
 }
 
+impl From<io::Error> for CallError {
+    fn from(error: io::Error) -> Self {
+        match (error.raw_os_error(), error.kind()) {
+            (Some(errno), _) => Errno::from_raw(errno).into(),
+            (None, io::ErrorKind::DirectoryNotEmpty) => Errno::ENOTEMPTY.into(),
+            (None, _) => MachineError::from(error).into(),
+        }
+    }
+}
+
 pub(super) type CallResult = Result<Handled, CallError>;
 
 pub(super) fn unsupported(what: impl Into<String>) -> CallError {
@@ -102,11 +133,16 @@ pub(super) struct Thread {
     pub(super) deadline_ns: Option<u64>,
     /// Calls since it last waited or did I/O.
     pub(super) busy_calls: u64,
+    pub(super) file_progress: FileProgress,
+    /// A signal was sent while it did not wait, and it has not run since.
+    pub(super) may_have_signal: bool,
 }
 
 impl Thread {
     pub(super) fn new(pid: i32, registers: Registers) -> Self {
-        Self { pid, registers, next: Next::Resume(0), wait: None, deadline_ns: None, busy_calls: 0 }
+        let (next, file_progress) = (Next::Resume(0), FileProgress::Begun);
+        let (wait, deadline_ns, busy_calls, may_have_signal) = Default::default();
+        Self { pid, registers, next, wait, deadline_ns, busy_calls, file_progress, may_have_signal }
     }
 
     pub(super) fn wake_with(&mut self, next: Next) {
@@ -135,7 +171,28 @@ pub(super) struct Streams {
 
 #[derive(Debug)]
 pub(super) struct Program {
-    pub(super) main_pid: i32,
+    pub(super) orders: BufReader<File>,
+    pub(super) replies: File,
+    /// The processes that were launched and still run.
+    pub(super) node_pids: Vec<i32>,
+    /// Whether they were asked to end, so that the node waits for all of them.
+    pub(super) is_terminating: bool,
+    /// The id and the output of each command, by its process.
+    pub(super) commands: BTreeMap<i32, (u64, File)>,
+    /// When each process gets `SIGALRM`, and at what interval afterwards.
+    pub(super) alarms: BTreeMap<i32, (u64, u64)>,
+    pub(super) connections: Connections,
+    /// What its own processes have bound Unix sockets to.
+    pub(super) unix_names: BTreeSet<Vec<u8>>,
+    /// The device number of the disk.
+    pub(super) device: u64,
+    pub(super) disk: disk::State,
+    pub(super) damaged: Option<disk::Damaged>,
+    /// By inode.
+    pub(super) open_files: BTreeMap<u64, Arc<File>>,
+    pub(super) watches_files: bool,
+    /// A file operation was held in this step, which the simulator has to hear of at once.
+    pub(super) has_held: bool,
     pub(super) directory: String,
     /// Ordered by id, because choices among them must be repeatable.
     pub(super) threads: BTreeMap<i32, Thread>,
@@ -145,7 +202,7 @@ pub(super) struct Program {
     pub(super) unclaimed: BTreeSet<i32>,
     /// A signal was sent or a process has ended. Looking for signals is slow.
     pub(super) may_have_signals: bool,
-    pub(super) streams: Streams,
+    pub(super) streams: Option<Streams>,
     pub(super) clock_page: ClockPage,
     pub(super) now_ns: u64,
     pub(super) wall_ahead_ns: i64,
@@ -158,6 +215,47 @@ pub(super) struct Program {
 }
 
 impl Program {
+    /// A machine in which nothing runs yet.
+    pub(super) fn new(clock_page: ClockPage) -> io::Result<Self> {
+        // Not `Stdout`, which would write a frame line by line.
+        let replies = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+        let (node_pids, is_terminating, commands, alarms, connections) = Default::default();
+        let (unix_names, damaged, open_files, watches_files, has_held) = Default::default();
+        let (directory, threads, processes, unclaimed, may_have_signals) = Default::default();
+        let (streams, now_ns, wall_ahead_ns, sync_us, last_ticket) = Default::default();
+        Ok(Self {
+            orders: BufReader::new(io::stdin().as_fd().try_clone_to_owned()?.into()),
+            replies,
+            node_pids,
+            is_terminating,
+            commands,
+            alarms,
+            connections,
+            unix_names,
+            device: std::fs::metadata("/dev/shm")?.dev(),
+            disk: disk::State::new("/dev/shm/.removed".into(), 0)?,
+            damaged,
+            open_files,
+            watches_files,
+            has_held,
+            directory,
+            threads,
+            processes,
+            unclaimed,
+            may_have_signals,
+            streams,
+            clock_page,
+            now_ns,
+            wall_ahead_ns,
+            sync_us,
+            schedule: Seed(0).stream("threads"),
+            randomness: Seed(0).stream("randomness"),
+            last_ticket,
+            seen_files: BTreeSet::new(),
+            report: Report::default(),
+        })
+    }
+
     pub(super) fn thread(&mut self, id: i32) -> &mut Thread {
         self.threads.get_mut(&id).expect("only a known thread is scheduled")
     }

@@ -53,6 +53,13 @@ pub(super) fn finish_call(thread: i32) -> Result<(), Errno> {
     request(libc::PTRACE_SYSCALL as c_uint, thread, 0)
 }
 
+/// Ends the tracing of a stopped thread, which then stops before its next instruction.
+pub(super) fn detach_stopped(pid: i32, thread: i32) -> Result<(), Errno> {
+    // SAFETY: it takes only numbers.
+    Errno::result(unsafe { libc::syscall(libc::SYS_tgkill, pid, thread, libc::SIGSTOP) })?;
+    request(libc::PTRACE_DETACH as c_uint, thread, 0)
+}
+
 pub(super) fn registers(thread: i32) -> Result<Registers, Errno> {
     // SAFETY: all fields are integers, and the kernel writes exactly one such structure.
     unsafe {
@@ -115,15 +122,19 @@ pub(super) fn start_ticking() -> Result<(), Errno> {
     }
 }
 
+/// Closes all but the standard streams of a child that is about to `exec`.
+pub(super) fn close_other_descriptors() {
+    // SAFETY: the caller uses no descriptor above 2 afterwards, and drops none.
+    unsafe { libc::syscall(libc::SYS_close_range, 3, c_uint::MAX, 0) };
+}
+
 /// Removes inherited state that differs between runs or shells, and makes `rdtsc` trap.
 pub(super) fn forget_origin() -> Result<(), Errno> {
-    // SAFETY: these calls take only numbers. The caller is about to `exec`, and uses no descriptor
-    // above 2 before that.
+    // SAFETY: these calls take only numbers.
     unsafe {
         for signal in 1..=libc::SIGRTMAX() {
             libc::signal(signal, libc::SIG_DFL);
         }
-        libc::syscall(libc::SYS_close_range, 3, c_uint::MAX, 0);
         Errno::result(libc::personality(libc::ADDR_NO_RANDOMIZE as u64))?;
         Errno::result(libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV, 0, 0, 0))?;
     }

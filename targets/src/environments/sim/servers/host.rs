@@ -1,0 +1,236 @@
+//! Steps the machine of a node or of the clients, and passes on what it reports.
+
+use super::super::queue::{Ticket, What};
+use super::ServerWorld;
+use super::messages::Order;
+use crate::core::node_clock::NodeClock;
+use crate::environment::{Clock, NodeEvent};
+use crate::environments::cluster::FATAL_SIGNALS;
+use crate::environments::virtual_time::{
+    Action, Content, FileEvent, Launch, Machine, MachineError, Report, Segment, Step,
+};
+use crate::events::{Event, HeldOperation};
+use crate::links::NodeId;
+use std::collections::VecDeque;
+
+/// A machine runs at most this far ahead of the world, whatever its clock does.
+const AHEAD_NS_MAX: u64 = 1_000_000;
+
+/// So much of a log line is searched.
+const LINE_BYTES_MAX: usize = 4096;
+
+#[derive(Debug, Default)]
+pub(super) struct Host {
+    pub(super) machine: Option<Machine>,
+    pub(super) starts: i32,
+    /// How it has ended; nothing while it runs, and before its first start.
+    pub(super) end: Option<String>,
+    pub(super) is_ready: bool,
+    pub(super) is_paused: bool,
+    pub(super) is_stopping: bool,
+    pub(super) is_upgraded: bool,
+    /// What was asked of all its clocks, and of its wall clock alone.
+    pub(super) asked_clocks: [Clock; 2],
+    pub(super) clock: NodeClock,
+    pub(super) wall_clock: NodeClock,
+    /// The input of its next step.
+    pub(super) actions: Vec<Action>,
+    pub(super) stdin: Vec<u8>,
+    pub(super) segments: Vec<Segment>,
+    /// When it is stepped next.
+    wake: Option<(u64, Ticket)>,
+    /// Reports with the times at which the world may see them.
+    ahead: VecDeque<(u64, Report)>,
+    held: Option<HeldOperation>,
+    log_line: Vec<u8>,
+}
+
+impl Host {
+    pub(super) fn is_running(&self) -> bool {
+        self.starts > 0 && self.end.is_none()
+    }
+}
+
+impl ServerWorld {
+    pub(super) fn launch(&mut self, at: usize, launch: Launch) {
+        let host = &mut self.hosts[at];
+        host.starts += 1;
+        (host.end, host.is_ready, host.is_paused, host.is_stopping) = Default::default();
+        let seed = self.seed.stream(&format!("host {at} start {}", host.starts)).draw();
+        host.actions.push(Action::Launch(Launch { seed, ..launch }));
+        self.wake_now(at);
+    }
+
+    /// Does something to a machine at once, and gives the file that this has damaged.
+    pub(super) fn act(&mut self, at: usize, action: Action) -> Option<(String, u64)> {
+        self.hosts[at].actions.push(action);
+        let damaged = self.step(at, true);
+        self.publish_until(at, u64::MAX);
+        self.wake_now(at);
+        damaged
+    }
+
+    pub(super) fn wake_now(&mut self, at: usize) {
+        self.plan_wake(at, self.now_ns);
+    }
+
+    fn plan_wake(&mut self, at: usize, at_ns: u64) {
+        let wake = &mut self.hosts[at].wake;
+        if wake.is_none_or(|(planned_ns, _)| at_ns < planned_ns) {
+            *wake = Some((at_ns, self.queue.plan(at_ns, What::Timers { node: at as u8 })));
+        }
+    }
+
+    pub(super) fn wake(&mut self, at: usize, ticket: Ticket) {
+        if self.hosts[at].wake.take_if(|(_, planned)| *planned == ticket).is_some() {
+            self.step(at, self.hosts[at].is_paused);
+        }
+    }
+
+    fn step(&mut self, at: usize, is_paused: bool) -> Option<(String, u64)> {
+        if self.output.failure.is_some() {
+            return None;
+        }
+        let (own_ns, now_ns) = (self.hosts[at].clock.read(self.now_ns), self.now_ns);
+        let mut report = match self.step_machine(at, own_ns, is_paused) {
+            Ok(report) => report,
+            Err(error) => {
+                let name = self.name_of(at);
+                self.fail(format!(
+                    "{name} cannot be simulated: {error}\nto test it anyway: --on local"
+                ));
+                return None;
+            }
+        };
+        self.output.files.extend(report.files.drain(..));
+        if let Some(wake_ns) = report.wake_ns {
+            self.plan_wake(at, self.hosts[at].clock.world_at(wake_ns, now_ns));
+        }
+        let (damaged, ahead) = (report.damaged.take(), &mut self.hosts[at].ahead);
+        if !report.is_silent() || !report.stderr.is_empty() {
+            let seen_ns = now_ns + report.until_ns.saturating_sub(own_ns).min(AHEAD_NS_MAX);
+            let seen_ns = seen_ns.max(ahead.back().map_or(0, |(last_ns, _)| *last_ns));
+            ahead.push_back((seen_ns, report));
+            self.queue.plan(seen_ns, What::Done { node: at as u8 });
+        }
+        damaged
+    }
+
+    fn step_machine(
+        &mut self,
+        at: usize,
+        own_ns: u64,
+        is_paused: bool,
+    ) -> Result<Report, MachineError> {
+        let hub = self.hub().filter(|_| at != self.clients_at()).cloned();
+        let host = &mut self.hosts[at];
+        let wall_ns = host.wall_clock.ahead_ns(self.now_ns) + self.now_ns.cast_signed();
+        let step = Step {
+            now_ns: own_ns,
+            wall_ahead_ns: wall_ns - own_ns.cast_signed(),
+            is_paused,
+            // Events of the first start are not counted.
+            watches_files: hub.is_some() && (host.is_ready || host.starts > 1),
+            actions: std::mem::take(&mut host.actions),
+            stdin: std::mem::take(&mut host.stdin),
+            segments: std::mem::take(&mut host.segments),
+        };
+        let machine = match &mut host.machine {
+            Some(machine) => machine,
+            none => none.insert(Machine::start()?),
+        };
+        machine.step(&step, |FileEvent { is_after, operation, path }| {
+            let event = Event::File { is_after, operation, path };
+            let held =
+                hub.as_ref().and_then(|hub| hub.observe_held(NodeId(at as u8), &event, Some(0)));
+            self.has_news |= held.is_some();
+            held.map(|held| host.held = Some(held)).is_some()
+        })
+    }
+
+    /// Lets file operations go on that a trigger no longer holds.
+    pub(super) fn release_operations(&mut self) {
+        for at in 0..self.clients_at() {
+            if let Some(must_fail) = self.hosts[at].held.as_ref().and_then(HeldOperation::poll) {
+                self.hosts[at].held = None;
+                self.hosts[at].actions.push(Action::Release { must_fail });
+                self.wake_now(at);
+            }
+        }
+    }
+
+    pub(super) fn name_of(&self, at: usize) -> String {
+        if at == self.clients_at() { "a client".to_owned() } else { NodeId(at as u8).to_string() }
+    }
+
+    /// Lets the world see the reports of a machine up to this time.
+    pub(super) fn publish_until(&mut self, at: usize, until_ns: u64) {
+        while let Some((_, report)) = self.hosts[at].ahead.pop_front_if(|it| it.0 <= until_ns) {
+            self.log(at, &report.stderr);
+            report.segments.into_iter().for_each(|segment| self.route(at, segment));
+            for (id, how, output) in report.commands {
+                self.order(&Order::CommandEnded { id, how, output });
+            }
+            if at == self.clients_at() {
+                self.hear_clients(report.stdout, report.end);
+            } else if let Some(how) = report.end {
+                let is_expected = self.hosts[at].is_stopping && !FATAL_SIGNALS.contains(&&*how);
+                if !is_expected {
+                    self.tell(at, NodeEvent::Died { how: how.clone() });
+                }
+                self.note_end(at, how);
+            }
+        }
+    }
+
+    pub(super) fn note_end(&mut self, at: usize, how: String) {
+        let node = NodeId(at as u8);
+        self.tracer.iter_mut().for_each(|tracer| tracer.gone(self.now_ns, node, &how));
+        self.hub().into_iter().for_each(|hub| hub.abandon(node, |_| {}));
+        let host = &mut self.hosts[at];
+        (host.end, host.held, host.is_paused) = (Some(how), None, false);
+        self.order(&Order::AwaitReady { node, start: None });
+    }
+
+    fn route(&mut self, from: usize, segment: Segment) {
+        let mut hosts = self.launches.clients.hosts.iter();
+        let Some(to) = hosts.position(|(ip, _)| ip == segment.to.ip()) else { return };
+        self.hub();
+        if let Some((hub, watch)) = &mut self.events {
+            let opened_port = (segment.content == Content::Open).then(|| segment.to.port());
+            let length = if let Content::Data(bytes) = &segment.content { bytes.len() } else { 0 };
+            watch.observe((from, to), self.now_ns, opened_port, length);
+            // The engine has to react now, and not at its next look.
+            self.has_news |= [from, to].iter().any(|at| hub.has_fired(NodeId(*at as u8)));
+        }
+        self.with_tcp(|tcp, moment| tcp.send(moment, (from, to), segment));
+    }
+
+    fn log(&mut self, at: usize, bytes: &[u8]) {
+        self.output.log(at, self.now_ns, bytes);
+        let is_searched = self.events.is_some() || self.launches.leader_log.is_some();
+        if !is_searched || at == self.clients_at() {
+            return;
+        }
+        for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+            let line = &mut self.hosts[at].log_line;
+            line.extend(part.iter().take(LINE_BYTES_MAX - line.len()));
+            if part.ends_with(b"\n") {
+                let line = std::mem::take(line);
+                let text = String::from_utf8_lossy(line.trim_ascii_end());
+                self.search_line(NodeId(at as u8), crate::secrets::mask(&text).into_owned());
+            }
+        }
+    }
+
+    fn search_line(&mut self, node: NodeId, text: String) {
+        let leader_log = self.launches.leader_log.as_ref();
+        if leader_log.is_some_and(|(line, nodes)| nodes.contains(&node) && line.is_match(&text)) {
+            self.order(&Order::LoggedLeading(node));
+        }
+        if let Some(hub) = self.hub().cloned() {
+            hub.observe(node, &Event::Log { text });
+            self.has_news |= hub.has_fired(node);
+        }
+    }
+}

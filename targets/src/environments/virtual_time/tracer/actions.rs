@@ -1,0 +1,177 @@
+//! What the simulator does to a machine: starts, kills, disk faults and commands.
+
+use super::calls::rewound;
+use super::state::{Awaited, Next, Program, Streams};
+use super::{isolation, sys};
+use crate::environments::linux::disk::Damaged;
+use crate::environments::virtual_time::wire::{
+    Action, DATA_DIRECTORY, Launch, MachineError, ProcessSpec,
+};
+use crate::seed::Seed;
+use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, OFlag, SealFlag, fcntl};
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use nix::sys::signal::{Signal, kill};
+use nix::sys::stat::fstat;
+use nix::unistd::{Pid, getpid, pipe2};
+use std::fs::{self, File};
+use std::io::{self, Seek};
+use std::os::fd::{AsFd, BorrowedFd};
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+/// A command can write so much, and this much of the end is reported.
+const OUTPUT_BYTES_MAX: u64 = 16 << 20;
+const OUTPUT_TAIL_BYTES: u64 = 64 << 10;
+
+impl Program {
+    pub(super) fn act(&mut self, action: Action) -> Result<(), MachineError> {
+        let data = Path::new(DATA_DIRECTORY);
+        match action {
+            Action::Launch(launch) => self.launch(&launch)?,
+            Action::Kill => self.kill_everything(),
+            Action::PowerOff { torn } => {
+                self.kill_everything();
+                self.disk.undo.lose(torn)?;
+            }
+            Action::Terminate => {
+                self.is_terminating = true;
+                self.send_signal(self.node_pids.clone(), Signal::SIGTERM)?;
+            }
+            Action::Wipe => {
+                self.kill_everything();
+                self.disk.undo.write_back();
+                // Its configuration goes too, as servers may have rewritten it.
+                data.parent().filter(|it| it.exists()).map(fs::remove_dir_all).transpose()?;
+            }
+            Action::SetDisk(json) => {
+                self.disk.set(&serde_json::from_str(&json).map_err(io::Error::other)?);
+            }
+            Action::Damage { damage, pattern, seed } => {
+                self.disk.undo.write_back();
+                let mut stream = Seed(seed).stream("damage");
+                self.damaged = Damaged::apply(data, damage, &pattern, &mut stream)?;
+                self.report.damaged = self.damaged.as_ref().map(|it| (it.name.clone(), it.offset));
+            }
+            Action::Restore => {
+                self.disk.undo.write_back();
+                self.damaged.take().map(Damaged::restore).transpose()?;
+            }
+            Action::Release { must_fail } => {
+                for thread in self.threads.values_mut() {
+                    let was_held = thread.wait.take_if(|it| matches!(it.on, Awaited::Release));
+                    if was_held.is_some() && must_fail {
+                        thread.next = Next::Return(-i64::from(libc::EIO));
+                    }
+                }
+            }
+            Action::Run { id, process } => self.start_command(id, &process)?,
+            Action::Cancel { id } => {
+                let command = self.commands.iter().find(|(_, (known, _))| *known == id);
+                self.send_signal(command.map(|(pid, _)| -pid), Signal::SIGKILL)?;
+            }
+            Action::Export(directory) => {
+                let files = data.parent().filter(|it| it.exists());
+                files.map(|files| copy_directory(files, &directory)).transpose()?;
+            }
+            Action::Detach => self.detach()?,
+        }
+        Ok(())
+    }
+
+    pub(super) fn kill_everything(&mut self) {
+        // Anywhere else, the signal would reach all processes of the user.
+        assert_eq!(getpid().as_raw(), 1, "a machine is process 1 of its own namespace");
+        let _ = kill(Pid::from_raw(-1), Signal::SIGKILL);
+        while matches!(sys::wait_for_any(), Ok(_) | Err(Errno::EINTR)) {}
+        for pid in Vec::from_iter(self.commands.keys().copied()) {
+            self.end_command(pid, "its node is down");
+        }
+        (self.threads, self.processes, self.unclaimed, self.alarms) = Default::default();
+        (self.node_pids, self.is_terminating, self.open_files, self.streams) = Default::default();
+    }
+
+    fn launch(&mut self, launch: &Launch) -> Result<(), MachineError> {
+        self.kill_everything();
+        isolation::prepare_files(launch, self.file_time())?;
+        self.connections.configure(launch);
+        self.sync_us = launch.sync_us;
+        self.schedule = Seed(launch.seed).stream("threads");
+        self.randomness = Seed(launch.seed).stream("randomness");
+        let [stdin, stdout, stderr] = [(); 3].map(|()| pipe2(OFlag::O_CLOEXEC));
+        let (stdin, stdout, stderr) = (stdin?, stdout?, stderr?);
+        fcntl(&stdin.1, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+        fcntl(&stderr.0, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+        let nothing = File::open("/dev/null")?;
+        let stdio = match launch.logs_stdout {
+            true => [nothing.as_fd(), stderr.1.as_fd(), stderr.1.as_fd()],
+            false => [stdin.0.as_fd(), stdout.1.as_fd(), stderr.1.as_fd()],
+        };
+        for process in &launch.processes {
+            self.directory.clone_from(&process.directory);
+            let pid = self.start_process(process, stdio)?;
+            self.node_pids.push(pid);
+        }
+        let outputs = [(stdout.0, fstat(stdout.1)?.st_ino), (stderr.0, fstat(stderr.1)?.st_ino)];
+        self.streams = Some(Streams { stdin: stdin.1.into(), pending: [].into(), outputs });
+        Ok(())
+    }
+
+    fn start_process(
+        &mut self,
+        process: &ProcessSpec,
+        stdio: [BorrowedFd<'_>; 3],
+    ) -> Result<i32, MachineError> {
+        let pid = isolation::fork_program(process, stdio)?;
+        self.adopt(pid, pid)?;
+        sys::trace_everything(pid).map_err(MachineError::refused("ptrace"))?;
+        Ok(pid)
+    }
+
+    fn start_command(&mut self, id: u64, process: &ProcessSpec) -> Result<(), MachineError> {
+        let flags = MFdFlags::MFD_CLOEXEC | MFdFlags::MFD_ALLOW_SEALING;
+        let (output, nothing) =
+            (File::from(memfd_create("output", flags)?), File::open("/dev/null")?);
+        output.set_len(OUTPUT_BYTES_MAX)?;
+        fcntl(&output, FcntlArg::F_ADD_SEALS(SealFlag::F_SEAL_GROW))?;
+        let pid = self.start_process(process, [nothing.as_fd(), output.as_fd(), output.as_fd()])?;
+        self.commands.insert(pid, (id, output));
+        Ok(())
+    }
+
+    /// Reports the end of a process, if it is a command.
+    pub(super) fn end_command(&mut self, pid: i32, how: &str) {
+        let Some((id, mut output)) = self.commands.remove(&pid) else { return };
+        let length = output.stream_position().unwrap_or(0);
+        let mut tail = vec![0; length.min(OUTPUT_TAIL_BYTES) as usize];
+        let _ = output.read_exact_at(&mut tail, length.saturating_sub(OUTPUT_TAIL_BYTES));
+        self.report.commands.push((id, how.to_owned(), String::from_utf8_lossy(&tail).into()));
+    }
+
+    /// Leaves every thread stopped where it is, for a debugger.
+    fn detach(&mut self) -> Result<(), MachineError> {
+        for (id, thread) in std::mem::take(&mut self.threads) {
+            // The call at which it stands must not be executed after all.
+            if !matches!(thread.next, Next::Resume(_)) {
+                sys::set_registers(id, &rewound(&thread.registers))?;
+            }
+            sys::detach_stopped(thread.pid, id)?;
+        }
+        Ok(())
+    }
+}
+
+/// Only regular files and directories: a link may lead anywhere.
+fn copy_directory(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let (kind, copy) = (entry.file_type()?, to.join(entry.file_name()));
+        if kind.is_dir() {
+            copy_directory(&entry.path(), &copy)?;
+        } else if kind.is_file() {
+            fs::copy(entry.path(), copy)?;
+        }
+    }
+    Ok(())
+}

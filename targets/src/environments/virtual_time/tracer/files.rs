@@ -1,0 +1,365 @@
+//! The node's disk, which is the machine's file system in memory. The tracer makes every change
+//! itself, so that it can be undone by a power failure, fail, be held, and have a virtual time.
+
+use super::policy;
+use super::state::{
+    Awaited, Call, CallError, CallResult, FileProgress, Handled, NEVER, Next, Program, Wait,
+    unsupported,
+};
+use crate::environments::virtual_time::wire::{
+    self, ASSERTIONS_FILE, DATA_DIRECTORY, FileEvent, MachineError, Reply,
+};
+use crate::events::FileOperation;
+use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::sys::stat::fstat;
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io::{self, Seek, Write};
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+/// The tracer keeps so many files open for the undo log.
+const OPEN_FILES_MAX: usize = 64;
+
+/// A name in a directory of the disk.
+struct Entry {
+    directory: Arc<File>,
+    name: OsString,
+}
+
+impl Entry {
+    fn path(&self) -> PathBuf {
+        handle_path(&*self.directory).join(&self.name)
+    }
+
+    fn real_path(&self) -> io::Result<PathBuf> {
+        Ok(fs::read_link(handle_path(&*self.directory))?.join(&self.name))
+    }
+}
+
+fn handle_path(file: &impl AsRawFd) -> PathBuf {
+    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
+}
+
+impl Program {
+    pub(super) fn file_time(&self) -> SystemTime {
+        SystemTime::UNIX_EPOCH + Duration::from_nanos(self.clock_ns(libc::CLOCK_REALTIME))
+    }
+
+    /// Nothing if the path is not on the disk; the kernel then deals with it.
+    fn entry(&self, call: &Call, base: i32, path: &str) -> Option<Entry> {
+        let base = match base {
+            libc::AT_FDCWD => format!("/proc/{}/cwd", call.thread),
+            descriptor => format!("/proc/{}/fd/{descriptor}", call.thread),
+        };
+        let path = Path::new(&base).join(Some(path).filter(|it| !it.is_empty())?);
+        let (parent, name) = (path.parent()?, path.file_name()?.to_owned());
+        fs::metadata(parent).ok().filter(|it| it.is_dir() && it.dev() == self.device)?;
+        Some(Entry { directory: Arc::new(File::open(parent).ok()?), name })
+    }
+
+    /// A handle that can read and write, whatever the program's can; nothing if the file is not a
+    /// regular one on the disk.
+    fn open_on_disk(&mut self, copy: &impl AsRawFd) -> io::Result<Option<(u64, Arc<File>)>> {
+        let status = fs::metadata(handle_path(copy))?;
+        if !status.is_file() || status.dev() != self.device {
+            return Ok(None);
+        }
+        self.handle_of(status.ino(), copy).map(|file| Some((status.ino(), file)))
+    }
+
+    fn handle_of(&mut self, inode: u64, copy: &impl AsRawFd) -> io::Result<Arc<File>> {
+        if let Some(file) = self.open_files.get(&inode) {
+            return Ok(Arc::clone(file));
+        }
+        if self.open_files.len() >= OPEN_FILES_MAX {
+            self.open_files.clear();
+        }
+        let file = Arc::new(File::options().read(true).write(true).open(handle_path(copy))?);
+        self.open_files.insert(inode, Arc::clone(&file));
+        Ok(file)
+    }
+
+    /// Performs an operation, unless the simulator holds it before or after. The call is handled
+    /// again after each wait. A durable one takes the time of a sync.
+    fn operate(
+        &mut self,
+        call: &Call,
+        (operation, is_durable): (FileOperation, bool),
+        path: impl FnOnce() -> io::Result<PathBuf>,
+        perform: impl FnOnce(&mut Self) -> Result<u64, CallError>,
+    ) -> CallResult {
+        let path = self.watches_files.then(|| event_path(&path().ok()?)).flatten();
+        let held = |next| Handled::Later(Wait { on: Awaited::Release, until_ns: NEVER }, next);
+        if self.thread(call.thread).file_progress == FileProgress::Begun {
+            self.thread(call.thread).file_progress = FileProgress::Admitted;
+            if self.is_held(false, operation, path.clone())? {
+                return Ok(held(Next::Call));
+            }
+        }
+        if is_durable && self.thread(call.thread).file_progress == FileProgress::Admitted {
+            self.thread(call.thread).file_progress = FileProgress::Delayed;
+            let usual_us = self.schedule.between(self.sync_us.0.into(), self.sync_us.1.into());
+            let until_ns =
+                self.now_ns + (usual_us + u64::from(self.disk.does.sync_delay_us)) * 1000;
+            return Ok(Handled::Later(Wait { on: Awaited::Sync, until_ns }, Next::Call));
+        }
+        let result = match perform(self) {
+            Err(CallError::Errno(Errno::ENOSPC)) if !self.disk.does.is_full => {
+                return Err(unsupported("more than 2 GiB of files"));
+            }
+            result => result?,
+        };
+        match self.is_held(true, operation, path)? {
+            true => Ok(held(Next::Return(result.cast_signed()))),
+            false => Ok(Handled::returns(result)),
+        }
+    }
+
+    fn is_held(
+        &mut self,
+        is_after: bool,
+        operation: FileOperation,
+        path: Option<String>,
+    ) -> Result<bool, MachineError> {
+        let Some(path) = path else { return Ok(false) };
+        wire::send(&mut self.replies, &Reply::Event(FileEvent { is_after, operation, path }))?;
+        let is_held: bool = wire::receive(&mut self.orders)?;
+        self.has_held |= is_held;
+        Ok(is_held)
+    }
+
+    /// Writes to a regular file of the disk, at its position unless there is an offset.
+    pub(super) fn write_file(
+        &mut self,
+        call: &Call,
+        (copy, inode): (OwnedFd, u64),
+        bytes: &[u8],
+        offset: Option<u64>,
+    ) -> CallResult {
+        let (file, mut copy) = (self.handle_of(inode, &copy)?, File::from(copy));
+        let flags = OFlag::from_bits_retain(fcntl(&copy, FcntlArg::F_GETFL)?);
+        let is_durable = flags.contains(OFlag::O_DSYNC);
+        let path = || fs::read_link(handle_path(&*file));
+        self.operate(call, (FileOperation::Write, is_durable), path, |program| {
+            let (size, length) = (file.metadata()?.len(), bytes.len() as u64);
+            let start = match offset {
+                _ if flags.contains(OFlag::O_APPEND) => size,
+                Some(offset) => offset,
+                None => copy.stream_position()?,
+            };
+            if program.disk.next_write_fails() {
+                return Err(Errno::EIO.into());
+            }
+            if program.disk.does.is_full && start.saturating_add(length) > size {
+                return Err(Errno::ENOSPC.into());
+            }
+            program.disk.undo.before_write(inode, &file, start, length)?;
+            match offset {
+                Some(offset) => copy.write_all_at(bytes, offset)?,
+                None => copy.write_all(bytes)?,
+            }
+            file.set_modified(program.file_time())?;
+            if is_durable && !program.disk.does.lies {
+                program.disk.undo.synced(inode);
+            }
+            Ok(length)
+        })
+    }
+
+    /// Fails a read of blocks that a fault has made unreadable.
+    pub(super) fn check_readable(
+        &self,
+        copy: OwnedFd,
+        offset: Option<u64>,
+        length: u64,
+    ) -> Result<(), CallError> {
+        let (status, mut file) = (fstat(&copy)?, File::from(copy));
+        let offset = offset.map_or_else(|| file.stream_position(), Ok)?;
+        let length = length.min(status.st_size.cast_unsigned().saturating_sub(offset));
+        match status.st_dev == self.device && self.disk.is_unreadable(status.st_ino, offset, length)
+        {
+            true => Err(Errno::EIO.into()),
+            false => Ok(()),
+        }
+    }
+
+    /// Without a descriptor, everything becomes durable.
+    pub(super) fn sync(&mut self, call: &Call, descriptor: Option<u64>) -> CallResult {
+        let copy = descriptor.map(|descriptor| self.copy(call, descriptor)).transpose()?;
+        let status = copy.as_ref().map(fstat).transpose()?;
+        let path = || fs::read_link(copy.as_ref().map(handle_path).unwrap_or_default());
+        self.operate(call, (FileOperation::Fsync, true), path, |program| {
+            match status {
+                _ if program.disk.does.lies => {}
+                Some(status) if status.st_dev != program.device => {}
+                Some(status) => program.disk.undo.synced(status.st_ino),
+                None => program.disk.undo.write_back(),
+            }
+            Ok(0)
+        })
+    }
+
+    pub(super) fn truncate(&mut self, call: &Call, file: &impl AsRawFd, size: u64) -> CallResult {
+        let Some((inode, file)) = self.open_on_disk(file)? else { return Ok(Handled::NATIVELY) };
+        let path = || fs::read_link(handle_path(&*file));
+        self.operate(call, (FileOperation::Truncate, false), path, |program| {
+            program.set_length(inode, &file, size).map(|()| 0)
+        })
+    }
+
+    fn set_length(&mut self, inode: u64, file: &Arc<File>, size: u64) -> Result<(), CallError> {
+        let removed = file.metadata()?.len().saturating_sub(size);
+        self.disk.undo.before_write(inode, file, size, removed)?;
+        file.set_len(size)?;
+        Ok(file.set_modified(self.file_time())?)
+    }
+
+    /// Only the length changes, which costs no memory.
+    pub(super) fn allocate(&mut self, call: &Call) -> CallResult {
+        let [descriptor, mode, offset, length, ..] = call.arguments;
+        let copy = self.copy(call, descriptor)?;
+        let Some((inode, file)) = self.open_on_disk(&copy)? else { return Ok(Handled::NATIVELY) };
+        let end = offset.checked_add(length).ok_or(Errno::EFBIG)?;
+        match mode as i32 {
+            _ if self.disk.does.is_full => return Err(Errno::ENOSPC.into()),
+            0 if file.metadata()?.len() < end => self.set_length(inode, &file, end)?,
+            0 | libc::FALLOC_FL_KEEP_SIZE => {}
+            _ => return Err(Errno::EOPNOTSUPP.into()),
+        }
+        Ok(Handled::returns(0))
+    }
+
+    pub(super) fn open(&mut self, call: &Call, base: i32, path: u64, flags: u64) -> CallResult {
+        let (path, flags) = (call.memory.path(path)?, OFlag::from_bits_retain(flags as i32));
+        if policy::is_hidden(&path) {
+            return Err(Errno::ENOENT.into());
+        }
+        if path == ASSERTIONS_FILE {
+            return Err(unsupported("assertions of an Antithesis SDK"));
+        }
+        self.note_opened(call, &path);
+        let changes = flags.intersects(OFlag::O_CREAT | OFlag::O_TRUNC);
+        let Some(entry) = changes.then(|| self.entry(call, base, &path)).flatten() else {
+            return Ok(Handled::NATIVELY);
+        };
+        let Ok(status) = fs::symlink_metadata(entry.path()) else {
+            return self.create_name(call, base, &path);
+        };
+        if !status.is_file() || !flags.contains(OFlag::O_TRUNC) || flags.contains(OFlag::O_EXCL) {
+            return Ok(Handled::NATIVELY);
+        }
+        // The file is truncated first, and opened when the call is handled again.
+        if self.thread(call.thread).file_progress != FileProgress::Truncated {
+            match self.truncate(call, &File::open(entry.path())?, 0)? {
+                Handled::Later(wait, Next::Call) => return Ok(Handled::Later(wait, Next::Call)),
+                Handled::Later(wait, _) => {
+                    self.thread(call.thread).file_progress = FileProgress::Truncated;
+                    return Ok(Handled::Later(wait, Next::Call));
+                }
+                Handled::Now(_) => {}
+            }
+        }
+        self.execute_call(call.thread)?;
+        self.stamp(&entry.path());
+        Ok(Handled::NATIVELY)
+    }
+
+    fn note_opened(&mut self, call: &Call, path: &str) {
+        let is_own = !path.starts_with('/') || path.starts_with(&self.directory);
+        let directory = || PathBuf::from(format!("/proc/{}/cwd", call.thread));
+        if let Some(Ok(file)) = is_own.then(|| fs::canonicalize(directory().join(path)))
+            && file.starts_with(&self.directory)
+            && fs::metadata(&file)
+                .is_ok_and(|it| it.dev() != self.device && (it.is_file() || it.is_dir()))
+        {
+            self.note_file(file.to_string_lossy().into_owned());
+        }
+    }
+
+    fn stamp(&self, path: &Path) {
+        super::isolation::set_file_time(path, self.file_time());
+    }
+
+    /// Executes a call that creates a file, a directory or a link at this path.
+    pub(super) fn create_name(&mut self, call: &Call, base: i32, path: &str) -> CallResult {
+        let entry = self.entry(call, base, path).filter(|_| !path.starts_with('\0'));
+        let Some(entry) = entry.filter(|it| fs::symlink_metadata(it.path()).is_err()) else {
+            return Ok(Handled::NATIVELY);
+        };
+        if self.disk.does.is_full {
+            return Err(Errno::ENOSPC.into());
+        }
+        self.execute_call(call.thread)?;
+        if let Ok(status) = fs::symlink_metadata(entry.path()) {
+            self.disk.undo.made(&entry.directory, &entry.name, status.is_dir());
+            if status.is_dir() || status.nlink() == 1 {
+                self.stamp(&entry.path());
+            }
+            let _ = entry.directory.set_modified(self.file_time());
+        }
+        Ok(Handled::NATIVELY)
+    }
+
+    pub(super) fn remove(
+        &mut self,
+        call: &Call,
+        (base, path): (i32, u64),
+        is_directory: bool,
+    ) -> CallResult {
+        let Some(entry) = self.entry(call, base, &call.memory.path(path)?) else {
+            return Ok(Handled::NATIVELY);
+        };
+        let status = fs::symlink_metadata(entry.path())?;
+        if status.is_dir() != is_directory {
+            return Err(if is_directory { Errno::ENOTDIR } else { Errno::EISDIR }.into());
+        }
+        // The removal of a directory is no event.
+        let path = || if is_directory { Ok(PathBuf::new()) } else { entry.real_path() };
+        self.operate(call, (FileOperation::Unlink, false), path, |program| {
+            program.disk.undo.remove(&entry.directory, &entry.name)?;
+            program.open_files.remove(&status.ino());
+            entry.directory.set_modified(program.file_time())?;
+            Ok(0)
+        })
+    }
+
+    pub(super) fn rename(&mut self, call: &Call, paths: [(i32, u64); 2], flags: u64) -> CallResult {
+        let [from, to] =
+            paths.map(|(base, path)| self.entry(call, base, &call.memory.path(path).ok()?));
+        let (Some(from), Some(to)) = (from, to) else { return Ok(Handled::NATIVELY) };
+        fs::symlink_metadata(from.path())?;
+        match flags as u32 {
+            libc::RENAME_NOREPLACE if fs::exists(to.path())? => return Err(Errno::EEXIST.into()),
+            0 | libc::RENAME_NOREPLACE => {}
+            _ => return Err(Errno::EINVAL.into()),
+        }
+        self.operate(
+            call,
+            (FileOperation::Rename, false),
+            || to.real_path(),
+            |program| {
+                program
+                    .disk
+                    .undo
+                    .rename((&from.directory, &from.name), (&to.directory, &to.name))?;
+                program.open_files.clear();
+                from.directory.set_modified(program.file_time())?;
+                to.directory.set_modified(program.file_time())?;
+                Ok(0)
+            },
+        )
+    }
+}
+
+/// As a real disk names it: below the data directory, or else below the node's.
+fn event_path(path: &Path) -> Option<String> {
+    let data = Path::new(DATA_DIRECTORY);
+    let inside = path.strip_prefix(data).or(path.strip_prefix(data.parent()?)).ok()?.to_str()?;
+    (!inside.ends_with(" (deleted)"))
+        .then(|| if inside.is_empty() { "." } else { inside }.to_owned())
+}

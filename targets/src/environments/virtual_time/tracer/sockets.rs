@@ -1,0 +1,217 @@
+//! The system calls that create, name and configure sockets. A program that asks for TCP gets a
+//! Unix socket, and is told the addresses that it expects.
+
+use super::connections::{addresses_in, socket_name};
+use super::descriptors::readiness;
+use super::state::{Call, CallError, CallResult, Handled, Program, unsupported};
+use super::sys::Registers;
+use nix::errno::Errno;
+use nix::poll::PollFlags;
+use socket2::{Socket, Type};
+use std::net::{Ipv4Addr, SocketAddrV4};
+
+const SOCKET_TYPE_MASK: u64 = 0xf;
+
+/// A `sockaddr` that a program has passed.
+enum Address {
+    Internet(SocketAddrV4),
+    /// A path, or an abstract name.
+    Unix(Vec<u8>),
+    Other,
+}
+
+impl Program {
+    fn socket_of(&self, call: &Call) -> Result<Socket, CallError> {
+        Ok(self.copy(call, call.arguments[0])?.into())
+    }
+
+    pub(super) fn create_socket(&mut self, call: &Call) -> CallResult {
+        let [family, kind, protocol, ..] = call.arguments;
+        match (family as i32, (kind & SOCKET_TYPE_MASK) as i32, protocol as i32) {
+            (libc::AF_UNIX, ..) => Ok(Handled::NATIVELY),
+            _ if self.connections.address.is_none() => Err(unsupported("a network socket")),
+            (libc::AF_INET, libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => {
+                let rdi = libc::AF_UNIX as u64;
+                self.execute_changed(call.thread, |it| Registers { rdi, rdx: 0, ..it })?;
+                Ok(Handled::NATIVELY)
+            }
+            // Resolvers use these to look at the network, and find the machine's empty one.
+            (libc::AF_INET, libc::SOCK_DGRAM, _) | (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => {
+                Ok(Handled::NATIVELY)
+            }
+            (libc::AF_INET, ..) => Err(Errno::EPROTONOSUPPORT.into()),
+            _ => Err(Errno::EAFNOSUPPORT.into()),
+        }
+    }
+
+    pub(super) fn bind(&mut self, call: &Call) -> CallResult {
+        let socket = self.socket_of(call)?;
+        let mut address = match read_address(call)? {
+            Address::Internet(_) if socket.r#type()? != Type::STREAM => {
+                return Err(unsupported("UDP"));
+            }
+            Address::Internet(address) => address,
+            Address::Unix(name) => {
+                let path = String::from_utf8_lossy(&name).into_owned();
+                self.unix_names.insert(name);
+                return self.create_name(call, libc::AT_FDCWD, &path);
+            }
+            Address::Other => return Ok(Handled::NATIVELY),
+        };
+        if !address.ip().is_unspecified() && !self.connections.is_local(*address.ip()) {
+            return Err(Errno::EADDRNOTAVAIL.into());
+        }
+        if address.port() == 0 {
+            address.set_port(self.connections.next_port());
+        }
+        socket.bind(&socket_name(&[address])?)?;
+        Ok(Handled::returns(0))
+    }
+
+    pub(super) fn connect(&mut self, call: &Call) -> CallResult {
+        let socket = self.socket_of(call)?;
+        let mut remote = match read_address(call)? {
+            Address::Internet(address) if socket.r#type()? == Type::STREAM => address,
+            Address::Unix(name) if self.unix_names.contains(&name) => return Ok(Handled::NATIVELY),
+            // Services of the real machine are not deterministic.
+            Address::Unix(_) => return Err(Errno::ENOENT.into()),
+            Address::Internet(_) | Address::Other => return Err(Errno::ENETUNREACH.into()),
+        };
+        let has_waited = self.thread(call.thread).deadline_ns.is_some();
+        let pending = match addresses_in(socket.peer_addr())[..] {
+            [local, remote] => match self.connections.is_established((local, remote)) {
+                Some(false) => Errno::EALREADY,
+                None if socket.take_error()?.is_some() => return Err(Errno::ECONNREFUSED.into()),
+                _ if has_waited => return Ok(Handled::returns(0)),
+                _ => return Err(Errno::EISCONN.into()),
+            },
+            _ => {
+                if remote.ip().is_unspecified() {
+                    remote.set_ip(Ipv4Addr::LOCALHOST);
+                }
+                let local = self.source_address(&socket, *remote.ip());
+                if !self.connections.can_reach(*local.ip(), *remote.ip()) {
+                    return Err(Errno::ENETUNREACH.into());
+                }
+                self.connections.connect(&socket, (local, remote))?;
+                Errno::EINPROGRESS
+            }
+        };
+        if socket.nonblocking()? {
+            return Err(pending.into());
+        }
+        self.until_ready(call, vec![(socket.into(), PollFlags::POLLOUT)])
+            .ok_or(Errno::EINPROGRESS.into())
+    }
+
+    fn source_address(&mut self, socket: &Socket, remote: Ipv4Addr) -> SocketAddrV4 {
+        let bound = addresses_in(socket.local_addr()).pop();
+        let own = self.connections.address.filter(|_| !remote.is_loopback());
+        let ip = bound.map(|it| *it.ip()).filter(|ip| !ip.is_unspecified()).or(own);
+        let port = bound.map_or_else(|| self.connections.next_port(), |it| it.port());
+        SocketAddrV4::new(ip.unwrap_or(Ipv4Addr::LOCALHOST), port)
+    }
+
+    pub(super) fn accept(&mut self, call: &Call) -> CallResult {
+        let listener = self.socket_of(call)?;
+        let (is_tcp, may_block) =
+            (!addresses_in(listener.local_addr()).is_empty(), !listener.nonblocking()?);
+        let copies = [(listener.into(), PollFlags::POLLIN)];
+        if readiness(copies.iter())?[0].is_empty() {
+            let wait = may_block.then(|| self.until_ready(call, copies.into())).flatten();
+            return wait.ok_or(Errno::EAGAIN.into());
+        }
+        if !is_tcp {
+            return Ok(Handled::NATIVELY);
+        }
+        let result = self.execute_changed(call.thread, |it| Registers { rsi: 0, rdx: 0, ..it })?;
+        if let Some(descriptor @ 0..) = result {
+            let accepted = Socket::from(self.copy(call, descriptor.cast_unsigned())?);
+            if let [_, remote] = addresses_in(accepted.peer_addr())[..] {
+                // The call is over, so a bad pointer can no longer fail it.
+                let _ = write_address(call, remote);
+            }
+        }
+        Ok(Handled::NATIVELY)
+    }
+
+    /// `getsockname` and `getpeername`.
+    pub(super) fn tell_address(&mut self, call: &Call, is_of_peer: bool) -> CallResult {
+        let socket = self.socket_of(call)?;
+        let address = match addresses_in(socket.peer_addr())[..] {
+            [local, _] if !is_of_peer => local,
+            [local, remote] => match self.connections.is_established((local, remote)) {
+                Some(true) => remote,
+                _ => return Err(Errno::ENOTCONN.into()),
+            },
+            _ => match addresses_in(socket.local_addr())[..] {
+                [local] if !is_of_peer => local,
+                _ => return Ok(Handled::NATIVELY),
+            },
+        };
+        write_address(call, address)?;
+        Ok(Handled::returns(0))
+    }
+
+    pub(super) fn socket_option(&mut self, call: &Call) -> CallResult {
+        let [_, level, option, value, length, _] = call.arguments;
+        let socket = self.socket_of(call)?;
+        let is_tcp = !addresses_in(socket.peer_addr().or_else(|_| socket.local_addr())).is_empty();
+        let number = match (level as i32, option as i32) {
+            (libc::SOL_SOCKET, libc::SO_DOMAIN) if is_tcp => libc::AF_INET,
+            (libc::SOL_SOCKET, libc::SO_PROTOCOL) if is_tcp => libc::IPPROTO_TCP,
+            (libc::SOL_SOCKET, libc::SO_ERROR) if is_tcp => {
+                socket.take_error()?.map_or(0, |_| libc::ECONNREFUSED)
+            }
+            (libc::SOL_SOCKET, _) => return Ok(Handled::NATIVELY),
+            (libc::IPPROTO_TCP | libc::IPPROTO_IP, _) => 0,
+            _ => return Err(Errno::ENOPROTOOPT.into()),
+        };
+        let mut bytes = number.to_le_bytes().to_vec();
+        if level as i32 != libc::SOL_SOCKET {
+            bytes.resize(call.memory.futex(length)?.min(256) as usize, 0);
+        }
+        call.memory.write(value, &bytes)?;
+        call.memory.write(length, &(bytes.len() as u32).to_le_bytes())?;
+        Ok(Handled::returns(0))
+    }
+}
+
+/// Only a few options change what a program sees of a simulated connection.
+pub(super) fn set_socket_option(call: &Call) -> Handled {
+    let kept = [libc::SO_RCVTIMEO, libc::SO_SNDTIMEO, libc::SO_PASSCRED];
+    match call.arguments.map(|argument| argument as i32) {
+        [_, libc::SOL_SOCKET, option, ..] if kept.contains(&option) => Handled::NATIVELY,
+        _ => Handled::returns(0),
+    }
+}
+
+fn read_address(call: &Call) -> Result<Address, Errno> {
+    let length = (call.arguments[2] as usize).min(size_of::<libc::sockaddr_un>());
+    let bytes = call.memory.read(call.arguments[1], length)?;
+    let (family, rest) = bytes.split_first_chunk().ok_or(Errno::EINVAL)?;
+    Ok(match (i32::from(u16::from_le_bytes(*family)), rest) {
+        (libc::AF_INET, &[high, low, a, b, c, d, ..]) => Address::Internet(SocketAddrV4::new(
+            [a, b, c, d].into(),
+            u16::from_be_bytes([high, low]),
+        )),
+        (libc::AF_UNIX, [0, ..]) => Address::Unix(rest.to_vec()),
+        (libc::AF_UNIX, _) => {
+            Address::Unix(rest.iter().copied().take_while(|it| *it != 0).collect())
+        }
+        _ => Address::Other,
+    })
+}
+
+/// Into the buffer and the length that are a call's second and third arguments.
+fn write_address(call: &Call, address: SocketAddrV4) -> Result<(), Errno> {
+    let [_, buffer, length, ..] = call.arguments;
+    if buffer == 0 {
+        return Ok(());
+    }
+    let family = (libc::AF_INET as u16).to_le_bytes();
+    let bytes =
+        [&family[..], &address.port().to_be_bytes(), &address.ip().octets(), &[0; 8]].concat();
+    call.memory.write(buffer, &bytes[..bytes.len().min(call.memory.futex(length)? as usize)])?;
+    call.memory.write(length, &(bytes.len() as u32).to_le_bytes())
+}

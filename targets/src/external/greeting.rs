@@ -1,0 +1,93 @@
+//! The first requests to a user's system: a port that is open does not mean that a node answers.
+
+use super::clients::{PROGRAM_CANNOT_START, is_for_good};
+use super::is_missing_key;
+use crate::client::Client;
+use crate::interfaces::Interface;
+use crate::interfaces::topic::TopicRequest;
+use crate::links::NodeId;
+use crate::system::{ClientSeat, System};
+use crate::tap::Tap;
+use checkers::history::{Datum, Op, Outcome};
+use std::time::{Duration, Instant};
+
+/// How long a cluster may take until every node answers: a new one has a leader to elect.
+const ANSWERS_WITHIN: Duration = Duration::from_secs(30);
+
+const ASK_EVERY: Duration = Duration::from_millis(50);
+
+/// A node that has not answered as its file says.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Silence {
+    /// Which.
+    pub node: NodeId,
+    /// The function that it was asked.
+    pub f: &'static str,
+    /// The last error.
+    pub why: String,
+}
+
+/// Something to ask that changes nothing; there is not always one.
+pub fn look(interface: Interface) -> Option<Op> {
+    let (f, key, value) = match interface {
+        Interface::Kv | Interface::Set | Interface::Counter | Interface::Lock => {
+            ("read", Some(0), Datum::Nil)
+        }
+        Interface::Bank | Interface::Broadcast => ("read", None, Datum::Nil),
+        Interface::Consensus => ("learn", Some(0), Datum::Nil),
+        Interface::Log => ("poll", Some(0), Datum::Int(0)),
+        Interface::Txn => ("txn", None, Datum::from_json_text("[[\"r\",0,null]]")),
+        Interface::Topic => return Some(TopicRequest::Read { key: 0 }.op()),
+        Interface::Queue | Interface::Ids | Interface::Commit | Interface::Commands => return None,
+    };
+    Some(Op { f, key, value })
+}
+
+/// Asks the first `nodes` until each has answered something, and one of them what was asked: others
+/// may not lead. Must run in the clients' network.
+///
+/// # Errors
+/// No client can be created.
+pub fn await_answers(
+    system: &dyn System,
+    seat: ClientSeat<'_>,
+    nodes: u8,
+) -> Result<Option<Silence>, String> {
+    let Some(op) = look(seat.interface) else { return Ok(None) };
+    let tap = Tap::default();
+    let mut clients = system.clients(&ClientSeat { tap: Some(&tap), ..seat }, 1)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    Ok(runtime.map_err(|error| error.to_string())?.block_on(async {
+        let deadline = Instant::now() + ANSWERS_WITHIN;
+        let mut silent: Vec<NodeId> = (0..nodes).map(NodeId).collect();
+        let mut served = false;
+        loop {
+            let mut last = None;
+            for node in (0..nodes).map(NodeId) {
+                let outcome = clients[0].invoke(node, &op).await;
+                if !tap.take().is_empty() {
+                    silent.retain(|other| *other != node);
+                }
+                match outcome {
+                    Outcome::Ok(_) => served = true,
+                    Outcome::Fail(why) if is_missing_key(&why) => served = true,
+                    Outcome::Fail(why) | Outcome::Info(why) => last = Some((node, why)),
+                }
+            }
+            let (node, why) = last.filter(|_| !(served && silent.is_empty()))?;
+            // Neither a certificate nor a password changes by being looked at again.
+            if Instant::now() > deadline
+                || is_for_good(&why)
+                || why.starts_with(PROGRAM_CANNOT_START)
+            {
+                return Some(Silence {
+                    node: *silent.first().unwrap_or(&node),
+                    f: op.f,
+                    why: why.into(),
+                });
+            }
+            tokio::time::sleep(ASK_EVERY).await;
+        }
+    }))
+}

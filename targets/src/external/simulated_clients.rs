@@ -1,0 +1,254 @@
+//! The clients of simulated servers. This executable is started once more, as a traced program, so
+//! the clients, set-up steps and leader probes of real runs work unchanged in virtual time.
+
+use super::greeting::{Silence, await_answers};
+use super::leader::LeaderWatch;
+use super::operator::Operator;
+use super::start::await_ready;
+use super::{ExternalSystem, SystemConfig};
+use crate::address_book::AddressBook;
+use crate::client::Client;
+use crate::environments::cluster::{NODE_PORT, NodeCommand, NodeShell};
+use crate::environments::linux::namespace::address;
+use crate::environments::sim::servers::messages::{Notice, Order, json_line};
+use crate::environments::virtual_time::DATA_DIRECTORY;
+use crate::interfaces::Interface;
+use crate::links::{Endpoint, NodeId};
+use crate::remote_client::ClientOptions;
+use crate::system::{ClientSeat, SimulationSpec, System};
+use crate::{node_names, threads};
+use checkers::history::{Datum, Op};
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::io::{self, Write};
+use std::net::SocketAddr;
+use std::os::fd::AsFd;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicI32, AtomicU64, Ordering::Relaxed};
+use std::sync::mpsc::{Sender, channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::net::unix::pipe;
+
+/// The only argument with which this executable is the clients of a simulation.
+pub const CLIENTS_FLAG: &str = "--sim-clients";
+
+/// In the memory of the clients' machine, since it holds secrets.
+pub(super) const SETTINGS_FILE: &str = "/dev/shm/node/clients.json";
+
+/// The simulator collects it.
+const LOG: &str = "/dev/stderr";
+
+/// Probes are a large part of a light load, so they slow down unless the run depends on them.
+const IDLE_PROBE_FACTOR: u32 = 10;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct ClientSettings {
+    config: SystemConfig,
+    interface: usize,
+    nodes: u8,
+    clients: u32,
+    op_timeout: Duration,
+}
+
+impl ClientSettings {
+    pub(super) fn new(config: &SystemConfig, folder: PathBuf, spec: &SimulationSpec) -> Self {
+        let SimulationSpec { nodes, clients, op_timeout, .. } = *spec;
+        let interface = Interface::ALL.iter().position(|it| *it == spec.interface);
+        let mut config = SystemConfig { folder, ..config.clone() };
+        config.ready_headers.extend(super::clients::storable_headers(&config.description.client));
+        Self { config, interface: interface.expect("it lists all"), nodes, clients, op_timeout }
+    }
+}
+
+/// The same as those of local nodes.
+pub(super) fn server_addresses(nodes: u8) -> Vec<SocketAddr> {
+    (0..nodes).map(|node| (address(Endpoint::Node(NodeId(node))), NODE_PORT).into()).collect()
+}
+
+fn notify(notice: &Notice) {
+    io::stdout().write_all(&json_line(notice)).expect("the simulator takes every write");
+}
+
+/// Commands that the world runs on nodes: how each has ended and its output go to these senders.
+#[derive(Debug, Default)]
+struct Commands {
+    last_id: AtomicU64,
+    waiting: Mutex<BTreeMap<u64, Sender<(String, String)>>>,
+}
+
+impl Commands {
+    fn waiting(&self) -> MutexGuard<'_, BTreeMap<u64, Sender<(String, String)>>> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[derive(Debug)]
+struct SimulatedShell(NodeId, Arc<Commands>);
+
+impl NodeShell for SimulatedShell {
+    fn run(&self, command: &NodeCommand, _: &dyn Fn() -> bool) -> (Result<(), String>, String) {
+        let NodeCommand { words, environment, directory, timeout } = command.clone();
+        if words.is_empty() {
+            return (Err("no command given".to_owned()), String::new());
+        }
+        let (id, node, (sender, end)) = (self.1.last_id.fetch_add(1, Relaxed), self.0, channel());
+        self.1.waiting().insert(id, sender);
+        notify(&Notice::Run { id, node, words, environment, directory });
+        match end.recv_timeout(timeout) {
+            Ok((how, output)) => (if how == "exit code 0" { Ok(()) } else { Err(how) }, output),
+            Err(_) => {
+                notify(&Notice::Cancel { id, node });
+                (Err(format!("timed out after {timeout:?}")), String::new())
+            }
+        }
+    }
+
+    fn data_directory(&self) -> String {
+        DATA_DIRECTORY.to_owned()
+    }
+}
+
+struct Cluster {
+    system: ExternalSystem,
+    interface: Interface,
+    addresses: Arc<[SocketAddr]>,
+    options: ClientOptions,
+    operator: Arc<Operator>,
+    leader: LeaderWatch,
+    commands: Arc<Commands>,
+    /// For each node, the start whose readiness is awaited; 0 if none is.
+    starts: Vec<AtomicI32>,
+}
+
+/// Serves the orders on standard input, until that ends.
+///
+/// # Errors
+/// The clients cannot be created, or the simulator did not start this process.
+pub fn serve_clients() -> Result<(), Box<dyn Error>> {
+    let settings: ClientSettings = serde_json::from_slice(&std::fs::read(SETTINGS_FILE)?)?;
+    let ClientSettings { config, interface, nodes, clients, op_timeout } = settings;
+    node_names::install(config.description.topology(nodes).labels());
+    let (addresses, commands) = (Arc::from(server_addresses(nodes)), Arc::<Commands>::default());
+    let shell = |node| Some(Arc::new(SimulatedShell(NodeId(node), Arc::clone(&commands))) as _);
+    let (book, shells) =
+        (AddressBook::from(Arc::clone(&addresses)), (0..nodes).map(shell).collect());
+    let operator = Arc::new(Operator::with_shells(config.clone(), book, shells, Path::new(LOG)));
+    let cluster = Arc::new(Cluster {
+        system: ExternalSystem::new(config),
+        interface: Interface::ALL[interface],
+        addresses,
+        options: ClientOptions { op_timeout, ..ClientOptions::default() },
+        leader: LeaderWatch::announcing(nodes.into(), |node, note| {
+            notify(&Notice::Announce { node, note })
+        }),
+        operator,
+        commands,
+        starts: (0..nodes).map(|_| AtomicI32::new(0)).collect(),
+    });
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?
+        .block_on(cluster.serve(clients))
+}
+
+impl Cluster {
+    fn seat(&self) -> ClientSeat<'_> {
+        let Self { interface, addresses, options, .. } = self;
+        ClientSeat {
+            interface: *interface,
+            addresses,
+            options: *options,
+            log: Path::new(LOG),
+            tap: None,
+        }
+    }
+
+    async fn serve(self: Arc<Self>, count: u32) -> Result<(), Box<dyn Error>> {
+        let clients = self.system.followers(&self.seat(), &self.operator.book, count)?;
+        let mut idle: Vec<_> = clients.into_iter().map(Some).collect();
+        let stdin = pipe::Receiver::from_owned_fd(io::stdin().as_fd().try_clone_to_owned()?)?;
+        let (mut orders, mut busy) = (BufReader::new(stdin).lines(), FuturesUnordered::new());
+        let mut functions = BTreeMap::<String, &'static str>::new();
+        loop {
+            let line = tokio::select! {
+                biased;
+                Some((number, client)) = busy.next() => {
+                    idle[number] = Some(client);
+                    continue;
+                }
+                line = orders.next_line() => line?,
+            };
+            let Some(line) = line else { return Ok(()) };
+            match serde_json::from_str(&line)? {
+                Order::Invoke { client: number, node, f, key, value } => {
+                    let f = *functions.entry(f).or_insert_with_key(|name| name.clone().leak());
+                    let mut client = idle[number as usize].take().ok_or("a client is busy")?;
+                    busy.push(async move {
+                        let op = Op { f, key, value: Datum::from_json(value) };
+                        let outcome = client.invoke(node, &op).await.into();
+                        notify(&Notice::Completed { client: number, outcome });
+                        (number as usize, client)
+                    });
+                }
+                Order::AwaitReady { node, start } => {
+                    self.starts[usize::from(node.0)].store(start.unwrap_or(0), Relaxed);
+                    if let Some(start) = start {
+                        self.in_thread(move |cluster| cluster.report_readiness(node, start));
+                    }
+                }
+                Order::SetUp { follows_leader } => {
+                    self.in_thread(move |it| notify(&Notice::SetUp(it.set_up(follows_leader))));
+                }
+                Order::RunFault { id, name, node, is_undo } => self.in_thread(move |cluster| {
+                    let result = cluster.operator.run_fault_briefly(&name, node, is_undo);
+                    notify(&Notice::FaultEnded { id, result });
+                }),
+                Order::CommandEnded { id, how, output } => {
+                    // Nobody waits for one that has timed out.
+                    let _ = self.commands.waiting().remove(&id).map(|it| it.send((how, output)));
+                }
+                Order::LoggedLeading(node) => self.leader.note_logged(node),
+            }
+        }
+    }
+
+    fn in_thread(self: &Arc<Self>, work: impl FnOnce(&Self) + Send + 'static) {
+        let cluster = Arc::clone(self);
+        threads::spawn("clients", move || work(&cluster));
+    }
+
+    fn report_readiness(&self, node: NodeId, start: i32) {
+        let is_awaited = || self.starts[usize::from(node.0)].load(Relaxed) == start;
+        match await_ready(self.system.config(), &self.addresses, node, &is_awaited) {
+            Ok(()) => notify(&Notice::Ready { node, start }),
+            Err(why) => notify(&Notice::SetUp(Err(why))),
+        }
+    }
+
+    fn set_up(&self, follows_leader: bool) -> Result<(), String> {
+        let (file, seat) = (&self.system.config().description, self.seat());
+        self.operator
+            .set_up(&|| false)
+            .map_err(|error| format!("a [cluster] step failed: {error}"))?;
+        if file.finds_leader() {
+            let seat = ClientSeat { options: ClientOptions::default(), ..seat };
+            let client = || self.system.clients(&seat, 1)?.pop().ok_or("no client".to_owned());
+            self.leader.probe(&self.operator, &client)?;
+        }
+        let asked = self.operator.topology.client_nodes().min(self.addresses.len() as u8);
+        if let Some(Silence { node, f, why }) = await_answers(&self.system, seat, asked)? {
+            return Err(format!(
+                "{node} is running, but its response to `{f}` does not match the system file: {why}"
+            ));
+        }
+        self.leader.await_first(file, &|| false)?;
+        if !follows_leader {
+            self.leader.slow_down(IDLE_PROBE_FACTOR);
+        }
+        Ok(())
+    }
+}
