@@ -143,7 +143,7 @@ pub fn serve_clients() -> Result<(), Box<dyn Error>> {
         addresses,
         options: ClientOptions { op_timeout, ..ClientOptions::default() },
         leader: LeaderWatch::announcing(nodes.into(), |node, note| {
-            notify(&Notice::Announce { node, note })
+            notify(&Notice::Announce { node, note });
         }),
         operator,
         commands,

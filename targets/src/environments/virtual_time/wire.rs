@@ -88,7 +88,8 @@ impl Action {
     }
 }
 
-/// A part of a TCP connection. The simulator delivers those of one direction once, in order.
+/// A UDP datagram, or a part of a TCP connection. The simulator delivers the parts of one direction
+/// once, and in order.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Segment {
     pub(crate) from: SocketAddrV4,
@@ -105,6 +106,13 @@ pub(crate) enum Content {
     Window(usize),
     Finish,
     Reset,
+    Datagram(Vec<u8>),
+}
+
+impl Content {
+    pub(crate) fn payload(&self) -> &[u8] {
+        if let Self::Data(bytes) | Self::Datagram(bytes) = self { bytes } else { &[] }
+    }
 }
 
 /// Lets the program run at one moment, until all its threads wait.

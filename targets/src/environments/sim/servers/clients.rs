@@ -14,6 +14,9 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 /// As on real nodes.
 const READY_WITHIN_NS: u64 = 60_000_000_000;
 
+const NOT_READY: &str =
+    "it is not ready after 60s; it must listen on {ip}, and `ready` can name the port";
+
 /// How often a set-up looks whether the user has interrupted it.
 const LOOK_EVERY_NS: u64 = 50_000_000;
 
@@ -77,9 +80,7 @@ impl ServerWorld {
                 self.hosts.iter().enumerate().find_map(|(at, it)| Some((at, it.end.clone()?)));
             let silent = self.hosts[..nodes].iter().position(|host| !host.is_ready);
             let late = silent.filter(|_| self.now_ns > READY_WITHIN_NS);
-            if let Some((at, how)) =
-                dead.or(late.map(|at| (at, "it is not ready after 60s".into())))
-            {
+            if let Some((at, how)) = dead.or(late.map(|at| (at, NOT_READY.to_owned()))) {
                 let (name, tail) = (self.name_of(at), self.output.log_tail(at));
                 self.fail(format!(
                     "{name} did not start in the simulator: {how}{tail}\nto compare with a real \
@@ -150,7 +151,7 @@ impl ServerWorld {
                 let outcome = Outcome::from(outcome);
                 match &outcome {
                     Outcome::Ok(it) => {
-                        self.trace_client(client, node, false, format_args!("ok {it}"))
+                        self.trace_client(client, node, false, format_args!("ok {it}"));
                     }
                     Outcome::Fail(why) | Outcome::Info(why) => {
                         self.trace_client(client, node, false, format_args!("error: {why}"));

@@ -55,6 +55,7 @@ impl ServerWorld {
         let at = self.find("kill", node, None)?;
         self.act(at, action);
         if self.hosts[at].is_running() {
+            self.hosts[at].crash_delay_ns = 0;
             self.note_end(at, "signal 9".to_owned());
         }
         Ok(ProcessSeen::Gone { how: self.hosts[at].end.clone().unwrap_or_default() })
@@ -112,6 +113,9 @@ impl Environment for ServerWorld {
         self.hosts[at].is_stopping = true;
         self.trace_node(node, format_args!("SIGTERM"));
         self.act(at, Action::Terminate);
+        if self.hosts[at].launch.is_some() {
+            self.note_end(at, "signal 15".to_owned());
+        }
         Ok(())
     }
 

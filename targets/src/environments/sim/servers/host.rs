@@ -16,6 +16,11 @@ use std::collections::VecDeque;
 /// A machine runs at most this far ahead of the world, whatever its clock does.
 const AHEAD_NS_MAX: u64 = 1_000_000;
 
+/// A start costs much real time and no virtual time. So that a crash loop ends soon, each crash
+/// right after a start delays the next start more.
+const CRASH_DELAY_NS_MIN: u64 = 250_000_000;
+const CRASH_DELAY_NS_MAX: u64 = 4_000_000_000;
+
 /// So much of a log line is searched.
 const LINE_BYTES_MAX: usize = 4096;
 
@@ -37,6 +42,11 @@ pub(super) struct Host {
     pub(super) actions: Vec<Action>,
     pub(super) stdin: Vec<u8>,
     pub(super) segments: Vec<Segment>,
+    /// What it starts at the time below.
+    pub(super) launch: Option<Launch>,
+    launched_ns: u64,
+    /// What is added to its next start.
+    pub(super) crash_delay_ns: u64,
     /// When it is stepped next.
     wake: Option<(u64, Ticket)>,
     /// Reports with the times at which the world may see them.
@@ -56,9 +66,12 @@ impl ServerWorld {
         let host = &mut self.hosts[at];
         host.starts += 1;
         (host.end, host.is_ready, host.is_paused, host.is_stopping) = Default::default();
-        let seed = self.seed.stream(&format!("host {at} start {}", host.starts)).draw();
-        host.actions.push(Action::Launch(Launch { seed, ..launch }));
-        self.wake_now(at);
+        let mut stream = self.seed.stream(&format!("host {at} start {}", host.starts));
+        let boot_ns = stream.between(self.boot_ms.0.into(), self.boot_ms.1.into()) * 1_000_000;
+        host.launched_ns = self.now_ns + boot_ns + host.crash_delay_ns;
+        host.launch = Some(Launch { seed: stream.draw(), ..launch });
+        let due_ns = host.launched_ns;
+        self.plan_wake(at, due_ns);
     }
 
     /// Does something to a machine at once, and gives the file that this has damaged.
@@ -90,6 +103,16 @@ impl ServerWorld {
     fn step(&mut self, at: usize, is_paused: bool) -> Option<(String, u64)> {
         if self.output.failure.is_some() {
             return None;
+        }
+        let host = &mut self.hosts[at];
+        host.actions.extend(
+            host.launch
+                .take_if(|_| !is_paused && host.launched_ns <= self.now_ns)
+                .map(Action::Launch),
+        );
+        if host.launch.is_some() && !is_paused {
+            let due_ns = host.launched_ns;
+            self.plan_wake(at, due_ns);
         }
         let (own_ns, now_ns) = (self.hosts[at].clock.read(self.now_ns), self.now_ns);
         let mut report = match self.step_machine(at, own_ns, is_paused) {
@@ -132,7 +155,7 @@ impl ServerWorld {
             // Events of the first start are not counted.
             watches_files: hub.is_some() && (host.is_ready || host.starts > 1),
             actions: std::mem::take(&mut host.actions),
-            stdin: std::mem::take(&mut host.stdin),
+            stdin: if host.launch.is_none() { std::mem::take(&mut host.stdin) } else { Vec::new() },
             segments: std::mem::take(&mut host.segments),
         };
         let machine = match &mut host.machine {
@@ -176,6 +199,13 @@ impl ServerWorld {
             } else if let Some(how) = report.end {
                 let is_expected = self.hosts[at].is_stopping && !FATAL_SIGNALS.contains(&&*how);
                 if !is_expected {
+                    let host = &mut self.hosts[at];
+                    host.crash_delay_ns =
+                        match self.now_ns - host.launched_ns < CRASH_DELAY_NS_MAX {
+                            true => (2 * host.crash_delay_ns)
+                                .clamp(CRASH_DELAY_NS_MIN, CRASH_DELAY_NS_MAX),
+                            false => 0,
+                        };
                     self.tell(at, NodeEvent::Died { how: how.clone() });
                 }
                 self.note_end(at, how);
@@ -188,7 +218,7 @@ impl ServerWorld {
         self.tracer.iter_mut().for_each(|tracer| tracer.gone(self.now_ns, node, &how));
         self.hub().into_iter().for_each(|hub| hub.abandon(node, |_| {}));
         let host = &mut self.hosts[at];
-        (host.end, host.held, host.is_paused) = (Some(how), None, false);
+        (host.end, host.held, host.is_paused, host.launch) = (Some(how), None, false, None);
         self.order(&Order::AwaitReady { node, start: None });
     }
 
@@ -198,7 +228,7 @@ impl ServerWorld {
         self.hub();
         if let Some((hub, watch)) = &mut self.events {
             let opened_port = (segment.content == Content::Open).then(|| segment.to.port());
-            let length = if let Content::Data(bytes) = &segment.content { bytes.len() } else { 0 };
+            let length = segment.content.payload().len();
             watch.observe((from, to), self.now_ns, opened_port, length);
             // The engine has to react now, and not at its next look.
             self.has_news |= [from, to].iter().any(|at| hub.has_fired(NodeId(*at as u8)));

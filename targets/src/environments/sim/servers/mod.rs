@@ -57,6 +57,7 @@ pub(crate) struct Launches {
 pub(crate) struct ServerWorld {
     seed: Seed,
     launches: Launches,
+    boot_ms: (u32, u32),
     now_ns: u64,
     queue: Queue,
     tcp: Tcp,
@@ -82,6 +83,7 @@ impl ServerWorld {
         Self {
             seed: spec.seed,
             launches,
+            boot_ms: spec.calm.boot_ms,
             now_ns: 0,
             queue,
             tcp: Tcp::new(Network::new(spec.nodes, spec.calm.link_delay_us, spec.seed)),

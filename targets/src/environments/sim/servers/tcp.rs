@@ -1,7 +1,8 @@
 //! Reliable, ordered delivery of segments over links that lose and reorder them. Pure.
 //!
 //! A lost segment is sent again after a timeout, and holds up those behind it. Acknowledgements are
-//! not simulated, so data still flows over a link whose opposite direction is cut.
+//! not simulated, so data still flows over a link whose opposite direction is cut. Datagrams pass
+//! as the link lets them.
 
 use super::super::network::{Arrival, Network, Transport};
 use super::super::queue::{Queue, Ticket, What};
@@ -53,20 +54,32 @@ pub(super) struct Moment<'a> {
 
 #[derive(Debug)]
 pub(super) struct Tcp {
-    pub(super) network: Network<()>,
+    /// It carries datagrams. The segments of connections stay in their flows.
+    pub(super) network: Network<Option<Segment>>,
     flows: BTreeMap<Direction, Flow>,
     under_way: BTreeMap<u64, Direction>,
     retries: BTreeMap<Ticket, Direction>,
 }
 
 impl Tcp {
-    pub(super) fn new(network: Network<()>) -> Self {
+    pub(super) fn new(network: Network<Option<Segment>>) -> Self {
         let (flows, under_way, retries) = Default::default();
         Self { network, flows, under_way, retries }
     }
 
     /// `link` holds the positions of both hosts.
     pub(super) fn send(&mut self, moment: &mut Moment<'_>, link: (usize, usize), segment: Segment) {
+        if let Content::Datagram(bytes) = &segment.content {
+            let (id, bytes) = (self.network.next_id(), HEADER_BYTES + bytes.len());
+            (moment.observe)(Transmission::Sent { id, link, segment: &segment });
+            let cargo = (id, Transport::Datagram, Some(segment));
+            if let Err(loss) =
+                self.network.send_bytes(moment.queue, moment.now_ns, link, cargo, bytes)
+            {
+                (moment.observe)(Transmission::Lost { id, why: loss.why() });
+            }
+            return;
+        }
         let direction = (segment.from, segment.to);
         let new = || Flow { link, segments: VecDeque::new(), retry: None, retry_ns: RETRY_NS_MIN };
         let flow = self.flows.entry(direction).or_insert_with(new);
@@ -91,9 +104,9 @@ impl Tcp {
         let Some(flow) = self.flows.get_mut(&direction) else { return };
         for (stage, segment) in flow.segments.range_mut(from..).filter(|it| it.0 == Stage::Lost) {
             let (id, link) = (self.network.next_id(), flow.link);
-            let length = if let Content::Data(bytes) = &segment.content { bytes.len() } else { 0 };
+            let length = segment.content.payload().len();
             (moment.observe)(Transmission::Sent { id, link, segment });
-            let (cargo, bytes) = ((id, Transport::Stream, ()), HEADER_BYTES + length);
+            let (cargo, bytes) = ((id, Transport::Stream, None), HEADER_BYTES + length);
             if let Err(loss) =
                 self.network.send_bytes(moment.queue, moment.now_ns, link, cargo, bytes)
             {
@@ -139,8 +152,11 @@ impl Tcp {
                 (moment.observe)(Transmission::Lost { id, why: loss.why() });
                 (id, Stage::Lost)
             }
-            Arrival::Here { id, .. } => {
+            Arrival::Here { id, from, to, cargo } => {
                 (moment.observe)(Transmission::Arrived { id });
+                if let Some(datagram) = cargo {
+                    return Some(((from, to), vec![datagram]));
+                }
                 (id, Stage::Arrived)
             }
         };

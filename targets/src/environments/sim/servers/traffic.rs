@@ -25,7 +25,7 @@ fn describe(Segment { from, to, content }: &Segment) -> String {
     // The other port is an ephemeral one.
     let port = from.port().min(to.port());
     let bytes = match content {
-        Content::Data(bytes) => bytes,
+        Content::Data(bytes) | Content::Datagram(bytes) => bytes,
         Content::Open => return format!("connect: port {port}"),
         Content::Accepted => return format!("accept: port {port}"),
         Content::Window(_) => return format!("window: port {port}"),

@@ -84,6 +84,7 @@ impl Program {
         assert_eq!(getpid().as_raw(), 1, "a machine is process 1 of its own namespace");
         let _ = kill(Pid::from_raw(-1), Signal::SIGKILL);
         while matches!(sys::wait_for_any(), Ok(_) | Err(Errno::EINTR)) {}
+        self.udp_sockets.clear();
         for pid in Vec::from_iter(self.commands.keys().copied()) {
             self.end_command(pid, "its node is down");
         }

@@ -132,6 +132,8 @@ impl Program {
             | Sysno::pidfd_open
             | Sysno::copy_file_range
             | Sysno::sendfile
+            | Sysno::sendmmsg
+            | Sysno::recvmmsg
             | Sysno::splice => Err(Errno::ENOSYS),
 
             Sysno::socket => return self.create_socket(&call),

@@ -6,7 +6,8 @@
 //! ```
 //!
 //! Addresses are kept in the sockets' abstract names, so the kernel forgets them when a program
-//! closes its socket: `tcp LOCAL` for a bound socket, and `tcp LOCAL REMOTE` for the tracer's end.
+//! closes its socket: `ip LOCAL` for a bound socket, and `ip LOCAL REMOTE` for the tracer's end.
+//! Stream and datagram sockets have separate names.
 
 use crate::environments::virtual_time::wire::{Content, Launch, Segment};
 use nix::errno::Errno;
@@ -57,13 +58,13 @@ pub(super) struct Connections {
 }
 
 pub(super) fn socket_name(addresses: &[SocketAddrV4]) -> io::Result<SockAddr> {
-    SockAddr::unix(addresses.iter().fold("\0tcp".to_owned(), |name, it| format!("{name} {it}")))
+    SockAddr::unix(addresses.iter().fold("\0ip".to_owned(), |name, it| format!("{name} {it}")))
 }
 
 /// The addresses in such a name; none if it is another name.
 pub(super) fn addresses_in(name: io::Result<SockAddr>) -> Vec<SocketAddrV4> {
     let name = name.ok();
-    let text = name.as_ref().and_then(|it| it.as_abstract_namespace()?.strip_prefix(b"tcp "));
+    let text = name.as_ref().and_then(|it| it.as_abstract_namespace()?.strip_prefix(b"ip "));
     let text = String::from_utf8_lossy(text.unwrap_or_default());
     text.split(' ').filter_map(|address| address.parse().ok()).collect()
 }
@@ -119,7 +120,7 @@ impl Connections {
             let reply = match arrived.content {
                 Content::Open if self.accept(ends)? => Content::Accepted,
                 Content::Open | Content::Accepted | Content::Data(_) => Content::Reset,
-                Content::Window(_) | Content::Finish | Content::Reset => return Ok(()),
+                _ => return Ok(()),
             };
             self.sent.push_back(segment(ends, reply));
             return Ok(());
@@ -137,7 +138,7 @@ impl Connections {
                 self.open.remove(&ends);
                 return Ok(());
             }
-            Content::Open | Content::Accepted => {
+            Content::Open | Content::Accepted | Content::Datagram(_) => {
                 self.close(ends, false);
                 return Ok(());
             }
@@ -289,7 +290,7 @@ fn segment((from, to): Ends, content: Content) -> Segment {
 
 #[cfg(test)]
 mod tests {
-    use super::{Connections, Content, Launch, Segment, WINDOW_BYTES, new_socket, segment};
+    use super::{Connections, Content, Launch, WINDOW_BYTES, new_socket, segment};
     use std::net::SocketAddrV4;
 
     #[test]
@@ -314,9 +315,7 @@ mod tests {
                 let _ = program.send(&[7; 30_000]);
                 connections.exchange(&mut out).unwrap();
             }
-            let bytes =
-                |it: Segment| if let Content::Data(it) = it.content { it } else { Vec::new() };
-            let bytes: Vec<u8> = out.into_iter().flat_map(bytes).collect();
+            let bytes = Vec::from_iter(out.iter().flat_map(|it| it.content.payload()).copied());
             assert!(bytes.iter().all(|byte| *byte == 7));
             (was_writable, bytes.len())
         };

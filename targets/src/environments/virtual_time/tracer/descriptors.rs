@@ -47,10 +47,18 @@ impl Program {
         }
     }
 
+    fn is_udp(&self, status: &libc::stat) -> bool {
+        status.st_mode & libc::S_IFMT == libc::S_IFSOCK
+            && self.udp_sockets.contains_key(&status.st_ino)
+    }
+
     pub(super) fn read(&mut self, call: &Call, name: Sysno) -> CallResult {
         let [descriptor, buffer, length, ..] = call.arguments;
         let copy = self.copy(call, descriptor)?;
         let status = fstat(&copy)?;
+        if self.is_udp(&status) {
+            return self.receive_datagram(call, name, copy.into(), status.st_ino);
+        }
         let is_device = status.st_mode & libc::S_IFMT == libc::S_IFCHR;
         if is_device && [makedev(1, 8), makedev(1, 9)].contains(&status.st_rdev) {
             if name != Sysno::read {
@@ -84,6 +92,9 @@ impl Program {
         let copy = self.copy(call, call.arguments[0])?;
         let status = fstat(&copy)?;
         self.thread(call.thread).busy_calls = 0;
+        if self.is_udp(&status) {
+            return self.send_datagram(call, name, &copy.into(), status.st_ino);
+        }
         let is_pipe = status.st_mode & libc::S_IFMT == libc::S_IFIFO;
         let mut outputs = self.streams.iter().flat_map(|streams| &streams.outputs);
         let output = outputs.position(|it| is_pipe && it.1 == status.st_ino);
@@ -243,11 +254,11 @@ fn milliseconds(argument: u64) -> Option<u64> {
     u64::try_from(argument as i32).ok().map(|ms| ms * 1_000_000)
 }
 
-fn flags_of(descriptor: &OwnedFd) -> Result<OFlag, Errno> {
+fn flags_of(descriptor: &impl AsFd) -> Result<OFlag, Errno> {
     fcntl(descriptor, FcntlArg::F_GETFL).map(OFlag::from_bits_retain)
 }
 
-fn may_block(call: &Call, name: Sysno, descriptor: &OwnedFd) -> Result<bool, Errno> {
+pub(super) fn may_block(call: &Call, name: Sysno, descriptor: &impl AsFd) -> Result<bool, Errno> {
     let flags = match name {
         Sysno::recvfrom | Sysno::sendto => call.arguments[3],
         Sysno::recvmsg | Sysno::sendmsg => call.arguments[2],
@@ -257,7 +268,7 @@ fn may_block(call: &Call, name: Sysno, descriptor: &OwnedFd) -> Result<bool, Err
 }
 
 /// The address and the length of each buffer of a read or a write.
-fn buffers(call: &Call, name: Sysno) -> Result<Vec<[u64; 2]>, Errno> {
+pub(super) fn buffers(call: &Call, name: Sysno) -> Result<Vec<[u64; 2]>, Errno> {
     let [_, address, length, ..] = call.arguments;
     match name {
         Sysno::read | Sysno::write | Sysno::pread64 | Sysno::pwrite64 => {

@@ -56,6 +56,8 @@ pub(super) fn enter_namespaces() -> Result<(), MachineError> {
         .and_then(|()| mount(Some("proc"), "/proc", Some("proc"), MsFlags::MS_NOSUID, None::<&str>))
         .and_then(|()| mount(Some("tmpfs"), "/dev/shm", Some("tmpfs"), disk_flags, Some(DISK_SIZE)))
         .map_err(MachineError::refused("mounting /proc and /dev/shm in a namespace"))?;
+    // A new network queues only ten datagrams for a socket. If this fails, bursts lose more.
+    let _ = fs::write("/proc/sys/net/unix/max_dgram_qlen", "256");
     unistd::sethostname("localhost")?;
     Ok(())
 }

@@ -6,14 +6,15 @@
 //!   actions     starts, kills and commands     calls         time, futexes, randomness, processes
 //!   lifecycle   births and ends of threads     descriptors   reads, writes and polls
 //!   signals     timers, and waits for signals  files         the node's disk
-//!   memory      a thread's memory              sockets       the calls on TCP sockets
-//!   sys         all `unsafe`                   connections   what those sockets carry
-//!   vdso        reading the clock without a stop
+//!   memory      a thread's memory              sockets       addresses and options
+//!   sys         all `unsafe`                   connections   TCP
+//!   vdso        the clock, without a stop      datagrams     UDP
 //! ```
 
 mod actions;
 mod calls;
 mod connections;
+mod datagrams;
 mod descriptors;
 mod files;
 mod isolation;

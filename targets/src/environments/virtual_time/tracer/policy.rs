@@ -42,7 +42,9 @@ pub(super) fn native_calls() -> Vec<u32> {
 /// Whether the program is told that this file does not exist.
 pub(super) fn is_hidden(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or_default();
-    path.starts_with("/sys/fs/cgroup")
+    // JVMs keep a file there for each process id, which is the same on all nodes.
+    path.starts_with("/tmp/hsperfdata_")
+        || path.starts_with("/sys/fs/cgroup")
         || path.starts_with("/proc/") && VOLATILE_FILES.contains(&name)
 }
 

@@ -1,11 +1,12 @@
 //! Runs one thread at a time, chosen by the seed, until all of them wait.
 
 use super::calls::rewound;
+use super::datagrams;
 use super::descriptors::readiness;
 use super::memory::Memory;
 use super::state::{Awaited, CallError, FileProgress, Handled, NEVER, Next, Program, Wait};
 use super::sys::{self, Registers};
-use crate::environments::virtual_time::wire::{MachineError, Report, Step};
+use crate::environments::virtual_time::wire::{Content, MachineError, Report, Step};
 use std::io::{ErrorKind, Write};
 use syscalls::Sysno;
 
@@ -31,7 +32,14 @@ impl Program {
         self.clock_page.set_bases(|clock| self.clock_base_ns(clock));
         step.actions.into_iter().try_for_each(|action| self.act(action))?;
         self.streams.iter_mut().for_each(|streams| streams.pending.extend(&step.stdin));
-        step.segments.into_iter().try_for_each(|segment| self.connections.receive(segment))?;
+        for segment in step.segments {
+            match &segment.content {
+                Content::Datagram(bytes) => {
+                    drop(datagrams::deliver(segment.from, segment.to, bytes)?)
+                }
+                _ => self.connections.receive(segment)?,
+            }
+        }
         let is_exchanged = !step.is_paused && self.run_threads(step.now_ns + STEP_NS_MAX)?;
         if let (Some(_), Some(streams)) = (&self.report.end, &self.streams) {
             // Why a program could not start is written before its writes are trapped.

@@ -1,5 +1,5 @@
-//! The system calls that create, name and configure sockets. A program that asks for TCP gets a
-//! Unix socket, and is told the addresses that it expects.
+//! The system calls that create, name and configure sockets. A program that asks for TCP or UDP
+//! gets a Unix socket, and is told the addresses that it expects.
 
 use super::connections::{addresses_in, socket_name};
 use super::descriptors::readiness;
@@ -7,13 +7,14 @@ use super::state::{Call, CallError, CallResult, Handled, Program, unsupported};
 use super::sys::Registers;
 use nix::errno::Errno;
 use nix::poll::PollFlags;
+use nix::sys::stat::fstat;
 use socket2::{Socket, Type};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 const SOCKET_TYPE_MASK: u64 = 0xf;
 
 /// A `sockaddr` that a program has passed.
-enum Address {
+pub(super) enum Address {
     Internet(SocketAddrV4),
     /// A path, or an abstract name.
     Unix(Vec<u8>),
@@ -30,15 +31,19 @@ impl Program {
         match (family as i32, (kind & SOCKET_TYPE_MASK) as i32, protocol as i32) {
             (libc::AF_UNIX, ..) => Ok(Handled::NATIVELY),
             _ if self.connections.address.is_none() => Err(unsupported("a network socket")),
-            (libc::AF_INET, libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => {
+            (libc::AF_INET, kind @ libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP)
+            | (libc::AF_INET, kind @ libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => {
                 let rdi = libc::AF_UNIX as u64;
-                self.execute_changed(call.thread, |it| Registers { rdi, rdx: 0, ..it })?;
+                let result =
+                    self.execute_changed(call.thread, |it| Registers { rdi, rdx: 0, ..it })?;
+                if let (Some(descriptor @ 0..), libc::SOCK_DGRAM) = (result, kind) {
+                    let status = fstat(self.copy(call, descriptor.cast_unsigned())?)?;
+                    self.udp_sockets.insert(status.st_ino, None);
+                }
                 Ok(Handled::NATIVELY)
             }
-            // Resolvers use these to look at the network, and find the machine's empty one.
-            (libc::AF_INET, libc::SOCK_DGRAM, _) | (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => {
-                Ok(Handled::NATIVELY)
-            }
+            // Resolvers look at the network, and find the machine's empty one.
+            (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => Ok(Handled::NATIVELY),
             (libc::AF_INET, ..) => Err(Errno::EPROTONOSUPPORT.into()),
             _ => Err(Errno::EAFNOSUPPORT.into()),
         }
@@ -46,10 +51,7 @@ impl Program {
 
     pub(super) fn bind(&mut self, call: &Call) -> CallResult {
         let socket = self.socket_of(call)?;
-        let mut address = match read_address(call)? {
-            Address::Internet(_) if socket.r#type()? != Type::STREAM => {
-                return Err(unsupported("UDP"));
-            }
+        let mut address = match read_address(call, second_and_third(call))? {
             Address::Internet(address) => address,
             Address::Unix(name) => {
                 let path = String::from_utf8_lossy(&name).into_owned();
@@ -70,12 +72,15 @@ impl Program {
 
     pub(super) fn connect(&mut self, call: &Call) -> CallResult {
         let socket = self.socket_of(call)?;
-        let mut remote = match read_address(call)? {
-            Address::Internet(address) if socket.r#type()? == Type::STREAM => address,
+        if let Some(inode) = self.udp_inode(&socket)? {
+            return self.connect_datagrams(call, &socket, inode);
+        }
+        let mut remote = match read_address(call, second_and_third(call))? {
+            Address::Internet(address) => address,
             Address::Unix(name) if self.unix_names.contains(&name) => return Ok(Handled::NATIVELY),
             // Services of the real machine are not deterministic.
             Address::Unix(_) => return Err(Errno::ENOENT.into()),
-            Address::Internet(_) | Address::Other => return Err(Errno::ENETUNREACH.into()),
+            Address::Other => return Err(Errno::ENETUNREACH.into()),
         };
         let has_waited = self.thread(call.thread).deadline_ns.is_some();
         let pending = match addresses_in(socket.peer_addr())[..] {
@@ -86,13 +91,7 @@ impl Program {
                 _ => return Err(Errno::EISCONN.into()),
             },
             _ => {
-                if remote.ip().is_unspecified() {
-                    remote.set_ip(Ipv4Addr::LOCALHOST);
-                }
-                let local = self.source_address(&socket, *remote.ip());
-                if !self.connections.can_reach(*local.ip(), *remote.ip()) {
-                    return Err(Errno::ENETUNREACH.into());
-                }
+                let local = self.route_from(&socket, &mut remote)?;
                 self.connections.connect(&socket, (local, remote))?;
                 Errno::EINPROGRESS
             }
@@ -104,12 +103,28 @@ impl Program {
             .ok_or(Errno::EINPROGRESS.into())
     }
 
-    fn source_address(&mut self, socket: &Socket, remote: Ipv4Addr) -> SocketAddrV4 {
+    fn udp_inode(&self, socket: &Socket) -> Result<Option<u64>, Errno> {
+        Ok(Some(fstat(socket)?.st_ino).filter(|inode| self.udp_sockets.contains_key(inode)))
+    }
+
+    /// The address from which a socket reaches `remote`.
+    pub(super) fn route_from(
+        &mut self,
+        socket: &Socket,
+        remote: &mut SocketAddrV4,
+    ) -> Result<SocketAddrV4, Errno> {
+        if remote.ip().is_unspecified() {
+            remote.set_ip(Ipv4Addr::LOCALHOST);
+        }
         let bound = addresses_in(socket.local_addr()).pop();
-        let own = self.connections.address.filter(|_| !remote.is_loopback());
+        let own = self.connections.address.filter(|_| !remote.ip().is_loopback());
         let ip = bound.map(|it| *it.ip()).filter(|ip| !ip.is_unspecified()).or(own);
         let port = bound.map_or_else(|| self.connections.next_port(), |it| it.port());
-        SocketAddrV4::new(ip.unwrap_or(Ipv4Addr::LOCALHOST), port)
+        let ip = ip.unwrap_or(Ipv4Addr::LOCALHOST);
+        self.connections
+            .can_reach(ip, *remote.ip())
+            .then(|| SocketAddrV4::new(ip, port))
+            .ok_or(Errno::ENETUNREACH)
     }
 
     pub(super) fn accept(&mut self, call: &Call) -> CallResult {
@@ -129,7 +144,7 @@ impl Program {
             let accepted = Socket::from(self.copy(call, descriptor.cast_unsigned())?);
             if let [_, remote] = addresses_in(accepted.peer_addr())[..] {
                 // The call is over, so a bad pointer can no longer fail it.
-                let _ = write_address(call, remote);
+                let _ = write_address(call, second_and_third(call), remote);
             }
         }
         Ok(Handled::NATIVELY)
@@ -138,7 +153,15 @@ impl Program {
     /// `getsockname` and `getpeername`.
     pub(super) fn tell_address(&mut self, call: &Call, is_of_peer: bool) -> CallResult {
         let socket = self.socket_of(call)?;
+        let udp = self.udp_inode(&socket)?.map(|inode| self.udp_sockets[&inode]);
         let address = match addresses_in(socket.peer_addr())[..] {
+            _ if let Some(Some((local, remote))) = udp => {
+                if is_of_peer {
+                    remote
+                } else {
+                    local
+                }
+            }
             [local, _] if !is_of_peer => local,
             [local, remote] => match self.connections.is_established((local, remote)) {
                 Some(true) => remote,
@@ -146,10 +169,11 @@ impl Program {
             },
             _ => match addresses_in(socket.local_addr())[..] {
                 [local] if !is_of_peer => local,
+                _ if udp.is_some() && !is_of_peer => SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0),
                 _ => return Ok(Handled::NATIVELY),
             },
         };
-        write_address(call, address)?;
+        write_address(call, second_and_third(call), address)?;
         Ok(Handled::returns(0))
     }
 
@@ -159,7 +183,9 @@ impl Program {
         let is_tcp = !addresses_in(socket.peer_addr().or_else(|_| socket.local_addr())).is_empty();
         let number = match (level as i32, option as i32) {
             (libc::SOL_SOCKET, libc::SO_DOMAIN) if is_tcp => libc::AF_INET,
-            (libc::SOL_SOCKET, libc::SO_PROTOCOL) if is_tcp => libc::IPPROTO_TCP,
+            (libc::SOL_SOCKET, libc::SO_PROTOCOL) if is_tcp && socket.r#type()? == Type::STREAM => {
+                libc::IPPROTO_TCP
+            }
             (libc::SOL_SOCKET, libc::SO_ERROR) if is_tcp => {
                 socket.take_error()?.map_or(0, |_| libc::ECONNREFUSED)
             }
@@ -186,9 +212,13 @@ pub(super) fn set_socket_option(call: &Call) -> Handled {
     }
 }
 
-fn read_address(call: &Call) -> Result<Address, Errno> {
-    let length = (call.arguments[2] as usize).min(size_of::<libc::sockaddr_un>());
-    let bytes = call.memory.read(call.arguments[1], length)?;
+fn second_and_third(call: &Call) -> [u64; 2] {
+    [call.arguments[1], call.arguments[2]]
+}
+
+pub(super) fn read_address(call: &Call, [buffer, length]: [u64; 2]) -> Result<Address, Errno> {
+    let bytes =
+        call.memory.read(buffer, (length as u32 as usize).min(size_of::<libc::sockaddr_un>()))?;
     let (family, rest) = bytes.split_first_chunk().ok_or(Errno::EINVAL)?;
     Ok(match (i32::from(u16::from_le_bytes(*family)), rest) {
         (libc::AF_INET, &[high, low, a, b, c, d, ..]) => Address::Internet(SocketAddrV4::new(
@@ -203,9 +233,12 @@ fn read_address(call: &Call) -> Result<Address, Errno> {
     })
 }
 
-/// Into the buffer and the length that are a call's second and third arguments.
-fn write_address(call: &Call, address: SocketAddrV4) -> Result<(), Errno> {
-    let [_, buffer, length, ..] = call.arguments;
+/// `length` is the address of the buffer's length.
+pub(super) fn write_address(
+    call: &Call,
+    [buffer, length]: [u64; 2],
+    address: SocketAddrV4,
+) -> Result<(), Errno> {
     if buffer == 0 {
         return Ok(());
     }

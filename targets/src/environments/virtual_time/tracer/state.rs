@@ -1,6 +1,6 @@
 //! A traced program: its threads, what each waits for, its clocks, sockets and disk.
 
-use super::connections::Connections;
+use super::connections::{Connections, Ends};
 use super::memory::{Memory, SECOND_NS};
 use super::sys::Registers;
 use super::vdso::ClockPage;
@@ -182,6 +182,8 @@ pub(super) struct Program {
     /// When each process gets `SIGALRM`, and at what interval afterwards.
     pub(super) alarms: BTreeMap<i32, (u64, u64)>,
     pub(super) connections: Connections,
+    /// By inode, each with its ends if it is connected.
+    pub(super) udp_sockets: BTreeMap<u64, Option<Ends>>,
     /// What its own processes have bound Unix sockets to.
     pub(super) unix_names: BTreeSet<Vec<u8>>,
     /// The device number of the disk.
@@ -231,6 +233,7 @@ impl Program {
             commands,
             alarms,
             connections,
+            udp_sockets: BTreeMap::new(),
             unix_names,
             device: std::fs::metadata("/dev/shm")?.dev(),
             disk: disk::State::new("/dev/shm/.removed".into(), 0)?,

@@ -1,0 +1,174 @@
+//! UDP. A program's socket is a Unix datagram socket, which only queues what has arrived and makes
+//! polls work. The tracer sends and receives in its place.
+
+use super::connections::{addresses_in, socket_name};
+use super::descriptors::{buffers, may_block};
+use super::sockets::{Address, read_address, write_address};
+use super::state::{Call, CallError, CallResult, Handled, Program};
+use crate::environments::virtual_time::wire::{Content, Segment};
+use nix::errno::Errno;
+use nix::poll::PollFlags;
+use nix::sys::socket::{MsgFlags, recv};
+use socket2::{Domain, Socket, Type};
+use std::io;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::os::fd::AsRawFd;
+use syscalls::Sysno;
+
+const DATAGRAM_BYTES_MAX: usize = 65_507;
+
+/// A queued datagram begins with its sender's address and port.
+const HEADER_BYTES: usize = 6;
+
+/// Queues a datagram, and says whether a socket has taken it.
+pub(super) fn deliver(from: SocketAddrV4, to: SocketAddrV4, bytes: &[u8]) -> io::Result<bool> {
+    // A socket of its own, since queued datagrams count against their sender's buffer.
+    let sender = Socket::new(Domain::UNIX, Type::DGRAM.nonblocking(), None)?;
+    let queued = [&from.ip().octets()[..], &from.port().to_be_bytes(), bytes].concat();
+    let any = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, to.port());
+    let names = [socket_name(&[to])?, socket_name(&[any])?];
+    Ok(names.iter().any(|name| sender.send_to(&queued, name).is_ok()))
+}
+
+/// The arguments of any call that sends or receives.
+struct Message {
+    buffers: Vec<[u64; 2]>,
+    flags: i32,
+    /// Where the other side's address is, and its length or where that is.
+    address: [u64; 2],
+}
+
+impl Message {
+    fn of(call: &Call, name: Sysno) -> Result<Self, Errno> {
+        let [descriptor, b, c, d, e, f] = call.arguments;
+        Ok(match name {
+            Sysno::sendto | Sysno::recvfrom => {
+                Self { buffers: vec![[b, c]], flags: d as i32, address: [e, f] }
+            }
+            Sysno::sendmsg | Sysno::recvmsg => {
+                // A `msghdr` begins with the address, its length, the buffers and their number.
+                let header = call.memory.words(b, 4)?;
+                let vector =
+                    Call { arguments: [descriptor, header[2], header[3], 0, 0, 0], ..*call };
+                let length =
+                    if name == Sysno::sendmsg { u64::from(header[1] as u32) } else { b + 8 };
+                Self {
+                    buffers: buffers(&vector, Sysno::readv)?,
+                    flags: c as i32,
+                    address: [header[0], length],
+                }
+            }
+            _ => Self { buffers: buffers(call, name)?, flags: 0, address: [0, 0] },
+        })
+    }
+}
+
+impl Program {
+    /// The address that a socket sends from. It gets a port if it has none.
+    fn bind_for(
+        &mut self,
+        socket: &Socket,
+        remote: &mut SocketAddrV4,
+    ) -> Result<SocketAddrV4, CallError> {
+        let local = self.route_from(socket, remote)?;
+        if addresses_in(socket.local_addr()).is_empty() {
+            socket
+                .bind(&socket_name(&[SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, local.port())])?)?;
+        }
+        Ok(local)
+    }
+
+    pub(super) fn connect_datagrams(
+        &mut self,
+        call: &Call,
+        socket: &Socket,
+        inode: u64,
+    ) -> CallResult {
+        let ends = match read_address(call, [call.arguments[1], call.arguments[2]])? {
+            Address::Internet(mut remote) => Some((self.bind_for(socket, &mut remote)?, remote)),
+            _ => None,
+        };
+        self.udp_sockets.insert(inode, ends);
+        Ok(Handled::returns(0))
+    }
+
+    pub(super) fn send_datagram(
+        &mut self,
+        call: &Call,
+        name: Sysno,
+        socket: &Socket,
+        inode: u64,
+    ) -> CallResult {
+        let (message, peer) = (Message::of(call, name)?, self.udp_sockets[&inode]);
+        let mut to = match message.address {
+            [0, _] => peer.ok_or(Errno::EDESTADDRREQ)?.1,
+            address => match read_address(call, address)? {
+                Address::Internet(remote) => remote,
+                _ => return Err(Errno::EAFNOSUPPORT.into()),
+            },
+        };
+        let (from, mut bytes) = (self.bind_for(socket, &mut to)?, Vec::new());
+        for [address, length] in message.buffers {
+            if bytes.len().saturating_add(length as usize) > DATAGRAM_BYTES_MAX {
+                return Err(Errno::EMSGSIZE.into());
+            }
+            bytes.extend(call.memory.read(address, length as usize)?);
+        }
+        let length = bytes.len() as u64;
+        if !self.connections.is_local(*to.ip()) {
+            self.report.segments.push(Segment { from, to, content: Content::Datagram(bytes) });
+        } else if !deliver(from, to, &bytes)? && peer.is_some() {
+            // Otherwise every lookup would wait for a resolver on the loopback address.
+            return Err(Errno::ECONNREFUSED.into());
+        }
+        Ok(Handled::returns(length))
+    }
+
+    pub(super) fn receive_datagram(
+        &mut self,
+        call: &Call,
+        name: Sysno,
+        socket: Socket,
+        inode: u64,
+    ) -> CallResult {
+        let (message, peer) = (Message::of(call, name)?, self.udp_sockets[&inode]);
+        let mut queued = vec![0; HEADER_BYTES + DATAGRAM_BYTES_MAX];
+        let flags =
+            MsgFlags::from_bits_truncate(message.flags & libc::MSG_PEEK) | MsgFlags::MSG_DONTWAIT;
+        let (from, bytes) = loop {
+            let length = match recv(socket.as_raw_fd(), &mut queued, flags) {
+                Err(Errno::EAGAIN) if may_block(call, name, &socket)? => {
+                    let wait = self.until_ready(call, vec![(socket.into(), PollFlags::POLLIN)]);
+                    return wait.ok_or(Errno::EAGAIN.into());
+                }
+                result => result?,
+            };
+            // Nothing at all is read from a socket that was shut down.
+            let Some((&[a, b, c, d, high, low], bytes)) = queued[..length].split_first_chunk()
+            else {
+                return Ok(Handled::returns(0));
+            };
+            let from = SocketAddrV4::new([a, b, c, d].into(), u16::from_be_bytes([high, low]));
+            if peer.is_none_or(|(_, remote)| remote == from) {
+                break (from, bytes);
+            } else if flags.contains(MsgFlags::MSG_PEEK) {
+                recv(socket.as_raw_fd(), &mut [], MsgFlags::MSG_DONTWAIT)?;
+            }
+        };
+        self.thread(call.thread).busy_calls = 0;
+        let mut rest = bytes;
+        for [address, length] in message.buffers {
+            let (part, after) = rest.split_at(rest.len().min(length as usize));
+            call.memory.write(address, part)?;
+            rest = after;
+        }
+        write_address(call, message.address, from)?;
+        if name == Sysno::recvmsg {
+            // The length of the control data, and the flags.
+            let flags = if rest.is_empty() { 0 } else { libc::MSG_TRUNC as u64 };
+            call.memory.write_words(call.arguments[1] + 40, &[0, flags])?;
+        }
+        let unread = if message.flags & libc::MSG_TRUNC == 0 { rest.len() } else { 0 };
+        Ok(Handled::returns((bytes.len() - unread) as u64))
+    }
+}
