@@ -84,12 +84,13 @@ fn dependencies(output: &ProgramOutput) -> BTreeMap<String, String> {
     let model = processors.lines().find_map(|it| it.strip_prefix("model name")?.split_once(": "));
     let machine = [
         ("the kernel".to_owned(), read("/proc/sys/kernel/osrelease").trim().to_owned()),
-        ("tribunal".to_owned(), hash_of("/proc/self/exe")),
+        ("tribunal".to_owned(), crate::hunt::journal::build().unwrap_or_default()),
         ("the CPU".to_owned(), model.unwrap_or_default().1.to_owned()),
     ];
     let variables = SystemConfig::inherited_variables().into_iter();
     let variables = variables.map(|(name, value)| (format!("${name}"), sha256(value.as_bytes())));
-    let files = output.files.iter().map(|path| (path.clone(), hash_of(path)));
+    let own = std::env::current_exe().unwrap_or_default();
+    let files = output.files.iter().filter(|path| own != **path).map(|path| (path.clone(), hash_of(path)));
     machine.into_iter().chain(variables).chain(files).collect()
 }
 

@@ -28,7 +28,7 @@ pub const MACHINE_FLAG: &str = machine::FLAG;
 /// Serves steps on standard input and output, until the input ends.
 pub fn serve_machine() {
     #[cfg(target_arch = "x86_64")]
-    let served = tracer::serve();
+    let served = crate::sys::with_block_cache(tracer::serve);
     #[cfg(not(target_arch = "x86_64"))]
     let served = Err(MachineError::Architecture);
     if let Err(error) = served {

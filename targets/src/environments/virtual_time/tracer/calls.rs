@@ -13,6 +13,8 @@ use syscalls::Sysno;
 
 /// A real sleep is late by the kernel's timer slack, and loops rely on that to make progress.
 const SLACK_NS: u64 = 50_000;
+/// Go's monitor thread sleeps for 20 µs at a time, which would be a quarter of all stops.
+const SLEEP_NS_MIN: u64 = 200_000;
 const YIELD_NS: u64 = 10_000;
 
 pub(super) const RANDOM_BYTES_MAX: u64 = 1 << 20;
@@ -74,7 +76,10 @@ impl Program {
                 zeroes(a, size_of::<libc::tms>())?;
                 return Ok(Handled::returns(self.clock_ns(libc::CLOCK_MONOTONIC) / 10_000_000));
             }
-            Sysno::nanosleep => return Ok(sleep(self.deadline(memory.time_ns(a, 1)?, None))),
+            Sysno::nanosleep => {
+                let length_ns = memory.time_ns(a, 1)?;
+                return Ok(sleep(self.deadline(length_ns.map(|ns| ns.max(SLEEP_NS_MIN)), None)));
+            }
             Sysno::clock_nanosleep => {
                 let clock = (b as i32 & libc::TIMER_ABSTIME != 0).then_some(a as i32);
                 return Ok(sleep(self.deadline(memory.time_ns(c, 1)?, clock)));

@@ -77,14 +77,14 @@ impl Program {
             }
             return Ok(Handled::NATIVELY);
         }
-        let (may_block, copies) = (may_block(call, name, &copy)?, vec![(copy, PollFlags::POLLIN)]);
+        if !may_block(call, name, &copy)? {
+            return Ok(Handled::NATIVELY);
+        }
+        self.thread(call.thread).busy_calls = 0;
+        let copies = vec![(copy, PollFlags::POLLIN)];
         match readiness(copies.iter())?[0].is_empty() {
-            true if may_block => self.until_ready(call, copies).ok_or(Errno::EAGAIN.into()),
-            true => Ok(Handled::NATIVELY),
-            false => {
-                self.thread(call.thread).busy_calls = 0;
-                Ok(Handled::NATIVELY)
-            }
+            true => self.until_ready(call, copies).ok_or(Errno::EAGAIN.into()),
+            false => Ok(Handled::NATIVELY),
         }
     }
 

@@ -149,10 +149,18 @@ pub(super) fn trap_calls_except(allowed: &[u32]) -> Result<(), Errno> {
     let equals = |value, jt, jf| instruction(libc::BPF_JMP | libc::BPF_JEQ, value, jt, jf);
     let give = |action| instruction(libc::BPF_RET, action, 0, 0);
     let mut filter = vec![load(4), equals(X86_64, 1, 0), give(libc::SECCOMP_RET_TRACE), load(0)];
+    // The most frequent stops need not pass the whole list.
+    let frequent = [libc::SYS_futex, libc::SYS_read, libc::SYS_write, libc::SYS_nanosleep];
+    for call in frequent {
+        filter.extend([equals(call as u32, 0, 1), give(libc::SECCOMP_RET_TRACE)]);
+    }
     for call in allowed {
         filter.extend([equals(*call, 0, 1), give(libc::SECCOMP_RET_ALLOW)]);
     }
-    filter.push(give(libc::SECCOMP_RET_TRACE));
+    // An `epoll_wait` whose timeout, the fourth argument, is zero does not block.
+    let [plain, masked] = [libc::SYS_epoll_wait, libc::SYS_epoll_pwait].map(|call| call as u32);
+    filter.extend([equals(plain, 1, 0), equals(masked, 0, 3), load(40), equals(0, 0, 1)]);
+    filter.extend([give(libc::SECCOMP_RET_ALLOW), give(libc::SECCOMP_RET_TRACE)]);
     let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_mut_ptr() };
     nix::sys::prctl::set_no_new_privs()?;
     let mode = libc::SECCOMP_SET_MODE_FILTER;

@@ -2,7 +2,7 @@
 //! stop. Runtimes read the clock more often than they make all other calls together.
 //!
 //! ```text
-//!   page 0   an ELF object that exports __vdso_clock_gettime
+//!   page 0   an ELF object that exports the functions that read the clock
 //!   page 1   reads left, the node's time, and what each of the clocks 0 to 7 adds to it
 //! ```
 
@@ -19,7 +19,6 @@ pub(super) const ADDRESS: u64 = 0x6f00_0000_0000;
 pub(super) const BYTES: usize = 2 * PAGE_BYTES;
 
 const PAGE_BYTES: usize = 4096;
-const CODE_OFFSET: u64 = 0x400;
 
 /// Each read takes this long. After so many, the next is a system call, so that a thread that
 /// watches the clock can be preempted.
@@ -50,6 +49,61 @@ const CLOCK_GETTIME: &[u8] = &[
     0xc3,                                      // ret
 ];
 
+#[rustfmt::skip]
+const GETTIMEOFDAY: &[u8] = &[
+    0x4c, 0x8d, 0x05, 0x79, 0x0b, 0x00, 0x00,  // lea r8,[the clock page]
+    0x48, 0x85, 0xf6,                          // test rsi,rsi
+    0x75, 0x36,                                // jne fallback
+    0x48, 0x85, 0xff,                          // test rdi,rdi
+    0x74, 0x31,                                // je fallback
+    0x49, 0xff, 0x08,                          // dec [r8]
+    0x78, 0x2c,                                // js fallback
+    0x49, 0x83, 0x40, 0x08, 0x32,              // add [r8+0x8],READ_NS
+    0x49, 0x8b, 0x40, 0x08,                    // mov rax,[r8+0x8]
+    0x49, 0x03, 0x40, 0x10,                    // add rax,[r8+0x10]
+    0x31, 0xd2,                                // xor edx,edx
+    0xb9, 0x00, 0xca, 0x9a, 0x3b,              // mov ecx,1000000000
+    0x48, 0xf7, 0xf1,                          // div rcx
+    0x48, 0x89, 0x07,                          // mov [rdi],rax
+    0x89, 0xd0,                                // mov eax,edx
+    0x31, 0xd2,                                // xor edx,edx
+    0xb9, 0xe8, 0x03, 0x00, 0x00,              // mov ecx,1000
+    0xf7, 0xf1,                                // div ecx
+    0x48, 0x89, 0x47, 0x08,                    // mov [rdi+0x8],rax
+    0x31, 0xc0,                                // xor eax,eax
+    0xc3,                                      // ret
+    0xb8, 0x60, 0x00, 0x00, 0x00,              // fallback: mov eax,SYS_gettimeofday
+    0x0f, 0x05,                                // syscall
+    0xc3,                                      // ret
+];
+
+#[rustfmt::skip]
+const TIME: &[u8] = &[
+    0x4c, 0x8d, 0x05, 0xf9, 0x0a, 0x00, 0x00,  // lea r8,[the clock page]
+    0x49, 0xff, 0x08,                          // dec [r8]
+    0x78, 0x20,                                // js fallback
+    0x49, 0x83, 0x40, 0x08, 0x32,              // add [r8+0x8],READ_NS
+    0x49, 0x8b, 0x40, 0x08,                    // mov rax,[r8+0x8]
+    0x49, 0x03, 0x40, 0x10,                    // add rax,[r8+0x10]
+    0x31, 0xd2,                                // xor edx,edx
+    0xb9, 0x00, 0xca, 0x9a, 0x3b,              // mov ecx,1000000000
+    0x48, 0xf7, 0xf1,                          // div rcx
+    0x48, 0x85, 0xff,                          // test rdi,rdi
+    0x74, 0x03,                                // je done
+    0x48, 0x89, 0x07,                          // mov [rdi],rax
+    0xc3,                                      // done: ret
+    0xb8, 0xc9, 0x00, 0x00, 0x00,              // fallback: mov eax,SYS_time
+    0x0f, 0x05,                                // syscall
+    0xc3,                                      // ret
+];
+
+/// Each function's name, the offset for which it was assembled, and its code.
+const FUNCTIONS: [(&str, u64, &[u8]); 3] = [
+    ("__vdso_clock_gettime", 0x400, CLOCK_GETTIME),
+    ("__vdso_gettimeofday", 0x480, GETTIMEOFDAY),
+    ("__vdso_time", 0x500, TIME),
+];
+
 /// The tracer's view of page 1.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClockPage(&'static [AtomicU64]);
@@ -78,16 +132,16 @@ impl ClockPage {
     }
 }
 
-/// The least that the loaders of glibc, musl and Go accept: one segment, and one versioned symbol.
+/// The least that the loaders of glibc, musl and Go accept: one segment, and versioned symbols.
 fn image() -> Vec<u8> {
     const HEADERS: u64 = 0x40;
     const DYNAMIC: u64 = 0x100;
     const HASH: u64 = 0x200;
     const SYMBOLS: u64 = 0x240;
-    const VERSIONS: u64 = 0x280;
+    const VERSIONS: u64 = 0x2a0;
     const SYMBOL_VERSIONS: u64 = 0x2c0;
     const STRINGS: u64 = 0x300;
-    let strings = b"\0__vdso_clock_gettime\0LINUX_2.6\0";
+    let strings = FUNCTIONS.iter().fold("\0LINUX_2.6\0".to_owned(), |all, it| all + it.0 + "\0");
     let mut image = vec![0; BYTES];
     let mut put = |offset: u64, bytes: &[u8]| {
         image[offset as usize..][..bytes.len()].copy_from_slice(bytes);
@@ -116,15 +170,17 @@ fn image() -> Vec<u8> {
     // DT_VERDEF, DT_VERDEFNUM and DT_VERSYM.
     let tags = [0x6fff_fffc, VERSIONS, 0x6fff_fffd, 1, 0x6fff_fff0, SYMBOL_VERSIONS];
     put(DYNAMIC + 80, &record(&tags.map(|value| (value, 8))));
-    // Version 2, with the ELF hash of its name and where that name is; the symbol has it.
-    put(VERSIONS, &record(&[(1, 4), (2, 2), (1, 2), (0x03ae_75f6, 4), (20, 8), (22, 8)]));
-    put(SYMBOL_VERSIONS, &record(&[(0, 2), (2, 2)]));
-    // One bucket, which leads to symbol 1.
-    put(HASH, &record(&[1, 2, 1, 0, 0].map(|value| (value, 4))));
-    // A global function.
-    let size = CLOCK_GETTIME.len() as u64;
-    put(SYMBOLS + 24, &record(&[(1, 4), (0x12, 2), (1, 2), (CODE_OFFSET, 8), (size, 8)]));
-    put(STRINGS, strings);
-    put(CODE_OFFSET, CLOCK_GETTIME);
+    // Version 2, with the ELF hash of its name and where that name is; all symbols have it.
+    put(VERSIONS, &record(&[(1, 4), (2, 2), (1, 2), (0x03ae_75f6, 4), (20, 8), (1, 8)]));
+    put(SYMBOL_VERSIONS, &record(&[(0, 2), (2, 2), (2, 2), (2, 2)]));
+    // One bucket, whose chain leads through symbols 1 to 3.
+    put(HASH, &record(&[1, 4, 1, 0, 2, 3, 0].map(|value| (value, 4))));
+    for (number, (name, offset, code)) in (1..).zip(FUNCTIONS) {
+        let (name, size) = (strings.find(name).unwrap_or(0) as u64, code.len() as u64);
+        // A global function.
+        put(SYMBOLS + 24 * number, &record(&[(name, 4), (0x12, 2), (1, 2), (offset, 8), (size, 8)]));
+        put(offset, code);
+    }
+    put(STRINGS, strings.as_bytes());
     image
 }
