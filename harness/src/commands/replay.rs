@@ -125,7 +125,11 @@ fn replay_simulated(
     }
     next.push(("check", record.facts.check_command.clone()));
     next.extend(failures.iter().map(|failure| ("error", failure.to_string())));
-    let stopped = simulated.recorded.interrupted;
+    let stopped = match (simulated.recorded.interrupted, halt) {
+        (false, _) => Stopped::No,
+        (true, Some(_)) => Stopped::AsPlanned,
+        (true, None) => Stopped::ByUser,
+    };
     let same = original.stored.as_ref().map(|(before, old)| same_again(before, old, run, stopped));
     if let Some(same) = &same {
         let words = match same {
@@ -151,19 +155,28 @@ fn replay_simulated(
     }
 }
 
+/// Whether a replay has ended early.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stopped {
+    No,
+    /// By `--until`, which leaves the beginning of the same history.
+    AsPlanned,
+    ByUser,
+}
+
 /// Whether the replay recorded what the original did; says so in words.
 fn same_again(
     before: &RunDir,
     old: &RunRecord,
     run: &RunDir,
-    stopped: bool,
+    stopped: Stopped,
 ) -> Result<String, Failure> {
     let name = before.name();
     if !old.facts.simulated {
         return Ok(format!("{name} was recorded on real processes"));
     }
-    if stopped || old.facts.interrupted {
-        let which = if stopped { "this run" } else { &name };
+    if stopped == Stopped::ByUser || old.facts.interrupted {
+        let which = if stopped == Stopped::ByUser { "this run" } else { &name };
         return Ok(format!("not compared with {name}: {which} was stopped early"));
     }
     let (one, other) = (before.file("history.jsonl"), run.file("history.jsonl"));
@@ -177,6 +190,11 @@ fn same_again(
         match (left.next().transpose(), right.next().transpose()) {
             (Ok(None), Ok(None)) => {
                 return Ok(format!("history.jsonl is identical to that of {name}"));
+            }
+            (Ok(Some(_)), Ok(None)) if stopped == Stopped::AsPlanned => {
+                return Ok(format!(
+                    "until it stopped, history.jsonl is identical to that of {name}"
+                ));
             }
             (Ok(None), Ok(Some(_))) => {
                 return Ok(format!(

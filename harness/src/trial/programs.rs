@@ -90,7 +90,8 @@ fn dependencies(output: &ProgramOutput) -> BTreeMap<String, String> {
     let variables = SystemConfig::inherited_variables().into_iter();
     let variables = variables.map(|(name, value)| (format!("${name}"), sha256(value.as_bytes())));
     let own = std::env::current_exe().unwrap_or_default();
-    let files = output.files.iter().filter(|path| own != **path).map(|path| (path.clone(), hash_of(path)));
+    let files =
+        output.files.iter().filter(|path| own != **path).map(|path| (path.clone(), hash_of(path)));
     machine.into_iter().chain(variables).chain(files).collect()
 }
 

@@ -36,6 +36,7 @@ mod secrets;
 mod shrink;
 mod simulated;
 mod simulated_programs;
+mod simulated_servers;
 mod stored;
 mod suite;
 mod suite_clients;

@@ -22,13 +22,13 @@ fn describe(defect: &str) -> Option<TempDir> {
     Some(directory)
 }
 
-fn expect(directory: &TempDir, command: &str, code: i32, text: &str) {
+pub(crate) fn expect(directory: &TempDir, command: &str, code: i32, text: &str) {
     let output = tribunal(directory.path(), &Vec::from_iter(command.split(' ')));
     assert_eq!(output.status.code(), Some(code), "{command}: {}", said(&output));
     assert!(said(&output).contains(text), "{command}: {}", said(&output));
 }
 
-fn stored(directory: &TempDir, file: &str) -> String {
+pub(crate) fn stored(directory: &TempDir, file: &str) -> String {
     fs::read_to_string(directory.path().join("store/latest").join(file)).unwrap()
 }
 
@@ -86,7 +86,6 @@ fn what_cannot_be_simulated_is_named_and_is_no_verdict() {
     {
         let Some(directory) = describe(defect) else { return };
         expect(&directory, "run", 10, cause);
-        expect(&directory, "run --faults power", 64, "--on local");
     }
 }
 

@@ -77,7 +77,7 @@ def serve(source, body):
             write_line(sys.stdout, json.dumps({"src": source, "dest": "n0", "body": body}))
             return
         case "leaks":
-            write_line(sys.stderr, os.stat(directory).st_mtime_ns)
+            write_line(sys.stderr, os.stat(directory).st_ctime_ns)
     response = apply(body) if me == "n0" else forward(body)
     send(source, response | {"in_reply_to": body["msg_id"]})
 

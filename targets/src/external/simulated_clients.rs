@@ -37,7 +37,7 @@ use tokio::net::unix::pipe;
 pub const CLIENTS_FLAG: &str = "--sim-clients";
 
 /// In the memory of the clients' machine, since it holds secrets.
-pub(super) const SETTINGS_FILE: &str = "/dev/shm/node/clients.json";
+pub(super) const SETTINGS_FILE: &str = "/dev/shm/clients.json";
 
 /// The simulator collects it.
 const LOG: &str = "/dev/stderr";

@@ -311,3 +311,13 @@ fn request_trace(request: impl Into<i64>, thread: i32, options: c_int) -> Result
     })
     .map(drop)
 }
+
+/// Changes a thread's scheduling policy if it is `from`, and says whether it has.
+pub(crate) fn switch_policy(thread: Pid, from: i32, to: i32) -> bool {
+    let (thread, priority) = (thread.as_raw(), 0_i32);
+    // SAFETY: the kernel only reads the priority, which is all of its `sched_param`.
+    unsafe {
+        libc::syscall(libc::SYS_sched_getscheduler, thread) == i64::from(from)
+            && libc::syscall(libc::SYS_sched_setscheduler, thread, to, &raw const priority) == 0
+    }
+}

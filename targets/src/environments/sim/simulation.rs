@@ -38,7 +38,7 @@ impl<P: Protocol + Send> Simulation for World<P> {
     }
 
     fn export_files(&mut self, node: NodeId, directory: &Path) {
-        self.act_on_program(node, Action::Export(directory.to_owned()));
+        self.act_on_program(node, Action::Export(directory.into()));
     }
 
     fn detach(&mut self, node: NodeId) -> Vec<(u32, String)> {

@@ -4,16 +4,16 @@ use crate::environment::Disk;
 use crate::events::{FileDamage, FileOperation};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::ffi::OsString;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddrV4};
-use std::path::PathBuf;
 
 /// Where every node sees its own data. It is in memory, and survives the node's restarts.
-pub(crate) const DATA_DIRECTORY: &str = "/dev/shm/node/data";
+pub(crate) const DATA_DIRECTORY: &str = "/dev/shm/disk/node/data";
 
 /// Where an Antithesis SDK is told to write. Opening it ends the run, because assertions that
 /// nobody collects would let a broken system pass.
-pub(crate) const ASSERTIONS_FILE: &str = "/dev/shm/node/assertions";
+pub(crate) const ASSERTIONS_FILE: &str = "/dev/shm/assertions";
 
 /// The most that a program may write to its standard output between two waits.
 pub(super) const OUTPUT_BYTES_MAX: usize = 64 << 20;
@@ -77,7 +77,7 @@ pub(crate) enum Action {
         id: u64,
     },
     /// Copies the node's files to this directory.
-    Export(PathBuf),
+    Export(OsString),
     /// Stops the node's processes, and no longer traces them.
     Detach,
 }

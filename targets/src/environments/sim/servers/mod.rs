@@ -208,7 +208,7 @@ impl Simulation for ServerWorld {
     }
 
     fn export_files(&mut self, node: NodeId, directory: &Path) {
-        self.act(node.0.into(), Action::Export(directory.to_owned()));
+        self.act(node.0.into(), Action::Export(directory.into()));
     }
 
     fn detach(&mut self, node: NodeId) -> Vec<(u32, String)> {

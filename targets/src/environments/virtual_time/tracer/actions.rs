@@ -72,7 +72,7 @@ impl Program {
             }
             Action::Export(directory) => {
                 let files = data.parent().filter(|it| it.exists());
-                files.map(|files| copy_directory(files, &directory)).transpose()?;
+                files.map(|files| copy_directory(files, Path::new(&directory))).transpose()?;
             }
             Action::Detach => self.detach()?,
         }

@@ -128,9 +128,10 @@ impl Program {
                 memory.write_words(c, &[1])?;
                 return Ok(Handled::returns(8));
             }
-            Sysno::sched_setaffinity => Ok(()),
+            Sysno::sched_setaffinity | Sysno::sched_setscheduler | Sysno::ioprio_set => Ok(()),
             // Every runtime has a fallback for these, because older kernels lack them.
             Sysno::rseq
+            | Sysno::io_setup
             | Sysno::io_uring_setup
             | Sysno::epoll_pwait2
             | Sysno::openat2

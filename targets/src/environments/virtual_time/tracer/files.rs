@@ -1,4 +1,4 @@
-//! The node's disk, which is the machine's file system in memory. The tracer makes every change
+//! The node's disk, which is a file system in memory. The tracer makes every change
 //! itself, so that it can be undone by a power failure, fail, be held, and have a virtual time.
 
 use super::policy;
@@ -51,15 +51,18 @@ impl Program {
     }
 
     /// Nothing if the path is not on the disk; the kernel then deals with it.
-    fn entry(&self, call: &Call, base: i32, path: &str) -> Option<Entry> {
+    fn entry(&mut self, call: &Call, base: i32, path: &str) -> Option<Entry> {
         let base = match base {
             libc::AT_FDCWD => format!("/proc/{}/cwd", call.thread),
             descriptor => format!("/proc/{}/fd/{descriptor}", call.thread),
         };
         let path = Path::new(&base).join(Some(path).filter(|it| !it.is_empty())?);
         let (parent, name) = (path.parent()?, path.file_name()?.to_owned());
-        fs::metadata(parent).ok().filter(|it| it.is_dir() && it.dev() == self.device)?;
-        Some(Entry { directory: Arc::new(File::open(parent).ok()?), name })
+        let status =
+            fs::metadata(parent).ok().filter(|it| it.is_dir() && it.dev() == self.device)?;
+        // Shared, because the undo log keeps a handle for every change until the next sync.
+        let directory = self.cached_handle(status.ino(), || File::open(parent)).ok()?;
+        Some(Entry { directory, name })
     }
 
     /// A handle that can read and write, whatever the program's can; nothing if the file is not a
@@ -73,13 +76,21 @@ impl Program {
     }
 
     fn handle_of(&mut self, inode: u64, copy: &impl AsRawFd) -> io::Result<Arc<File>> {
+        self.cached_handle(inode, || File::options().read(true).write(true).open(handle_path(copy)))
+    }
+
+    fn cached_handle(
+        &mut self,
+        inode: u64,
+        open: impl FnOnce() -> io::Result<File>,
+    ) -> io::Result<Arc<File>> {
         if let Some(file) = self.open_files.get(&inode) {
             return Ok(Arc::clone(file));
         }
         if self.open_files.len() >= OPEN_FILES_MAX {
             self.open_files.clear();
         }
-        let file = Arc::new(File::options().read(true).write(true).open(handle_path(copy))?);
+        let file = Arc::new(open()?);
         self.open_files.insert(inode, Arc::clone(&file));
         Ok(file)
     }
@@ -347,7 +358,7 @@ impl Program {
                     .disk
                     .undo
                     .rename((&from.directory, &from.name), (&to.directory, &to.name))?;
-                program.open_files.clear();
+                program.open_files.retain(|_, it| it.metadata().is_ok_and(|it| it.is_dir()));
                 from.directory.set_modified(program.file_time())?;
                 to.directory.set_modified(program.file_time())?;
                 Ok(0)

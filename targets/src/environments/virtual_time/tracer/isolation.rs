@@ -21,6 +21,9 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{fs, io};
 
+/// A file system of its own: MariaDB takes that of `/dev/shm` for persistent memory, and never syncs.
+pub(super) const DISK: &str = "/dev/shm/disk";
+
 /// Programs see the size of their disk, so it must not depend on the machine's memory.
 const DISK_SIZE: &str = "size=2g,nr_inodes=1m";
 const HOSTS_FILE: &str = "/dev/shm/.hosts";
@@ -51,13 +54,19 @@ pub(super) fn enter_namespaces() -> Result<(), MachineError> {
         sys::exit_now(0);
     }
     set_pdeathsig(Signal::SIGKILL)?;
-    let disk_flags = MsFlags::MS_NOSUID | MsFlags::MS_NOATIME;
+    let flags = MsFlags::MS_NOSUID | MsFlags::MS_NOATIME;
+    let in_memory = |path| mount(Some("tmpfs"), path, Some("tmpfs"), flags, Some(DISK_SIZE));
     mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_PRIVATE, None::<&str>)
         .and_then(|()| mount(Some("proc"), "/proc", Some("proc"), MsFlags::MS_NOSUID, None::<&str>))
-        .and_then(|()| mount(Some("tmpfs"), "/dev/shm", Some("tmpfs"), disk_flags, Some(DISK_SIZE)))
+        .and_then(|()| in_memory("/dev/shm"))
+        .and_then(|()| unistd::mkdir(DISK, Mode::S_IRWXU))
+        .and_then(|()| in_memory(DISK))
         .map_err(MachineError::refused("mounting /proc and /dev/shm in a namespace"))?;
     // A new network queues only ten datagrams for a socket. If this fails, bursts lose more.
     let _ = fs::write("/proc/sys/net/unix/max_dgram_qlen", "256");
+    // The tracer holds the other end of every connection.
+    let (_, descriptors_max) = getrlimit(Resource::RLIMIT_NOFILE)?;
+    setrlimit(Resource::RLIMIT_NOFILE, descriptors_max, descriptors_max)?;
     unistd::sethostname("localhost")?;
     Ok(())
 }

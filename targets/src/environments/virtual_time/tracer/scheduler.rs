@@ -34,7 +34,9 @@ impl Program {
         self.streams.iter_mut().for_each(|streams| streams.pending.extend(&step.stdin));
         for segment in step.segments {
             match &segment.content {
-                Content::Datagram(bytes) => _ = datagrams::deliver(segment.from, segment.to, bytes)?,
+                Content::Datagram(bytes) => {
+                    _ = datagrams::deliver(segment.from, segment.to, bytes)?
+                }
                 _ => self.connections.receive(segment)?,
             }
         }

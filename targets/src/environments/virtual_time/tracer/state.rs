@@ -1,6 +1,7 @@
 //! A traced program: its threads, what each waits for, its clocks, sockets and disk.
 
 use super::connections::{Connections, Ends};
+use super::isolation::DISK;
 use super::memory::{Memory, SECOND_NS};
 use super::sys::Registers;
 use super::vdso::ClockPage;
@@ -235,8 +236,8 @@ impl Program {
             connections,
             udp_sockets: BTreeMap::new(),
             unix_names,
-            device: std::fs::metadata("/dev/shm")?.dev(),
-            disk: disk::State::new("/dev/shm/.removed".into(), 0)?,
+            device: std::fs::metadata(DISK)?.dev(),
+            disk: disk::State::new(format!("{DISK}/removed").into(), 0)?,
             damaged,
             open_files,
             watches_files,

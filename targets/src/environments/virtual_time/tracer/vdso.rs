@@ -178,7 +178,10 @@ fn image() -> Vec<u8> {
     for (number, (name, offset, code)) in (1..).zip(FUNCTIONS) {
         let (name, size) = (strings.find(name).unwrap_or(0) as u64, code.len() as u64);
         // A global function.
-        put(SYMBOLS + 24 * number, &record(&[(name, 4), (0x12, 2), (1, 2), (offset, 8), (size, 8)]));
+        put(
+            SYMBOLS + 24 * number,
+            &record(&[(name, 4), (0x12, 2), (1, 2), (offset, 8), (size, 8)]),
+        );
         put(offset, code);
     }
     put(STRINGS, strings.as_bytes());

@@ -1,0 +1,153 @@
+//! Real servers in the simulator: exact replay, planted bugs for its faults, and debugging.
+
+#![cfg(target_arch = "x86_64")]
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
+use crate::prerequisite::{Prerequisite, require_command};
+use crate::simulated_programs::{expect, stored};
+use crate::support::machine::{require_namespaces, require_python_servers};
+use crate::your_system::{SERVERS, said, tribunal};
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+use tempfile::TempDir;
+
+const SUITES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../suites");
+
+fn describe(system: &str) -> TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    let system = format!("{system}\n[test]\non = 'sim'\nrate = 50\nclients = 4\n");
+    fs::write(directory.path().join("tribunal.toml"), system).unwrap();
+    directory
+}
+
+/// A system of the suites, unless this machine cannot run its program.
+fn of_suites(file: &str, prerequisite: Prerequisite, program: &str) -> Option<TempDir> {
+    let is_there = require_command(prerequisite, &[program, "--version"]) && require_namespaces();
+    is_there.then(|| describe(&fs::read_to_string(format!("{SUITES}/{file}")).unwrap()))
+}
+
+fn scenario(directory: &TempDir, steps: &str, code: i32, text: &str) {
+    let flags = ["run", "--time", "1m", "--stop-on", "violation", "--scenario", steps];
+    let output = tribunal(directory.path(), &flags);
+    assert_eq!(output.status.code(), Some(code), "{steps}: {}", said(&output));
+    assert!(said(&output).contains(text), "{steps}: {}", said(&output));
+}
+
+#[test]
+fn a_seed_repeats_the_history_and_the_logs_of_etcd_under_faults() {
+    let Some(directory) = of_suites("etcd/kv.toml", Prerequisite::Etcd, "etcd") else { return };
+    let run = |seed: u32| {
+        let steps =
+            "isolate n1 for 1s; pause n2 for 300ms; wait 1s; power-off n3; heal; wait 3s; end";
+        let flags = ["run", "--seed", &seed.to_string(), "--time", "1m", "--scenario", steps];
+        let output = tribunal(directory.path(), &flags);
+        assert_eq!(output.status.code(), Some(0), "{}", said(&output));
+        ["history.jsonl", "nodes/n1/stderr.log", "nodes/n3/stderr.log"]
+            .map(|it| stored(&directory, it))
+    };
+    let first = run(1);
+    assert!(first[1].contains("elected leader"), "{}", first[1]);
+    assert_eq!(run(1), first);
+    assert_ne!(run(2)[1], first[1]);
+}
+
+#[test]
+fn a_stale_read_has_its_traffic_and_can_be_stopped_for_a_debugger() {
+    let file = "etcd/serializable-reads.toml";
+    let Some(directory) = of_suites(file, Prerequisite::Etcd, "etcd") else { return };
+    scenario(&directory, "wait 500ms; isolate a follower; wait 20s", 1, "is repeatable");
+    assert!(stored(&directory, "trace.txt").contains("data: port 2380"));
+    assert!(stored(&directory, "report.html").contains("data: port 2380"));
+
+    let run = directory.path().join("store/latest").canonicalize().unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+    command.arg("replay").arg(&run).args(["--until", "1ms", "--debug", "n2"]);
+    command.current_dir(directory.path()).env_remove("TRIBUNAL_STORE");
+    let mut replay = command.stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(replay.stdout.take().unwrap()).lines().map(Result::unwrap);
+    let hint = lines.find(|line| line.contains("gdb -p")).unwrap();
+    let status = format!("/proc/{}/status", hint.split_whitespace().nth(2).unwrap());
+    let text = fs::read_to_string(&status).unwrap();
+    assert!(text.contains("Name:\tetcd") && text.contains("TracerPid:\t0"), "{text}");
+    assert!(directory.path().join("store/latest/nodes/n2/data/member/snap/db").is_file());
+    let pid = nix::unistd::Pid::from_raw(replay.id().cast_signed());
+    nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM).unwrap();
+    assert!(
+        Vec::from_iter(lines).concat().contains("until it stopped, history.jsonl is identical")
+    );
+    assert_eq!(replay.wait().unwrap().code(), Some(13));
+    assert!(!fs::exists(status).unwrap());
+    expect(&directory, "replay latest --until 1s --debug n9", 64, "the nodes are n1, n2, n3");
+}
+
+#[test]
+fn a_power_failure_loses_only_what_redis_has_not_synced() {
+    let redis = |file| of_suites(file, Prerequisite::Redis, "redis-server");
+    let (Some(always), Some(everysec)) = (redis("redis/always.toml"), redis("redis/everysec.toml"))
+    else {
+        return;
+    };
+    let steps = |verb| format!("wait 700ms; {verb} n1; heal; ").repeat(8) + "end";
+    scenario(&everysec, &steps("power-off"), 1, "is repeatable");
+    scenario(&everysec, &steps("kill"), 0, "VALID");
+    scenario(&everysec, &steps("restart"), 0, "VALID");
+    scenario(&always, &steps("power-off"), 0, "VALID");
+    expect(&always, "run --time 2s --faults none --check log-pattern=Ready", 1, "is repeatable");
+}
+
+#[test]
+fn a_hunt_finds_an_early_acknowledgement_at_a_file_event_and_minimizes_it() {
+    if !require_python_servers() {
+        return;
+    }
+    let system = fs::read_to_string(format!("{SUITES}/crashes/tribunal.toml")).unwrap();
+    let system = system.replace("store.py {ip}", &format!("{SUITES}/crashes/store.py {{ip}}"));
+    let with_bug = |bug| describe(&format!("{system}\n[system.environment]\nBUG = '{bug}'"));
+    let steps = "wait 500ms; before write: hold 50ms then kill; heal; ".repeat(6) + "end";
+    scenario(&with_bug("none"), &steps, 0, "VALID");
+    let broken = with_bug("early-ack");
+    scenario(&broken, &steps, 1, "is repeatable");
+    expect(&broken, "shrink latest --runs 200", 1, "minimized to 1 fault; a replay was identical");
+    expect(
+        &broken,
+        "hunt --on sim --seeds 40 --faults kill --stop-on violation",
+        1,
+        "tribunal replay",
+    );
+}
+
+#[test]
+fn sockets_files_and_signals_behave_as_on_real_nodes() {
+    if !require_python_servers() {
+        return;
+    }
+    let program = format!("python3 {SERVERS}/system_calls.py");
+    let directory = describe(&format!(
+        "[system]\nname = 'calls'\nnodes = 2\nstart = '{program} serve {{ip}}'\n\
+         [cluster]\nsetup = [{{ on = 'n1', run = '{program} check {{nodes.n2:{{ip}}}} {{data}}', \
+         contains = 'nothing' }}]\n[client]\nredis = 'redis://{{ip}}:8080'"
+    ));
+    // The step fails only for its `contains`, which shows its output and spares the run.
+    for on in ["sim", "local"] {
+        expect(&directory, &format!("run --on {on} --faults none"), 10, "all checks passed");
+    }
+}
+
+#[test]
+fn a_server_that_cannot_be_simulated_is_named_and_is_no_verdict() {
+    if !require_python_servers() {
+        return;
+    }
+    for (code, cause) in [
+        ("import ctypes; ctypes.CDLL(None).timerfd_create(1, 0)", "system call timerfd_create"),
+        ("import time; time.sleep(1000)", "it is not ready"),
+        ("raise SystemExit(str(6 * 7))", "exit code 1\n42"),
+    ] {
+        let directory = describe(&format!(
+            "[system]\nname = 'odd'\nnodes = 1\nstart = ['python3', '-c', '{code}']\n\
+             [client]\nredis = 'redis://{{ip}}:6379'"
+        ));
+        expect(&directory, "run --faults none", 10, cause);
+    }
+}
