@@ -234,7 +234,8 @@ fn with_deny_warnings(command: clap::Command) -> clap::Command {
             "Exit with code 2 if a valid run has warnings, such as dropped or shortened faults"
         }
         "hunt" => {
-            "On real nodes and simulated servers: exit with code 2 if a hunt without findings has warnings"
+            "On real nodes and simulated servers: exit with code 2 if a hunt without findings has \
+             warnings"
         }
         "suite" | "merge" => "Fail tests that have warnings, such as dropped or shortened faults",
         _ => return command,

@@ -22,6 +22,7 @@
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 mod backends;
+mod build_id;
 pub mod case;
 mod checks;
 mod claim;

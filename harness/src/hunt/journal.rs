@@ -21,6 +21,8 @@
 #[doc(no_inline)]
 pub use self::StoredFinding as Kept;
 
+pub use crate::build_id::build;
+
 use super::{FINDINGS_MAX, Finding, HuntProgress, HuntSpec};
 use crate::exit::Failure;
 use crate::store::write_whole;
@@ -28,7 +30,7 @@ use nix::fcntl::{Flock, FlockArg};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io::{Read, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -36,32 +38,6 @@ use std::time::Duration;
 const FORMAT: u32 = 1;
 /// A journal that is longer is written anew.
 const LENGTH_BYTES_MAX: u64 = 4 << 20;
-
-/// Which build this is: the length and a checksum of the running program's bytes.
-///
-/// The bytes and not the file's date: a copy on another machine goes on with a hunt, and a rebuild
-/// that changed nothing does too. Every hunt reads the whole program, so the checksum is CRC-32,
-/// which has hardware support, and not the standard library's hash.
-pub fn build() -> Result<String, Failure> {
-    let hashed = || -> std::io::Result<u64> {
-        // The path of the program may lead to a newer build by now; this does not.
-        let program = File::open("/proc/self/exe");
-        let mut program = program.or_else(|_| File::open(std::env::current_exe()?))?;
-        let (mut hasher, mut total) = (crc32fast::Hasher::new(), 0);
-        let mut bytes = vec![0; 1 << 16];
-        loop {
-            match program.read(&mut bytes)? {
-                0 => return Ok(total << 32 | u64::from(hasher.finalize())),
-                length => {
-                    hasher.update(&bytes[..length]);
-                    total += length as u64;
-                }
-            }
-        }
-    };
-    let refused = |error| Failure::SetUp(format!("cannot read this executable: {error}"));
-    Ok(format!("{:016x}", hashed().map_err(refused)?))
-}
 
 /// What is hunted. A journal goes on only with the same.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -23,6 +23,7 @@ pub mod recorder;
 mod round;
 pub mod scheduler;
 pub mod script;
+mod servers;
 pub mod simulated;
 
 use crate::case::Case;

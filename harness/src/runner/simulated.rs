@@ -16,6 +16,7 @@ use super::every_node::EveryNode;
 use super::nemesis_thread::translate;
 use super::recorder::Recorder;
 use super::scheduler::{NextStep, Scheduler};
+use super::servers::{SimulatedCommands, server_options};
 use crate::case::Case;
 use crate::exit::Failure;
 use crate::judge;
@@ -26,18 +27,14 @@ use crate::watch::Watch;
 use checkers::history::Op;
 use checkers::history::notes::{FaultStep, Note, Phase};
 use checkers::history::trace::Trace;
-use nemesis::engine::{CommandRunner, Engine, EngineOptions, Happened};
+use nemesis::engine::{Engine, EngineOptions, Happened};
 use nemesis::ledger::Ledger;
-use std::sync::mpsc::Receiver;
 use std::time::Duration;
 use targets::environment::{NodeEvent, NodeNews};
 use targets::events::EventCount;
-use targets::external::SystemFile;
 use targets::links::NodeId;
 use targets::protocol;
-use targets::sim::{
-    Advanced, Calm, Completion, FaultCommands, ProgramOutput, ServerOptions, Simulation,
-};
+use targets::sim::{Advanced, Calm, Completion, ProgramOutput, Simulation};
 use targets::sys::with_block_cache;
 use targets::system::SimulationSpec;
 
@@ -199,38 +196,6 @@ fn simulate(
             Err(Failure::SetUp(Vec::from_iter(why.lines().map(harmless_sentence)).join("\n")))
         }
         None => Ok((simulated, Some(programs))),
-    }
-}
-
-fn server_options(case: &Case) -> ServerOptions {
-    let (request, mut options) = (&case.request, ServerOptions::default());
-    let needs_leader = |name: &str| {
-        nemesis::catalogue::fault(name).is_some_and(nemesis::catalogue::Entry::needs_leader)
-    };
-    options.watches_events = request.watches_events();
-    options.follows_leader = request.args.ask.contains("leader")
-        || !request.scenarios().is_empty()
-        || case.plan.iter().any(|planned| needs_leader(&planned.fault));
-    options
-}
-
-/// The faults of a system's file that are commands.
-struct SimulatedCommands {
-    file: SystemFile,
-    start: FaultCommands,
-}
-
-impl CommandRunner for SimulatedCommands {
-    fn start(&self, fault: &str, node: NodeId, is_undo: bool) -> Receiver<Result<String, String>> {
-        (self.start)(fault, node, is_undo)
-    }
-
-    fn has_undo(&self, fault: &str) -> bool {
-        self.file.faults.get(fault).is_some_and(|fault| fault.undo.is_some())
-    }
-
-    fn lasting_undo(&self, _: &str, _: NodeId) -> Option<(String, Vec<String>)> {
-        None
     }
 }
 

@@ -84,7 +84,7 @@ fn dependencies(output: &ProgramOutput) -> BTreeMap<String, String> {
     let model = processors.lines().find_map(|it| it.strip_prefix("model name")?.split_once(": "));
     let machine = [
         ("the kernel".to_owned(), read("/proc/sys/kernel/osrelease").trim().to_owned()),
-        ("tribunal".to_owned(), crate::hunt::journal::build().unwrap_or_default()),
+        ("tribunal".to_owned(), crate::build_id::build().unwrap_or_default()),
         ("the CPU".to_owned(), model.unwrap_or_default().1.to_owned()),
     ];
     let variables = SystemConfig::inherited_variables().into_iter();

@@ -6,6 +6,7 @@
 //!     '---------+---------'
 //!            cluster                         real nodes and their links, wherever they are
 //!             linux                          namespaces, the packet switch, clocks, disks
+//!            servers                         a world of a user's servers, on the links of sim
 //!         virtual_time                       unmodified programs for the simulator
 //! ```
 
@@ -14,6 +15,7 @@ pub mod docker;
 pub mod kubernetes;
 pub mod linux;
 pub mod local;
+pub(crate) mod servers;
 pub mod sim;
 pub mod ssh;
 pub mod virtual_time;

@@ -126,8 +126,8 @@ impl LeaderWatch {
         };
         match self.await_leader(patience, interrupted) {
             None if is_required && !interrupted() => Err(format!(
-                "[leader] did not identify a leader within {patience:?}: it must succeed on exactly \
-                 one node\n{}",
+                "[leader] did not identify a leader within {patience:?}: it must succeed on \
+                 exactly one node\n{}",
                 Vec::from_iter(self.last_answers().iter().map(|it| it.replace('\n', " ")))
                     .join("\n")
             )),

@@ -10,7 +10,7 @@ use crate::address_book::AddressBook;
 use crate::client::Client;
 use crate::environments::cluster::{NODE_PORT, NodeCommand, NodeShell};
 use crate::environments::linux::namespace::address;
-use crate::environments::sim::servers::messages::{Notice, Order, json_line};
+use crate::environments::servers::messages::{Notice, Order, json_line};
 use crate::environments::virtual_time::DATA_DIRECTORY;
 use crate::interfaces::Interface;
 use crate::links::{Endpoint, NodeId};

@@ -10,7 +10,7 @@ use crate::core::simulation::Simulation;
 use crate::environment::Capabilities;
 use crate::environments::cluster::NODE_PORT;
 use crate::environments::linux::namespace::address;
-use crate::environments::sim::servers::{self, Launches, ServerWorld};
+use crate::environments::servers::{self, Launches, ServerWorld};
 use crate::environments::virtual_time::{ASSERTIONS_FILE, DATA_DIRECTORY, Launch, ProcessSpec};
 use crate::links::LinkMatrix;
 use crate::system::SimulationSpec;

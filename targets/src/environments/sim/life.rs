@@ -127,6 +127,6 @@ impl<P: Protocol> World<P> {
 }
 
 /// A primitive that could not do its work.
-pub(super) fn failed(what: &str, node: NodeId, reason: &str) -> EnvironmentError {
+pub(crate) fn failed(what: &str, node: NodeId, reason: &str) -> EnvironmentError {
     EnvironmentError::Failed { what: format!("{what} {node}"), reason: reason.to_owned() }
 }

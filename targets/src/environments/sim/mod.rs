@@ -22,7 +22,7 @@
 //!   disk      what survives a crash                        life     start, boot, kill, pause
 //!   places    what was reached                           program  nodes that are external programs
 //!   speech    how its clients speak                       boxed    a protocol of unknown type
-//!   tracing   for people who look at a run                servers  a world of TCP servers
+//!   tracing   for people who look at a run
 //! ```
 //!
 //! SHORTCUTS. Every transmission counts 200 bytes on a link with a rate, and links carry whole
@@ -36,15 +36,14 @@ mod callers;
 mod disk;
 mod environment;
 mod life;
-mod network;
+pub(crate) mod network;
 mod node;
 mod places;
 mod program;
-mod queue;
-pub(crate) mod servers;
+pub(crate) mod queue;
 mod simulation;
 mod speech;
-mod tracing;
+pub(crate) mod tracing;
 mod turn;
 
 pub use crate::core::simulation::{
@@ -53,6 +52,7 @@ pub use crate::core::simulation::{
 };
 pub(crate) use boxed::Parcel;
 pub(crate) use callers::client_and_number;
+pub(crate) use life::failed;
 pub(crate) use program::{ProgramHooks, program_world};
 
 use crate::environment::NodeNews;

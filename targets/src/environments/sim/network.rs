@@ -24,15 +24,15 @@ use std::collections::VecDeque;
 /// What every transmission counts on a link with a rate: protocols are not asked to encode.
 const MESSAGE_BYTES: usize = 200;
 /// The most transmissions under way or held on one link; more are lost.
-pub(super) const LINE_FLIGHTS_MAX: u32 = 4096;
+pub(crate) const LINE_FLIGHTS_MAX: u32 = 4096;
 /// More probes a link than this would be a run of its own.
-pub(super) const PROBES_MAX: u32 = 1_000;
+pub(crate) const PROBES_MAX: u32 = 1_000;
 /// The line of what no link fault touches.
 const NO_LINE: u16 = u16::MAX;
 
 /// How something travels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Transport {
+pub(crate) enum Transport {
     /// It may be lost, doubled and overtaken.
     Datagram,
     /// A piece of a connection: it may be lost, with which the connection stalls. A double is
@@ -42,7 +42,7 @@ pub(super) enum Transport {
 
 /// Why something does not arrive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Loss {
+pub(crate) enum Loss {
     /// The link was cut, when it entered or when it came out.
     Cut,
     /// By chance, or because the link was full.
@@ -53,7 +53,7 @@ pub(super) enum Loss {
 
 impl Loss {
     /// In a word, for a trace.
-    pub(super) fn why(self) -> &'static str {
+    pub(crate) fn why(self) -> &'static str {
         match self {
             Self::Cut => "cut",
             Self::Chance => "lost",
@@ -64,7 +64,7 @@ impl Loss {
 
 /// What came of an arrival.
 #[derive(Debug)]
-pub(super) enum Arrival<C> {
+pub(crate) enum Arrival<C> {
     /// Nothing: it is held, or was planned anew.
     Nothing,
     /// It is lost, at the last moment.
@@ -126,7 +126,7 @@ struct Flight<C> {
 
 /// The links, and what is under way.
 #[derive(Debug)]
-pub(super) struct Network<C> {
+pub(crate) struct Network<C> {
     ports: usize,
     lines: Vec<Line>,
     flights: Vec<Flight<C>>,
@@ -137,7 +137,7 @@ pub(super) struct Network<C> {
 
 impl<C: Clone> Network<C> {
     /// Calm links, each with its own streams.
-    pub(super) fn new(nodes: u8, calm_us: (u32, u32), seed: Seed) -> Self {
+    pub(crate) fn new(nodes: u8, calm_us: (u32, u32), seed: Seed) -> Self {
         let matrix = LinkMatrix::clear(nodes);
         let pairs =
             matrix.endpoints().flat_map(|from| matrix.endpoints().map(move |to| (from, to)));
@@ -169,13 +169,13 @@ impl<C: Clone> Network<C> {
     }
 
     /// Numbers what is about to be sent.
-    pub(super) fn next_id(&mut self) -> u64 {
+    pub(crate) fn next_id(&mut self) -> u64 {
         self.last_id += 1;
         self.last_id
     }
 
     /// Sends something over a link.
-    pub(super) fn send(
+    pub(crate) fn send(
         &mut self,
         queue: &mut Queue,
         now_ns: u64,
@@ -187,7 +187,7 @@ impl<C: Clone> Network<C> {
 
     /// The same for something whose length is known.
     #[inline]
-    pub(super) fn send_bytes(
+    pub(crate) fn send_bytes(
         &mut self,
         queue: &mut Queue,
         now_ns: u64,
@@ -228,7 +228,7 @@ impl<C: Clone> Network<C> {
     }
 
     /// Sends something that no link fault touches.
-    pub(super) fn send_beside(
+    pub(crate) fn send_beside(
         &mut self,
         queue: &mut Queue,
         now_ns: u64,
@@ -275,7 +275,7 @@ impl<C: Clone> Network<C> {
     }
 
     /// Something comes out of its link.
-    pub(super) fn arrive(&mut self, number: u32, ticket: Ticket) -> Arrival<C> {
+    pub(crate) fn arrive(&mut self, number: u32, ticket: Ticket) -> Arrival<C> {
         let flight = &mut self.flights[number as usize];
         if flight.ticket != ticket {
             return Arrival::Nothing;
@@ -307,7 +307,7 @@ impl<C: Clone> Network<C> {
     }
 
     /// Sets all links at once.
-    pub(super) fn set(&mut self, queue: &mut Queue, matrix: &LinkMatrix, now_ns: u64) {
+    pub(crate) fn set(&mut self, queue: &mut Queue, matrix: &LinkMatrix, now_ns: u64) {
         let least_ns = self.least_ns();
         let jitter_us = self.calm_us.1.saturating_sub(self.calm_us.0);
         let mut latest_ns = vec![u64::MAX; self.lines.len()];
@@ -348,13 +348,13 @@ impl<C: Clone> Network<C> {
     }
 
     /// What a link has handled.
-    pub(super) fn counters(&self, from: usize, to: usize) -> LinkCounters {
+    pub(crate) fn counters(&self, from: usize, to: usize) -> LinkCounters {
         self.lines[from * self.ports + to].counters
     }
 
     /// Asks every link what it would do to so many probes, of which those count that take no longer
     /// than `wait_ns`. No time passes.
-    pub(super) fn probe(&mut self, count: u32, wait_ns: u64, now_ns: u64) -> Vec<LinkSeen> {
+    pub(crate) fn probe(&mut self, count: u32, wait_ns: u64, now_ns: u64) -> Vec<LinkSeen> {
         let count = count.min(PROBES_MAX);
         let least_ns = self.least_ns();
         let clients = self.ports - 1;

@@ -8,11 +8,11 @@ use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
 /// Names a plan. Never zero, so that zero can stand for none.
-pub(super) type Ticket = u64;
+pub(crate) type Ticket = u64;
 
 /// What will happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum What {
+pub(crate) enum What {
     /// A transmission comes out of its link.
     Arrival {
         /// Its place among those under way.
@@ -44,13 +44,13 @@ pub(super) enum What {
 
 /// Something that comes up.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Due {
+pub(crate) struct Due {
     /// When: nanoseconds of virtual time.
-    pub(super) at_ns: u64,
+    pub(crate) at_ns: u64,
     /// Under which plan.
-    pub(super) ticket: Ticket,
+    pub(crate) ticket: Ticket,
     /// What.
-    pub(super) what: What,
+    pub(crate) what: What,
 }
 
 impl Due {
@@ -88,7 +88,7 @@ const SOON_MAX: usize = 32;
 
 /// Everything that is planned.
 #[derive(Debug, Default)]
-pub(super) struct Queue {
+pub(crate) struct Queue {
     /// Arrivals and ends of work, the earliest last. They are few at a time and come up soon: in
     /// the heap each would rise past all timers.
     soon: Vec<Due>,
@@ -99,7 +99,7 @@ pub(super) struct Queue {
 
 impl Queue {
     /// Plans something.
-    pub(super) fn plan(&mut self, at_ns: u64, what: What) -> Ticket {
+    pub(crate) fn plan(&mut self, at_ns: u64, what: What) -> Ticket {
         self.last += 1;
         let due = Due { at_ns, ticket: self.last, what };
         if self.soon.len() < SOON_MAX && matches!(what, What::Arrival { .. } | What::Done { .. }) {
@@ -117,7 +117,7 @@ impl Queue {
     }
 
     /// Takes out the next thing that happens at `until_ns` or before.
-    pub(super) fn next(&mut self, until_ns: u64) -> Option<Due> {
+    pub(crate) fn next(&mut self, until_ns: u64) -> Option<Due> {
         if self.soon.last() > self.heap.peek() {
             return self.soon.pop_if(|due| due.at_ns <= until_ns);
         }

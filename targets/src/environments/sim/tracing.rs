@@ -13,7 +13,7 @@ const TEXT_CHARS_MAX: usize = 400;
 
 /// Keeps the trace of a world.
 #[derive(Debug)]
-pub(super) struct Tracer {
+pub(crate) struct Tracer {
     trace: Trace,
     /// The state of each node as it was last written down.
     states: Vec<String>,
@@ -25,25 +25,25 @@ pub(super) struct Tracer {
 
 impl Tracer {
     /// A tracer of this window.
-    pub(super) fn new(window_ns: (u64, u64), nodes: u8) -> Self {
+    pub(crate) fn new(window_ns: (u64, u64), nodes: u8) -> Self {
         let trace = Trace { window_ns, ..Trace::default() };
         let states = vec![String::new(); usize::from(nodes)];
         Self { trace, states, first_id: None, hidden: BTreeSet::new() }
     }
 
     /// Whether something that happens now is written down.
-    pub(super) fn is_open(&self, now_ns: u64) -> bool {
+    pub(crate) fn is_open(&self, now_ns: u64) -> bool {
         (self.trace.window_ns.0..=self.trace.window_ns.1).contains(&now_ns)
     }
 
     /// The trace so far; a new one begins.
-    pub(super) fn take(&mut self) -> Trace {
+    pub(crate) fn take(&mut self) -> Trace {
         let window_ns = self.trace.window_ns;
         std::mem::replace(&mut self.trace, Trace { window_ns, ..Trace::default() })
     }
 
     /// A message leaves.
-    pub(super) fn sent(
+    pub(crate) fn sent(
         &mut self,
         now_ns: u64,
         id: u64,
@@ -56,12 +56,12 @@ impl Tracer {
     }
 
     /// A message leaves that is not shown.
-    pub(super) fn hide(&mut self, id: u64) {
+    pub(crate) fn hide(&mut self, id: u64) {
         self.hidden.insert(id);
     }
 
     /// Shows something that is no transmission as a message that takes no time.
-    pub(super) fn exchanged(
+    pub(crate) fn exchanged(
         &mut self,
         now_ns: u64,
         (from, to): (String, String),
@@ -74,21 +74,21 @@ impl Tracer {
     }
 
     /// A message was taken in.
-    pub(super) fn delivered(&mut self, now_ns: u64, id: u64) {
+    pub(crate) fn delivered(&mut self, now_ns: u64, id: u64) {
         if self.knows(id) {
             self.add(now_ns, || Traced::Delivered { id });
         }
     }
 
     /// A message will not arrive.
-    pub(super) fn lost(&mut self, now_ns: u64, id: u64, why: fmt::Arguments<'_>) {
+    pub(crate) fn lost(&mut self, now_ns: u64, id: u64, why: fmt::Arguments<'_>) {
         if self.knows(id) {
             self.add(now_ns, || Traced::Lost { id, why: bounded(why) });
         }
     }
 
     /// A node is in this state.
-    pub(super) fn state(&mut self, now_ns: u64, node: NodeId, state: &str) {
+    pub(crate) fn state(&mut self, now_ns: u64, node: NodeId, state: &str) {
         let last = &mut self.states[usize::from(node.0)];
         if last == state {
             return;
@@ -100,13 +100,13 @@ impl Tracer {
     }
 
     /// A node is gone: whatever state it has next is worth to be written down.
-    pub(super) fn gone(&mut self, now_ns: u64, node: NodeId, how: &str) {
+    pub(crate) fn gone(&mut self, now_ns: u64, node: NodeId, how: &str) {
         self.states[usize::from(node.0)].clear();
         self.node(now_ns, node, format_args!("gone: {how}"));
     }
 
     /// A node does or suffers something.
-    pub(super) fn node(&mut self, now_ns: u64, node: NodeId, text: fmt::Arguments<'_>) {
+    pub(crate) fn node(&mut self, now_ns: u64, node: NodeId, text: fmt::Arguments<'_>) {
         self.add(now_ns, || Traced::Node { node: node.to_string(), text: bounded(text) });
     }
 

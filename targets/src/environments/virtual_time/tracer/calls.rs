@@ -3,7 +3,8 @@
 use super::memory::{Memory, SECOND_NS};
 use super::signals::Signals;
 use super::state::{
-    Awaited, Call, CallError, CallResult, Handled, NEVER, Next, Program, Wait, unsupported,
+    Awaited, Call, CallError, CallResult, Handled, NEVER, Next, Program, RANDOM_BYTES_MAX, Wait,
+    unsupported,
 };
 use super::{sockets, sys};
 use nix::errno::Errno;
@@ -16,8 +17,6 @@ const SLACK_NS: u64 = 50_000;
 /// Go's monitor thread sleeps for 20 µs at a time, which would be a quarter of all stops.
 const SLEEP_NS_MIN: u64 = 200_000;
 const YIELD_NS: u64 = 10_000;
-
-pub(super) const RANDOM_BYTES_MAX: u64 = 1 << 20;
 
 /// The code segment of a 64-bit program.
 const USER_CS: u64 = 0x33;

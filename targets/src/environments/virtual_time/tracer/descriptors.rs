@@ -1,9 +1,9 @@
 //! Reads, writes and polls. Files, pipes and epoll stay the kernel's: the tracer polls a copy of
 //! the descriptor, and lets a call through only when it will not block.
 
-use super::calls::RANDOM_BYTES_MAX;
 use super::state::{
-    Awaited, Call, CallError, CallResult, Handled, NEVER, Next, Program, Wait, unsupported,
+    Awaited, Call, CallError, CallResult, Handled, NEVER, Next, Program, RANDOM_BYTES_MAX, Wait,
+    unsupported,
 };
 use super::sys;
 use crate::environments::virtual_time::wire::{MachineError, OUTPUT_BYTES_MAX};

@@ -21,7 +21,8 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{fs, io};
 
-/// A file system of its own: MariaDB takes that of `/dev/shm` for persistent memory, and never syncs.
+/// A file system of its own: MariaDB takes that of `/dev/shm` for persistent memory, and then
+/// never syncs.
 pub(super) const DISK: &str = "/dev/shm/disk";
 
 /// Programs see the size of their disk, so it must not depend on the machine's memory.

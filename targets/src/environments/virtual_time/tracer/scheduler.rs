@@ -35,7 +35,7 @@ impl Program {
         for segment in step.segments {
             match &segment.content {
                 Content::Datagram(bytes) => {
-                    _ = datagrams::deliver(segment.from, segment.to, bytes)?
+                    _ = datagrams::deliver(segment.from, segment.to, bytes)?;
                 }
                 _ => self.connections.receive(segment)?,
             }

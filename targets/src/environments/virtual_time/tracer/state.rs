@@ -20,6 +20,9 @@ use std::sync::Arc;
 
 pub(super) const NEVER: u64 = u64::MAX;
 
+/// The most that one call for randomness gets.
+pub(super) const RANDOM_BYTES_MAX: u64 = 1 << 20;
+
 /// What the clocks show when the simulation begins.
 const UPTIME_NS: u64 = 86_400 * SECOND_NS;
 const EPOCH_NS: u64 = ProgramOutput::EPOCH_SECONDS * SECOND_NS;

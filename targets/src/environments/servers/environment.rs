@@ -1,7 +1,5 @@
 //! A world of servers as faults see it.
 
-use super::super::life::failed;
-use super::super::network::PROBES_MAX;
 use super::ServerWorld;
 use super::host::Host;
 use super::messages::Order;
@@ -9,6 +7,8 @@ use crate::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, NodeNews,
     ProcessSeen,
 };
+use crate::environments::sim::failed;
+use crate::environments::sim::network::PROBES_MAX;
 use crate::environments::virtual_time::Action;
 use crate::events::{EventHub, FileDamage};
 use crate::links::{Endpoint, LinkMatrix, NodeId};

@@ -1,7 +1,7 @@
 //! How a trace shows the segments between nodes.
 
-use super::super::tracing::Tracer;
 use super::tcp::Transmission;
+use crate::environments::sim::tracing::Tracer;
 use crate::environments::virtual_time::{Content, Segment};
 use crate::links::NodeId;
 

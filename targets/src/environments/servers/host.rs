@@ -1,11 +1,11 @@
 //! Steps the machine of a node or of the clients, and passes on what it reports.
 
-use super::super::queue::{Ticket, What};
 use super::ServerWorld;
 use super::messages::Order;
 use crate::core::node_clock::NodeClock;
 use crate::environment::{Clock, NodeEvent};
 use crate::environments::cluster::FATAL_SIGNALS;
+use crate::environments::sim::queue::{Ticket, What};
 use crate::environments::virtual_time::{
     Action, Content, FileEvent, Launch, Machine, MachineError, Report, Segment, Step,
 };

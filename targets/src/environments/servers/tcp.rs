@@ -4,8 +4,8 @@
 //! not simulated, so data still flows over a link whose opposite direction is cut. Datagrams pass
 //! as the link lets them.
 
-use super::super::network::{Arrival, Network, Transport};
-use super::super::queue::{Queue, Ticket, What};
+use crate::environments::sim::network::{Arrival, Network, Transport};
+use crate::environments::sim::queue::{Queue, Ticket, What};
 use crate::environments::virtual_time::{Content, Segment};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddrV4;
@@ -184,31 +184,53 @@ mod tests {
     use crate::links::{Endpoint, Link, LinkMatrix, NodeId};
     use crate::seed::Seed;
 
+    /// What arrives of the numbers 0 to 30, sent a millisecond apart.
+    fn transfer(seed: u64) -> Vec<Content> {
+        let (mut tcp, mut queue) =
+            (Tcp::new(Network::new(2, (100, 400), Seed(seed))), Queue::default());
+        let (from, to) = ("10.0.0.1:1".parse().unwrap(), "10.0.0.2:2".parse().unwrap());
+        let (ppm, mut delivered) = (200_000, Vec::new());
+        let bad = Link {
+            loss_ppm: ppm,
+            duplicate_ppm: ppm,
+            reorder_ppm: ppm,
+            corrupt_ppm: ppm,
+            delay_us: 5000,
+            ..Link::default()
+        };
+        for number in 0..=30_u8 {
+            let (now_ns, mut matrix) = (u64::from(number) * 1_000_000, LinkMatrix::clear(2));
+            let [one, other] = [0, 1].map(|node| Endpoint::Node(NodeId(node)));
+            *matrix.link_mut(one, other) = Link { drop: (10..15).contains(&number), ..bad };
+            tcp.network.set(&mut queue, &matrix, now_ns);
+            let segment = Segment { from, to, content: Content::Data(vec![number]) };
+            tcp.send(
+                &mut Moment { now_ns, queue: &mut queue, observe: &mut |_| {} },
+                (0, 1),
+                segment,
+            );
+            while let Some(due) =
+                queue.next(if number == 30 { u64::MAX } else { now_ns + 1_000_000 })
+            {
+                let moment =
+                    &mut Moment { now_ns: due.at_ns, queue: &mut queue, observe: &mut |_| {} };
+                match due.what {
+                    What::Arrival { flight } => delivered.extend(
+                        tcp.arrive(moment, flight, due.ticket).into_iter().flat_map(|it| it.1),
+                    ),
+                    _ => tcp.retransmit(moment, due.ticket),
+                }
+            }
+        }
+        assert!(tcp.flows.is_empty() && tcp.under_way.is_empty());
+        delivered.into_iter().map(|segment| segment.content).collect()
+    }
+
     proptest::proptest! {
         #[test]
         fn a_stream_arrives_once_and_in_order_over_a_bad_link_that_is_cut_for_a_while(seed: u64) {
-            let (mut tcp, mut queue) = (Tcp::new(Network::new(2, (100, 400), Seed(seed))), Queue::default());
-            let (from, to) = ("10.0.0.1:1".parse().unwrap(), "10.0.0.2:2".parse().unwrap());
-            let (ppm, mut delivered) = (200_000, Vec::new());
-            let bad = Link { loss_ppm: ppm, duplicate_ppm: ppm, reorder_ppm: ppm, corrupt_ppm: ppm, delay_us: 5000, ..Link::default() };
-            for number in 0..=30_u8 {
-                let (now_ns, mut matrix) = (u64::from(number) * 1_000_000, LinkMatrix::clear(2));
-                let [one, other] = [0, 1].map(|node| Endpoint::Node(NodeId(node)));
-                *matrix.link_mut(one, other) = Link { drop: (10..15).contains(&number), ..bad };
-                tcp.network.set(&mut queue, &matrix, now_ns);
-                let segment = Segment { from, to, content: Content::Data(vec![number]) };
-                tcp.send(&mut Moment { now_ns, queue: &mut queue, observe: &mut |_| {} }, (0, 1), segment);
-                while let Some(due) = queue.next(if number == 30 { u64::MAX } else { now_ns + 1_000_000 }) {
-                    let moment = &mut Moment { now_ns: due.at_ns, queue: &mut queue, observe: &mut |_| {} };
-                    match due.what {
-                        What::Arrival { flight } => delivered.extend(tcp.arrive(moment, flight, due.ticket).into_iter().flat_map(|it| it.1)),
-                        _ => tcp.retransmit(moment, due.ticket),
-                    }
-                }
-            }
-            let contents = Vec::from_iter(delivered.into_iter().map(|segment| segment.content));
-            assert_eq!(contents, Vec::from_iter((0..=30).map(|number| Content::Data(vec![number]))));
-            assert!(tcp.flows.is_empty() && tcp.under_way.is_empty());
+            let sent = (0..=30).map(|number| Content::Data(vec![number]));
+            assert_eq!(transfer(seed), Vec::from_iter(sent));
         }
     }
 }

@@ -1,5 +1,5 @@
 //! A world of unmodified TCP servers. Each node is a machine that runs in virtual time, and one
-//! more machine runs the clients.
+//! more machine runs the clients. It has the simulator's links and traces.
 //!
 //! ```text
 //!   runner --invoke--> Order --> clients' machine --Segment--> links --> node's machine
@@ -21,13 +21,13 @@ mod traffic;
 
 pub(crate) use environment::capabilities;
 
-use super::network::Network;
-use super::queue::{Due, Queue, What};
-use super::tracing::Tracer;
-use super::{Advanced, Completion, ProgramOutput, Simulation};
 use crate::core::simulation::{FaultCommands, ServerOptions, SimulatedServers};
 use crate::environment::{NodeEvent, NodeNews};
 use crate::environments::linux::switch::traffic::TrafficWatch;
+use crate::environments::sim::network::Network;
+use crate::environments::sim::queue::{Due, Queue, What};
+use crate::environments::sim::tracing::Tracer;
+use crate::environments::sim::{Advanced, Completion, ProgramOutput, Simulation};
 use crate::environments::virtual_time::{Action, CorePin, Launch, Machine};
 use crate::events::EventHub;
 use crate::links::NodeId;
