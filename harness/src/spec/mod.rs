@@ -95,7 +95,7 @@ impl RunOptions {
             && !request.checks().log_patterns.is_empty()
         {
             return Err(Failure::Usage(
-                "--check log-pattern: in the simulator, only the logs of TCP servers are searched"
+                "--check log-pattern: simulated logs are not searched, except those of servers"
                     .to_owned(),
             ));
         }
