@@ -320,6 +320,13 @@ fn drawn(args: &ReplayArgs, seed: u64) -> Result<Original, Failure> {
             })?
         }
     };
+    if system.configuration.is_some_and(targets::external::SystemConfig::has_servers) {
+        return Err(Failure::Usage(
+            "--target: for an external program with servers, a hunt's cases depend on earlier \
+             ones\nreplay the stored run instead of a seed"
+                .to_owned(),
+        ));
+    }
     let bug = args.bug.as_deref().map(|name| request::bug(system.target, name)).transpose()?;
     let spec = swarm::draw_run(system, bug, &swarm::Pinned::default(), seed)?;
     let case = Case::of(spec.request.clone())?;

@@ -346,7 +346,8 @@ impl Stage<'_> {
 
     /// Lets time pass until something happens, at most until then.
     fn advance(&mut self, until_ns: u64) {
-        let wake_ns = self.wake_ms.map_or(u64::MAX, |ms| self.main_ns.saturating_add(ms * MS));
+        let wake_ns =
+            self.wake_ms.map_or(u64::MAX, |ms| self.main_ns.saturating_add(ms.saturating_mul(MS)));
         let until_ns = until_ns.min(wake_ns).min(self.until_ns);
         let world_ns = self.start_ns.saturating_add(until_ns);
         match self.engine.environment_mut().advance(world_ns) {

@@ -13,13 +13,16 @@ const NAMED_RAFT: &str = "[system]\nname = 'raft'\nstart = './no-such-node'\nnod
 fn commands_of_the_simulator_refuse_a_users_program_named_raft() {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("mine.toml"), NAMED_RAFT).unwrap();
-    for command in ["hunt mine.toml --on sim", "matrix mine.toml", "replay 7 --target mine.toml"] {
+    for command in ["matrix mine.toml", "replay 7 --target mine.toml"] {
         let words: Vec<&str> = command.split(' ').collect();
         let (code, said) = tribunal(directory.path(), &words);
         assert_eq!(code, 64, "{command}: {said}");
         assert!(said.contains("an external program"), "{command}: {said}");
     }
     assert!(!directory.path().join("store").exists());
+    // A hunt simulates the user's program, and not the bundled system of that name.
+    let (code, said) = tribunal(directory.path(), &["hunt", "mine.toml", "--on", "sim"]);
+    assert!(code == 10 && said.contains("no-such-node"), "{said}");
 }
 
 #[test]
