@@ -56,6 +56,9 @@ fn a_seed_repeats_the_history_and_the_logs_of_etcd_under_faults() {
 fn a_stale_read_has_its_traffic_and_can_be_stopped_for_a_debugger() {
     let file = "etcd/serializable-reads.toml";
     let Some(directory) = of_suites(file, Prerequisite::Etcd, "etcd") else { return };
+    // By default, clients may leave a node for good once a write has timed out there.
+    let path = directory.path().join("tribunal.toml");
+    fs::write(&path, fs::read_to_string(&path).unwrap() + "ask = 'random'\nkeys = 1\n").unwrap();
     scenario(&directory, "wait 500ms; isolate a follower; wait 20s", 1, "is repeatable");
     assert!(stored(&directory, "trace.txt").contains("data: port 2380"));
     assert!(stored(&directory, "report.html").contains("data: port 2380"));
