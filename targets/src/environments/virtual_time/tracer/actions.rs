@@ -114,7 +114,8 @@ impl Program {
             self.node_pids.push(pid);
         }
         let outputs = [(stdout.0, fstat(stdout.1)?.st_ino), (stderr.0, fstat(stderr.1)?.st_ino)];
-        self.streams = Some(Streams { stdin: stdin.1.into(), pending: [].into(), outputs });
+        let (stdin_inode, stdin) = (fstat(&stdin.1)?.st_ino, stdin.1.into());
+        self.streams = Some(Streams { stdin, stdin_inode, pending: [].into(), outputs });
         Ok(())
     }
 

@@ -227,7 +227,7 @@ impl Program {
         let mask = if has_mask { mask as u32 } else { u32::MAX };
         let count = match operation {
             libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => {
-                if call.memory.futex(address)? != value {
+                if call.memory.word32(address)? != value {
                     return Err(Errno::EAGAIN.into());
                 }
                 let clock = match flags & libc::FUTEX_CLOCK_REALTIME {
@@ -275,7 +275,7 @@ impl Program {
             false => sys::Registers { rdx: options | no_hang, ..it },
         })?;
         // `waitid` returns 0 in any case, and puts a signal's number first if a child has ended.
-        let has_ended = result != Some(0) || is_waitid && call.memory.futex(c) != Ok(0);
+        let has_ended = result != Some(0) || is_waitid && call.memory.word32(c) != Ok(0);
         if has_ended || options & no_hang != 0 {
             let _ = call.memory.write(usage, &[0; size_of::<libc::rusage>()]);
             return Ok(Handled::NATIVELY);

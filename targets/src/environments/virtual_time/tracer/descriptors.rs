@@ -82,7 +82,13 @@ impl Program {
         }
         self.thread(call.thread).busy_calls = 0;
         let copies = vec![(copy, PollFlags::POLLIN)];
+        let is_stdin = status.st_mode & libc::S_IFMT == libc::S_IFIFO
+            && self.streams.as_ref().is_some_and(|streams| streams.stdin_inode == status.st_ino);
         match readiness(copies.iter())?[0].is_empty() {
+            true if is_stdin && name == Sysno::read => {
+                let on = Awaited::Input { address: buffer, length: length as usize };
+                Ok(Handled::Later(Wait { on, until_ns: NEVER }, Next::Call))
+            }
             true => self.until_ready(call, copies).ok_or(Errno::EAGAIN.into()),
             false => Ok(Handled::NATIVELY),
         }

@@ -143,7 +143,7 @@ fn execute(process: &ProcessSpec) -> io::Result<Infallible> {
     nix::sys::stat::umask(Mode::from_bits_truncate(0o022));
     crate::environments::linux::sys::drop_capabilities();
     let refused = |what| move |errno| io::Error::other(MachineError::refused(what)(errno));
-    sys::forget_origin().map_err(refused("fixed addresses or trapping rdtsc"))?;
+    sys::forget_origin().map_err(refused("fixed addresses"))?;
     sys::trap_calls_except(&policy::native_calls()).map_err(refused("seccomp"))?;
     Ok(unistd::execve(&program, &words, &environment)?)
 }

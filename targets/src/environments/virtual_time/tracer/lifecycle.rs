@@ -114,7 +114,7 @@ impl Program {
             let next = match thread.wait.as_ref().map(|wait| &wait.on) {
                 // The kernel clears the word on which `pthread_join` waits.
                 Some(Awaited::Futex { address, value, .. })
-                    if Memory(id).futex(*address) != Ok(*value) =>
+                    if Memory(id).word32(*address) != Ok(*value) =>
                 {
                     Next::Return(0)
                 }
@@ -197,7 +197,9 @@ impl Thread {
     pub(super) fn interrupt(&mut self, id: i32) {
         self.may_have_signal = true;
         let next = match self.wait.as_ref().map(|wait| &wait.on) {
-            Some(Awaited::Descriptors { is_restarted: true, .. }) => Next::Restart,
+            Some(Awaited::Descriptors { is_restarted: true, .. } | Awaited::Input { .. }) => {
+                Next::Restart
+            }
             Some(Awaited::Descriptors { .. } | Awaited::Time | Awaited::Futex { .. }) => {
                 Next::Return(-i64::from(libc::EINTR))
             }

@@ -34,7 +34,7 @@ impl Memory {
         Ok(self.words(address, 1)?[0])
     }
 
-    pub(super) fn futex(self, address: u64) -> Result<u32, Errno> {
+    pub(super) fn word32(self, address: u64) -> Result<u32, Errno> {
         Ok(u32::from_le_bytes(self.read(address, 4)?.as_chunks().0[0]))
     }
 

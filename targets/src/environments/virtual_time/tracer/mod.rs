@@ -35,6 +35,9 @@ use vdso::ClockPage;
 pub(super) fn serve() -> Result<(), MachineError> {
     isolation::enter_namespaces()?;
     sys::start_ticking()?;
+    // Also in the tracer: if it differed from its programs, every context switch would write a
+    // control register, which is slow in a virtual machine.
+    sys::trap_time_stamp_counter().map_err(MachineError::refused("trapping rdtsc"))?;
     let mut program = Program::new(ClockPage::create()?)?;
     while let Ok(step) = wire::receive::<Step>(&mut program.orders) {
         let report = program.run_step(step)?;

@@ -94,6 +94,21 @@ impl Program {
 
     fn feed_stdin(&mut self) -> Result<(), MachineError> {
         let Some(streams) = &mut self.streams else { return Ok(()) };
+        // The pipe is empty while a thread waits for it, so bypassing it keeps the order, and
+        // saves polling it before every slice.
+        for (id, thread) in &mut self.threads {
+            if streams.pending.is_empty() {
+                break;
+            }
+            if let Some(Wait { on: Awaited::Input { address, length }, .. }) = thread.wait {
+                let length = length.min(streams.pending.len());
+                let bytes = &streams.pending.make_contiguous()[..length];
+                thread.wake_with(Next::Return(match Memory(*id).write(address, bytes) {
+                    Ok(()) => streams.pending.drain(..length).len() as i64,
+                    Err(errno) => -(errno as i64),
+                }));
+            }
+        }
         if streams.pending.is_empty() {
             return Ok(());
         }

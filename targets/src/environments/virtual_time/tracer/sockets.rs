@@ -195,7 +195,7 @@ impl Program {
         };
         let mut bytes = number.to_le_bytes().to_vec();
         if level as i32 != libc::SOL_SOCKET {
-            bytes.resize(call.memory.futex(length)?.min(256) as usize, 0);
+            bytes.resize(call.memory.word32(length)?.min(256) as usize, 0);
         }
         call.memory.write(value, &bytes)?;
         call.memory.write(length, &(bytes.len() as u32).to_le_bytes())?;
@@ -245,6 +245,6 @@ pub(super) fn write_address(
     let family = (libc::AF_INET as u16).to_le_bytes();
     let bytes =
         [&family[..], &address.port().to_be_bytes(), &address.ip().octets(), &[0; 8]].concat();
-    call.memory.write(buffer, &bytes[..bytes.len().min(call.memory.futex(length)? as usize)])?;
+    call.memory.write(buffer, &bytes[..bytes.len().min(call.memory.word32(length)? as usize)])?;
     call.memory.write(length, &(bytes.len() as u32).to_le_bytes())
 }

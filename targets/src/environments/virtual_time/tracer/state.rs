@@ -55,6 +55,11 @@ pub(super) enum Awaited {
         copies: Vec<(OwnedFd, PollFlags)>,
         is_restarted: bool,
     },
+    /// A read of the empty standard input into this buffer, which the tracer fills itself.
+    Input {
+        address: u64,
+        length: usize,
+    },
     ChildExit,
     /// A parent waits until this child has called `exec`, or has ended.
     Vfork(i32),
@@ -167,6 +172,7 @@ pub(super) struct Call {
 #[derive(Debug)]
 pub(super) struct Streams {
     pub(super) stdin: File,
+    pub(super) stdin_inode: u64,
     /// What does not fit into that pipe yet.
     pub(super) pending: VecDeque<u8>,
     /// Standard output and error, with their inodes. Writes to them never reach the kernel.

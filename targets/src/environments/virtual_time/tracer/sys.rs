@@ -128,7 +128,14 @@ pub(super) fn close_other_descriptors() {
     unsafe { libc::syscall(libc::SYS_close_range, 3, c_uint::MAX, 0) };
 }
 
-/// Removes inherited state that differs between runs or shells, and makes `rdtsc` trap.
+/// Makes `rdtsc` trap in this process and its descendants. Afterwards, reading the real time ends
+/// this process.
+pub(super) fn trap_time_stamp_counter() -> Result<(), Errno> {
+    // SAFETY: it takes only numbers.
+    Errno::result(unsafe { libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV, 0, 0, 0) }).map(drop)
+}
+
+/// Removes inherited state that differs between runs or shells.
 pub(super) fn forget_origin() -> Result<(), Errno> {
     // SAFETY: these calls take only numbers.
     unsafe {
@@ -136,7 +143,6 @@ pub(super) fn forget_origin() -> Result<(), Errno> {
             libc::signal(signal, libc::SIG_DFL);
         }
         Errno::result(libc::personality(libc::ADDR_NO_RANDOMIZE as u64))?;
-        Errno::result(libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV, 0, 0, 0))?;
     }
     SigSet::empty().thread_set_mask()
 }
