@@ -87,7 +87,7 @@ impl Program {
         if !self.unclaimed.remove(&id) && self.await_stop(id)?.is_none() {
             return Err(MachineError::refused("ptrace")("a new process could not be traced"));
         }
-        let is_thread = fs::exists(format!("/proc/{creator_pid}/task/{id}"))? && id != creator_pid;
+        let is_thread = id != creator_pid && sys::is_thread_of(creator_pid, id);
         if !is_thread {
             let process = sys::open_process(id).map_err(MachineError::refused("pidfd_open"))?;
             self.processes.insert(id, process);

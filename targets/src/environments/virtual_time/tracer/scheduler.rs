@@ -22,6 +22,9 @@ const CALLS_PER_DOUBLING: u64 = 500;
 /// A thread is preempted after at most so many calls.
 const SLICE_CALLS_MAX: u64 = 48;
 
+/// While other threads can run, descriptors are polled before one in so many slices.
+const SLICES_PER_POLL: u64 = 4;
+
 const RDTSC: [u8; 2] = [0x0f, 0x31];
 const RDTSCP: [u8; 3] = [0x0f, 0x01, 0xf9];
 
@@ -126,16 +129,21 @@ impl Program {
         fn copies(wait: &Wait) -> &[(std::os::fd::OwnedFd, nix::poll::PollFlags)] {
             if let Awaited::Descriptors { copies, .. } = &wait.on { copies } else { &[] }
         }
-        let events = readiness(self.threads.values().flat_map(|it| &it.wait).flat_map(copies))?;
-        let (mut events, mut ready) = (events.iter(), Vec::new());
-        for (id, thread) in &mut self.threads {
-            thread.wait.take_if(|wait| {
-                let own = events.by_ref().take(copies(wait).len());
-                own.filter(|it| !it.is_empty()).count() > 0 || wait.until_ns <= self.now_ns
-            });
-            ready.extend(thread.wait.is_none().then_some(*id));
+        for thread in self.threads.values_mut() {
+            thread.wait.take_if(|wait| wait.until_ns <= self.now_ns);
         }
-        Ok(ready)
+        let is_idle = self.threads.values().all(|thread| thread.wait.is_some());
+        if is_idle || self.schedule.below(SLICES_PER_POLL) == 0 {
+            let waits = self.threads.values().flat_map(|thread| &thread.wait);
+            let mut events = readiness(waits.flat_map(copies))?.into_iter();
+            for thread in self.threads.values_mut() {
+                thread.wait.take_if(|wait| {
+                    let own = events.by_ref().take(copies(wait).len());
+                    own.filter(|it| !it.is_empty()).count() > 0
+                });
+            }
+        }
+        Ok(self.threads.iter().filter(|(_, it)| it.wait.is_none()).map(|(id, _)| *id).collect())
     }
 
     fn run_slice(&mut self, id: i32) -> Result<(), MachineError> {

@@ -60,6 +60,11 @@ pub(super) fn detach_stopped(pid: i32, thread: i32) -> Result<(), Errno> {
     request(libc::PTRACE_DETACH as c_uint, thread, 0)
 }
 
+pub(super) fn is_thread_of(pid: i32, thread: i32) -> bool {
+    // SAFETY: it takes only numbers, and signal 0 is not sent.
+    unsafe { libc::syscall(libc::SYS_tgkill, pid, thread, 0) == 0 }
+}
+
 pub(super) fn registers(thread: i32) -> Result<Registers, Errno> {
     // SAFETY: all fields are integers, and the kernel writes exactly one such structure.
     unsafe {
