@@ -3,7 +3,7 @@
 
 use crate::exit::Failure;
 use crate::request::Request;
-use crate::screen::{harmless, harmless_sentence};
+use crate::screen::{harmless, harmless_lines, harmless_sentence};
 use crate::store::RunDir;
 use nemesis::engine::CommandRunner;
 use std::sync::Arc;
@@ -77,9 +77,9 @@ impl ClusterSteps {
         &self,
         interrupted: &dyn Fn() -> bool,
     ) -> Result<Option<NodeId>, Failure> {
-        self.leader.await_first(&self.file, interrupted).map_err(|why| {
-            Failure::SetUp(Vec::from_iter(why.lines().map(harmless_sentence)).join("\n"))
-        })
+        self.leader
+            .await_first(&self.file, interrupted)
+            .map_err(|why| Failure::SetUp(harmless_lines(&why)))
     }
 
     /// Runs the teardown steps, and says which failed.
@@ -122,7 +122,7 @@ impl CommandRunner for Commands {
     }
 
     fn has_undo(&self, fault: &str) -> bool {
-        self.file.faults.get(fault).is_some_and(|fault| fault.undo.is_some())
+        self.file.has_undo(fault)
     }
 
     fn lasting_undo(&self, fault: &str, node: NodeId) -> Option<(String, Vec<String>)> {

@@ -40,6 +40,11 @@ pub fn harmless_sentence(text: &str) -> String {
     harmless_up_to(text, SENTENCE_CHARS_MAX)
 }
 
+/// The same for each line of a text.
+pub(crate) fn harmless_lines(text: &str) -> String {
+    Vec::from_iter(text.lines().map(harmless_sentence)).join("\n")
+}
+
 fn harmless_up_to(text: &str, chars_max: usize) -> String {
     let text = targets::secrets::mask(text);
     let shown: String = text.chars().take(chars_max).collect();

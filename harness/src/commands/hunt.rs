@@ -21,7 +21,6 @@ use crate::trial;
 use nemesis::plan::MIN_MAIN_PHASE_MS;
 use std::path::Path;
 use std::time::{Duration, Instant};
-use targets::external::SystemConfig;
 
 /// Without any bound a hunt takes so long.
 const TIME_DEFAULT: Duration = Duration::from_secs(60);
@@ -42,23 +41,17 @@ pub(super) fn hunt(
     flags: &HuntFlags,
 ) -> Result<Ending, Failure> {
     let system = SystemUnderTest::find_unambiguous(&args.target)?;
-    // Servers are hunted by their events wherever they run.
-    let has_servers = system.configuration.is_some_and(SystemConfig::has_servers);
-    if has_servers
-        || environment.map_or(system.target.system.is_a_program(), |it| !it.is_simulated())
-    {
+    // A user's programs are hunted by their events wherever they run.
+    if system.target.system.is_a_program() || environment.is_some_and(|it| !it.is_simulated()) {
         return super::real_hunt::hunt(args, environment, flags);
     }
     if !flags.run_flags.is_empty() {
         return Err(Failure::Usage("flags after -- need real nodes: add --on local".to_owned()));
     }
-    let of_file = system.configuration.map(|config| format!("-{:x}", config.fingerprint()));
-    // A user's program may have been edited since, so its hunt goes on only on request.
-    let is_fresh = args.fresh || of_file.is_some() && !args.resume;
-    let build = journal::build()? + &of_file.unwrap_or_default();
+    let build = journal::build()?;
     let spec = spec(args, system, &build)?;
     let store = args.store.store.as_path();
-    let mut journal = Journal::open(store, Began::of(&spec, &build), is_fresh)?;
+    let mut journal = Journal::open(store, Began::of(&spec, &build), args.fresh)?;
     let say = |text: &str| {
         if !args.json {
             say(text);
@@ -268,11 +261,6 @@ impl Hunter<'_> {
 
     /// Writes a finding down, stores its run, and only then announces it.
     fn found(&mut self, finding: &Finding) -> Result<(), Failure> {
-        let mut finding = finding.clone();
-        if self.system.target.system.is_a_program() {
-            finding.words = self.spec.run_of(self.system, finding.seed)?.request.words_on("sim");
-        }
-        let finding = &finding;
         match self.journal.found(finding) {
             Ok(true) => self.keep(finding),
             Ok(false) => Ok(()),
@@ -341,11 +329,8 @@ impl Hunter<'_> {
             damage.push(format!("report {}", kept.report));
         }
         if kept.ending != Ending::Invalid {
-            let cause = match self.system.target.system.is_a_program() {
-                true => "the system may not be deterministic; see tribunal try --on sim",
-                false => "this is a bug in tribunal",
-            };
-            damage.push(format!("the violation did not reproduce on replay: {cause}"));
+            let again = "the violation did not reproduce on replay: this is a bug in tribunal";
+            damage.push(again.to_owned());
         }
         match damage.is_empty() {
             true => Ok(name),

@@ -1,4 +1,4 @@
-//! `hunt`, `shrink` and `merge` for runs on real nodes and on simulated servers.
+//! `hunt`, `shrink` and `merge` for runs on real nodes and on simulated programs.
 
 use crate::backends::Selection;
 use crate::cli::{Command, MergeArgs, ShrinkArgs, StopOn};
@@ -19,6 +19,7 @@ use crate::screen::{harmless, say};
 use crate::shard::Shard;
 use crate::spec::{RunOptions, parse_run};
 use crate::store::{RunDir, copy_tree};
+use crate::system_file::SystemUnderTest;
 use crate::{extra_options, needs, run_checks, scenario_option, shell};
 use nix::fcntl::{Flock, FlockArg};
 use std::collections::BTreeSet;
@@ -123,18 +124,14 @@ pub(super) fn options_of(words: &[String]) -> Result<RunOptions, Failure> {
     match parsed.map_err(|error| Failure::Usage(error.to_string()))? {
         Invocation { command: Command::Hunt(args), environment, hunt, .. }
             if environment.as_ref().is_none_or(|it| !it.is_simulated())
-                || has_servers(&args.target) =>
+                || SystemUnderTest::find(&args.target)
+                    .is_ok_and(|it| it.target.system.is_a_program()) =>
         {
             let words = run_words(&args, environment.as_ref(), &hunt);
             Ok(request(&args, &words, &hunt)?.0.template.options)
         }
         _ => Err(Failure::Usage("`hunt` needs real nodes, such as on = \"local\"".to_owned())),
     }
-}
-
-fn has_servers(target: &str) -> bool {
-    let system = crate::system_file::SystemUnderTest::find(target);
-    system.is_ok_and(|it| it.configuration.is_some_and(SystemConfig::has_servers))
 }
 
 fn listen() -> Result<Interrupts, Failure> {
@@ -264,7 +261,7 @@ pub(super) fn shrink(args: &ShrinkArgs, run: RunDir, budget: Duration) -> Result
     let mut original = Observed::read(run)?;
     let (spec, name) = (original.spec.clone(), original.run.name());
     // Repetitions read the system's file, which may have moved.
-    crate::system_file::SystemUnderTest::find(spec.system.argument)?;
+    SystemUnderTest::find(spec.system.argument)?;
     needs::check_installed(spec.system, &spec.environment)?;
     spec.request.install_node_names();
     // Its steps name nodes, which now have their names.

@@ -113,7 +113,8 @@ fn replay_simulated(
     let interrupts = Interrupts::listen()
         .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
     let (case, store) = (&original.case, &args.store.store);
-    let kept = keep_until(case, store, &original.origin, (args.trace, halt), Some(&interrupts))?;
+    let (kept, has_halted) =
+        keep_until(case, store, &original.origin, (args.trace, halt), Some(&interrupts))?;
     let StoredTrial { run, record, simulated, sentence, report, failures, ending } = &kept;
     say(&screen::opening(&record.facts, &run.path().display().to_string(), &record.claim));
     let mut next = vec![("report", report.clone())];
@@ -125,10 +126,10 @@ fn replay_simulated(
     }
     next.push(("check", record.facts.check_command.clone()));
     next.extend(failures.iter().map(|failure| ("error", failure.to_string())));
-    let stopped = match (simulated.recorded.interrupted, halt) {
+    let stopped = match (simulated.recorded.interrupted, has_halted) {
         (false, _) => Stopped::No,
-        (true, Some(_)) => Stopped::AsPlanned,
-        (true, None) => Stopped::ByUser,
+        (true, true) => Stopped::AsPlanned,
+        (true, false) => Stopped::ByUser,
     };
     let same = original.stored.as_ref().map(|(before, old)| same_again(before, old, run, stopped));
     if let Some(same) = &same {
@@ -320,10 +321,10 @@ fn drawn(args: &ReplayArgs, seed: u64) -> Result<Original, Failure> {
             })?
         }
     };
-    if system.configuration.is_some_and(targets::external::SystemConfig::has_servers) {
+    if system.target.system.is_a_program() {
         return Err(Failure::Usage(
-            "--target: for an external program with servers, a hunt's cases depend on earlier \
-             ones\nreplay the stored run instead of a seed"
+            "--target: for an external program, a hunt's cases depend on earlier ones\nreplay \
+             the stored run instead of a seed"
                 .to_owned(),
         ));
     }

@@ -13,7 +13,6 @@ use crate::runner::interrupt::Interrupts;
 use crate::screen::{self, say};
 use crate::shell;
 use crate::shrink::{ShrinkBudget, Shrunk, Standing, shrink_observed};
-use crate::spec::RunSpec;
 use crate::store::{RunDir, RunRecord};
 use crate::trial::simulated::{StoredTrial, keep, try_out};
 use checkers::verdict::Verdict;
@@ -28,8 +27,7 @@ pub(super) fn shrink(args: &ShrinkArgs, given: &Given) -> Result<Ending, Failure
     let run = RunDir::find(&args.store.store, &args.run)?;
     let record = run.record()?;
     worth_it(&run, &record)?;
-    let has_servers = || RunSpec::of_record(&record).is_ok_and(|it| it.request.has_servers());
-    if !record.facts.simulated || has_servers() {
+    if !record.facts.simulated || record.system.is_some() {
         let is_given = matches!(given, Given::Only(ids) if ids.iter().any(|id| id == "budget"));
         let budget = if is_given { args.budget } else { super::real_hunt::TIME_DEFAULT };
         return super::real_hunt::shrink(args, run, budget);
@@ -102,13 +100,6 @@ fn broken(
     if record.verdict.is_none() {
         return Err(Failure::Nothing(format!(
             "nothing to shrink: {name} was never checked, and its replay violates no claim"
-        )));
-    }
-    if case.request.target.system.is_a_program() {
-        return Err(Failure::Nothing(format!(
-            "nothing to shrink: the replay of {name} violates no claim\nto see what has changed: \
-             tribunal replay {}",
-            shell::path(run.path())
         )));
     }
     if made == version {

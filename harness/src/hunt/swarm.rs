@@ -23,7 +23,6 @@ use crate::exit::Failure;
 use crate::spec::{RunOptions, RunSpec};
 use crate::system_file::SystemUnderTest;
 use nemesis::catalogue::{Class, Entry, FAULTS};
-use nemesis::fault::Need;
 use nemesis::plan::expand;
 use std::time::Duration;
 use targets::catalogue::{Interface, PlantedBug, Target};
@@ -111,49 +110,8 @@ pub(crate) fn draw_run(
     pinned: &Pinned,
     case_seed: u64,
 ) -> Result<RunSpec, Failure> {
-    let args = match system.target.system.is_a_program() {
-        true => draw_for_program(system, pinned, case_seed)?,
-        false => draw(system.target, bug, pinned, case_seed),
-    };
+    let args = draw(system.target, bug, pinned, case_seed);
     RunOptions { system, environment: Selection::simulator(), args }.resolve()
-}
-
-/// A user's file says what its system is meant to survive, so faults are drawn only from its own.
-/// Cases are smaller than those of bundled systems, because a program takes real time.
-fn draw_for_program(
-    system: SystemUnderTest,
-    pinned: &Pinned,
-    case_seed: u64,
-) -> Result<RunArgs, Failure> {
-    let knobs = Knobs { seed: Seed(case_seed), target: system.target, pinned };
-    let mut options = RunOptions::new(system);
-    options.args.options.clone_from(&pinned.options);
-    options.args.clients = knobs.clients();
-    options.args.link_delay = micros(&mut knobs.stream("link-delay"), (50, 1200), 4);
-    options.args.fault_interval = knobs.rhythm_ms("fault-interval").map(Duration::from_millis);
-    options.args.fault_length = knobs.rhythm_ms("fault-length").map(Duration::from_millis);
-    options.apply_flags(|id| id != "on" && (id != "workload" || pinned.workload.is_none()))?;
-    let mut args = options.args;
-    args.seed = Some(case_seed);
-    args.workload = pinned.workload.clone().unwrap_or(args.workload);
-    args.nodes = pinned.nodes.unwrap_or(args.nodes);
-    args.clients = pinned.clients.unwrap_or(args.clients);
-    args.rate = pinned.rate.or(Some(knobs.stream("rate").spread(10, 100) as u32));
-    let time = || Duration::from_millis(knobs.stream("time").spread(5_000, 30_000));
-    args.time = pinned.run_time.unwrap_or_else(time);
-    args.faults = pinned.faults.clone().unwrap_or(args.faults);
-    // A name that is no fault or group is checked with the whole run.
-    if let Ok(mut faults) = expand(&args.faults, args.nodes) {
-        let is_named = |entry: &Entry| args.faults.iter().any(|name| name == entry.name);
-        faults.retain(|it| is_named(it) || !(it.needs_leader() || it.needs.contains(&Need::Disk)));
-        let mut stream = knobs.stream("faults");
-        stream.shuffle(&mut faults);
-        faults.truncate(stream.between(1, faults.len().max(1) as u64) as usize);
-        if !faults.is_empty() {
-            args.faults = faults.iter().map(|entry| entry.name.to_owned()).collect();
-        }
-    }
-    Ok(args)
 }
 
 /// Whether the workload of a hunt has this option. An unknown workload is refused later.

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Real runs fail only sometimes, so a candidate is tried more than once, and a short one takes its
-//! steps three times in each run. Every candidate that is kept has failed. For simulated servers,
+//! steps three times in each run. Every candidate that is kept has failed. For simulated programs,
 //! each try is another seed, and the last step lowers the load instead.
 
 use super::attempt::{AttemptError, Observed, Runner};

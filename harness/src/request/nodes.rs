@@ -28,11 +28,6 @@ impl Request {
             .map_or(nodes, |it| it.description.topology(nodes).client_nodes().min(nodes))
     }
 
-    /// Whether the nodes are a user's TCP servers.
-    pub(crate) fn has_servers(&self) -> bool {
-        self.description().is_some_and(|it| it.has_servers())
-    }
-
     /// The names of all nodes.
     pub(crate) fn node_names(&self) -> Vec<String> {
         self.roster().labels.into_iter().map(|label| label.name).collect()

@@ -30,11 +30,11 @@ impl Request {
     pub(super) fn check_scenarios(&self, supported: &Capabilities) -> Result<(), Failure> {
         let scenarios = self.parse_scenarios()?;
         if self.args.on == On::Sim
-            && !self.has_servers()
+            && !self.target.system.is_a_program()
             && (self.watches_events() || scenarios.iter().any(Scenario::has_end))
         {
             return Err(Failure::Usage(
-                "events and `end` need real nodes or simulated TCP servers: use --on local".into(),
+                "events and `end` need real nodes for a bundled system: use --on local".into(),
             ));
         }
         for scenario in scenarios {

@@ -1,4 +1,4 @@
-//! What the simulated driver needs only for a user's servers.
+//! What the simulated driver needs only for a user's programs.
 
 use crate::case::Case;
 use nemesis::engine::CommandRunner;
@@ -31,7 +31,7 @@ impl CommandRunner for SimulatedCommands {
     }
 
     fn has_undo(&self, fault: &str) -> bool {
-        self.file.faults.get(fault).is_some_and(|fault| fault.undo.is_some())
+        self.file.has_undo(fault)
     }
 
     fn lasting_undo(&self, _: &str, _: NodeId) -> Option<(String, Vec<String>)> {

@@ -22,7 +22,7 @@ use crate::exit::Failure;
 use crate::judge;
 use crate::node_logs;
 use crate::progress::Progress;
-use crate::screen::harmless_sentence;
+use crate::screen::harmless_lines;
 use crate::watch::Watch;
 use checkers::history::Op;
 use checkers::history::notes::{FaultStep, Note, Phase};
@@ -94,6 +94,8 @@ pub(crate) struct Programs {
     pub(crate) start_ns: u64,
     /// The length of the history, to which checks may add notes afterwards.
     pub(crate) history_length: usize,
+    /// Whether the run has reached [`Inspection::until_ns`].
+    pub(crate) has_halted: bool,
     /// The nodes' events, if they were watched.
     pub(crate) events: Option<Vec<EventCount>>,
 }
@@ -143,7 +145,6 @@ fn simulate(
         }
         None => (bring_up(&mut *world, request.target.elects)?, None),
     };
-    let has_servers = commands.is_some();
     let start_ns = world.now_ns();
     if let Some((from_ns, to_ns)) = inspection.trace_ns {
         world.keep_trace((start_ns + from_ns, start_ns.saturating_add(to_ns)));
@@ -152,7 +153,7 @@ fn simulate(
     let ledger = Ledger::in_memory();
     let calm_delay = Duration::from_micros(args.link_delay.1.into());
     let mut options = EngineOptions { calm_delay, ..EngineOptions::default() };
-    if has_servers {
+    if is_program {
         options.serving_deadline = SERVING_WITHIN;
     }
     let mut engine = Engine::new(world, case.plan.clone(), ledger, stream, options)
@@ -165,12 +166,12 @@ fn simulate(
         engine,
         main_ns: if scheduler.is_prepared() { u64::MAX } else { 0 },
         scheduler,
-        recorder: recorder.watched(match has_servers {
+        recorder: recorder.watched(match is_program {
             true => Watch::with_crashes(request, &case.plan),
             false => judge::watch(request),
         }),
         until_ns: inspection.until_ns.unwrap_or(u64::MAX),
-        has_servers,
+        is_program,
         leader: None,
         start_ns,
         running: vec![None; args.clients as usize],
@@ -181,20 +182,19 @@ fn simulate(
         progress,
     };
     let final_reads = stage.phases(case);
+    let has_halted = stage.is_halted();
     let (simulated, mut world) = stage.finish(final_reads);
     let Some(output) = world.take_program_output() else { return Ok((simulated, None)) };
     let (history_length, events) =
         (simulated.recorded.history.events().len(), world.events().map(|hub| hub.counts()));
-    let programs = Programs { output, start_ns, history_length, events };
+    let programs = Programs { output, start_ns, history_length, has_halted, events };
     let mut failure = programs.output.failure.clone();
     if let (None, Some(last_look)) = (&failure, inspection.last_look) {
         last_look(&mut *world, &programs)?;
         failure = world.take_program_output().and_then(|output| output.failure);
     }
     match failure {
-        Some(why) => {
-            Err(Failure::SetUp(Vec::from_iter(why.lines().map(harmless_sentence)).join("\n")))
-        }
+        Some(why) => Err(Failure::SetUp(harmless_lines(&why))),
         None => Ok((simulated, Some(programs))),
     }
 }
@@ -239,8 +239,8 @@ struct Stage<'a> {
     healed: bool,
     /// The run's time at which everything stops as it is.
     until_ns: u64,
-    has_servers: bool,
-    /// The leader of servers, which is confirmed with every probe, and its term.
+    is_program: bool,
+    /// The leader of programs, which is confirmed with every probe, and its term.
     leader: Option<(NodeId, u64)>,
     /// How often the user and the progress line are looked at; a power of two.
     turns_between_looks: u32,
@@ -331,7 +331,7 @@ impl Stage<'_> {
                 self.scheduler.stop();
             }
             let now_ns = self.now_ns();
-            let is_ended = self.has_servers && length.is_some() && self.engine.is_ended();
+            let is_ended = self.is_program && length.is_some() && self.engine.is_ended();
             match if is_ended { self.scheduler.done() } else { self.scheduler.next(now_ns) } {
                 NextStep::Done => return,
                 NextStep::Invoke { thread, process, node, op } => {

@@ -91,11 +91,11 @@ impl RunOptions {
             .map_or_else(|| environment.capabilities(), SystemConfig::simulated_capabilities);
         let request = Request::validate(system.target, args, &capabilities)?;
         if environment.is_simulated()
-            && !request.has_servers()
+            && !system.target.system.is_a_program()
             && !request.checks().log_patterns.is_empty()
         {
             return Err(Failure::Usage(
-                "--check log-pattern: simulated logs are not searched, except those of servers"
+                "--check log-pattern: simulated logs are not searched for a bundled system"
                     .to_owned(),
             ));
         }

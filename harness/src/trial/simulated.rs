@@ -47,17 +47,17 @@ pub(super) fn take_place(
     let recorder = Recorder::new(create_history(run)?, request.args.nodes);
     let last_look = |world: &mut dyn Simulation, programs: &Programs| {
         programs::store(run, programs)?;
-        if halt.is_some() || request.args.keep_data {
+        if halt.is_some() {
             programs::store_files(run, world)?;
         }
-        let halt = halt.filter(|it| world.now_ns() - programs.start_ns >= it.at.as_nanos() as u64);
-        halt.and_then(|it| it.debugged)
+        halt.filter(|_| programs.has_halted)
+            .and_then(|it| it.debugged)
             .map_or(Ok(()), |node| programs::await_debugger(run, world, node, stop))
     };
     let until_ns = halt.map(|it| u64::try_from(it.at.as_nanos()).unwrap_or(u64::MAX));
     let inspection = Inspection { trace_ns: None, until_ns, last_look: Some(&last_look) };
     let (mut simulated, programs) = play_caught(case, recorder, &inspection, stop, progress)?;
-    if request.has_servers() {
+    if programs.is_some() {
         let (patterns, recorded) = (request.checks().log_patterns, &mut simulated.recorded);
         let search = PatternSearch::start(run.file("nodes"), request.args.nodes, patterns);
         super::local::record_log_matches(search, run, recorded);
@@ -142,17 +142,17 @@ pub fn keep(
     traced: bool,
     interrupts: Option<&Interrupts>,
 ) -> Result<StoredTrial, Failure> {
-    keep_until(case, store_dir, origin, (traced, None), interrupts)
+    keep_until(case, store_dir, origin, (traced, None), interrupts).map(|(kept, _)| kept)
 }
 
-/// As [`keep`], for a run that may be halted.
+/// As [`keep`], for a run that may be halted. Says whether it has reached that time.
 pub(crate) fn keep_until(
     case: &Case,
     store_dir: &Path,
     origin: &str,
     (traced, halt): (bool, Option<Halt>),
     interrupts: Option<&Interrupts>,
-) -> Result<StoredTrial, Failure> {
+) -> Result<(StoredTrial, bool), Failure> {
     let stop = || interrupts.is_some_and(Interrupts::interrupted);
     let impatient = || interrupts.is_some_and(Interrupts::impatient);
     // What cannot be played leaves no folder behind.
@@ -175,7 +175,8 @@ pub(crate) fn keep_until(
     run.write_record(&record)?;
     let nodes = case.request.args.nodes;
     let mut progress = Progress::new(cli::Progress::None);
-    let (mut simulated, _) = take_place(case, &run, halt, &stop, &mut progress)?;
+    let (mut simulated, programs) = take_place(case, &run, halt, &stop, &mut progress)?;
+    let has_halted = programs.is_some_and(|it| it.has_halted);
     note_what_was_recorded(&mut record, &simulated.recorded);
     let spend = Spend::time(case.request.args.check_budget);
     let sentence = judge::judge_run(&record, &simulated.recorded.history, spend, impatient)?;
@@ -190,7 +191,7 @@ pub(crate) fn keep_until(
     let trace = simulated.trace.as_ref();
     let Stored { report, failures, ending } =
         store(&run, &mut record, &simulated.recorded, &sentence, trace, false);
-    Ok(StoredTrial { run, record, simulated, sentence, ending, report, failures })
+    Ok((StoredTrial { run, record, simulated, sentence, ending, report, failures }, has_halted))
 }
 
 /// The part of a run that is worth a look from inside: around the evidence, or else its end.

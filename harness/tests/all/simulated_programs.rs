@@ -28,6 +28,13 @@ pub(crate) fn expect(directory: &TempDir, command: &str, code: i32, text: &str) 
     assert!(said(&output).contains(text), "{command}: {}", said(&output));
 }
 
+pub(crate) fn scenario(directory: &TempDir, steps: &str, code: i32, text: &str) {
+    let flags = ["run", "--time", "1m", "--stop-on", "violation", "--scenario", steps];
+    let output = tribunal(directory.path(), &flags);
+    assert_eq!(output.status.code(), Some(code), "{steps}: {}", said(&output));
+    assert!(said(&output).contains(text), "{steps}: {}", said(&output));
+}
+
 pub(crate) fn stored(directory: &TempDir, file: &str) -> String {
     fs::read_to_string(directory.path().join("store/latest").join(file)).unwrap()
 }
@@ -50,13 +57,12 @@ fn a_seed_repeats_the_history_and_the_logs_under_faults() {
 #[test]
 fn a_hunt_finds_a_stale_read_that_replays_and_shrinks_until_the_program_is_fixed() {
     let Some(directory) = describe("stale") else { return };
-    let hunt = "hunt tribunal.toml --on sim --seed 1 --seeds 20 --threads 1 --run-time 5s";
-    expect(&directory, hunt, 1, "FOUND");
-    expect(&directory, "replay latest --trace", 1, "is identical");
+    let hunt = "hunt --on sim --seeds 60 --faults partition --stop-on violation";
+    expect(&directory, hunt, 1, "tribunal replay");
+    let steps = "wait 2s; pause n1 for 50ms; heal; wait 1s; isolate n2; wait 40s";
+    scenario(&directory, steps, 1, "is repeatable");
     assert!(stored(&directory, "trace.txt").contains("read_ok"));
-    let operations = stored(&directory, "history.jsonl").lines().count();
-    expect(&directory, "shrink latest --runs 8", 1, "remaining faults");
-    assert!(stored(&directory, "history.jsonl").lines().count() < operations);
+    expect(&directory, "shrink latest --runs 100", 1, "1 fault; a replay was identical");
 
     let program = directory.path().join("threaded.py");
     let fixed = fs::read_to_string(&program).unwrap().replace("== \"stale\"", "== \"fixed\"");
@@ -67,6 +73,29 @@ fn a_hunt_finds_a_stale_read_that_replays_and_shrinks_until_the_program_is_fixed
 }
 
 #[test]
+fn a_power_failure_takes_back_unsynced_writes() {
+    for (defect, verb, code, text) in [
+        ("none", "power-off", 0, "VALID"),
+        ("unsynced", "restart", 0, "VALID"),
+        ("unsynced", "power-off", 1, "is repeatable"),
+    ] {
+        let Some(directory) = describe(defect) else { return };
+        // The third node is n0 in messages.
+        let steps = format!("wait 3s; {verb} n3; heal; ").repeat(6) + "wait 2s; end";
+        scenario(&directory, &steps, code, text);
+    }
+}
+
+#[test]
+fn a_kill_at_a_file_event_shows_an_early_acknowledgement() {
+    let steps = "wait 2s; before write: hold 20ms then kill; heal; ".repeat(12) + "wait 2s; end";
+    for (defect, code, text) in [("none", 0, "VALID"), ("early-ack", 1, "is repeatable")] {
+        let Some(directory) = describe(defect) else { return };
+        scenario(&directory, &steps, code, text);
+    }
+}
+
+#[test]
 fn try_notices_a_program_that_reads_the_real_time() {
     let Some(directory) = describe("leaks") else { return };
     expect(&directory, "try", 2, "NOT DETERMINISTIC: the runs differ at line");
@@ -74,9 +103,11 @@ fn try_notices_a_program_that_reads_the_real_time() {
 
 #[test]
 fn a_crash_is_a_repeatable_violation_with_its_log() {
-    let Some(directory) = describe("crashes") else { return };
-    expect(&directory, "run --time 1s --faults none --settle 100ms", 1, "is repeatable");
-    assert!(stored(&directory, "verdict.json").contains("out of order"));
+    for (defect, cause) in [("crashes", "out of order"), ("babbles", "invalid message: hello")] {
+        let Some(directory) = describe(defect) else { return };
+        expect(&directory, "run --time 1s --faults none --settle 100ms", 1, "is repeatable");
+        assert!(stored(&directory, "verdict.json").contains(cause), "{defect}");
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
 use crate::prerequisite::{Prerequisite, require_command};
-use crate::simulated_programs::{expect, stored};
+use crate::simulated_programs::{expect, scenario, stored};
 use crate::support::machine::{require_namespaces, require_python_servers};
 use crate::your_system::{SERVERS, said, tribunal};
 use std::fs;
@@ -25,13 +25,6 @@ fn describe(system: &str) -> TempDir {
 fn of_suites(file: &str, prerequisite: Prerequisite, program: &str) -> Option<TempDir> {
     let is_there = require_command(prerequisite, &[program, "--version"]) && require_namespaces();
     is_there.then(|| describe(&fs::read_to_string(format!("{SUITES}/{file}")).unwrap()))
-}
-
-fn scenario(directory: &TempDir, steps: &str, code: i32, text: &str) {
-    let flags = ["run", "--time", "1m", "--stop-on", "violation", "--scenario", steps];
-    let output = tribunal(directory.path(), &flags);
-    assert_eq!(output.status.code(), Some(code), "{steps}: {}", said(&output));
-    assert!(said(&output).contains(text), "{steps}: {}", said(&output));
 }
 
 #[test]

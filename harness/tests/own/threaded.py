@@ -5,6 +5,7 @@ threaded.py DEFECT DIRECTORY
 """
 
 import json
+import mmap
 import os
 import random
 import socket
@@ -17,10 +18,15 @@ defect, directory = sys.argv[1:]
 path = os.path.join(directory, "values")
 lock, output_lock = threading.Lock(), threading.Lock()
 me, waiting, cache, seen = None, {}, {}, set()
-values = {}
-if os.path.exists(path):
-    with open(path) as file:
-        values = dict(json.loads(line) for line in file)
+journal = os.open(path, os.O_RDWR | os.O_CREAT)
+if defect.startswith("maps"):
+    os.ftruncate(journal, 1 << 18)
+    os.fsync(journal)
+    mapping = mmap.mmap(journal, 0)
+with open(path, "rb") as file:
+    stored = file.read().rstrip(b"\0")
+values, length = dict(map(json.loads, stored.splitlines())), len(stored)
+os.fsync(journal)
 
 
 def write_line(stream, text):
@@ -32,7 +38,19 @@ def send(to, body):
     write_line(sys.stdout, json.dumps({"src": me, "dest": to, "body": body}))
 
 
-def apply(body):
+def store(key):
+    global length
+    record = json.dumps([key, values[key]]).encode() + b"\n"
+    if defect.startswith("maps"):
+        mapping[length : length + len(record)] = record
+    else:
+        os.pwrite(journal, record, length)
+    length += len(record)
+    if not defect.endswith("unsynced"):
+        mapping.flush() if defect == "maps" else os.fsync(journal)
+
+
+def apply(body, acknowledge):
     key, kind = body["key"], body["type"]
     with lock:
         if kind != "write" and key not in values:
@@ -42,9 +60,9 @@ def apply(body):
         if kind == "cas" and values[key] != body["from"]:
             return {"type": "error", "code": 22}
         values[key] = body.get("to", body.get("value"))
-        with open(path, "a") as file:
-            print(json.dumps([key, values[key]]), file=file, flush=True)
-            os.fsync(file)
+        if defect == "early-ack":
+            acknowledge({"type": kind + "_ok"})
+        store(key)
         return {"type": kind + "_ok"}
 
 
@@ -78,8 +96,13 @@ def serve(source, body):
             return
         case "leaks":
             write_line(sys.stderr, os.stat(directory).st_ctime_ns)
-    response = apply(body) if me == "n0" else forward(body)
-    send(source, response | {"in_reply_to": body["msg_id"]})
+        case "babbles":
+            write_line(sys.stdout, "hello")
+
+    def respond(response):
+        send(source, response | {"in_reply_to": body["msg_id"]})
+
+    respond(apply(body, respond) if me == "n0" else forward(body))
 
 
 write_line(sys.stderr, subprocess.check_output("date +%N | cat", shell=True))

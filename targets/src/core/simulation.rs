@@ -89,7 +89,7 @@ pub trait Simulation: Environment {
         Vec::new()
     }
 
-    /// Present if the nodes are external TCP servers.
+    /// Present if the nodes are external programs.
     fn servers(&mut self) -> Option<&mut dyn SimulatedServers> {
         None
     }
@@ -109,7 +109,7 @@ pub struct ServerOptions {
 pub type FaultCommands =
     Arc<dyn Fn(&str, NodeId, bool) -> Receiver<Result<String, String>> + Send + Sync>;
 
-/// What only a world of external TCP servers can do.
+/// What only a world of external programs can do.
 pub trait SimulatedServers {
     /// Starts all nodes, and lets time pass until the cluster is set up, the world has failed, or
     /// `stop` says so.

@@ -8,7 +8,6 @@ use super::workload::Workload;
 use super::{SystemConfig, maelstrom};
 use crate::core::simulation::Simulation;
 use crate::environment::Capabilities;
-use crate::environments::cluster::NODE_PORT;
 use crate::environments::linux::namespace::address;
 use crate::environments::servers::{self, Launches, ServerWorld};
 use crate::environments::virtual_time::{ASSERTIONS_FILE, DATA_DIRECTORY, Launch, ProcessSpec};
@@ -17,7 +16,6 @@ use crate::system::SimulationSpec;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::io;
-use std::net::SocketAddr;
 
 /// Any other variable of the user's shell would make a replay depend on that shell.
 const INHERITED: [&str; 2] = ["HOME", "PATH"];
@@ -62,14 +60,9 @@ impl SystemConfig {
         reasons.into_iter().find_map(|(applies, why)| applies.then_some(why))
     }
 
-    /// Whether its nodes are TCP servers, and not Maelstrom nodes.
-    pub fn has_servers(&self) -> bool {
-        self.description.system.speaks.is_none()
-    }
-
-    /// The faults that the simulator supports for this system.
+    /// The faults that the simulator supports for a user's system.
     pub fn simulated_capabilities(&self) -> Capabilities {
-        if self.has_servers() { servers::capabilities() } else { Capabilities::ALL }
+        servers::capabilities()
     }
 
     /// The variables that simulated nodes get from this process.
@@ -84,22 +77,23 @@ impl SystemConfig {
     ) -> Result<Box<dyn Simulation>, Box<dyn Error>> {
         let system = &self.description.system;
         self.why_not_simulated().map_or(Ok(()), Err)?;
-        if self.has_servers() {
-            return Ok(Box::new(ServerWorld::new(self.server_launches(spec)?, spec)));
-        }
-        let (workload, _) = Workload::named(system.serves.as_deref()).ok_or("unknown workload")?;
-        // Maelstrom nodes have no network, but their commands may still mention an address.
-        let addresses =
-            (1..=spec.nodes).map(|node| SocketAddr::from(([127, 0, 0, node], NODE_PORT)));
-        let addresses: Vec<SocketAddr> = addresses.collect();
-        let base = Launch { sync_us: spec.calm.sync_us, ..Launch::default() };
-        let launch =
-            |me| self.launch(Seat::new(me, &addresses), std::slice::from_ref(system), &base);
-        let launches = (0..addresses.len()).map(launch).collect::<Result<_, _>>()?;
-        Ok(maelstrom::simulate(system, workload, launches, spec))
+        let lines = match system.speaks {
+            Some(Speaks::Maelstrom) => {
+                let workload = Workload::named(system.serves.as_deref());
+                let (workload, _) = workload.ok_or("unknown workload")?;
+                Some(maelstrom::simulated_lines(system, workload, spec))
+            }
+            None => None,
+        };
+        let launches = self.launches(spec, lines.is_none())?;
+        Ok(Box::new(ServerWorld::new(launches, lines, spec)))
     }
 
-    fn server_launches(&self, spec: &SimulationSpec) -> Result<Launches, Box<dyn Error>> {
+    fn launches(
+        &self,
+        spec: &SimulationSpec,
+        has_network: bool,
+    ) -> Result<Launches, Box<dyn Error>> {
         let (file, topology) = (&self.description, self.description.topology(spec.nodes));
         let (labels, addresses) = (topology.labels(), server_addresses(spec.nodes));
         let names = labels.iter().map(|label| label.name.clone()).chain(["clients".to_owned()]);
@@ -107,7 +101,7 @@ impl SystemConfig {
             LinkMatrix::clear(spec.nodes).endpoints().map(address).zip(names).collect();
         let base = |at: usize, logs_stdout| Launch {
             sync_us: spec.calm.sync_us,
-            address: Some(hosts[at].0),
+            address: has_network.then_some(hosts[at].0),
             hosts: hosts.clone(),
             logs_stdout,
             ..Launch::default()
@@ -118,9 +112,12 @@ impl SystemConfig {
             let [first, upgraded] = [false, true].map(|is_upgraded| {
                 let roles =
                     file.roles_on(node).map(|(_, role)| role.over(&file.system, is_upgraded));
-                self.launch(seat, &Vec::from_iter(roles), &base(me, true))
+                self.launch(seat, &Vec::from_iter(roles), &base(me, has_network))
             });
             nodes.push([first?, upgraded?]);
+        }
+        if !has_network {
+            return Ok(Launches { nodes, clients: None, leader_log: None });
         }
         let settings = ClientSettings::new(self, self.folder.canonicalize()?, spec);
         let mut variables = fixed_variables();
@@ -135,7 +132,7 @@ impl SystemConfig {
         let probe = file.leader.clone().unwrap_or_default();
         let pattern = probe.log.map(|pattern| regex::Regex::new(&pattern)).transpose()?;
         let leader_log = pattern.map(|pattern| (pattern, topology.select(probe.on.as_deref())));
-        Ok(Launches { nodes, clients, leader_log })
+        Ok(Launches { nodes, clients: Some(clients), leader_log })
     }
 
     /// A node with one process for each of `starts`.

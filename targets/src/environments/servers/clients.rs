@@ -16,6 +16,7 @@ const READY_WITHIN_NS: u64 = 60_000_000_000;
 
 const NOT_READY: &str =
     "it is not ready after 60s; it must listen on {ip}, and `ready` can name the port";
+const NO_ANSWER: &str = "it did not answer `init` within 60s";
 
 /// How often a set-up looks whether the user has interrupted it.
 const LOOK_EVERY_NS: u64 = 50_000_000;
@@ -25,8 +26,6 @@ type FaultRequest = (String, NodeId, bool, FaultResult);
 
 #[derive(Debug)]
 pub(super) struct Clients {
-    /// The beginning of a line of their output.
-    stdout: Vec<u8>,
     /// The node that each busy client has asked.
     asked: BTreeMap<u32, NodeId>,
     is_set_up: bool,
@@ -37,8 +36,8 @@ pub(super) struct Clients {
 
 impl Clients {
     pub(super) fn new() -> Self {
-        let (stdout, asked, is_set_up, fault_results, last_fault) = Default::default();
-        Self { stdout, asked, is_set_up, fault_requests: channel(), fault_results, last_fault }
+        let (asked, is_set_up, fault_results, last_fault) = Default::default();
+        Self { asked, is_set_up, fault_requests: channel(), fault_results, last_fault }
     }
 
     pub(super) fn fault_commands(&self) -> FaultCommands {
@@ -51,6 +50,10 @@ impl Clients {
         })
     }
 
+    pub(super) fn waiting_for(&self, node: NodeId) -> Vec<u32> {
+        self.asked.iter().filter(|(_, asked)| **asked == node).map(|(client, _)| *client).collect()
+    }
+
     /// Ends everything that waits for the clients, after the world has failed.
     pub(super) fn abandon(&mut self, completed: &mut VecDeque<Completion>) {
         let unknown = |client| Completion { client, outcome: Outcome::Info("abandoned".into()) };
@@ -61,6 +64,9 @@ impl Clients {
 
 impl ServerWorld {
     pub(super) fn order(&mut self, order: &Order) {
+        if self.launches.clients.is_none() {
+            return;
+        }
         let at = self.clients_at();
         self.hosts[at].stdin.extend(json_line(order));
         self.wake_now(at);
@@ -69,7 +75,10 @@ impl ServerWorld {
     /// Starts everything, and waits until the cluster is set up. Its news stay for the engine.
     pub(super) fn bring_up(&mut self, follows_leader: bool, stop: &dyn Fn() -> bool) {
         let nodes = self.clients_at();
-        self.launch(nodes, self.launches.clients.clone());
+        if let Some(clients) = self.launches.clients.clone() {
+            self.launch(nodes, clients);
+        }
+        let not_ready = if self.lines.is_some() { NO_ANSWER } else { NOT_READY };
         for node in (0..nodes as u8).map(NodeId) {
             self.start(node).expect("no node runs yet");
         }
@@ -80,7 +89,7 @@ impl ServerWorld {
                 self.hosts.iter().enumerate().find_map(|(at, it)| Some((at, it.end.clone()?)));
             let silent = self.hosts[..nodes].iter().position(|host| !host.is_ready);
             let late = silent.filter(|_| self.now_ns > READY_WITHIN_NS);
-            if let Some((at, how)) = dead.or(late.map(|at| (at, NOT_READY.to_owned()))) {
+            if let Some((at, how)) = dead.or(late.map(|at| (at, not_ready.to_owned()))) {
                 let (name, tail) = (self.name_of(at), self.output.log_tail(at));
                 self.fail(format!(
                     "{name} did not start in the simulator: {how}{tail}\nto compare with a real \
@@ -88,6 +97,7 @@ impl ServerWorld {
                 ));
             } else if silent.is_none() && !std::mem::replace(&mut has_ordered, true) {
                 self.order(&Order::SetUp { follows_leader });
+                self.clients.is_set_up = self.lines.is_some();
             }
         }
     }
@@ -99,6 +109,9 @@ impl ServerWorld {
         }
         let key = op.key.map(|key| format!(" key {key}")).unwrap_or_default();
         self.trace_client(client, node, true, format_args!("{}{key} {}", op.f, op.value));
+        if self.lines.is_some() {
+            return self.send_request(client, node, op);
+        }
         let (f, key, value) = (op.f.to_owned(), op.key, op.value.to_json());
         self.order(&Order::Invoke { client, node, f, key, value });
     }
@@ -114,10 +127,9 @@ impl ServerWorld {
         }
     }
 
-    pub(super) fn hear_clients(&mut self, stdout: Vec<u8>, end: Option<String>) {
-        self.clients.stdout.extend(stdout);
-        let whole = self.clients.stdout.iter().rposition(|it| *it == b'\n').map_or(0, |at| at + 1);
-        let lines: Vec<u8> = self.clients.stdout.drain(..whole).collect();
+    pub(super) fn hear_clients(&mut self, stdout: &[u8], end: Option<String>) {
+        let at = self.clients_at();
+        let lines = self.hosts[at].whole_lines(stdout);
         for line in lines.split_inclusive(|byte| *byte == b'\n') {
             match serde_json::from_slice(line) {
                 Ok(notice) => self.hear(notice),
@@ -125,7 +137,7 @@ impl ServerWorld {
             }
         }
         if let Some(how) = end {
-            let tail = self.output.log_tail(self.clients_at());
+            let tail = self.output.log_tail(at);
             self.fail(format!("the simulated clients have ended with {how}{tail}"));
         }
     }
@@ -133,12 +145,8 @@ impl ServerWorld {
     fn hear(&mut self, notice: Notice) {
         match notice {
             Notice::Ready { node, start } => {
-                let host = &mut self.hosts[usize::from(node.0)];
-                if host.is_running() && host.starts == start {
-                    host.is_ready = true;
-                    self.hub().into_iter().for_each(|hub| hub.node_is_ready(node));
-                    self.trace_node(node, format_args!("ready"));
-                    self.tell(node.0.into(), NodeEvent::Serving);
+                if self.hosts[usize::from(node.0)].starts == start {
+                    self.note_ready(node);
                 }
             }
             Notice::SetUp(Ok(())) => (self.clients.is_set_up, self.has_news) = (true, true),
@@ -146,19 +154,7 @@ impl ServerWorld {
                 let tail = self.output.log_tail(self.clients_at());
                 self.fail(format!("{why}{tail}\nto compare with a real run: --on local"));
             }
-            Notice::Completed { client, outcome } => {
-                let Some(node) = self.clients.asked.remove(&client) else { return };
-                let outcome = Outcome::from(outcome);
-                match &outcome {
-                    Outcome::Ok(it) => {
-                        self.trace_client(client, node, false, format_args!("ok {it}"));
-                    }
-                    Outcome::Fail(why) | Outcome::Info(why) => {
-                        self.trace_client(client, node, false, format_args!("error: {why}"));
-                    }
-                }
-                self.completed.push_back(Completion { client, outcome });
-            }
+            Notice::Completed { client, outcome } => self.complete(client, outcome.into()),
             Notice::FaultEnded { id, result } => {
                 self.has_news = true;
                 // Nobody waits for it if the run is over.
@@ -182,6 +178,26 @@ impl ServerWorld {
                 self.wake_now(node.0.into());
             }
         }
+    }
+
+    pub(super) fn note_ready(&mut self, node: NodeId) {
+        let host = &mut self.hosts[usize::from(node.0)];
+        if host.is_running() && !std::mem::replace(&mut host.is_ready, true) {
+            self.hub().into_iter().for_each(|hub| hub.node_is_ready(node));
+            self.trace_node(node, format_args!("ready"));
+            self.tell(node.0.into(), NodeEvent::Serving);
+        }
+    }
+
+    pub(super) fn complete(&mut self, client: u32, outcome: Outcome) {
+        let Some(node) = self.clients.asked.remove(&client) else { return };
+        match &outcome {
+            Outcome::Ok(it) => self.trace_client(client, node, false, format_args!("ok {it}")),
+            Outcome::Fail(why) | Outcome::Info(why) => {
+                self.trace_client(client, node, false, format_args!("error: {why}"));
+            }
+        }
+        self.completed.push_back(Completion { client, outcome });
     }
 
     /// A client's bytes may hold its password, so a trace has its operations instead.

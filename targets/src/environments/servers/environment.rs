@@ -17,10 +17,10 @@ use std::time::Duration;
 
 type Seen = Result<ProcessSeen, EnvironmentError>;
 
-/// What can be done to simulated servers.
+/// What can be done to simulated programs.
 pub(crate) fn capabilities() -> Capabilities {
     Capabilities {
-        pace: Err("simulated servers have no CPU limit; use --on docker".to_owned()),
+        pace: Err("simulated programs have no CPU limit; use --on docker".to_owned()),
         members: Err(crate::environments::cluster::NO_MEMBERS.to_owned()),
         ..Capabilities::ALL
     }
@@ -92,6 +92,7 @@ impl Environment for ServerWorld {
     fn start(&mut self, node: NodeId) -> Seen {
         let at = self.find("start", node, Some(false))?;
         self.launch(at, self.launches.nodes[at][usize::from(self.hosts[at].is_upgraded)].clone());
+        self.greet(node);
         self.hub().into_iter().for_each(|hub| hub.node_starts(node));
         self.trace_node(node, format_args!("started"));
         let pid = self.hosts[at].starts;

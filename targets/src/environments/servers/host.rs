@@ -42,6 +42,8 @@ pub(super) struct Host {
     pub(super) actions: Vec<Action>,
     pub(super) stdin: Vec<u8>,
     pub(super) segments: Vec<Segment>,
+    /// The beginning of a line of its output.
+    pub(super) stdout: Vec<u8>,
     /// What it starts at the time below.
     pub(super) launch: Option<Launch>,
     launched_ns: u64,
@@ -58,6 +60,14 @@ pub(super) struct Host {
 impl Host {
     pub(super) fn is_running(&self) -> bool {
         self.starts > 0 && self.end.is_none()
+    }
+
+    /// Adds to its output, and takes the lines that are complete.
+    pub(super) fn whole_lines(&mut self, output: &[u8]) -> Vec<u8> {
+        let length =
+            output.iter().rposition(|byte| *byte == b'\n').map(|at| self.stdout.len() + at + 1);
+        self.stdout.extend(output);
+        self.stdout.drain(..length.unwrap_or(0)).collect()
     }
 }
 
@@ -195,8 +205,18 @@ impl ServerWorld {
                 self.order(&Order::CommandEnded { id, how, output });
             }
             if at == self.clients_at() {
-                self.hear_clients(report.stdout, report.end);
-            } else if let Some(how) = report.end {
+                self.hear_clients(&report.stdout, report.end);
+                continue;
+            }
+            let refusal = self.route_output(at, &report.stdout).err();
+            if refusal.is_some() {
+                self.hosts[at].ahead.clear();
+                self.hosts[at].actions.push(Action::Kill);
+                self.wake_now(at);
+            }
+            if let Some(how) =
+                refusal.map(|why| crate::secrets::mask(&why).into_owned()).or(report.end)
+            {
                 let is_expected = self.hosts[at].is_stopping && !FATAL_SIGNALS.contains(&&*how);
                 if !is_expected {
                     let host = &mut self.hosts[at];
@@ -220,11 +240,17 @@ impl ServerWorld {
         let host = &mut self.hosts[at];
         (host.end, host.held, host.is_paused, host.launch) = (Some(how), None, false, None);
         self.order(&Order::AwaitReady { node, start: None });
+        self.break_requests(node);
     }
 
     fn route(&mut self, from: usize, segment: Segment) {
-        let mut hosts = self.launches.clients.hosts.iter();
-        let Some(to) = hosts.position(|(ip, _)| ip == segment.to.ip()) else { return };
+        let mut hosts = self.launches.clients.iter().flat_map(|clients| &clients.hosts);
+        if let Some(to) = hosts.position(|(ip, _)| ip == segment.to.ip()) {
+            self.transmit((from, to), segment);
+        }
+    }
+
+    pub(super) fn transmit(&mut self, (from, to): (usize, usize), segment: Segment) {
         self.hub();
         if let Some((hub, watch)) = &mut self.events {
             let opened_port = (segment.content == Content::Open).then(|| segment.to.port());

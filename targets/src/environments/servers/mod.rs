@@ -1,5 +1,5 @@
-//! A world of unmodified TCP servers. Each node is a machine that runs in virtual time, and one
-//! more machine runs the clients. It has the simulator's links and traces.
+//! A world of unmodified programs. Each node is a machine that runs in virtual time, and one more
+//! machine runs the clients of TCP servers. It has the simulator's links and traces.
 //!
 //! ```text
 //!   runner --invoke--> Order --> clients' machine --Segment--> links --> node's machine
@@ -10,16 +10,19 @@
 //!   host          stepping a machine, and what it reports     tcp          delivery over links
 //!   clients       talking to the clients' process             messages     what is said there
 //!   environment   the world as faults see it                  traffic      traces of segments
+//!   lines         nodes without sockets, and their clients
 //! ```
 
 mod clients;
 mod environment;
 mod host;
+mod lines;
 pub(crate) mod messages;
 mod tcp;
 mod traffic;
 
 pub(crate) use environment::capabilities;
+pub(crate) use lines::{Destination, LineProtocol, Lines};
 
 use crate::core::simulation::{FaultCommands, ServerOptions, SimulatedServers};
 use crate::environment::{NodeEvent, NodeNews};
@@ -28,7 +31,7 @@ use crate::environments::sim::network::Network;
 use crate::environments::sim::queue::{Due, Queue, What};
 use crate::environments::sim::tracing::Tracer;
 use crate::environments::sim::{Advanced, Completion, ProgramOutput, Simulation};
-use crate::environments::virtual_time::{Action, CorePin, Launch, Machine};
+use crate::environments::virtual_time::{Action, Content, CorePin, Launch, Machine};
 use crate::events::EventHub;
 use crate::links::NodeId;
 use crate::seed::Seed;
@@ -48,7 +51,8 @@ use tcp::{Moment, Tcp};
 pub(crate) struct Launches {
     /// For each node, its first and its upgraded version.
     pub(crate) nodes: Vec<[Launch; 2]>,
-    pub(crate) clients: Launch,
+    /// Nothing if the nodes exchange lines.
+    pub(crate) clients: Option<Launch>,
     /// The line with which these nodes say that they lead.
     pub(crate) leader_log: Option<(regex::Regex, Vec<NodeId>)>,
 }
@@ -64,6 +68,7 @@ pub(crate) struct ServerWorld {
     /// The nodes, and behind them the clients.
     hosts: Vec<Host>,
     clients: Clients,
+    lines: Option<Lines>,
     completed: VecDeque<Completion>,
     news: Vec<NodeNews>,
     has_news: bool,
@@ -77,7 +82,7 @@ pub(crate) struct ServerWorld {
 
 impl ServerWorld {
     /// Nothing runs yet.
-    pub(crate) fn new(launches: Launches, spec: &SimulationSpec) -> Self {
+    pub(crate) fn new(launches: Launches, lines: Option<Lines>, spec: &SimulationSpec) -> Self {
         let hosts = usize::from(spec.nodes) + 1;
         let (queue, completed, news, has_news, events, tracer) = Default::default();
         Self {
@@ -89,6 +94,7 @@ impl ServerWorld {
             tcp: Tcp::new(Network::new(spec.nodes, spec.calm.link_delay_us, spec.seed)),
             hosts: (0..hosts).map(|_| Host::default()).collect(),
             clients: Clients::new(),
+            lines,
             completed,
             news,
             has_news,
@@ -139,15 +145,21 @@ impl ServerWorld {
         match what {
             What::Arrival { flight } => {
                 let arrived = self.with_tcp(|tcp, moment| tcp.arrive(moment, flight, ticket));
-                if let Some(((_, to), segments)) = arrived.filter(|(_, it)| !it.is_empty()) {
-                    self.hosts[to].segments.extend(segments);
-                    self.wake_now(to);
+                let Some(((_, to), segments)) = arrived else { return };
+                for segment in segments {
+                    if let Content::Line(line) = &segment.content {
+                        self.deliver_line(to, line);
+                    } else {
+                        self.hosts[to].segments.push(segment);
+                        self.wake_now(to);
+                    }
                 }
             }
             What::Retransmission => self.with_tcp(|tcp, moment| tcp.retransmit(moment, ticket)),
             What::Timers { node } => self.wake(node.into(), ticket),
             What::Done { node } => self.publish_until(node.into(), self.now_ns),
-            What::Held { .. } | What::Patience { .. } => unreachable!("servers plan no such thing"),
+            What::Patience { caller } => self.give_up(caller, ticket),
+            What::Held { .. } => unreachable!("servers plan no such thing"),
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A lost segment is sent again after a timeout, and holds up those behind it. Acknowledgements are
 //! not simulated, so data still flows over a link whose opposite direction is cut. Datagrams pass
-//! as the link lets them.
+//! as the link lets them, and so do lines, except that they are never duplicated.
 
 use crate::environments::sim::network::{Arrival, Network, Transport};
 use crate::environments::sim::queue::{Queue, Ticket, What};
@@ -54,7 +54,7 @@ pub(super) struct Moment<'a> {
 
 #[derive(Debug)]
 pub(super) struct Tcp {
-    /// It carries datagrams. The segments of connections stay in their flows.
+    /// It carries datagrams and lines. The segments of connections stay in their flows.
     pub(super) network: Network<Option<Segment>>,
     flows: BTreeMap<Direction, Flow>,
     under_way: BTreeMap<u64, Direction>,
@@ -69,10 +69,13 @@ impl Tcp {
 
     /// `link` holds the positions of both hosts.
     pub(super) fn send(&mut self, moment: &mut Moment<'_>, link: (usize, usize), segment: Segment) {
-        if let Content::Datagram(bytes) = &segment.content {
-            let (id, bytes) = (self.network.next_id(), HEADER_BYTES + bytes.len());
+        if let Content::Datagram(_) | Content::Line(_) = segment.content {
+            let (id, bytes) =
+                (self.network.next_id(), HEADER_BYTES + segment.content.payload().len());
             (moment.observe)(Transmission::Sent { id, link, segment: &segment });
-            let cargo = (id, Transport::Datagram, Some(segment));
+            let is_line = matches!(segment.content, Content::Line(_));
+            let transport = if is_line { Transport::Stream } else { Transport::Datagram };
+            let cargo = (id, transport, Some(segment));
             if let Err(loss) =
                 self.network.send_bytes(moment.queue, moment.now_ns, link, cargo, bytes)
             {
@@ -97,6 +100,18 @@ impl Tcp {
             let last = flow.segments.len() - 1;
             self.transmit(moment, direction, last);
         }
+    }
+
+    /// Sends a line that no link fault touches.
+    pub(super) fn send_unharmed(
+        &mut self,
+        moment: &mut Moment<'_>,
+        link: (usize, usize),
+        segment: Segment,
+    ) {
+        let id = self.network.next_id();
+        (moment.observe)(Transmission::Sent { id, link, segment: &segment });
+        self.network.send_beside(moment.queue, moment.now_ns, link, (id, Some(segment)));
     }
 
     /// Sends the lost segments from this position on, until one is lost again.

@@ -4,6 +4,7 @@ use super::tcp::Transmission;
 use crate::environments::sim::tracing::Tracer;
 use crate::environments::virtual_time::{Content, Segment};
 use crate::links::NodeId;
+use serde_json::Value;
 
 /// So much of the data is masked, of which a trace keeps only the beginning.
 const SHOWN_BYTES_MAX: usize = 2048;
@@ -26,6 +27,7 @@ fn describe(Segment { from, to, content }: &Segment) -> String {
     let port = from.port().min(to.port());
     let bytes = match content {
         Content::Data(bytes) | Content::Datagram(bytes) => bytes,
+        Content::Line(line) => return describe_line(line),
         Content::Open => return format!("connect: port {port}"),
         Content::Accepted => return format!("accept: port {port}"),
         Content::Window(_) => return format!("window: port {port}"),
@@ -36,4 +38,14 @@ fn describe(Segment { from, to, content }: &Segment) -> String {
     let text = crate::secrets::mask(&text);
     let words = text.split(|it: char| !it.is_ascii_graphic()).filter(|word| !word.is_empty());
     format!("data: port {port}, {} bytes: {}", bytes.len(), Vec::from_iter(words).join(" "))
+}
+
+/// The body of a message in JSON: `read_ok: in_reply_to=7 value=3`.
+fn describe_line(line: &str) -> String {
+    let message: Value = serde_json::from_str(line).unwrap_or_default();
+    let fields = message["body"].as_object().into_iter().flatten();
+    let fields = fields.filter(|(name, _)| *name != "type");
+    let fields: String = fields.map(|(name, value)| format!(" {name}={value}")).collect();
+    let kind = message["body"]["type"].as_str().unwrap_or("message");
+    crate::secrets::mask(&format!("{kind}:{fields}")).into_owned()
 }

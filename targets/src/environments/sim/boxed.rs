@@ -31,11 +31,11 @@ impl<T: Any + Clone + fmt::Debug + Send> Content for T {
 }
 
 impl Parcel {
-    pub(crate) fn new<T: Any + Clone + fmt::Debug + Send>(content: T) -> Self {
+    fn new<T: Content>(content: T) -> Self {
         Self(Box::new(content))
     }
 
-    pub(crate) fn open<T: Any>(self) -> T {
+    fn open<T: Any>(self) -> T {
         let content: Box<dyn Any> = self.0;
         *content.downcast().expect("a parcel is opened by the protocol that packed it")
     }

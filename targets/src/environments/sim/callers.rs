@@ -337,10 +337,5 @@ pub(super) fn caller_of(id: RequestId) -> u32 {
     (id.0 & ((1 << CALLER_BITS) - 1)) as u32
 }
 
-/// The client of a request, and a number that no other request of the world has.
-pub(crate) fn client_and_number(id: RequestId) -> (u32, u64) {
-    (caller_of(id), id.0 >> CALLER_BITS)
-}
-
 /// The most clients of a world.
 pub(super) const CLIENTS_MAX: u32 = (1 << CALLER_BITS) - MEMBER_CHANGES_MAX as u32;

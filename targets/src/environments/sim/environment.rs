@@ -8,7 +8,6 @@ use crate::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, MemberChange,
     NodeNews, ProcessSeen,
 };
-use crate::environments::virtual_time::Action;
 use crate::links::{Endpoint, LinkMatrix, NodeId};
 use crate::protocol::Protocol;
 use std::time::Duration;
@@ -62,23 +61,12 @@ impl<P: Protocol + Send> Environment for World<P> {
         self.kill_node(at)
     }
 
-    fn power_off(
-        &mut self,
-        node: NodeId,
-        torn: Option<u64>,
-    ) -> Result<ProcessSeen, EnvironmentError> {
-        let seen = self.kill(node)?;
-        self.act_on_program(node, Action::PowerOff { torn });
-        Ok(seen)
-    }
-
     fn wipe(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
         let at = self.place(node)?;
         if self.nodes[at].activity != Activity::Gone {
             return Err(failed("empty the disk of", node, "it runs"));
         }
         self.disks.wipe(node);
-        self.act_on_program(node, Action::Wipe);
         self.traces(|tracer, now_ns| {
             tracer.node(now_ns, node, format_args!("its disk was emptied"));
         });
@@ -130,10 +118,7 @@ impl<P: Protocol + Send> Environment for World<P> {
 
     fn set_disk(&mut self, node: NodeId, disk: &Disk) -> Result<(), EnvironmentError> {
         self.place(node)?;
-        match self.program {
-            Some(_) => self.act_on_program(node, Action::set_disk(disk)),
-            None => self.disks.set(node, disk),
-        }
+        self.disks.set(node, disk);
         self.traces(|tracer, now_ns| tracer.node(now_ns, node, format_args!("{disk:?}")));
         Ok(())
     }

@@ -20,7 +20,7 @@
 //!   network   links, and what is under way on them        node     one node's state
 //!   callers   clients: requests, answers, silence          turn     what a node does with an input
 //!   disk      what survives a crash                        life     start, boot, kill, pause
-//!   places    what was reached                           program  nodes that are external programs
+//!   places    what was reached
 //!   speech    how its clients speak                       boxed    a protocol of unknown type
 //!   tracing   for people who look at a run
 //! ```
@@ -39,7 +39,6 @@ mod life;
 pub(crate) mod network;
 mod node;
 mod places;
-mod program;
 pub(crate) mod queue;
 mod simulation;
 mod speech;
@@ -50,10 +49,7 @@ pub use crate::core::simulation::{
     Advanced, Calm, Completion, FaultCommands, ProgramOutput, ServerOptions, SimulatedServers,
     Simulation,
 };
-pub(crate) use boxed::Parcel;
-pub(crate) use callers::client_and_number;
 pub(crate) use life::failed;
-pub(crate) use program::{ProgramHooks, program_world};
 
 use crate::environment::NodeNews;
 use crate::interfaces::Interface;
@@ -106,8 +102,6 @@ pub(crate) fn world<P: Service + Send + 'static>(
 pub struct World<P: Protocol> {
     spec: WorldSpec<P>,
     speech: Speech<P>,
-    /// Present if the nodes are external programs.
-    program: Option<ProgramHooks<P>>,
     /// Through which its clients ask.
     interface: Interface,
     now_ns: u64,
@@ -167,7 +161,6 @@ impl<P: Protocol> World<P> {
             has_news: false,
             places: Places::default(),
             tracer: None,
-            program: None,
             effects: Vec::new(),
             interface: Interface::Kv,
             spec,
@@ -284,8 +277,7 @@ impl<P: Protocol> World<P> {
     fn trace_timer(&mut self, at: usize, timer: P::Timer) {
         let Some(tracer) = self.tracer.as_mut().filter(|t| t.is_open(self.now_ns)) else { return };
         let node = &self.nodes[at];
-        // The timers of a program only drive its threads, and would flood the trace.
-        if let Some(protocol) = node.protocol.as_ref().filter(|_| self.program.is_none()) {
+        if let Some(protocol) = &node.protocol {
             let name = (self.speech.timer)(protocol, timer);
             tracer.node(self.now_ns, node.id, format_args!("timer {name}"));
         }

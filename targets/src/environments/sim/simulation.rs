@@ -1,12 +1,10 @@
 //! A world whose protocol is known only when the program runs.
 
-use super::{Advanced, ProgramOutput, Simulation, World};
-use crate::environments::virtual_time::Action;
+use super::{Advanced, Simulation, World};
 use crate::links::NodeId;
 use crate::protocol::Protocol;
 use checkers::history::Op;
 use checkers::history::trace::Trace;
-use std::path::Path;
 
 impl<P: Protocol + Send> Simulation for World<P> {
     fn now_ns(&self) -> u64 {
@@ -31,23 +29,5 @@ impl<P: Protocol + Send> Simulation for World<P> {
 
     fn take_trace(&mut self) -> Option<Trace> {
         self.take_trace()
-    }
-
-    fn has_failed(&self) -> bool {
-        self.program.as_ref().is_some_and(|program| (program.has_failed)(&self.spec.config))
-    }
-
-    fn export_files(&mut self, node: NodeId, directory: &Path) {
-        self.act_on_program(node, Action::Export(directory.into()));
-    }
-
-    fn detach(&mut self, node: NodeId) -> Vec<(u32, String)> {
-        self.act_on_program(node, Action::Detach);
-        let program = self.program.as_ref().filter(|_| self.protocol(node).is_some());
-        program.map(|it| (it.processes)(&self.spec.config, node)).unwrap_or_default()
-    }
-
-    fn take_program_output(&mut self) -> Option<ProgramOutput> {
-        self.program.as_ref().map(|program| (program.take_output)(&self.spec.config))
     }
 }

@@ -133,9 +133,6 @@ impl<P: Protocol> World<P> {
         let now_ns = node.clock.read(self.now_ns);
         let context = Context { now_ns, entropy: node.entropy.draw() };
         let protocol = node.protocol.as_mut().expect("a node that takes in something serves");
-        if let Some(program) = &self.program {
-            (program.set_time)(protocol, self.now_ns, node.wall.ahead_ns(self.now_ns));
-        }
         protocol.step(context, input, &mut effects);
         for effect in effects.drain(..) {
             self.join(at, now_ns, effect);
@@ -186,11 +183,7 @@ impl<P: Protocol> World<P> {
             Effect::Send { to, message } => {
                 let to = usize::from(to.0);
                 if to != at && to < self.nodes.len() {
-                    // Neither Maelstrom nor a real run duplicates a program's messages.
-                    let is_program = self.program.is_some();
-                    let transport =
-                        if is_program { Transport::Stream } else { Transport::Datagram };
-                    self.transmit((at, to), transport, Cargo::Message(message));
+                    self.transmit((at, to), Transport::Datagram, Cargo::Message(message));
                 }
             }
             Effect::Reply { id, response } => self.reply(at, id, response),
@@ -213,9 +206,6 @@ impl<P: Protocol> World<P> {
             self.trace_state(at);
         }
         let node = &mut self.nodes[at];
-        if let Some(how) = self.program.as_ref().and_then(|it| (it.end)(node.protocol.as_ref()?)) {
-            return self.die(at, how);
-        }
         if !node.waits {
             self.arm_timers(at);
             return;

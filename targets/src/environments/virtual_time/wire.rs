@@ -88,8 +88,8 @@ impl Action {
     }
 }
 
-/// A UDP datagram, or a part of a TCP connection. The simulator delivers the parts of one direction
-/// once, and in order.
+/// A UDP datagram, a line, or a part of a TCP connection. The simulator delivers the parts of one
+/// direction once, and in order.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Segment {
     pub(crate) from: SocketAddrV4,
@@ -107,11 +107,17 @@ pub(crate) enum Content {
     Finish,
     Reset,
     Datagram(Vec<u8>),
+    /// A message between standard streams. It has no addresses, and no machine gets it as such.
+    Line(String),
 }
 
 impl Content {
     pub(crate) fn payload(&self) -> &[u8] {
-        if let Self::Data(bytes) | Self::Datagram(bytes) = self { bytes } else { &[] }
+        match self {
+            Self::Data(bytes) | Self::Datagram(bytes) => bytes,
+            Self::Line(line) => line.as_bytes(),
+            _ => &[],
+        }
     }
 }
 

@@ -116,6 +116,11 @@ impl SystemFile {
         (!name.contains('{') && self.proxy().is_none()).then_some(name)
     }
 
+    /// Whether a fault of `[faults]` has a command that undoes it.
+    pub fn has_undo(&self, fault: &str) -> bool {
+        self.faults.get(fault).is_some_and(|fault| fault.undo.is_some())
+    }
+
     /// Whether it has commands that run on nodes, beside those that start them.
     pub fn has_commands(&self) -> bool {
         let mut steps =

@@ -13,7 +13,7 @@
 //! `words` are the messages of each workload, `node` is what stands around a node's program,
 //! `client` asks it, `services` are the stores that nodes may call, and `beside` is where these
 //! live. `names` are the nodes' names in messages, and `commits` checks committed offsets.
-//! `routing` says where a message goes, and `simulated` runs the nodes in the simulator.
+//! `routing` says where a message goes, and `simulated` speaks for the simulator.
 //!
 //! Source: <https://github.com/jepsen-io/maelstrom/blob/main/doc/protocol.md>
 
@@ -30,7 +30,7 @@ mod words;
 pub(super) use beside::serve as serve_beside;
 pub(super) use client::{MaelstromClient, Plan};
 pub(super) use node::become_node;
-pub(super) use simulated::simulate;
+pub(super) use simulated::simulated_lines;
 pub use words::is_missing_key;
 
 /// The longest message that is read.

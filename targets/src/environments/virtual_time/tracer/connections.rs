@@ -138,7 +138,7 @@ impl Connections {
                 self.open.remove(&ends);
                 return Ok(());
             }
-            Content::Open | Content::Accepted | Content::Datagram(_) => {
+            Content::Open | Content::Accepted | Content::Datagram(_) | Content::Line(_) => {
                 self.close(ends, false);
                 return Ok(());
             }
