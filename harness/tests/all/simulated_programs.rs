@@ -73,11 +73,14 @@ fn a_hunt_finds_a_stale_read_that_replays_and_shrinks_until_the_program_is_fixed
 }
 
 #[test]
-fn a_power_failure_takes_back_unsynced_writes() {
+fn a_power_failure_takes_back_unsynced_writes_also_to_a_mapping() {
     for (defect, verb, code, text) in [
         ("none", "power-off", 0, "VALID"),
+        ("maps", "power-off", 0, "VALID"),
         ("unsynced", "restart", 0, "VALID"),
+        ("maps-unsynced", "kill", 0, "VALID"),
         ("unsynced", "power-off", 1, "is repeatable"),
+        ("maps-unsynced", "power-off", 1, "is repeatable"),
     ] {
         let Some(directory) = describe(defect) else { return };
         // The third node is n0 in messages.

@@ -39,6 +39,8 @@ struct Unsynced {
     synced_bytes: u64,
     /// Pieces below that, as they were, in order.
     old: Vec<(u64, Vec<u8>)>,
+    /// Whether they cover all that was synced.
+    is_copied: bool,
 }
 
 /// What happened to a name.
@@ -81,7 +83,12 @@ impl Undo {
                 self.write_back();
             }
             let synced_bytes = file.metadata()?.len();
-            let unsynced = Unsynced { file: Arc::clone(file), synced_bytes, old: Vec::new() };
+            let unsynced = Unsynced {
+                file: Arc::clone(file),
+                synced_bytes,
+                old: Vec::new(),
+                is_copied: false,
+            };
             self.files.insert(inode, unsynced);
         }
         let Some(unsynced) = self.files.get_mut(&inode) else { return Ok(()) };
@@ -106,6 +113,15 @@ impl Undo {
         }
         self.kept_bytes += wanted;
         unsynced.old.push((offset, old));
+        Ok(())
+    }
+
+    /// To be called for a file that may change anywhere until its next sync.
+    pub(crate) fn before_unseen_writes(&mut self, inode: u64, file: &Arc<File>) -> io::Result<()> {
+        if !self.files.get(&inode).is_some_and(|unsynced| unsynced.is_copied) {
+            self.before_write(inode, file, 0, u64::MAX)?;
+            self.files.entry(inode).and_modify(|unsynced| unsynced.is_copied = true);
+        }
         Ok(())
     }
 
@@ -216,7 +232,7 @@ impl Undo {
 
 impl Unsynced {
     fn lose(self, torn: Option<u64>) -> io::Result<()> {
-        let Self { file, synced_bytes, old } = self;
+        let Self { file, synced_bytes, old, .. } = self;
         let survives =
             |offset: u64| torn.is_some_and(|seed| mixed(seed ^ (offset / BLOCK_BYTES)) & 1 == 0);
         // The oldest copy is written last, and stays.

@@ -85,6 +85,7 @@ impl Program {
         let _ = kill(Pid::from_raw(-1), Signal::SIGKILL);
         while matches!(sys::wait_for_any(), Ok(_) | Err(Errno::EINTR)) {}
         self.udp_sockets.clear();
+        self.mapped_files.clear();
         for pid in Vec::from_iter(self.commands.keys().copied()) {
             self.end_command(pid, "its node is down");
         }

@@ -199,6 +199,7 @@ impl Program {
                 let directory = PathBuf::from(format!("/proc/{}/cwd", call.thread));
                 self.truncate(call, &File::open(directory.join(path(a)?))?, b)
             }
+            Sysno::mmap => self.map_shared(call),
             Sysno::fallocate => self.allocate(call),
             Sysno::fsync | Sysno::fdatasync => self.sync(call, Some(a)),
             // These promise nothing about durability.

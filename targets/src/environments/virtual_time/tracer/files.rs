@@ -25,6 +25,9 @@ use std::time::{Duration, SystemTime};
 /// The tracer keeps so many files open for the undo log.
 const OPEN_FILES_MAX: usize = 64;
 
+/// Mapped files are copied at each of their syncs, up to this size together.
+const MAPPED_BYTES_MAX: u64 = 32 << 20;
+
 /// A name in a directory of the disk.
 struct Entry {
     directory: Arc<File>,
@@ -125,6 +128,7 @@ impl Program {
             }
             result => result?,
         };
+        self.copy_mapped_files()?;
         match self.is_held(true, operation, path)? {
             true => Ok(held(Next::Return(result.cast_signed()))),
             false => Ok(Handled::returns(result)),
@@ -180,6 +184,32 @@ impl Program {
             }
             Ok(length)
         })
+    }
+
+    pub(super) fn map_shared(&mut self, call: &Call) -> CallResult {
+        let [_, _, rights, flags, descriptor, _] = call.arguments;
+        if rights as i32 & libc::PROT_WRITE != 0
+            && flags as i32 & libc::MAP_ANONYMOUS == 0
+            && self.mapped_files.len() < OPEN_FILES_MAX
+            && let Some((inode, file)) = self.open_on_disk(&self.copy(call, descriptor)?)?
+        {
+            self.mapped_files.insert(inode, file);
+            self.copy_mapped_files()?;
+        }
+        Ok(Handled::NATIVELY)
+    }
+
+    /// Writes to a mapping are invisible, so a power failure needs all of the file as it was synced.
+    fn copy_mapped_files(&mut self) -> io::Result<()> {
+        self.mapped_files.retain(|_, file| file.metadata().is_ok_and(|it| it.nlink() > 0));
+        let mut room = MAPPED_BYTES_MAX;
+        for (inode, file) in &self.mapped_files {
+            if let Some(left) = room.checked_sub(file.metadata()?.len()) {
+                room = left;
+                self.disk.undo.before_unseen_writes(*inode, file)?;
+            }
+        }
+        Ok(())
     }
 
     /// Fails a read of blocks that a fault has made unreadable.

@@ -11,7 +11,7 @@ const NATIVE: &str = "
     get_mempolicy getcwd getdents getdents64 getegid geteuid getgid getgroups getpgid getpgrp
     getpid getppid getpriority getresgid getresuid getrlimit getsid gettid getuid getxattr ioctl
     lchown lgetxattr listen listxattr lseek lstat madvise mbind membarrier memfd_create mincore
-    mlock mlockall mmap mprotect mremap munlock munlockall munmap newfstatat pipe pipe2 pkey_alloc
+    mlock mlockall mprotect mremap munlock munlockall munmap newfstatat pipe pipe2 pkey_alloc
     pkey_free pkey_mprotect prctl prlimit64 readahead readlink readlinkat restart_syscall
     rt_sigaction rt_sigpending rt_sigprocmask rt_sigreturn sched_get_priority_max
     sched_get_priority_min sched_getparam sched_getscheduler set_mempolicy set_robust_list

@@ -202,6 +202,8 @@ pub(super) struct Program {
     pub(super) damaged: Option<disk::Damaged>,
     /// By inode.
     pub(super) open_files: BTreeMap<u64, Arc<File>>,
+    /// Files that were mapped for writing, by inode.
+    pub(super) mapped_files: BTreeMap<u64, Arc<File>>,
     pub(super) watches_files: bool,
     /// A file operation was held in this step, which the simulator has to hear of at once.
     pub(super) has_held: bool,
@@ -249,6 +251,7 @@ impl Program {
             disk: disk::State::new(format!("{DISK}/removed").into(), 0)?,
             damaged,
             open_files,
+            mapped_files: BTreeMap::new(),
             watches_files,
             has_held,
             directory,

@@ -165,6 +165,10 @@ pub(super) fn trap_calls_except(allowed: &[u32]) -> Result<(), Errno> {
     for call in frequent {
         filter.extend([equals(call as u32, 0, 1), give(libc::SECCOMP_RET_TRACE)]);
     }
+    // Only an `mmap` that is shared, its fourth argument, can change a file.
+    let is_shared = instruction(libc::BPF_JMP | libc::BPF_JSET, libc::MAP_SHARED as u32, 0, 1);
+    filter.extend([equals(libc::SYS_mmap as u32, 0, 4), load(40), is_shared]);
+    filter.extend([give(libc::SECCOMP_RET_TRACE), give(libc::SECCOMP_RET_ALLOW)]);
     for call in allowed {
         filter.extend([equals(*call, 0, 1), give(libc::SECCOMP_RET_ALLOW)]);
     }
