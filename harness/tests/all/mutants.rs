@@ -34,7 +34,7 @@ const MATRIX: &str = "
     loses-late-writes   program    txn        serializable  durability
     loses-late-writes   http       kv         sequential    durability
     loses               maelstrom  set        -             durability
-    loses               program    bank       -             durability
+    loses-deposits      program    bank       -             durability
     lags                maelstrom  set        -             -
     correct             maelstrom  broadcast  -             -
     correct             maelstrom  counter    -             -
@@ -121,10 +121,8 @@ fn run_row(row: &str, flags: &[&str]) -> (String, Option<String>) {
     describe(directory.path(), [defect, client, interface, model]);
     // Lost transfers show only where they outweigh the indeterminate ones, which takes the default
     // rate.
-    let rate = flags
-        .iter()
-        .position(|flag| *flag == "--rate")
-        .filter(|_| [defect, interface] == ["loses", "bank"]);
+    let rate =
+        flags.iter().position(|flag| *flag == "--rate").filter(|_| defect == "loses-deposits");
     let flags = &flags[..rate.unwrap_or(flags.len())];
     let output = tribunal(directory.path(), &[&["run", "--json"], flags].concat());
     let result: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
@@ -165,4 +163,14 @@ fn no_defect_passes_and_the_correct_mode_always_does() {
     writeln!(std::io::stderr(), "\nmutation matrix:\n{}", lines.join("\n")).unwrap();
     let wrong: Vec<String> = wrong.into_iter().flatten().collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
+}
+
+/// Losses in all directions mostly cancel out, and under faults some of the indeterminate transfers
+/// may really add up to the rest.
+#[test]
+fn transfers_that_are_lost_at_random_do_not_pass_without_indeterminate_ones() {
+    if require_python_servers() {
+        let flags = ["--time", "4s", "--rate", "200", "--faults", "none", "--op-timeout", "20s"];
+        assert_eq!(run_row("loses program bank - durability", &flags).1, None);
+    }
 }

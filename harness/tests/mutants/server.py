@@ -59,6 +59,8 @@ class Replica:
         keys = self.keys
         if defect == "loses" and is_chosen or defect == "loses-late-writes" and self.writes > 8:
             keys = copy.deepcopy(keys)
+        if defect == "loses-deposits" and value["to"] == 0:
+            keys = copy.deepcopy(keys)
         if defect == "duplicates" and is_chosen:
             apply(keys, f, key, value)
         return apply(keys, f, key, value)
