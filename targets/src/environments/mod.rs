@@ -6,7 +6,7 @@
 //!     '---------+---------'
 //!            cluster                         real nodes and their links, wherever they are
 //!             linux                          namespaces, the packet switch, clocks, disks
-//!            servers                         a world of a user's servers, on the links of sim
+//!            servers                         a world of a user's programs, on the links of sim
 //!         virtual_time                       unmodified programs for the simulator
 //! ```
 
