@@ -199,7 +199,7 @@ impl Program {
         Ok(Handled::NATIVELY)
     }
 
-    /// Writes to a mapping are invisible, so a power failure needs all of the file as it was synced.
+    /// Writes to a mapping are invisible, so a power failure needs the whole file as it was synced.
     fn copy_mapped_files(&mut self) -> io::Result<()> {
         self.mapped_files.retain(|_, file| file.metadata().is_ok_and(|it| it.nlink() > 0));
         let mut room = MAPPED_BYTES_MAX;
