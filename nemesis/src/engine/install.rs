@@ -463,7 +463,10 @@ impl<E: Environment> Engine<E> {
             let evidence = match taken {
                 Taken::Confirmed(evidence) => {
                     tried = true;
-                    told.push(format!("{node} {}", describe(&evidence)));
+                    let container = self.environment.container_name(node);
+                    let container = container.map(|it| format!(" (container {it})"));
+                    let container = container.unwrap_or_default();
+                    told.push(format!("{node}{container} {}", describe(&evidence)));
                     json!(evidence)
                 }
                 Taken::Unconfirmed(reason, evidence) => {

@@ -55,10 +55,30 @@ impl<E: Environment> Engine<E> {
         self.nodes.iter().filter(|state| **state != NodeState::Up).count()
     }
 
+    /// What `max-down` limits: stopped nodes, and replicas that are unready for any reason.
+    fn unavailable(&self) -> usize {
+        let is_unavailable = |node: &NodeId| {
+            self.state(*node) != NodeState::Up || self.environment.is_unready(*node)
+        };
+        self.all_nodes().filter(is_unavailable).count() + self.environment.other_replicas_down()
+    }
+
+    /// An unready node is counted already, so it may be stopped as long as the limit holds.
+    fn cost_of_stopping(&self, node: NodeId) -> usize {
+        let is_counted = self.state(node) == NodeState::Up
+            && self.environment.is_unready(node)
+            && self.roster.max_down.is_some_and(|limit| self.unavailable() <= usize::from(limit));
+        usize::from(!is_counted)
+    }
+
+    pub(super) fn has_room_to_stop(&self, node: NodeId) -> bool {
+        self.has_room_for(self.cost_of_stopping(node))
+    }
+
     /// Whether so many more nodes may go down.
     pub(super) fn has_room_for(&self, nodes: usize) -> bool {
         nodes == 0
-            || self.roster.max_down.is_none_or(|limit| self.nodes_down() + nodes <= limit.into())
+            || self.roster.max_down.is_none_or(|limit| self.unavailable() + nodes <= limit.into())
     }
 
     /// How many running nodes a fault would stop. If its own are down, it takes another.
@@ -68,7 +88,8 @@ impl<E: Environment> Engine<E> {
             | Fault::Pause { on: Victims::Nodes(nodes) }
             | Fault::Power { on: Victims::Nodes(nodes), .. }
             | Fault::Wipe { on: nodes } => {
-                nodes.iter().filter(|it| self.state(**it) == NodeState::Up).count().max(1)
+                let running = nodes.iter().filter(|it| self.state(**it) == NodeState::Up);
+                running.map(|it| self.cost_of_stopping(*it)).reduce(|a, b| a + b).unwrap_or(1)
             }
             _ => 0,
         }
@@ -101,6 +122,11 @@ impl<E: Environment> Engine<E> {
             counts.iter().filter(|(is_inner, _)| *is_inner).map(|(_, count)| count).sum();
         seen.confirmed = packets > 0;
         seen.text = match packets {
+            0 if self.roster.spares_clients => format!(
+                "these pods sent each other no packet (add the pods that they talk to as a role \
+                 with `clients = false`); {}",
+                seen.text
+            ),
             0 => format!(
                 "no packet of the system used these links (is `address` that of its network?); {}",
                 seen.text

@@ -104,7 +104,7 @@ impl<E: Environment> Engine<E> {
         match self.state(node) {
             NodeState::Dead { .. } => Taken::Skipped(format!("{node} is dead already")),
             NodeState::Starting { .. } => Taken::Skipped(format!("{node} is still starting")),
-            NodeState::Up if !self.has_room_for(1) => {
+            NodeState::Up if !self.has_room_to_stop(node) => {
                 Taken::Skipped(format!("max-down spares {node}"))
             }
             NodeState::Up | NodeState::Paused { .. } => match kill(&mut self.environment, node) {
@@ -134,7 +134,7 @@ impl<E: Environment> Engine<E> {
             NodeState::Dead { .. } => Taken::Skipped(format!("{node} is dead")),
             NodeState::Starting { .. } => Taken::Skipped(format!("{node} is still starting")),
             NodeState::Paused { .. } => Taken::Skipped(format!("{node} is paused already")),
-            NodeState::Up if !self.has_room_for(1) => {
+            NodeState::Up if !self.has_room_to_stop(node) => {
                 Taken::Skipped(format!("max-down spares {node}"))
             }
             NodeState::Up => {

@@ -21,6 +21,8 @@ pub(super) struct Stopping {
     upgrades: bool,
     /// Beyond [`STOP_WITHIN_MS`].
     grace_ms: u64,
+    /// Whether the run can do without it.
+    is_optional: bool,
 }
 
 impl<E: Environment> Engine<E> {
@@ -34,7 +36,7 @@ impl<E: Environment> Engine<E> {
         let text = format!("{name} {node}");
         self.report_step(&planned, Step::Asked, text.clone(), json!({ "step": text }));
         let asked = match self.state(node) {
-            _ if !self.has_room_for(1) => {
+            _ if !self.has_room_to_stop(node) => {
                 Err("more nodes would be down than max-down allows".to_owned())
             }
             NodeState::Up if deletes => {
@@ -52,11 +54,17 @@ impl<E: Environment> Engine<E> {
         self.set_state(node, NodeState::Starting { by: Some(id) });
         // The kubelet kills a pod itself, after a grace period of the pod's own.
         let grace_ms = if deletes { self.options.serving_deadline.as_millis() as u64 } else { 0 };
-        self.stopping.push(Stopping { planned, node, upgrades, grace_ms });
+        self.stopping.push(Stopping { planned, node, upgrades, grace_ms, is_optional: false });
     }
 
     pub(super) fn progress_stops(&mut self) {
-        for stopping in std::mem::take(&mut self.stopping) {
+        for mut stopping in std::mem::take(&mut self.stopping) {
+            // Remembered, because a refusal may come after its scenario has ended.
+            stopping.is_optional |= self.is_drawn_step(stopping.planned.id);
+            if let Some(why) = self.environment.take_delete_refusal(stopping.node) {
+                self.skip_refused_deletion(&stopping, why);
+                continue;
+            }
             let Stopping { node, ref planned, grace_ms, .. } = stopping;
             let within_ms = STOP_WITHIN_MS + if self.lost.is_some() { 0 } else { grace_ms };
             let is_simulated = !self.environment.is_in_real_time();
@@ -78,6 +86,14 @@ impl<E: Environment> Engine<E> {
                 None => self.stopping.push(stopping),
             }
         }
+    }
+
+    fn skip_refused_deletion(&mut self, stopping: &Stopping, why: String) {
+        let has_died = self.state(stopping.node).is_dead();
+        let state = if has_died { NodeState::Dead { by: None } } else { NodeState::Up };
+        self.set_state(stopping.node, state);
+        let seen = if stopping.is_optional { json!({ "left_out": true }) } else { Value::Null };
+        self.report_step(&stopping.planned, Step::Skipped, why, seen);
     }
 
     fn finish_stop(&mut self, stopping: Stopping, ended: Result<String, String>) {

@@ -72,6 +72,12 @@ impl<E: Environment> Engine<E> {
         !(self.scenarios.is_empty() && self.commands.is_empty() && self.stopping.is_empty())
     }
 
+    /// Whether this fault was drawn for `--faults`, and is not a step that the user wrote.
+    pub(super) fn is_drawn_step(&self, id: u32) -> bool {
+        let mut drawn = self.scenarios.iter().filter(|it| it.scenario.latest_fault_ms.is_some());
+        drawn.any(|it| it.awaited == Some(id))
+    }
+
     pub(super) fn progress_scenarios(&mut self) {
         if !self.follows_steps() {
             return;
@@ -276,9 +282,10 @@ impl<E: Environment> Engine<E> {
         let is_starting = |node: &NodeId| matches!(self.state(*node), NodeState::Starting { .. });
         let is_away = |node: &NodeId| is_one_by_one && self.state(*node) != NodeState::Up;
         let takes_processes = !matches!(action, Action::Isolate(_));
-        let has_room = !matches!(action, Action::Delete) || self.has_room_for(1);
+        let lacks_room = |node: &NodeId| is_rolling && !self.has_room_to_stop(*node);
         let is_ready = |nodes: &&[NodeId]| {
-            !takes_processes || has_room && !nodes.iter().any(|it| is_starting(it) || is_away(it))
+            !takes_processes
+                || !nodes.iter().any(|it| is_starting(it) || is_away(it) || lacks_room(it))
         };
         let Some(nodes) = nodes.filter(is_ready).map(<[NodeId]>::to_vec) else {
             let patience_ms =

@@ -291,6 +291,29 @@ pub trait Environment: Send {
         Err(unsupported("deleting a node"))
     }
 
+    /// Why a deletion that was begun will not happen. The node keeps running. It is reported once.
+    fn take_delete_refusal(&mut self, node: NodeId) -> Option<String> {
+        let _ = node;
+        None
+    }
+
+    /// Whether an orchestrator counts a running node as unavailable, for whatever reason.
+    fn is_unready(&self, node: NodeId) -> bool {
+        let _ = node;
+        false
+    }
+
+    /// How many replicas of the nodes' workloads are unavailable without being nodes of the run.
+    fn other_replicas_down(&self) -> usize {
+        0
+    }
+
+    /// The container that process faults hit, where a node can have several.
+    fn container_name(&self, node: NodeId) -> Option<String> {
+        let _ = node;
+        None
+    }
+
     /// How a node has ended after [`Environment::begin_stop`]; nothing while it runs.
     fn has_stopped(&mut self, node: NodeId) -> Option<String> {
         let _ = node;
@@ -481,6 +504,22 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
 
     fn begin_delete(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
         (**self).begin_delete(node)
+    }
+
+    fn take_delete_refusal(&mut self, node: NodeId) -> Option<String> {
+        (**self).take_delete_refusal(node)
+    }
+
+    fn is_unready(&self, node: NodeId) -> bool {
+        (**self).is_unready(node)
+    }
+
+    fn other_replicas_down(&self) -> usize {
+        (**self).other_replicas_down()
+    }
+
+    fn container_name(&self, node: NodeId) -> Option<String> {
+        (**self).container_name(node)
     }
 
     fn has_stopped(&mut self, node: NodeId) -> Option<String> {

@@ -454,6 +454,24 @@ impl Environment for RealCluster {
         Ok(())
     }
 
+    fn take_delete_refusal(&mut self, node: NodeId) -> Option<String> {
+        let why = self.node(node).ok()?.take_delete_refusal()?;
+        self.stopping.remove(&node);
+        Some(why)
+    }
+
+    fn is_unready(&self, node: NodeId) -> bool {
+        self.nodes.get(usize::from(node.0)).is_some_and(|place| place.is_unready())
+    }
+
+    fn other_replicas_down(&self) -> usize {
+        self.nodes.first().map_or(0, |place| place.other_replicas_down())
+    }
+
+    fn container_name(&self, node: NodeId) -> Option<String> {
+        self.nodes.get(usize::from(node.0))?.container_name()
+    }
+
     fn has_stopped(&mut self, node: NodeId) -> Option<String> {
         self.notice_deaths();
         self.stopping.get(&node)?.as_ref()?;

@@ -94,6 +94,26 @@ pub(crate) trait Place: std::fmt::Debug + Send {
         Err(EnvironmentError::Unsupported { what: "deleting a node", reason: NO_DELETION.into() })
     }
 
+    /// Why the last [`Place::delete`] will not happen, once.
+    fn take_delete_refusal(&mut self) -> Option<String> {
+        None
+    }
+
+    /// Whether an orchestrator counts the node as unavailable.
+    fn is_unready(&self) -> bool {
+        false
+    }
+
+    /// The unavailable replicas that are not nodes. Every node gives the whole cluster's count.
+    fn other_replicas_down(&self) -> usize {
+        0
+    }
+
+    /// The container that process faults hit, if the node can have several.
+    fn container_name(&self) -> Option<String> {
+        None
+    }
+
     /// Lets the node start as its second version from now on.
     fn upgrade(&mut self) -> Result<(), EnvironmentError> {
         let reason = "the run does not control which program this node runs".to_owned();
