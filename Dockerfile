@@ -10,6 +10,8 @@ ARG RUNTIME=docker:cli
 FROM $BUILDER AS build
 WORKDIR /source
 COPY . .
+# The context has no .git: pass --build-arg TRIBUNAL_COMMIT="$(git rev-parse HEAD)".
+ARG TRIBUNAL_COMMIT
 RUN scripts/install-packages build && cargo install --locked --path harness --root /installed
 
 FROM $RUNTIME

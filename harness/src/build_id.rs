@@ -4,6 +4,10 @@ use crate::exit::Failure;
 use std::fs::File;
 use std::io::Read;
 
+/// The version, with the commit as SemVer build metadata: `0.2.0+1a2b3c4d5e`.
+pub(crate) const VERSION: &str =
+    concat!(env!("CARGO_PKG_VERSION"), "+", env!("TRIBUNAL_BUILD_COMMIT"));
+
 /// Which build this is: the length and a checksum of the running program's bytes.
 ///
 /// The bytes and not the file's date: a copy on another machine goes on with a hunt, and a rebuild

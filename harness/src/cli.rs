@@ -22,7 +22,8 @@ use std::time::Duration;
 /// Tests distributed systems: runs them under fault injection, records the history of client
 /// operations, and checks it against a consistency model
 #[derive(Debug, Parser)]
-#[command(name = "tribunal", version, max_term_width = 100, arg_required_else_help = true)]
+#[command(name = "tribunal", version = crate::build_id::VERSION)]
+#[command(max_term_width = 100, arg_required_else_help = true)]
 #[command(
     after_help = "Exit codes: 0 valid, 1 violation, 2 unknown, 3 nothing to do, 10 setup failed, \
                   11 a run was aborted or its files or output could not be written, 12 faults may \

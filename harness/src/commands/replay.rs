@@ -214,7 +214,7 @@ fn same_again(
     if let Some(why) = trial::programs::explain_difference(before, run) {
         return Ok(format!("{differs}; {why}"));
     }
-    let version = env!("CARGO_PKG_VERSION");
+    let version = crate::build_id::VERSION;
     if old.facts.version != version {
         return Ok(format!("{differs}: it was recorded by version {}", old.facts.version));
     }
@@ -286,7 +286,7 @@ pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, RunSpec), Failure> {
             record.facts.repeat_command
         )));
     }
-    let version = env!("CARGO_PKG_VERSION");
+    let version = crate::build_id::VERSION;
     if record.facts.version != version {
         tell(&format!(
             "tribunal: {} was recorded by version {}, this is version {version}: the replay may \

@@ -75,7 +75,7 @@ fn of_a_file(args: &ReportArgs) -> Result<Ending, Failure> {
         clients: 0,
         main_phase_ms: 0,
         started_at: String::new(),
-        version: env!("CARGO_PKG_VERSION").to_owned(),
+        version: crate::build_id::VERSION.to_owned(),
         interrupted: false,
         history_damage: notes.into_iter().next(),
         repeat_command: String::new(),

@@ -96,7 +96,7 @@ fn broken(
         return Ok(judgement.checker);
     }
     let (name, made) = (run.name(), &record.facts.version);
-    let version = env!("CARGO_PKG_VERSION");
+    let version = crate::build_id::VERSION;
     if record.verdict.is_none() {
         return Err(Failure::Nothing(format!(
             "nothing to shrink: {name} was never checked, and its replay violates no claim"

@@ -350,7 +350,7 @@ fn facts(
         clients: args.clients,
         main_phase_ms: args.time.as_millis() as u64,
         started_at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
-        version: env!("CARGO_PKG_VERSION").to_owned(),
+        version: crate::build_id::VERSION.to_owned(),
         interrupted: false,
         history_damage: None,
         repeat_command,

@@ -135,7 +135,8 @@ fn what_cannot_be_shrunk_is_refused_with_the_reason() {
     let invalid = "\"verdict\": \"invalid\"";
     let valid = "\"verdict\": \"valid\"";
     let local = edited(valid, invalid).replace("\"simulated\": true", "\"simulated\": false");
-    let version = format!("\"version\": \"{}\"", env!("CARGO_PKG_VERSION"));
+    let (release, commit) = (env!("CARGO_PKG_VERSION"), env!("TRIBUNAL_BUILD_COMMIT"));
+    let version = format!("\"version\": \"{release}+{commit}\"");
     let older = edited(valid, invalid).replace(&version, "\"version\": \"0.0.1\"");
     for (record_text, code, parts) in [
         (text.clone(), 3, &["nothing to shrink", "was valid"][..]),

@@ -86,7 +86,8 @@ fn a_run_of_another_version_is_replayed_with_a_warning_and_one_without_words_is_
     assert_eq!(tribunal(folder.path(), &arguments).0, 0);
     let path = latest(folder.path()).join("run.json");
     let record = fs::read_to_string(&path).expect("a record");
-    let version = format!("\"version\": \"{}\"", env!("CARGO_PKG_VERSION"));
+    let (release, commit) = (env!("CARGO_PKG_VERSION"), env!("TRIBUNAL_BUILD_COMMIT"));
+    let version = format!("\"version\": \"{release}+{commit}\"");
     assert!(record.contains(&version), "{record}");
     fs::write(&path, record.replace(&version, "\"version\": \"0.0.7\"")).expect("written");
     let name = latest(folder.path()).display().to_string();

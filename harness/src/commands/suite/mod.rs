@@ -70,7 +70,7 @@ pub(super) fn suite(args: &SuiteArgs, deny_warnings: bool) -> Result<Ending, Fai
         started_at: started_at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
         tests: found,
         seconds: began.elapsed().as_secs_f64(),
-        version: env!("CARGO_PKG_VERSION").to_owned(),
+        version: crate::build_id::VERSION.to_owned(),
         origin: origin::known(),
         earlier: Vec::new(),
     };
