@@ -113,6 +113,15 @@ pub(crate) trait Backend: Sync {
         None
     }
 
+    /// Fills in what a system's file leaves to the environment, such as the size of a role.
+    fn complete_system(
+        &self,
+        _argument: Option<&str>,
+        system: SystemUnderTest,
+    ) -> Result<SystemUnderTest, Failure> {
+        Ok(system)
+    }
+
     /// Refuses a system that cannot run here, and sets what the environment decides, such as the
     /// number of nodes. It starts nothing.
     fn configure(

@@ -117,6 +117,7 @@ impl RunOptions {
         }
         system.argument.clone_into(&mut args.target);
         args.select(&environment);
+        let system = environment.backend.complete_system(environment.argument(), system)?;
         environment.configure(system, &mut args)?;
         environment.refuse_foreign_flags(&args)?;
         Ok(Self { system, environment, args })

@@ -18,6 +18,7 @@ mod formats;
 mod hosts;
 mod hunt;
 mod kubernetes;
+mod kubernetes_mock;
 mod leader_faults;
 mod locks;
 mod maelstrom;

@@ -135,6 +135,14 @@ impl SystemConfig {
         }
     }
 
+    /// Sets the number of nodes of a role, under every setting of `[vary]`.
+    pub fn set_role_count(&mut self, role: &str, count: u8) {
+        let written = self.written.as_mut().map(|written| &mut written.0);
+        for file in written.into_iter().chain([&mut self.description]) {
+            file.roles.entry(role.to_owned()).and_modify(|role| role.count = Some(count));
+        }
+    }
+
     /// Reads the templates that the description and its templates name with `{file:PATH}`.
     ///
     /// # Errors

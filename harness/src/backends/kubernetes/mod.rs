@@ -3,6 +3,7 @@
 mod cluster_file;
 mod doctor;
 mod guard;
+mod roles;
 
 use super::guard::{Finding, require_healthy};
 use super::{Backend, Launch, Preparation, Site};
@@ -20,13 +21,10 @@ use std::sync::Arc;
 use targets::environment::Capabilities;
 use targets::environments::cluster::{Deployment, NODE_PORT};
 use targets::environments::kubernetes::{
-    self as pods, Access, BundledPods, Kubectl, KubernetesError, PodSelector, Right, SelectedPod,
-    Workload, WorkloadSpec,
+    self as pods, Access, BundledPods, Deletion, KubernetesError, Right, Workload, WorkloadSpec,
 };
 use targets::external::SystemConfig;
 use targets::seed::Seed;
-
-const PODS_MAX: usize = 9;
 
 pub(super) struct Kubernetes;
 
@@ -91,6 +89,14 @@ impl Backend for Kubernetes {
         true
     }
 
+    fn complete_system(
+        &self,
+        argument: Option<&str>,
+        system: SystemUnderTest,
+    ) -> Result<SystemUnderTest, Failure> {
+        roles::with_counts(&ClusterFile::find(argument)?, system)
+    }
+
     fn configure(
         &self,
         argument: Option<&str>,
@@ -102,7 +108,7 @@ impl Backend for Kubernetes {
             args.services.check()?;
             return file.agent_image.map(drop).ok_or_else(no_image);
         };
-        let pods = select(&file.kubectl, config)?;
+        let pods = roles::select(&file, config)?;
         args.nodes = pods.len() as u8;
         args.services.names = pods.into_iter().map(|pod| pod.name).collect();
         Ok(())
@@ -142,47 +148,12 @@ fn holder() -> String {
     format!("{user} on {}, process {}", host.to_string_lossy(), std::process::id())
 }
 
-/// The pod of each node, in the order of the system's topology.
-fn select(kubectl: &Kubectl, config: &SystemConfig) -> Result<Vec<SelectedPod>, Failure> {
-    let file = &config.description;
-    let mut selected: Vec<SelectedPod> = Vec::new();
-    let topology = file.topology(1);
-    for nodes in topology.nodes().chunk_by(|a, b| a.label.role == b.label.role) {
-        let runs = file.service_of(&nodes[0].role).map(|service| service.process);
-        let Some(Ok(selector)) = runs.as_deref().and_then(PodSelector::parse) else {
-            return Err(Failure::Usage(format!(
-                "{}: --on k8s tests existing pods: set runs = \"statefulset:NAME\" or \
-                 \"selector:LABELS\"",
-                file.system.name
-            )));
-        };
-        let (pods, role) =
-            (selector.select(kubectl).map_err(set_up_failure)?, &nodes[0].label.role);
-        if !role.is_empty() && pods.len() != nodes.len() {
-            let count = pods.len();
-            return Err(Failure::Usage(format!(
-                "[roles.{role}] has {count} pods: set count = {count}"
-            )));
-        }
-        if let Some(twice) = pods.iter().find(|pod| selected.iter().any(|it| it.name == pod.name)) {
-            return Err(Failure::Usage(format!("the pod {} belongs to two roles", twice.name)));
-        }
-        selected.extend(pods);
-    }
-    match selected.len() {
-        count if count > PODS_MAX => {
-            Err(Failure::Usage(format!("`runs` selects {count} pods, but the limit is {PODS_MAX}")))
-        }
-        _ => Ok(selected),
-    }
-}
-
 fn attach(
     file: &ClusterFile,
     config: &SystemConfig,
     launch: &Launch<'_>,
 ) -> Result<Workload, Failure> {
-    let (pods, description) = (select(&file.kubectl, config)?, &config.description);
+    let (pods, description) = (roles::select(file, config)?, &config.description);
     if !pods.iter().map(|pod| &pod.name).eq(&launch.args.services.names) {
         return Err(Failure::SetUp("the pods have changed since the run was planned".to_owned()));
     }
@@ -200,7 +171,7 @@ fn attach(
     spec.pods = pods.into_iter().zip(ready_ports).collect();
     let of_roles = topology.labels().into_iter().filter_map(|label| label.port);
     spec.ports = [&file.ports[..], &description.request_ports()].concat();
-    spec.ports.extend(of_roles.chain(spec.service.is_none().then_some(port)));
+    spec.ports.extend(of_roles.chain([port]));
     spec.image.clone_from(&file.agent_image);
     (spec.grants, spec.may_delete) = (file.grants(), file.allows(Allowed::Delete));
     spec.may_run_commands = file.allows(Allowed::Commands);
@@ -223,7 +194,7 @@ fn preview(file: &ClusterFile, system: SystemUnderTest) -> Result<String, Failur
         lines.extend(access.lacks(&[Right::Run, Right::Deploy, Right::Delete, Right::Exec]));
         return Ok(lines.join("\n  "));
     };
-    let pods = select(&file.kubectl, config)?;
+    let pods = roles::select(file, config)?;
     for pod in &pods {
         let probe =
             if pod.has_liveness_probe { "; its liveness probe may end a pause" } else { "" };
@@ -236,8 +207,17 @@ fn preview(file: &ClusterFile, system: SystemUnderTest) -> Result<String, Failur
         None => "no agent: only --faults delete is possible".to_owned(),
     });
     lines.push(format!("pods that may be down at once: {}", file.max_down_of(pods.len())));
+    if file.allows(Allowed::Delete) {
+        lines.extend(
+            Deletion::choose(&file.kubectl, &access).map_err(set_up_failure)?.warnings(&pods),
+        );
+    }
     lines.extend(
-        access.all().into_iter().filter(|(it, _)| *it != Right::Deploy).filter_map(|it| it.1),
+        access
+            .all()
+            .into_iter()
+            .filter(|(it, _)| ![Right::Deploy, Right::Evict].contains(it))
+            .filter_map(|it| it.1),
     );
     Ok(lines.iter().map(|line| harmless_sentence(line)).collect::<Vec<_>>().join("\n  "))
 }

@@ -73,6 +73,9 @@ pub(crate) trait NodeShell: std::fmt::Debug + Send + Sync {
         Ok(())
     }
 
+    /// The command of a fault begins or has ended.
+    fn note_fault(&self, _is_running: bool) {}
+
     /// The node's container, if that outlives the run.
     fn lasting_container(&self) -> Option<String> {
         None

@@ -29,6 +29,10 @@ pub enum Right {
     Ephemeral,
     /// Deploying bundled systems.
     Deploy,
+    /// Removing pods within their disruption budgets.
+    Evict,
+    /// Reading how many pods a ReplicaSet or DaemonSet wants.
+    Replicas,
 }
 
 impl Right {
@@ -44,12 +48,14 @@ impl Right {
             Self::Exec => "the agent, and commands",
             Self::Ephemeral => "the agent in existing pods",
             Self::Deploy => "bundled systems",
+            Self::Evict => "respecting disruption budgets",
+            Self::Replicas => "the wanted replicas of Deployments and DaemonSets",
         }
     }
 }
 
 /// The group, the resource and the verbs of each rule.
-const RULES: [(Right, &str, &str, &[&str]); 12] = [
+const RULES: [(Right, &str, &str, &[&str]); 15] = [
     (Right::Run, "", "namespaces", &["get"]),
     (Right::Run, "", "pods", &["get", "list", "watch"]),
     (Right::Run, "coordination.k8s.io", "leases", &["get", "create", "update", "delete"]),
@@ -62,6 +68,9 @@ const RULES: [(Right, &str, &str, &[&str]); 12] = [
     (Right::Exec, "", "pods/exec", &["get", "create"]),
     (Right::Ephemeral, "", "pods/ephemeralcontainers", &["update"]),
     (Right::Deploy, "", "pods", &["create"]),
+    (Right::Evict, "", "pods/eviction", &["create"]),
+    (Right::Replicas, "apps", "replicasets", &["get"]),
+    (Right::Replicas, "apps", "daemonsets", &["get"]),
 ];
 
 /// The Role with every right, as YAML.

@@ -2,32 +2,35 @@
 //! the agents again each time.
 //!
 //! ```text
-//!   serving --container ends--> down --container runs--> attaching --port accepts--> serving
+//!   serving --container ends--> down --container runs--> attaching --pod is Ready--> serving
 //! ```
 
 use super::agents::{self, AgentKind, Attached};
 use super::kubectl::{KubernetesError, wait_for};
 use super::logs::PodLog;
-use super::pod::{Instance, Pod, items, text};
+use super::pod::{Instance, Pod, text};
+use super::probes::{self, FaultKind};
 use super::relay::{PortForward, Route};
 use super::selector::SelectedPod;
 use super::shared::{Expected, PodNode, Shared, lock};
 use super::tunnel::Tunnel;
 use crate::environment::{CONTACT_LOST, Clock, NodeEvent, SUPERVISOR_RESTART};
+use crate::environments::cluster::FATAL_SIGNALS;
 use crate::environments::linux::clock::Which;
 use crate::environments::ssh::LEASE;
 use crate::protocol::Note;
 use checkers::crashes::KILLED_BY_PROBE;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 const LOOK_EVERY: Duration = Duration::from_millis(25);
 
-/// The kubelet waits up to 300 s before it restarts a container.
-pub(super) const RETURNS_WITHIN: Duration = Duration::from_secs(330);
+/// The kubelet waits up to 300 s before it restarts a container, which then has to start.
+pub(super) const RETURNS_WITHIN: Duration = Duration::from_secs(600);
 
 /// An agent's connection ends a little before the pod's status says why.
-const STATUS_LAG: Duration = Duration::from_secs(8);
+pub(super) const STATUS_LAG: Duration = Duration::from_secs(8);
 
 const ATTEMPTS_MAX: u32 = 3;
 
@@ -53,6 +56,8 @@ pub(super) struct Follower {
     disconnected_since: Option<Instant>,
     /// The id of the last container whose end was dealt with.
     ended: String,
+    /// How often each other container of the pod has been restarted.
+    sidecar_restarts: BTreeMap<String, u64>,
 }
 
 impl Follower {
@@ -81,13 +86,20 @@ impl Follower {
             down_since: None,
             disconnected_since: None,
             ended: String::new(),
+            sidecar_restarts: BTreeMap::new(),
         };
         shared.set_address(node.id, pod.address());
         node.state().instance = Some(instance.clone());
         follower.attach(&pod, &instance)?;
-        let port = node.ready_port;
-        wait_for(2 * LEASE, || follower.accepts(&pod).then_some(()))
-            .ok_or_else(|| unfit(&format!("does not accept connections on port {port}")))?;
+        let accepts = || follower.accepts(&*node.watch.get(name)?).then_some(());
+        wait_for(2 * LEASE, accepts).ok_or_else(|| {
+            match node.selected.own_port(node.ready_port) {
+                port @ 1.. if shared.is_ready(node) => {
+                    unfit(&format!("does not accept connections on port {port}"))
+                }
+                _ => unfit("is not Ready"),
+            }
+        })?;
         node.state().is_serving = true;
         Ok(follower)
     }
@@ -105,7 +117,8 @@ impl Follower {
             }
             std::thread::sleep(LOOK_EVERY);
         }
-        self.log.iter_mut().for_each(PodLog::finish);
+        let pod = self.shared.pod_of(&self.node);
+        self.log.iter_mut().for_each(|log| log.finish(pod.as_deref()));
     }
 
     fn step(&mut self) -> Result<(), String> {
@@ -122,7 +135,12 @@ impl Follower {
         let (Some(pod), Some(running)) = (&pod, running) else {
             return self.await_return(pod.as_deref());
         };
-        self.log.iter_mut().for_each(|log| log.follow(&running));
+        let is_ending = self.node.state().expected.is_some();
+        self.log.iter_mut().for_each(|log| log.follow(&running, is_ending));
+        self.note_sidecar_restarts(pod);
+        if is_ending && pod.is_terminating() {
+            self.shared.set_fault(FaultKind::Process(self.node.id), true);
+        }
         if known.as_ref() != Some(&running) {
             self.note_start(running.clone());
         }
@@ -134,6 +152,7 @@ impl Follower {
         }
         match self.attach(pod, &running) {
             Ok(()) if self.accepts(pod) => {
+                self.shared.set_fault(FaultKind::Process(self.node.id), false);
                 let mut state = self.node.state();
                 state.is_serving = true;
                 state.events.push_back(NodeEvent::Serving);
@@ -149,6 +168,25 @@ impl Follower {
         Ok(())
     }
 
+    fn note_sidecar_restarts(&mut self, pod: &Pod) {
+        let mut sidecars = pod.container_names();
+        sidecars.retain(|name| *name != self.node.selected.container);
+        for name in sidecars {
+            let restarts = pod.status(&name)["restartCount"].as_u64().unwrap_or(0);
+            if self.sidecar_restarts.insert(name.clone(), restarts).is_some_and(|it| it < restarts)
+            {
+                let (how, pod) = (exit_of(pod, &name), pod.name());
+                self.record(format!("the sidecar {name} of {pod} was restarted: {how}"));
+            }
+        }
+    }
+
+    /// Adds a note to the history and the report.
+    fn record(&self, text: String) {
+        self.shared.add_note(text.clone());
+        self.node.state().events.push_back(NodeEvent::Note(Note::Sometimes { place: text.into() }));
+    }
+
     fn note_start(&mut self, instance: Instance) {
         let mut state = self.node.state();
         state.instance = Some(instance);
@@ -160,7 +198,7 @@ impl Follower {
 
     fn note_end(&mut self, ended: &Instance, pod: Option<&Pod>) -> Result<(), String> {
         self.node.relay.close();
-        self.log.iter_mut().for_each(PodLog::finish);
+        self.log.iter_mut().for_each(|log| log.finish(pod));
         let (expected, processes) = {
             let mut state = self.node.state();
             (state.instance, state.is_serving) = (None, false);
@@ -172,43 +210,33 @@ impl Follower {
         let pod = pod.filter(|pod| pod.uid() == ended.uid);
         let how = match (expected, pod.filter(|pod| !pod.is_terminating() && !pod.has_ended())) {
             (Some(Expected::Kill), _) => return Ok(()),
-            (Some(Expected::Stop), _) => pod.map_or("deleted".to_owned(), |it| self.exit_of(it)),
-            (None, Some(pod)) if self.was_killed_by_probe(pod) => KILLED_BY_PROBE.to_owned(),
-            (None, Some(pod)) => self.exit_of(pod),
+            (Some(Expected::Stop | Expected::Deletion), _) => {
+                self.shared.set_fault(FaultKind::Process(self.node.id), true);
+                pod.map_or("deleted".to_owned(), |it| exit_of(it, &self.node.selected.container))
+            }
+            (None, Some(pod)) => self.cause_of_death(pod),
             (None, None) => return Err(format!("the pod {} was evicted or deleted", ended.pod)),
         };
         self.node.state().events.push_back(NodeEvent::Died { how });
         Ok(())
     }
 
-    /// In the words of other environments: `exit code 1`, `signal 11`.
-    fn exit_of(&self, pod: &Pod) -> String {
-        let Some(ended) = pod.termination(&self.node.selected.container) else {
-            return "deleted".to_owned();
-        };
-        match ended["exitCode"].as_u64().unwrap_or_default() {
-            _ if ended["reason"] == "OOMKilled" => {
-                "killed for exceeding its memory limit".to_owned()
-            }
-            code @ 129..160 => format!("signal {}", code - 128),
-            code => format!("exit code {code}"),
+    /// A pause or a partition can fail a liveness probe, and the restart is then no crash. Without
+    /// a fault, the system has hung by itself.
+    fn cause_of_death(&self, pod: &Pod) -> String {
+        let container = &self.node.selected.container;
+        let exit = exit_of(pod, container);
+        let is_explained =
+            lock(&self.shared.faults).explains_restart(pod, container, Instant::now());
+        if FATAL_SIGNALS.contains(&&*exit)
+            || !probes::has_killed(&self.shared.kubectl, pod, container)
+        {
+            exit
+        } else if is_explained {
+            KILLED_BY_PROBE.to_owned()
+        } else {
+            format!("{exit}, after it failed its liveness probe without a recent fault")
         }
-    }
-
-    /// A pause or a partition can fail a liveness probe, and the restart is then no crash.
-    fn was_killed_by_probe(&self, pod: &Pod) -> bool {
-        let Some(ended) = pod.termination(&self.node.selected.container) else { return false };
-        let filter = format!("--field-selector=involvedObject.uid={},reason=Killing", pod.uid());
-        let is_cause = |event: &serde_json::Value| {
-            text(&event["message"]).contains("probe")
-                && text(&event["lastTimestamp"]) >= text(&ended["startedAt"])
-        };
-        self.node.selected.has_liveness_probe
-            && self
-                .shared
-                .kubectl
-                .list(&["events", &filter])
-                .is_ok_and(|it| it.iter().any(is_cause))
     }
 
     /// A container may also crash so quickly that it is never seen running.
@@ -222,7 +250,7 @@ impl Follower {
         {
             let next = pod.status(container)["restartCount"].as_u64().unwrap_or(0) + 1;
             self.log.iter_mut().for_each(|log| log.catch_up(pod.name(), pod.uid(), next));
-            let how = self.exit_of(pod);
+            let how = exit_of(pod, container);
             self.node.state().events.push_back(NodeEvent::Died { how });
             self.down_since = Some(Instant::now());
         }
@@ -338,18 +366,15 @@ impl Follower {
             known.as_secs_f64(),
             whole.as_secs_f64()
         );
-        self.shared.add_note(text.clone());
-        self.node.state().events.push_back(NodeEvent::Note(Note::Sometimes { place: text.into() }));
+        self.record(text);
     }
 
     fn accepts(&self, pod: &Pod) -> bool {
         let (port, route) = (self.node.ready_port, self.node.state().route.clone());
-        match port {
-            0 => items(&pod.0["status"]["conditions"])
-                .iter()
-                .any(|it| it["type"] == "Ready" && it["status"] == "True"),
-            _ => self.node.relay.is_open(port) && route.is_some_and(|it| it.forward(port, None)),
-        }
+        let own_port = self.node.selected.own_port(port);
+        let is_open =
+            || self.node.relay.is_open(port) && route.is_some_and(|it| it.forward(own_port, None));
+        (pod.is_ready() || !self.node.selected.must_be_ready) && (port == 0 || is_open())
     }
 
     /// An agent that is gone has lifted its faults, so the run cannot go on as if they held.
@@ -368,6 +393,18 @@ impl Follower {
             )),
             false => Ok(()),
         }
+    }
+}
+
+/// In the words of other environments: `exit code 1`, `signal 11`.
+fn exit_of(pod: &Pod, container: &str) -> String {
+    let Some(ended) = pod.termination(container) else {
+        return "deleted".to_owned();
+    };
+    match ended["exitCode"].as_u64().unwrap_or_default() {
+        _ if ended["reason"] == "OOMKilled" => "killed for exceeding its memory limit".to_owned(),
+        code @ 129..160 => format!("signal {}", code - 128),
+        code => format!("exit code {code}"),
     }
 }
 

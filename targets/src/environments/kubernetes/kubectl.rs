@@ -39,7 +39,7 @@ pub enum KubernetesError {
     /// A right is missing.
     #[error("{0}\n`tribunal doctor` with the same --on prints the Role that has this right")]
     Forbidden(String),
-    /// Pod Security or a webhook has refused a pod or a container.
+    /// Pod Security, OpenShift or a webhook has refused a pod or a container.
     #[error("{0}\nan administrator can exempt the namespace; see docs/kubernetes.md")]
     Admission(String),
     /// There is no such object.
@@ -61,6 +61,9 @@ pub enum KubernetesError {
     /// Anything else; the text says what to do.
     #[error("{0}")]
     Other(String),
+    /// A disruption budget does not allow an eviction.
+    #[error("{0}")]
+    Budget(String),
 }
 
 impl KubernetesError {
@@ -69,8 +72,15 @@ impl KubernetesError {
         let last = stderr.lines().rev().find(|line| !line.trim().is_empty());
         let message: String = last.unwrap_or("no output").chars().take(MESSAGE_CHARS_MAX).collect();
         let has = |parts: &[&str]| parts.iter().any(|part| stderr.contains(part));
-        if has(&["violates PodSecurity", "admission webhook", "ValidatingAdmissionPolicy"]) {
+        if has(&[
+            "violates PodSecurity",
+            "admission webhook",
+            "ValidatingAdmissionPolicy",
+            "security context constraint",
+        ]) {
             Self::Admission(message)
+        } else if has(&["disruption budget", "PodDisruptionBudget"]) {
+            Self::Budget(message)
         } else if has(&["context"]) && has(&["does not exist", "context was not found"]) {
             Self::Context(message)
         } else if has(&["(Forbidden)", "is forbidden"]) {
@@ -266,6 +276,10 @@ mod tests {
             (
                 "Error in configuration: context was not found for specified context: x",
                 "get-contexts",
+            ),
+            (
+                "pods is forbidden: unable to validate against any security context constraint",
+                "exempt",
             ),
             ("E01 log\nThe connection to the server a:6443 was refused - did you", "API server"),
             ("Error from server (Forbidden): pods is forbidden: User \"u\" cannot", "the Role"),

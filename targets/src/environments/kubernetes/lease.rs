@@ -91,11 +91,23 @@ fn now() -> Value {
     jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%S%.6fZ").to_string().into()
 }
 
+fn has_same_holder(one: &Value, other: &Value) -> bool {
+    ["holderIdentity", "acquireTime"].iter().all(|key| one["spec"][key] == other["spec"][key])
+}
+
 /// Its resource version makes this fail if another run has taken over.
 fn renew(kubectl: &Kubectl, object: &Mutex<Option<Value>>) -> Result<(), KubernetesError> {
     if let Some(object) = &mut *object.lock().unwrap_or_else(PoisonError::into_inner) {
-        object["spec"]["renewTime"] = now();
-        *object = kubectl.send("replace", &kubectl.path(GROUP, NAME), object)?;
+        let path = kubectl.path(GROUP, NAME);
+        let replace = |mut lease: Value| {
+            lease["spec"]["renewTime"] = now();
+            kubectl.send("replace", &path, &lease)
+        };
+        *object = replace(object.clone()).or_else(|error| {
+            // A renewal whose reply was lost has changed the version too.
+            let current = kubectl.json(&["get", "--raw", &path], "").ok();
+            current.filter(|it| has_same_holder(it, object)).map_or(Err(error), replace)
+        })?;
     }
     Ok(())
 }

@@ -8,6 +8,9 @@
 //!   workload   pods that exist already       follower   one of them through kills and replacements
 //!   bundled    pods that a run creates       node       a pod as a node of a cluster
 //!   admission  what Pod Security allows      shared     the state that a run's threads share
+//!   selector   the pods that `runs` names    container  the container that faults hit
+//!   replicas   Ready and wanted pods         deletion   eviction, or else plain deletion
+//!   probes     restarts by the kubelet       logs       a container's output, with its gaps
 //! ```
 //!
 //! The agents are those of SSH hosts, with the same lease: every fault ends when they do.
@@ -16,13 +19,17 @@ mod access;
 mod admission;
 mod agents;
 mod bundled;
+mod container;
+mod deletion;
 mod follower;
 mod kubectl;
 mod lease;
 mod logs;
 mod node;
 mod pod;
+mod probes;
 mod relay;
+mod replicas;
 mod selector;
 mod shared;
 mod tunnel;
@@ -32,8 +39,9 @@ pub use access::{Access, OPT_IN_LABEL, Right, role};
 pub use admission::check_admission;
 pub use agents::{AGENT_FLAG, serve};
 pub use bundled::{BundledPods, remove_leftovers};
+pub use deletion::Deletion;
 pub use kubectl::{IN_CLUSTER, Kubectl, KubernetesError};
-pub use selector::{PodSelector, SelectedPod};
+pub use selector::{PodSelector, SelectedPod, SelectionOptions};
 pub use workload::{Workload, WorkloadSpec};
 
 use crate::environment::Capabilities;

@@ -1,9 +1,11 @@
 //! An existing pod as a node of a cluster. The kubelet starts it; the run only ends it and waits.
 
 use super::agents::Attached;
-use super::follower::Follower;
-use super::kubectl::KubernetesError;
+use super::follower::{Follower, STATUS_LAG};
+use super::kubectl::{KubernetesError, wait_for};
 use super::logs::PodLog;
+use super::pod::Instance;
+use super::probes::{self, FaultKind};
 use super::shared::{Expected, PodNode, Shared, lock};
 use crate::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
 use crate::environments::cluster::output::NewsDesk;
@@ -11,21 +13,40 @@ use crate::environments::cluster::process::Place;
 use crate::environments::cluster::shell::{NodeCommand, NodeShell};
 use crate::environments::linux::clock::Which;
 use crate::environments::ssh::run_command;
+use crate::threads;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+/// How long after a pause the pod's status may still lack a probe that the pause has failed.
+const READINESS_LAG: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
 pub(super) struct PodPlace {
-    pub(super) shared: Arc<Shared>,
-    pub(super) node: Arc<PodNode>,
-    pub(super) desk: Arc<NewsDesk>,
+    shared: Arc<Shared>,
+    node: Arc<PodNode>,
+    desk: Arc<NewsDesk>,
     /// Until the first start, which comes after the log's watchers are registered.
-    pub(super) waiting: Option<(Follower, Option<PodLog>)>,
-    pub(super) thread: Option<JoinHandle<()>>,
+    waiting: Option<(Follower, Option<PodLog>)>,
+    thread: Option<JoinHandle<()>>,
+    paused_at: Option<Instant>,
+    /// Until then the pod counts as unready, whatever its status says.
+    unready_until: Option<Instant>,
 }
 
 impl PodPlace {
+    pub(super) fn new(
+        shared: &Arc<Shared>,
+        node: &Arc<PodNode>,
+        desk: &Arc<NewsDesk>,
+        waiting: (Follower, Option<PodLog>),
+    ) -> Self {
+        let (shared, node, desk) = (Arc::clone(shared), Arc::clone(node), Arc::clone(desk));
+        let (thread, paused_at, unready_until) = Default::default();
+        Self { shared, node, desk, waiting: Some(waiting), thread, paused_at, unready_until }
+    }
+
     fn failed(&self, what: &str) -> impl Fn(String) -> EnvironmentError + use<> {
         let what = format!("{what} {}", self.node.id);
         move |reason| EnvironmentError::Failed { what: what.clone(), reason }
@@ -44,7 +65,11 @@ impl PodPlace {
             state.instance.as_ref().ok_or("its container is not running")?;
             state.expected.replace(how)
         };
+        self.shared.set_fault(FaultKind::Process(self.node.id), true);
         let result = act();
+        if result.is_err() {
+            self.shared.set_fault(FaultKind::Process(self.node.id), false);
+        }
         let mut state = self.node.state();
         match (&result, state.expected) {
             (Ok(_), Some(_)) => state.is_serving = false,
@@ -96,14 +121,34 @@ impl Place for PodPlace {
         stopped.map_err(self.failed("stop"))
     }
 
+    /// The request has a thread of its own, so that other faults end on time meanwhile.
     fn delete(&mut self) -> Result<(), EnvironmentError> {
-        let (kubectl, instance) = (&self.shared.kubectl, self.node.state().instance.clone());
-        let deleted = self.end(Expected::Stop, || {
-            let pod = instance.map(|it| it.pod).ok_or("its container is not running")?;
-            let path = kubectl.path("", &format!("pods/{pod}"));
-            kubectl.run(&["delete", "--raw", &path], "").map_err(|it| KubernetesError::reason(&it))
-        });
-        deleted.map(drop).map_err(self.failed("delete"))
+        let failed = self.failed("delete");
+        let mut state = self.node.state();
+        let instance = state.instance.clone();
+        let instance = instance.ok_or_else(|| failed("its container is not running".to_owned()))?;
+        let (shared, node) = (Arc::clone(&self.shared), Arc::clone(&self.node));
+        threads::try_spawn("delete", move || delete_pod(&shared, &node, &instance))
+            .map_err(|error| failed(error.to_string()))?;
+        state.expected = Some(Expected::Deletion);
+        Ok(())
+    }
+
+    fn take_delete_refusal(&mut self) -> Option<String> {
+        self.node.state().delete_refusal.take()
+    }
+
+    fn is_unready(&self) -> bool {
+        !self.shared.is_ready(&self.node)
+            || self.unready_until.is_some_and(|it| Instant::now() < it)
+    }
+
+    fn other_replicas_down(&self) -> usize {
+        self.shared.other_replicas_down()
+    }
+
+    fn container_name(&self) -> Option<String> {
+        Some(self.node.selected.container.clone())
     }
 
     fn shell(&self) -> Option<Arc<dyn NodeShell>> {
@@ -115,10 +160,18 @@ impl Place for PodPlace {
     }
 
     fn pause(&mut self) -> Result<ProcessSeen, EnvironmentError> {
+        self.paused_at = Some(Instant::now());
+        self.shared.set_fault(FaultKind::Process(self.node.id), true);
         self.agent().and_then(|it| it.agent.pause()).map_err(self.failed("pause"))
     }
 
     fn resume(&mut self) -> Result<ProcessSeen, EnvironmentError> {
+        if let (Some(since), Some(pod)) = (self.paused_at.take(), self.shared.pod_of(&self.node))
+            && probes::may_fail_within(&pod, since.elapsed())
+        {
+            self.unready_until = Some(Instant::now() + READINESS_LAG);
+        }
+        self.shared.set_fault(FaultKind::Process(self.node.id), false);
         self.agent().and_then(|it| it.agent.resume()).map_err(self.failed("resume"))
     }
 
@@ -134,6 +187,8 @@ impl Place for PodPlace {
     /// A container that is down gets its clock when it is back.
     fn set_clock(&mut self, which: Which, clock: &Clock) -> Result<(), EnvironmentError> {
         self.node.state().clocks[which as usize] = *clock;
+        let is_skewed = self.node.state().clocks != [Clock::default(); 2];
+        self.shared.set_fault(FaultKind::Clock(self.node.id), is_skewed);
         match self.agent().map(|it| (it.agent.set_clock(which, *clock), it.agent.is_lost())) {
             Ok((Err(why), false)) => Err(self.failed("set the clock of")(why)),
             _ => Ok(()),
@@ -156,6 +211,31 @@ impl Place for PodPlace {
     }
 }
 
+/// The follower reports the pod's end. This reports only that it will not come.
+fn delete_pod(shared: &Shared, node: &PodNode, instance: &Instance) {
+    // Waits until the caller has noted that the pod's end is expected.
+    drop(node.state());
+    let down = shared.replicas_down();
+    let may_retry = || !shared.is_closed() && shared.replicas_down() <= down;
+    let Err(error) = shared.deletion.remove(&shared.kubectl, instance, &may_retry) else { return };
+    let is_leaving = || {
+        let pod = node.watch.get(&instance.pod);
+        pod.is_none_or(|pod| pod.uid() != instance.uid || pod.is_terminating()).then_some(())
+    };
+    let why = match error {
+        KubernetesError::Budget(_) => {
+            format!("a disruption budget does not allow the eviction of {}", instance.pod)
+        }
+        // The request may have been carried out although its reply was lost.
+        _ if wait_for(STATUS_LAG, is_leaving).is_some() => return,
+        error => format!("{} could not be deleted: {}", instance.pod, error.reason()),
+    };
+    let mut state = node.state();
+    if state.expected.take_if(|it| *it == Expected::Deletion).is_some() {
+        state.delete_refusal = Some(why);
+    }
+}
+
 /// Runs commands in the node's own container.
 #[derive(Debug)]
 struct PodShell {
@@ -175,7 +255,18 @@ impl NodeShell for PodShell {
         };
         let arguments = ["exec", &pod, "-c", &self.node.selected.container, "--"];
         let mut exec = self.shared.kubectl.command(&arguments);
-        run_command(exec.args(&command.words), command.timeout)
+        let began = Instant::now();
+        let (result, output) = run_command(exec.args(&command.words), command.timeout);
+        // Ending `kubectl exec` sends no signal to its command.
+        let explain = |why| match began.elapsed() > command.timeout {
+            true => format!("{why}, and the command may still be running in the pod {pod}"),
+            false => why,
+        };
+        (result.map_err(explain), output)
+    }
+
+    fn note_fault(&self, is_running: bool) {
+        self.shared.set_fault(FaultKind::Command(self.node.id), is_running);
     }
 
     fn data_directory(&self) -> String {

@@ -6,8 +6,12 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::BufReader;
 use std::net::Ipv4Addr;
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
+
+/// Mount points whose contents no system expects to keep.
+const SCRATCH_PATHS: [&str; 5] = ["/tmp", "/var/tmp", "/run", "/var/run", "/dev/shm"];
 
 #[derive(Clone, Debug)]
 pub(super) struct Pod(pub(super) Value);
@@ -57,9 +61,21 @@ impl Pod {
         addresses.into_iter().find_map(|address| text(&address["ip"]).parse().ok())
     }
 
-    /// Whether a controller would replace it.
-    pub(super) fn has_owner(&self) -> bool {
-        items(&self.0["metadata"]["ownerReferences"]).iter().any(|it| it["controller"] == true)
+    pub(super) fn has_ipv6_address(&self) -> bool {
+        items(&self.0["status"]["podIPs"]).iter().any(|address| text(&address["ip"]).contains(':'))
+    }
+
+    /// Whether Services and disruption budgets count it as available.
+    pub(super) fn is_ready(&self) -> bool {
+        let is_ready = |it: &Value| it["type"] == "Ready" && it["status"] == "True";
+        !self.is_terminating() && items(&self.0["status"]["conditions"]).iter().any(is_ready)
+    }
+
+    /// The kind and the name of what would replace it.
+    pub(super) fn controller(&self) -> Option<(&str, &str)> {
+        let owners = items(&self.0["metadata"]["ownerReferences"]);
+        let owner = owners.iter().find(|it| it["controller"] == true)?;
+        Some((text(&owner["kind"]), text(&owner["name"])))
     }
 
     /// Whether it has all of these labels; false if there are none.
@@ -75,21 +91,54 @@ impl Pod {
         Some(format!("the pod {} uses {shared}, so a fault could hit its whole node", self.name()))
     }
 
+    pub(super) fn annotated_container(&self) -> Option<&str> {
+        self.0["metadata"]["annotations"]["kubectl.kubernetes.io/default-container"].as_str()
+    }
+
     pub(super) fn default_container(&self) -> String {
-        let chosen = &self.0["metadata"]["annotations"]["kubectl.kubernetes.io/default-container"];
-        chosen.as_str().unwrap_or(text(&self.0["spec"]["containers"][0]["name"])).to_owned()
+        let first = text(&self.0["spec"]["containers"][0]["name"]);
+        self.annotated_container().unwrap_or(first).to_owned()
+    }
+
+    /// Its long-running containers. A native sidecar is an init container that always restarts.
+    pub(super) fn containers(&self) -> impl Iterator<Item = &Value> {
+        let sidecars = items(&self.0["spec"]["initContainers"]).iter();
+        let sidecars = sidecars.filter(|it| it["restartPolicy"] == "Always");
+        items(&self.0["spec"]["containers"]).iter().chain(sidecars)
+    }
+
+    pub(super) fn container_names(&self) -> Vec<String> {
+        self.containers().map(|it| text(&it["name"]).to_owned()).collect()
     }
 
     pub(super) fn container(&self, name: &str) -> &Value {
-        named(&self.0["spec"]["containers"], name)
+        self.containers().find(|it| it["name"] == name).unwrap_or(&Value::Null)
     }
 
-    /// The status of a container, which may be ephemeral.
+    /// The number that a Service's `targetPort`, which may be a name, has in this pod.
+    pub(super) fn port(&self, target: &Value) -> Option<u16> {
+        let mut ports = self.containers().flat_map(|it| items(&it["ports"]));
+        let named = || ports.find(|it| it["name"] == *target)?["containerPort"].as_u64();
+        u16::try_from(target.as_u64().or_else(named)?).ok()
+    }
+
+    /// Where its containers may keep data that is deleted with the pod.
+    pub(super) fn empty_dirs(&self) -> Vec<String> {
+        let volume = |mount: &Value| named(&self.0["spec"]["volumes"], text(&mount["name"]));
+        let is_scratch =
+            |path: &str| SCRATCH_PATHS.iter().any(|it| Path::new(path).starts_with(it));
+        let mounts = self.containers().flat_map(|it| items(&it["volumeMounts"]));
+        let mounts =
+            mounts.filter(|it| volume(it)["emptyDir"].is_object() && it["readOnly"] != true);
+        let paths = mounts.map(|mount| text(&mount["mountPath"]));
+        paths.filter(|path| !is_scratch(path)).map(str::to_owned).collect()
+    }
+
+    /// The status of a container of any kind.
     pub(super) fn status(&self, name: &str) -> &Value {
-        match named(&self.0["status"]["containerStatuses"], name) {
-            Value::Null => named(&self.0["status"]["ephemeralContainerStatuses"], name),
-            status => status,
-        }
+        let lists = ["containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"];
+        let mut statuses = lists.iter().map(|list| named(&self.0["status"][list], name));
+        statuses.find(|status| !status.is_null()).unwrap_or(&Value::Null)
     }
 
     /// The container, if it is running.
@@ -119,7 +168,7 @@ impl Pod {
     }
 }
 
-/// The pods of one label selector, by name.
+/// The pods of one label selector, by name. Once a pod leaves it, those of the whole namespace.
 #[derive(Debug)]
 pub(super) struct PodWatch(Mutex<Watched>);
 
@@ -132,13 +181,13 @@ struct Watched {
 
 impl PodWatch {
     pub(super) fn start(kubectl: &Kubectl, labels: &str) -> Result<Arc<Self>, KubernetesError> {
-        let selector = format!("--selector={labels}");
+        let mut selector = format!("--selector={labels}");
         let watch = Arc::new(Self(Mutex::default()));
         watch.refresh(kubectl, &selector)?;
         let (weak, kubectl) = (Arc::downgrade(&watch), kubectl.clone());
         // The API server ends every watch after a while. The Lease notices if it is gone.
         threads::spawn("watch", move || {
-            while Self::follow(&weak, &kubectl, &selector).is_some() {
+            while Self::follow(&weak, &kubectl, &mut selector).is_some() {
                 std::thread::sleep(Duration::from_millis(500));
                 let _ = weak.upgrade().map(|watch| watch.refresh(&kubectl, &selector));
             }
@@ -154,9 +203,10 @@ impl PodWatch {
     }
 
     /// Applies events until the stream ends. Nothing once the watch is dropped.
-    fn follow(watch: &Weak<Self>, kubectl: &Kubectl, selector: &str) -> Option<()> {
+    fn follow(watch: &Weak<Self>, kubectl: &Kubectl, selector: &mut String) -> Option<()> {
         watch.upgrade()?;
-        let arguments = ["get", "pods", selector, "--watch", "--output-watch-events", "-o", "json"];
+        let arguments =
+            ["get", "pods", selector.as_str(), "--watch", "--output-watch-events", "-o", "json"];
         let Ok((stream, process)) = kubectl.stream(&arguments, false) else { return Some(()) };
         watch.upgrade()?.lock().kubectl = Some(process);
         let events =
@@ -167,11 +217,22 @@ impl PodWatch {
                 "ADDED" | "MODIFIED" => {
                     _ = watch.lock().pods.insert(pod.name().to_owned(), pod.into());
                 }
+                // A watch also reports a pod as deleted when its labels no longer match.
+                "DELETED" if !pod.is_terminating() && Self::exists(kubectl, &pod) => {
+                    "--selector=".clone_into(selector);
+                    break;
+                }
                 "DELETED" => _ = watch.lock().pods.remove(pod.name()),
                 _ => break,
             }
         }
         Some(())
+    }
+
+    fn exists(kubectl: &Kubectl, pod: &Pod) -> bool {
+        let found =
+            kubectl.list(&["pods", &format!("--field-selector=metadata.name={}", pod.name())]);
+        found.is_ok_and(|pods| pods.into_iter().any(|it| Pod(it).uid() == pod.uid()))
     }
 
     pub(super) fn get(&self, name: &str) -> Option<Arc<Pod>> {

@@ -1,9 +1,11 @@
 //! What the threads of a run on existing pods share: each node's state, and the links between them.
 
 use super::agents::{AgentSetup, Attached};
+use super::deletion::Deletion;
 use super::kubectl::{Kubectl, KubernetesError};
 use super::lease::Lease;
-use super::pod::{Instance, Pod, PodWatch, items};
+use super::pod::{Instance, Pod, PodWatch};
+use super::probes::{FaultActivity, FaultKind};
 use super::relay::{Relay, Route};
 use super::selector::SelectedPod;
 use crate::environment::{Clock, EnvironmentError, LinkCounters, LinkSeen, NodeEvent};
@@ -15,7 +17,7 @@ use std::collections::VecDeque;
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// What the run has done to a container that is about to end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +26,8 @@ pub(super) enum Expected {
     Kill,
     /// The nemesis waits for its end.
     Stop,
+    /// The same, unless the API server refuses it.
+    Deletion,
 }
 
 /// What the follower's thread shares with the nemesis and the relay.
@@ -41,6 +45,8 @@ pub(super) struct State {
     pub(super) events: VecDeque<NodeEvent>,
     /// Why it is out of the run's control.
     pub(super) lost: Option<String>,
+    /// Why the last deletion will not happen, until the nemesis has heard it.
+    pub(super) delete_refusal: Option<String>,
 }
 
 #[derive(Debug)]
@@ -68,6 +74,9 @@ impl PodNode {
 pub(super) struct Shared {
     pub(super) kubectl: Kubectl,
     pub(super) lease: Lease,
+    pub(super) deletion: Deletion,
+    pub(super) nodes: Vec<Arc<PodNode>>,
+    pub(super) faults: Mutex<FaultActivity>,
     pub(super) agents: Option<AgentSetup>,
     pub(super) lacks_commands: Option<String>,
     /// By node: its pod's address or the unspecified one, then those of Services of it alone.
@@ -103,24 +112,53 @@ impl Shared {
         lock(&self.notes).push(note);
     }
 
-    /// A node's pod. That of a Deployment comes back under another name.
+    /// A node's pod. That of a Deployment or DaemonSet comes back under another name.
     pub(super) fn pod_of(&self, node: &PodNode) -> Option<Arc<Pod>> {
         let (mut names, at) = (lock(&self.names), usize::from(node.id.0));
         if let Some(pod) = node.watch.get(&names[at]) {
             return Some(pod);
         }
+        let replicas = node.selected.replicas.as_ref().filter(|it| it.may_rename())?;
         let is_free = |pod: &Arc<Pod>| {
-            let owners = items(&pod.0["metadata"]["ownerReferences"]);
-            owners.iter().any(|owner| owner["kind"] == "ReplicaSet")
+            replicas.includes(pod)
+                && !pod.has_ended()
                 && !names.iter().chain(&self.strangers).any(|name| name == pod.name())
                 && !pod.is_terminating()
                 && pod.refusal().is_none()
         };
-        let may_be_renamed = !node.selected.has_stable_name;
-        let pod = node.watch.all().into_iter().find(is_free).filter(|_| may_be_renamed)?;
+        let pod = node.watch.all().into_iter().find(is_free)?;
         pod.name().clone_into(&mut names[at]);
         self.add_note(format!("the pod of {} is now {}", node.id, pod.name()));
         Some(pod)
+    }
+
+    pub(super) fn is_ready(&self, node: &PodNode) -> bool {
+        self.pod_of(node).is_some_and(|pod| pod.is_ready())
+    }
+
+    /// The pods that the nodes' controllers want beside the nodes, and that are not Ready.
+    pub(super) fn other_replicas_down(&self) -> usize {
+        let names = lock(&self.names).clone();
+        let down = self.nodes.iter().filter_map(|node| {
+            let replicas = node.selected.replicas.as_ref()?;
+            let peers =
+                self.nodes.iter().filter(|it| it.selected.replicas == node.selected.replicas);
+            // Each controller is counted once, at its first node.
+            peers.clone().next().filter(|first| first.id == node.id)?;
+            let pods = node.watch.all();
+            let others = pods.iter().filter(|pod| !names.iter().any(|name| name == pod.name()));
+            Some(replicas.down(others.map(Arc::as_ref)).saturating_sub(peers.count()))
+        });
+        down.sum()
+    }
+
+    /// All pods that are wanted and not Ready.
+    pub(super) fn replicas_down(&self) -> usize {
+        self.nodes.iter().filter(|node| !self.is_ready(node)).count() + self.other_replicas_down()
+    }
+
+    pub(super) fn set_fault(&self, kind: FaultKind, is_active: bool) {
+        lock(&self.faults).set(kind, is_active, Instant::now());
     }
 
     pub(super) fn set_address(&self, node: NodeId, address: Option<Ipv4Addr>) {
@@ -192,6 +230,7 @@ pub(super) struct PodNetwork(pub(super) Arc<Shared>);
 impl Network for PodNetwork {
     fn set(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
         let failed = |reason| EnvironmentError::Failed { what: "setting links".into(), reason };
+        self.0.set_fault(FaultKind::Links, matrix.touched().next().is_some());
         self.0.apply(Some(matrix)).map_err(failed)
     }
 

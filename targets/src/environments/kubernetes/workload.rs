@@ -2,10 +2,11 @@
 
 use super::access::{Access, Right};
 use super::agents::{self, AgentKind, AgentSetup};
+use super::deletion::Deletion;
 use super::follower::{Follower, RETURNS_WITHIN};
 use super::kubectl::{Kubectl, KubernetesError};
 use super::lease::Lease;
-use super::logs::PodLog;
+use super::logs::{self, PodLog};
 use super::node::PodPlace;
 use super::pod::{Pod, PodWatch, items, text};
 use super::relay::Relay;
@@ -64,7 +65,6 @@ impl WorkloadSpec {
 #[derive(Debug)]
 pub struct Workload {
     shared: Arc<Shared>,
-    nodes: Vec<Arc<PodNode>>,
     followers: Mutex<Vec<Follower>>,
     balancer: Option<(Relay, u16)>,
     access: Access,
@@ -108,9 +108,16 @@ impl Workload {
         }
         let network = AgentNetwork::of_pods(pods.len());
         let network = network.map_err(|error| KubernetesError::Other(error.to_string()))?;
+        let nodes = (0..).map(NodeId).zip(&spec.pods).map(|(id, (selected, ready_port))| {
+            pod_node(id, selected, *ready_port, &spec.ports, &watches[&selected.labels])
+        });
+        let nodes: Vec<Arc<PodNode>> = nodes.collect::<Result<_, _>>()?;
         let shared = Arc::new(Shared {
             kubectl: kubectl.clone(),
             lease,
+            deletion: Deletion::choose(kubectl, &access)?,
+            nodes: nodes.clone(),
+            faults: Mutex::default(),
             agents,
             lacks_commands: match spec.may_run_commands {
                 true => access.lacks(&[Right::Exec]),
@@ -132,10 +139,6 @@ impl Workload {
             is_closed: AtomicBool::new(false),
             notes: Mutex::default(),
         });
-        let nodes = (0..).map(NodeId).zip(&spec.pods).map(|(id, (selected, ready_port))| {
-            pod_node(id, selected, *ready_port, &spec.ports, &watches[&selected.labels])
-        });
-        let nodes: Vec<Arc<PodNode>> = nodes.collect::<Result<_, _>>()?;
         let balancer =
             spec.service.as_ref().map(|it| balancer(it, &services, &pods, &nodes, &shared));
         let balancer = balancer.transpose()?;
@@ -143,8 +146,9 @@ impl Workload {
             threads::at_once(nodes.iter().collect(), |it| Follower::attach_first(&shared, it));
         let followers = Mutex::new(followers.into_iter().collect::<Result<_, _>>()?);
         shared.has_started.store(true, Ordering::Relaxed);
-        let (lacks_deletion, warnings) = (why_no_deletion(spec, &access), warnings(spec, &access));
-        Ok(Self { shared, nodes, followers, balancer, access, lacks_deletion, warnings })
+        let lacks_deletion = why_no_deletion(spec, &access, &shared.deletion);
+        let warnings = warnings(spec, &access, &shared, &pods);
+        Ok(Self { shared, followers, balancer, access, lacks_deletion, warnings })
     }
 
     /// What the run will lack, beside faults.
@@ -164,12 +168,12 @@ impl Workload {
 
     /// Where clients reach each node.
     pub fn client_addresses(&self) -> Vec<SocketAddr> {
-        self.nodes.iter().map(|node| (node.relay.address, NODE_PORT).into()).collect()
+        self.shared.nodes.iter().map(|node| (node.relay.address, NODE_PORT).into()).collect()
     }
 
     /// What is wrong with each node that is not serving.
     pub fn problems(&self) -> Vec<String> {
-        let problems = self.nodes.iter().filter_map(|node| {
+        let problems = self.shared.nodes.iter().filter_map(|node| {
             let state = node.state();
             let down = || (!state.is_serving).then(|| "it is not serving".to_owned());
             Some(format!("{}: {}", node.id, state.lost.clone().or_else(down)?))
@@ -184,7 +188,7 @@ impl Workload {
     pub fn release(&self) -> Result<(), KubernetesError> {
         self.shared.close();
         lock(&self.followers).clear();
-        let processes = self.nodes.iter().filter_map(|node| node.state().processes.take());
+        let processes = self.shared.nodes.iter().filter_map(|node| node.state().processes.take());
         processes.for_each(|it| it.agent.close());
         lock(&self.shared.retired).drain(..).for_each(|it| it.agent.close());
         self.shared.lease.release()
@@ -217,7 +221,10 @@ fn plan_agents(
         let container =
             agents::container(kind, pod, &spec.pods[0].0.container, image, has_capability);
         match agents::add(kubectl, pod, &[container], true) {
-            Err(error @ KubernetesError::Admission(_)) => Ok(Err(error.reason())),
+            // The Role allows it, so a refusal is that of some admission plugin.
+            Err(error @ (KubernetesError::Admission(_) | KubernetesError::Forbidden(_))) => {
+                Ok(Err(error.reason()))
+            }
             other => other.map(|_| Ok(())),
         }
     };
@@ -241,13 +248,21 @@ fn plan_agents(
     Ok(Some(AgentSetup { kubectl: kubectl.clone(), image: image.clone(), kinds }))
 }
 
-fn why_no_deletion(spec: &WorkloadSpec, access: &Access) -> Option<String> {
+fn why_no_deletion(spec: &WorkloadSpec, access: &Access, deletion: &Deletion) -> Option<String> {
     let orphan = spec.pods.iter().find(|(pod, _)| !pod.has_owner);
     let orphan = orphan.map(|(pod, _)| format!("no controller would replace the pod {}", pod.name));
-    (!spec.may_delete).then(|| not_allowed("delete")).or(access.lacks(&[Right::Delete])).or(orphan)
+    (!spec.may_delete)
+        .then(|| not_allowed("delete"))
+        .or(access.lacks(&[deletion.right()]))
+        .or(orphan)
 }
 
-fn warnings(spec: &WorkloadSpec, access: &Access) -> Vec<String> {
+fn warnings(
+    spec: &WorkloadSpec,
+    access: &Access,
+    shared: &Shared,
+    pods: &[Arc<Pod>],
+) -> Vec<String> {
     let has_probes = spec.pods.iter().any(|(pod, _)| pod.has_liveness_probe);
     let lacks = |right, effect: &str| access.lacks(&[right]).map(|why| format!("{why}: {effect}"));
     let warnings = [
@@ -255,8 +270,18 @@ fn warnings(spec: &WorkloadSpec, access: &Access) -> Vec<String> {
         lacks(Right::Discover, "a replaced pod may be reached through its Service during a cut"),
         lacks(Right::Events, "a restart by a liveness probe counts as a crash")
             .filter(|_| has_probes),
+        (shared.lacks_links.get().is_none() && pods.iter().any(|pod| pod.has_ipv6_address())).then(|| {
+            "the pods also have IPv6 addresses, and network faults affect only IPv4: traffic over \
+             IPv6 passes through every cut"
+                .to_owned()
+        }),
     ];
-    warnings.into_iter().flatten().collect()
+    let of_deletion = shared.deletion.warnings(spec.pods.iter().map(|(pod, _)| pod));
+    warnings
+        .into_iter()
+        .flatten()
+        .chain(of_deletion.into_iter().filter(|_| spec.may_delete))
+        .collect()
 }
 
 /// A placeholder for the pod's own address, and those of Services that lead to no other node.
@@ -285,10 +310,10 @@ fn pod_node(
     ports.retain(|port| *port != 0);
     ports.sort_unstable();
     ports.dedup();
-    let shared = Arc::clone(&state);
+    let (shared, pod) = (Arc::clone(&state), selected.clone());
     let route = move |port| {
         let state = lock(&shared);
-        Some((state.route.clone().filter(|_| state.instance.is_some())?, port))
+        Some((state.route.clone().filter(|_| state.instance.is_some())?, pod.own_port(port)))
     };
     let (relay, selected, watch) =
         (Relay::start(&ports, Arc::new(route))?, selected.clone(), Arc::clone(watch));
@@ -319,11 +344,7 @@ fn balancer(
     let (nodes, shared, turn) = (nodes.to_vec(), Arc::clone(shared), AtomicUsize::new(0));
     let endpoint = move |node: &Arc<PodNode>| {
         let pod = shared.pod_of(node).filter(|pod| pod.has_labels(&spec["selector"]))?;
-        let is_ready =
-            pod.status(&node.selected.container)["ready"] == true && !pod.is_terminating();
-        let ports = items(&pod.container(&node.selected.container)["ports"]);
-        let named = || ports.iter().find(|it| it["name"] == target)?["containerPort"].as_u64();
-        let port = u16::try_from(target.as_u64().or_else(named)?).ok()?;
+        let (is_ready, port) = (pod.is_ready(), pod.port(&target)?);
         let route = node.state().route.clone();
         Some((route.filter(|_| is_ready || spec["publishNotReadyAddresses"] == true)?, port))
     };
@@ -357,14 +378,17 @@ impl Deployment for Workload {
         let followers = std::mem::take(&mut *lock(&self.followers));
         let place = |(node, follower): (&Arc<PodNode>, Follower)| {
             let path = spec.node_dir(node.id).join("stderr.log");
-            let log = PodLog::new(&shared.kubectl, &node.selected.container, path);
-            let log = self.access.lacks(&[Right::Logs]).is_none().then_some(log);
-            let (shared, node, desk) = (Arc::clone(shared), Arc::clone(node), Arc::clone(&desk));
-            let waiting = Some((follower, log));
-            Box::new(PodPlace { shared, node, desk, waiting, thread: None }) as Box<dyn Place>
+            let log = match self.access.lacks(&[Right::Logs]) {
+                None => PodLog::new(&shared.kubectl, &node.selected.container, path).into(),
+                Some(_) => {
+                    logs::mark_gap(&path);
+                    None
+                }
+            };
+            Box::new(PodPlace::new(shared, node, &desk, (follower, log))) as Box<dyn Place>
         };
         Ok(RealCluster::assemble(Parts {
-            nodes: self.nodes.iter().zip(followers).map(place).collect(),
+            nodes: self.shared.nodes.iter().zip(followers).map(place).collect(),
             network: Box::new(PodNetwork(Arc::clone(shared))),
             desk,
             addresses: self.client_addresses(),

@@ -8,6 +8,7 @@ use super::description::Start;
 use super::roles::{Proxy, Role, Topology};
 use super::steps::{ClusterSteps, FaultCommand, LeaderProbe};
 use super::user_workload::{self, UserWorkload};
+use crate::environments::kubernetes::PodSelector;
 use crate::environments::ssh::Running;
 use crate::interfaces::Interface;
 use crate::user_input::unknown_name;
@@ -93,8 +94,11 @@ impl SystemFile {
     /// Whether a run can know the leader.
     pub fn finds_leader(&self) -> bool {
         let client_finds = self.driver().is_ok_and(|it| it.finds_leader(&self.client));
-        // Behind a load balancer, a client does not know which node has answered.
-        self.leader.is_some() || client_finds && self.load_balancer().is_none()
+        // Behind a load balancer, a client does not know which node has answered. The pods of a
+        // Service can be asked directly.
+        let mut runs = self.roles.values().flat_map(|role| &role.runs).chain(&self.system.runs);
+        let are_pods = runs.any(|runs| PodSelector::parse(runs).is_some());
+        self.leader.is_some() || client_finds && (are_pods || self.load_balancer().is_none())
     }
 
     /// Whether it is a service that runs on hosts already.

@@ -33,6 +33,7 @@ pub(crate) struct Line {
     out: Mutex<UnixStream>,
     state: Mutex<State>,
     next: AtomicU64,
+    answer_within: Duration,
     /// The node that the host has in the run, who gets its news, and where its log is kept.
     node: OnceLock<(NodeId, Arc<NewsDesk>, PathBuf)>,
 }
@@ -56,11 +57,20 @@ pub(super) struct Answering<'a> {
 impl Line {
     /// Speaks over this socket with a host.
     pub(crate) fn open(name: String, wire: UnixStream) -> std::io::Result<Arc<Self>> {
+        Self::open_with(name, wire, ANSWER_MAX)
+    }
+
+    /// The same, with another limit on how long an order may take.
+    pub(super) fn open_with(
+        name: String,
+        wire: UnixStream,
+        answer_within: Duration,
+    ) -> std::io::Result<Arc<Self>> {
         let ear = BufReader::new(wire.try_clone()?);
         let state =
             State { asked: HashMap::new(), heard: Instant::now(), lost: None, stopping: None };
         let (out, state, next) = (Mutex::new(wire), Mutex::new(state), AtomicU64::new(0));
-        let line = Arc::new(Self { name, out, state, next, node: OnceLock::new() });
+        let line = Arc::new(Self { name, out, state, next, answer_within, node: OnceLock::new() });
         let (listener, beater) = (Arc::downgrade(&line), Arc::downgrade(&line));
         threads::try_spawn("line", move || listen(ear, &listener))?;
         threads::try_spawn("beat", move || beat(&beater))?;
@@ -155,11 +165,12 @@ impl Answering<'_> {
     }
 
     pub(super) fn wait(self) -> Result<Answer, String> {
-        match self.answer.recv_timeout(ANSWER_MAX) {
+        let limit = self.line.answer_within;
+        match self.answer.recv_timeout(limit) {
             Ok(answer) => answer.map_err(|why| format!("{}: {why}", self.line.name)),
             Err(RecvTimeoutError::Disconnected) => Err(self.line.lose("it is not responding")),
             Err(RecvTimeoutError::Timeout) => {
-                Err(format!("{} did not respond within {ANSWER_MAX:?}", self.line.name))
+                Err(format!("{} did not respond within {limit:?}", self.line.name))
             }
         }
     }

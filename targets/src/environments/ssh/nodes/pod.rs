@@ -5,7 +5,7 @@ use super::line::Line;
 use super::words::{Answer, Order, Part, PodPart};
 use crate::environment::{Clock, ProcessSeen};
 use crate::environments::linux::clock::Which;
-use crate::environments::ssh::{Grants, Ready, greeting};
+use crate::environments::ssh::{Grants, LEASE, Ready, greeting};
 use crate::links::NodeId;
 use crate::seed::Seed;
 use std::net::Ipv4Addr;
@@ -25,7 +25,11 @@ impl PodAgent {
     /// Waits for the agent at the other end to say that it is ready.
     pub(crate) fn greet(name: &str, wire: UnixStream) -> Result<Self, String> {
         let ready = greeting(&wire)?;
-        let line = Line::open(name.to_owned(), wire).map_err(|error| error.to_string())?;
+        // No order starts anything in a pod, so none takes long.
+        let line = wire
+            .set_write_timeout(Some(LEASE))
+            .and_then(|()| Line::open_with(name.to_owned(), wire, LEASE))
+            .map_err(|error| error.to_string())?;
         Ok(Self { line, ready })
     }
 
