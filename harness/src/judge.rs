@@ -428,6 +428,7 @@ pub fn judge_run(
             true => Checks::none(),
             false => request.checks(),
         };
+        run_checks::excuse_backlog(&mut judged.judgements, request, &record.plan, &checks, history);
         let script = record.operations.as_deref();
         judged =
             with_more(judged, run_checks::judge(request, &record.plan, script, &checks, history));
@@ -457,7 +458,14 @@ pub fn judge_case(case: &Case, history: &History) -> HistoryVerdict {
         answers_within_ms: request.answers_within_ms(),
         settings: &request.settings(),
     };
-    let judged = judge_with(history, &claims, |check| check(&Budget::default()));
+    let mut judged = judge_with(history, &claims, |check| check(&Budget::default()));
+    run_checks::excuse_backlog(
+        &mut judged.judgements,
+        request,
+        &case.plan,
+        &request.checks(),
+        history,
+    );
     let script = case.operations.as_deref();
     let more = run_checks::judge(request, &case.plan, script, &request.checks(), history);
     let judged = with_more(judged, more);

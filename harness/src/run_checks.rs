@@ -55,6 +55,23 @@ pub(crate) fn judge(
     judgements
 }
 
+/// Under a model that only promises convergence, withdraws the violations that a backlog explains.
+pub(crate) fn excuse_backlog(
+    judgements: &mut [Judgement],
+    request: &Request,
+    plan: &[PlannedFault],
+    checks: &Checks,
+    history: &History,
+) {
+    if [workloads::eventual::EVENTUAL, "convergence"].contains(&request.claim)
+        && judgements.iter().any(|one| matches!(one.verdict, Verdict::Invalid { .. }))
+        && let Some(requirements) = requirements(request, plan, checks)
+    {
+        let state = FinalState::of(history, requirements);
+        judgements.iter_mut().for_each(|judgement| state.excuse_backlog(judgement));
+    }
+}
+
 /// What the final state of a run must be like; nothing if its workload has none to read back.
 pub(crate) fn requirements(
     request: &Request,

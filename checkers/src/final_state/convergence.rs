@@ -35,7 +35,7 @@ impl FinalState {
         } else if !diverged.is_empty() {
             let count = diverged.len();
             let why = format!("nodes disagreed on {count} keys, and were not read at the deadline");
-            Verdict::Unknown { why }
+            Verdict::Unknown { why: self.describe_backlog().unwrap_or(why) }
         } else {
             let why = self.unread().or_else(|| self.describe_missing_nodes(history));
             why.map_or(Verdict::Valid, |why| Verdict::Unknown { why })

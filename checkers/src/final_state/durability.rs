@@ -42,6 +42,9 @@ impl FinalState {
             ("acknowledged writes".to_owned(), acknowledged.to_string()),
             ("lost".to_owned(), count(&lost).to_string()),
         ];
+        if !lagging.is_empty() {
+            figures.push(("still missing".to_owned(), count(&lagging).to_string()));
+        }
         let verdict = if let Some((key, state, loss)) = lost.first() {
             let is_exact = lost.iter().all(|(.., loss)| loss.writes.len() == loss.count);
             let at_least = if is_exact { "" } else { "at least " };
@@ -64,7 +67,7 @@ impl FinalState {
                 count(&lagging),
                 of_key(*key)
             );
-            Verdict::Unknown { why }
+            Verdict::Unknown { why: self.describe_backlog().unwrap_or(why) }
         } else {
             self.unread().map_or(Verdict::Valid, |why| Verdict::Unknown { why })
         };

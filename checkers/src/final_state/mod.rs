@@ -10,6 +10,7 @@
 //! be given. A difference is a violation only if reads that began after the deadline still show
 //! it; until then the system may just be slow.
 
+mod backlog;
 mod convergence;
 mod durability;
 mod model;
@@ -94,6 +95,10 @@ pub struct FinalState {
     /// Reads that begin at this event or later show the final state.
     final_from: Option<usize>,
     first_read_ns: Option<u64>,
+    /// When the phase of final reads began.
+    final_phase_ns: Option<u64>,
+    /// When a read last showed a write that had been missing.
+    last_arrival_ns: Option<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -107,6 +112,8 @@ struct KeyState {
 #[derive(Debug, Default)]
 struct Replica {
     last_read: Option<Observation>,
+    /// The fewest writes that a read lacked; counted only once the contents have changed.
+    fewest_missing: Option<usize>,
     /// Failed reads since the last successful one.
     failures: u8,
     /// Of a log that is being read: the entries so far, and the offset that comes next.
@@ -158,6 +165,8 @@ impl FinalState {
             has_had_faults: false,
             final_from: history.final_reads_from(),
             first_read_ns: None,
+            final_phase_ns: None,
+            last_arrival_ns: None,
         };
         state.update(history);
         state
@@ -167,12 +176,6 @@ impl FinalState {
     pub fn is_marked_in(history: &History) -> bool {
         let phases = crate::stats::phases(history);
         history.final_reads_from().is_some() || phases.iter().any(|(_, p)| *p == Phase::FinalReads)
-    }
-
-    /// When the nodes must have converged, once reading has begun.
-    pub fn deadline_ns(&self) -> Option<u64> {
-        let allowed_ns = self.requirements.deadline_ms.saturating_mul(1_000_000);
-        Some(self.first_read_ns?.saturating_add(allowed_ns))
     }
 
     /// Every key that may have been written, on every node; the newest keys first.
@@ -214,11 +217,12 @@ impl FinalState {
             self.requirements;
         let is_wrong = awaits_convergence && key.has_diverged()
             || awaits_durability && !reads_are_current && self.loss(key).is_some();
-        is_wrong && !key.observations().all(|(_, read)| self.is_overdue(read))
+        let deadline_ns = self.deadline_ns().unwrap_or(u64::MAX);
+        is_wrong && key.observations().any(|(_, read)| read.invoke_ns < deadline_ns)
     }
 
     fn is_overdue(&self, read: &Observation) -> bool {
-        self.deadline_ns().is_some_and(|deadline_ns| read.invoke_ns >= deadline_ns)
+        self.overdue_ns().is_some_and(|overdue_ns| read.invoke_ns >= overdue_ns)
     }
 
     /// The acknowledged writes that no node has.

@@ -70,6 +70,9 @@ impl FinalState {
         if let Some(Note::Phase(Phase::Settle | Phase::FinalReads)) = note {
             self.final_from.get_or_insert(index);
         }
+        if note == Some(Note::Phase(Phase::FinalReads)) {
+            self.final_phase_ns = Some(event.time_ns);
+        }
     }
 
     fn node_number(&mut self, history: &History, event: &Event) -> usize {
@@ -204,6 +207,9 @@ impl FinalState {
 
     /// Keeps what a final read found, or counts its failure.
     fn observe(&mut self, op: &Completed<'_>, key: Key, found: Option<Contents>) {
+        if let Some(contents) = &found {
+            self.note_arrivals(key, op.node, contents, op.complete.time_ns);
+        }
         let replica = self.replica(key, op.node);
         if let Some(contents) = found {
             let (invoke_index, invoke_ns) = (op.invoke_index, op.invoke.time_ns);

@@ -2,6 +2,7 @@
 
 use super::{DataModel, FinalState, Requirements, WriteOrder, count_lost_in_table};
 use crate::history::notes::Phase;
+use crate::invariants::{self, Invariant, Options};
 use crate::test_history::Builder;
 use crate::transactions::{Kind, collect};
 use crate::verdict::Verdict;
@@ -161,4 +162,45 @@ fn a_node_that_hangs_or_has_stopped_serving_leaves_convergence_unknown() {
         assert_eq!(state.pending_reads(0), [(Some(0), 1)]);
         assert_eq!(state.pending_reads(DEADLINE_MS * 1_000_000), []);
     }
+}
+
+/// Adds 40 elements, then reads every 4 s for as long as the state asks for it.
+fn drain_backlog(present: impl Fn(u64) -> u64) -> (Builder, u64) {
+    let mut run =
+        run(&(0..40).map(|n| format!("add {n};")).chain(["|".to_owned()]).collect::<String>());
+    let last = (0..100).find(|round| {
+        run.at_ms(round * 4000);
+        let found = format!("{:?}", Vec::from_iter(0..present(*round).min(40)));
+        run.ok("n1", "read", 0, "null", &found);
+        state(&run, DataModel::Set).pending_reads(round * 4_000_000_000).is_empty()
+    });
+    (run, last.unwrap() * 4)
+}
+
+#[test]
+fn reading_continues_while_the_missing_count_falls() {
+    let ending = |present: fn(u64) -> u64| {
+        let (run, seconds) = drain_backlog(present);
+        (verdicts(&run, DataModel::Set)[0], seconds)
+    };
+    assert_eq!(ending(|round| round * 4), ("valid", 40));
+    assert_eq!(ending(|round| (round * 4).min(39)), ("invalid", 48));
+    assert_eq!(ending(|_| 39), ("invalid", 12));
+    assert_eq!(ending(|round| 30 + round % 2), ("invalid", 12));
+    assert_eq!(ending(|round| round), ("unknown", 100));
+}
+
+#[test]
+fn a_backlog_excuses_missing_elements_but_no_unexpected_one() {
+    let (mut run, _) = drain_backlog(|round| round);
+    let judge = |run: &Builder| {
+        let mut judgement =
+            invariants::check("", &run.history, Invariant::Set, &Options::default());
+        state(run, DataModel::Set).excuse_backlog(&mut judgement);
+        judgement.verdict
+    };
+    assert!(matches!(judge(&run), Verdict::Unknown { why } if why.contains("converge-within")));
+    run.ok("n1", "read", 0, "null", "[99]");
+    assert_eq!(judge(&run).word(), "invalid");
+    assert_eq!(judge(&drain_backlog(|_| 39).0).word(), "invalid");
 }

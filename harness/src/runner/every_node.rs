@@ -85,7 +85,12 @@ impl EveryNode {
     fn next_round(&mut self, history: &History, now_ns: u64) -> Option<Round> {
         let requirements = self.requirements.as_ref()?;
         let state = self.state.get_or_insert_with(|| FinalState::of(history, requirements.clone()));
+        let deadline_ns = state.deadline_ns();
         state.update(history);
+        if state.deadline_ns() != deadline_ns {
+            // Missing writes have arrived, which moves the deadline.
+            self.late_rounds = 0;
+        }
         let is_first = self.read_back.is_none();
         let reads = match is_first && requirements.awaits_convergence {
             true => state.all_reads(),
