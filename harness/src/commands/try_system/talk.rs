@@ -340,7 +340,8 @@ impl<'a> Talk<'a> {
             // A replica, or a node of another shard.
             _ if is_refusal && !is_late && self.nodes > 1 => self.refused.push((node, op.f)),
             _ if is_refusal && op.f == "cas" => self.refused.push((node, op.f)),
-            _ if is_late => {
+            // A Maelstrom node that responded was not slow: the error says what its response lacks.
+            _ if is_late && (heard.is_none() || self.asks.system.speaks.is_none()) => {
                 self.is_mute = self.starts_processes();
                 let cause = format!(
                     "{} timed out after {:?}: `timeout` in [client] sets the client timeout",

@@ -3,7 +3,7 @@
 use super::LINE_BYTES_MAX;
 use super::commits::Commits;
 use super::names::Names;
-use super::words::{Words, wrong_echo};
+use super::words::{Words, records, unmatched};
 use crate::address_book::AddressBook;
 use crate::client::Client;
 use crate::external::answer::silence;
@@ -19,6 +19,7 @@ use checkers::assertions::Finding;
 use checkers::history::{Op, Outcome};
 use futures_util::StreamExt;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -122,44 +123,59 @@ impl MaelstromClient {
         let wanted = format!("{}_ok", body["type"].as_str()?);
         body["msg_id"] = id.into();
         let message = json!({"src": self.name, "dest": self.plan.names.name(at), "body": body});
-        let answer = timeout_at(deadline, exchange(&mut connection, &message, id)).await;
+        let answer = timeout_at(deadline, exchange(&mut connection, &message, id, &mut None)).await;
         let body = answer.ok()?.ok()?.get_mut("body")?.take();
         self.connections[at] = Some(connection);
         (body["type"] == wanted).then_some(body)
     }
 
     /// Checks the committed offset after a poll and, as Maelstrom does, commits what it returned.
-    async fn commit(&mut self, node: NodeId, op: &Op, outcome: &Outcome) -> Option<()> {
+    async fn commit(
+        &mut self,
+        node: NodeId,
+        op: &Op,
+        outcome: &Outcome,
+        body: &Value,
+    ) -> Option<()> {
         let plan = Arc::clone(&self.plan);
         let (Some(_), Some(key), Outcome::Ok(result)) = (&plan.commits, op.key, outcome) else {
             return None;
         };
-        let result = result.to_json();
+
         if op.f == "append" {
-            plan.commits()?.note_message(key, result.as_i64()?);
+            plan.commits()?.note_message(key, result.to_json().as_i64()?);
             return Some(());
         }
-        let offset = result.as_array()?.iter().filter_map(|entry| entry[0].as_i64()).max()?;
-        let (name, deadline) = (key.to_string(), Instant::now() + self.options.op_timeout);
+        let polled = body["msgs"].as_object()?.iter().filter_map(|(key, found)| {
+            Some((key.parse().ok()?, records(found)?.into_iter().max()?.0))
+        });
+        let offsets = Some(polled.collect::<BTreeMap<i64, i64>>()).filter(|it| !it.is_empty())?;
+        let names: Vec<String> = offsets.keys().map(i64::to_string).collect();
+        let deadline = Instant::now() + self.options.op_timeout;
         // Listed first, while the messages of the poll are not committed yet.
-        let list = json!({"type": "list_committed_offsets", "keys": [name]});
-        let listed = self.request(node, list, deadline).await;
-        let listed = listed.and_then(|body| body["offsets"][&name].as_i64());
-        let wrong = plan.commits()?.check_listed(key, listed);
-        plan.report(node, wrong);
-        plan.commits()?.note_commit(key, offset);
-        let commit = json!({"type": "commit_offsets", "offsets": {name: offset}});
+        let list = json!({"type": "list_committed_offsets", "keys": names});
+        let listed = self.request(node, list, deadline).await.unwrap_or_default();
+        for ((key, offset), name) in offsets.iter().zip(&names) {
+            let wrong = plan.commits()?.check_listed(*key, listed["offsets"][name].as_i64());
+            plan.report(node, wrong);
+            plan.commits()?.note_commit(*key, *offset);
+        }
+        let commit = json!({"type": "commit_offsets", "offsets": offsets});
         self.request(node, commit, deadline).await?;
-        plan.commits()?.note_acknowledged(key);
+        for key in offsets.keys() {
+            plan.commits()?.note_acknowledged(*key);
+        }
         Some(())
     }
 }
 
 /// Sends a line and waits for the answer to it. Answers to what was given up are passed over.
+/// `stray` gets the last response that answers no request, and what is wrong with it.
 async fn exchange(
     (lines, writing): &mut Connection,
     message: &Value,
     id: u64,
+    stray: &mut Option<(String, &'static str)>,
 ) -> Result<Value, &'static str> {
     let sent = writing.write_all(format!("{message}\n").as_bytes()).await;
     sent.map_err(|_| "connection broken")?;
@@ -168,6 +184,9 @@ async fn exchange(
         let answer = exact_json::parse(&line).map_err(|_| "the node wrote invalid JSON")?;
         if answer["body"]["in_reply_to"] == id {
             return Ok(answer);
+        }
+        if let Some(problem) = unmatched(&answer["body"], id) {
+            *stray = Some((line, problem));
         }
     }
     Err("connection broken")
@@ -192,19 +211,28 @@ impl Client for MaelstromClient {
         let mut body = asked.clone();
         body.insert("msg_id".to_owned(), id.into());
         let message = json!({"src": self.name, "dest": self.plan.names.name(at), "body": body});
-        match timeout_at(deadline, exchange(&mut connection, &message, id)).await {
+        let mut stray = None;
+        match timeout_at(deadline, exchange(&mut connection, &message, id, &mut stray)).await {
             Ok(Ok(answer)) => {
                 self.connections[at] = Some(connection);
                 if let Some(tap) = &self.plan.tap {
                     tap.note(message.to_string(), answer.to_string());
                 }
-                self.plan.report(node, wrong_echo(&asked, &answer["body"]));
+                self.plan.report(node, self.plan.words.violation(op, &asked, &answer["body"]));
                 let outcome = self.plan.words.outcome(op, &asked, &answer["body"]);
-                self.commit(node, op, &outcome).await;
+                self.commit(node, op, &outcome, &answer["body"]).await;
                 outcome
             }
             Ok(Err(why)) => silence(interface, op, why.to_owned()),
-            Err(_) => silence(interface, op, "timeout".to_owned()),
+            Err(_) => {
+                let Some((line, problem)) = stray else {
+                    return silence(interface, op, "timeout".to_owned());
+                };
+                if let Some(tap) = &self.plan.tap {
+                    tap.note(message.to_string(), line);
+                }
+                silence(interface, op, format!("timeout: {problem}"))
+            }
         }
     }
 }

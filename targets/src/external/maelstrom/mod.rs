@@ -13,6 +13,7 @@
 //! `words` are the messages of each workload, `node` is what stands around a node's program,
 //! `client` asks it, `services` are the stores that nodes may call, and `beside` is where these
 //! live. `names` are the nodes' names in messages, and `commits` checks committed offsets.
+//! `polls` adds keys to a poll, and checks their records.
 //! `routing` says where a message goes, and `simulated` speaks for the simulator.
 //!
 //! Source: <https://github.com/jepsen-io/maelstrom/blob/main/doc/protocol.md>
@@ -22,6 +23,7 @@ mod client;
 mod commits;
 mod names;
 mod node;
+mod polls;
 mod routing;
 mod services;
 mod simulated;

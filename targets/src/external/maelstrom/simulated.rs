@@ -2,7 +2,7 @@
 
 use super::routing::{Route, Router};
 use super::services::Services;
-use super::words::{Words, wrong_echo};
+use super::words::{Words, unmatched};
 use crate::environments::servers::{Destination, LineProtocol, Lines};
 use crate::external::answer::{silence, unreadable};
 use crate::external::description::Start;
@@ -32,6 +32,8 @@ struct OpenRequest {
     id: u64,
     op: Op,
     body: Map<String, Value>,
+    /// What was wrong with a response that may have been meant for it.
+    unmatched: Option<&'static str>,
 }
 
 pub(in crate::external) fn simulated_lines(
@@ -82,7 +84,7 @@ impl LineProtocol for Maelstrom {
         let dest = self.routers[usize::from(node.0)].name();
         let mut message = json!({"src": name, "dest": dest, "body": body});
         message["body"]["msg_id"] = id.into();
-        self.open.insert(client, OpenRequest { id, op: op.clone(), body });
+        self.open.insert(client, OpenRequest { id, op: op.clone(), body, unmatched: None });
         Ok(message.to_string())
     }
 
@@ -90,9 +92,13 @@ impl LineProtocol for Maelstrom {
         let message = exact_json::parse(line).ok()?;
         let number: u32 = message["dest"].as_str()?.strip_prefix('c')?.parse().ok()?;
         let (client, body) = (number.checked_sub(1)?, &message["body"]);
-        self.open.get(&client).filter(|request| body["in_reply_to"] == request.id)?;
+        let request = self.open.get_mut(&client)?;
+        if body["in_reply_to"] != request.id {
+            request.unmatched = unmatched(body, self.last_id).or(request.unmatched);
+            return None;
+        }
         let OpenRequest { op, body: asked, .. } = self.open.remove(&client)?;
-        let outcome = match wrong_echo(&asked, body) {
+        let outcome = match self.words.violation(&op, &asked, body) {
             Some(wrong) => unreadable(self.interface, &op, &wrong),
             None => self.words.outcome(&op, &asked, body),
         };
@@ -103,6 +109,8 @@ impl LineProtocol for Maelstrom {
     }
 
     fn give_up(&mut self, client: u32, why: &'static str) -> Option<Outcome> {
-        Some(silence(self.interface, &self.open.remove(&client)?.op, why.to_owned()))
+        let OpenRequest { op, unmatched, .. } = self.open.remove(&client)?;
+        let why = unmatched.map_or_else(|| why.to_owned(), |problem| format!("{why}: {problem}"));
+        Some(silence(self.interface, &op, why))
     }
 }

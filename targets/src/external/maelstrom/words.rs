@@ -5,13 +5,16 @@
 //!
 //! Source: <https://github.com/jepsen-io/maelstrom/blob/main/doc/workloads.md>
 
-use crate::external::answer::{silence, success, unreadable};
+use super::polls::Polls;
+use crate::external::answer::{result, silence, success, unreadable};
 use crate::external::workload::Workload;
 use crate::interfaces::Interface;
 use crate::secrets::mask;
 use checkers::history::{Datum, Op, Outcome};
 use serde_json::{Map, Value, json};
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Elements of one key lie so far from those of the next. JavaScript's numbers are exact up to
 /// 2^53, so there is room for thousands of millions of keys.
@@ -36,11 +39,20 @@ pub(super) struct Words {
     interface: Interface,
     /// Whether a counter that can only grow stands for one that falls.
     falls: AtomicBool,
+    /// The elements that were sent, as nodes see them.
+    elements: Mutex<BTreeSet<i64>>,
+    polls: Mutex<Polls>,
 }
 
 impl Words {
     pub(super) fn new(workload: Workload, interface: Interface) -> Self {
-        Self { workload, interface, falls: AtomicBool::new(false) }
+        Self {
+            workload,
+            interface,
+            falls: AtomicBool::new(false),
+            elements: Mutex::default(),
+            polls: Mutex::default(),
+        }
     }
 
     /// The operation as the body of a message; nothing if there is none for it. `unique` is a text
@@ -60,10 +72,10 @@ impl Words {
             (W::Ids, "generate", _) => json!({"type": "generate"}),
             (W::Echo, "generate", _) => json!({"type": "echo", "echo": unique}),
             (W::Broadcast, "add", Datum::Int(value)) => {
-                json!({"type": "broadcast", "message": element(key?, *value)})
+                json!({"type": "broadcast", "message": self.new_element(key?, *value)})
             }
             (W::Set, "add", Datum::Int(value)) => {
-                json!({"type": "add", "element": element(key?, *value)})
+                json!({"type": "add", "element": self.new_element(key?, *value)})
             }
             (W::Counter, "add", Datum::Int(by)) => json!({"type": "add", "delta": by}),
             (W::GrowingCounter, "add", Datum::Int(by)) => {
@@ -75,11 +87,12 @@ impl Words {
             (W::Broadcast | W::Set | W::Counter | W::GrowingCounter, "read", _) => {
                 json!({"type": "read"})
             }
-            (W::Kafka, "append", value) => {
-                json!({"type": "send", "key": key?.to_string(), "msg": value.to_json()})
+            (W::Kafka, "append", Datum::Int(message)) => {
+                lock(&self.polls).note_send(key?, *message);
+                json!({"type": "send", "key": key?.to_string(), "msg": message})
             }
-            (W::Kafka, "poll", from) => {
-                json!({"type": "poll", "offsets": {key?.to_string(): from.to_json()}})
+            (W::Kafka, "poll", Datum::Int(from)) => {
+                json!({"type": "poll", "offsets": lock(&self.polls).offsets(key?, *from)})
             }
             _ => return None,
         };
@@ -115,8 +128,8 @@ impl Words {
                 None => body.get("echo").cloned(),
             },
             (W::Txn, _) => body.get("txn").cloned(),
-            (W::Broadcast, _) => body.get("messages").map(|all| of_key(key, all)),
-            (W::Set, _) => body.get("value").map(|all| of_key(key, all)),
+            (W::Broadcast, _) => body.get("messages").map(|all| self.of_key(key, all)),
+            (W::Set, _) => body.get("value").map(|all| self.of_key(key, all)),
             (W::GrowingCounter, _) if self.falls.load(Ordering::Relaxed) => {
                 body["value"].as_i64().map(|sum| (-sum).into())
             }
@@ -127,31 +140,87 @@ impl Words {
                 .map(|logs| logs.get(&key.to_string()).cloned().unwrap_or_else(|| json!([]))),
             (W::Kv | W::Counter | W::GrowingCounter, _) => body.get("value").cloned(),
         };
-        success(interface, op, given.as_ref(), &body.to_string())
+        let outcome = success(interface, op, given.as_ref(), &body.to_string());
+        if let ("append", Datum::Int(message), Outcome::Ok(Datum::Int(offset))) =
+            (op.f, &op.value, &outcome)
+        {
+            lock(&self.polls).note_offset(key, *message, *offset);
+        }
+        outcome
+    }
+
+    /// What is wrong with the parts of a response that the history does not record.
+    pub(super) fn violation(
+        &self,
+        op: &Op,
+        asked: &Map<String, Value>,
+        body: &Value,
+    ) -> Option<String> {
+        if body["type"] != "poll_ok" {
+            return wrong_echo(asked, body);
+        }
+        let (own, offsets) = (op.key?.to_string(), asked.get("offsets")?);
+        let mut others = body["msgs"].as_object()?.iter().filter(|(key, _)| **key != own);
+        others.find_map(|(key, found)| {
+            let from = offsets[key].as_i64().unwrap_or(0);
+            let problem = match records(found) {
+                Some(records) => lock(&self.polls).check(key, from, &records)?,
+                None => format!("{:.100}, which is no list of records", mask(&found.to_string())),
+            };
+            let key = Value::from(key.as_str()).to_string();
+            Some(format!("a poll of {offsets} returned for key {:.40} {problem}", mask(&key)))
+        })
+    }
+
+    fn new_element(&self, key: i64, value: i64) -> i64 {
+        let element = key * KEY_ROOM + value;
+        lock(&self.elements).insert(element);
+        element
+    }
+
+    /// The elements of one key, and every element that no client sent.
+    fn of_key(&self, key: i64, all: &Value) -> Value {
+        let Value::Array(all) = all else { return all.clone() };
+        let sent = lock(&self.elements);
+        let own = all.iter().filter_map(|one| match one.as_i64() {
+            Some(number) if number.div_euclid(KEY_ROOM) == key => {
+                Some(number.rem_euclid(KEY_ROOM).into())
+            }
+            Some(number) if sent.contains(&number) => None,
+            // Unchanged, it could pass for an element of this key.
+            Some(number @ 0..KEY_ROOM) => Some((number - key * KEY_ROOM).into()),
+            _ => Some(one.clone()),
+        });
+        own.collect()
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The offsets and messages that a poll returned for one key.
+pub(super) fn records(found: &Value) -> Option<Vec<(i64, i64)>> {
+    if found.is_null() {
+        return Some(Vec::new());
+    }
+    serde_json::from_value(result(Interface::Log, "poll", found)?.to_json()).ok()
+}
+
+/// Why a response answers none of the requests up to `last_id`, if it does not.
+pub(super) fn unmatched(body: &Value, last_id: u64) -> Option<&'static str> {
+    match &body["in_reply_to"] {
+        Value::Null => Some("a response arrived without in_reply_to, which must repeat msg_id"),
+        id if id.as_u64().is_some_and(|id| (1..=last_id).contains(&id)) => None,
+        _ => Some("a response arrived whose in_reply_to is not the msg_id of a request"),
     }
 }
 
 /// What is wrong with the body of an `echo_ok`, if anything.
-pub(super) fn wrong_echo(asked: &Map<String, Value>, body: &Value) -> Option<String> {
+fn wrong_echo(asked: &Map<String, Value>, body: &Value) -> Option<String> {
     let sent =
         asked.get("echo").filter(|sent| body["type"] == "echo_ok" && body["echo"] != **sent)?;
     Some(format!("the echo of {sent} is {:.100}", mask(&body["echo"].to_string())))
-}
-
-fn element(key: i64, value: i64) -> i64 {
-    key * KEY_ROOM + value
-}
-
-/// The elements of one key. What is no element of a test is shown to everybody.
-fn of_key(key: i64, all: &Value) -> Value {
-    let Value::Array(all) = all else { return all.clone() };
-    let own = all.iter().filter_map(|one| match one.as_i64() {
-        Some(number) => {
-            (number.div_euclid(KEY_ROOM) == key).then(|| number.rem_euclid(KEY_ROOM).into())
-        }
-        None => Some(one.clone()),
-    });
-    own.collect()
 }
 
 #[cfg(test)]
@@ -190,6 +259,9 @@ mod tests {
                 "ok [7]",
             ),
             ("broadcast", &look, json!({"type": "read_ok", "messages": [7, "odd"]}), "unreadable"),
+            ("broadcast", &look, json!({"type": "read_ok", "messages": [-1]}), "ok [-1]"),
+            ("g-set", &look, json!({"type": "read_ok", "value": [4_000_002]}), "ok [4000002]"),
+            ("g-set", &look, json!({"type": "read_ok", "value": [7]}), "ok [-2999993]"),
             ("kv", &read, json!({"type": "read_ok", "value": "7x"}), "unreadable"),
             ("kv", &read, json!({"type": "read_ok"}), "unreadable"),
             ("kafka", &send, json!({"type": "send_ok", "offset": 9}), "ok 9"),
@@ -205,6 +277,7 @@ mod tests {
         ] {
             let (workload, interface) = Workload::named(Some(serves)).unwrap();
             let words = Words::new(workload, interface);
+            words.new_element(4, 1);
             let op = Op { f, key: Some(3), value: Datum::from_json_text(value) };
             let asked = words.body(&op, "one").unwrap();
             assert_eq!(Value::Object(asked.clone()), *wanted);
