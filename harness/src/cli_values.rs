@@ -69,7 +69,7 @@ pub(crate) fn clients(text: &str) -> Result<u32, String> {
         let total = u32::from(per_node) * 5;
         return Err(format!(
             "expected the total number of clients: for {per_node} per node on 5 nodes, write \
-             {total}"
+             {total}, or use --concurrency with --node-count"
         ));
     }
     let count = text.parse::<u32>().ok().filter(|count| (1..=1000).contains(count));

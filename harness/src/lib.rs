@@ -29,6 +29,7 @@ mod claim;
 pub mod cli;
 pub mod cli_check;
 mod cli_examples;
+mod cli_functions;
 pub mod cli_hunt;
 pub mod cli_services;
 pub mod cli_values;

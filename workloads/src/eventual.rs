@@ -72,7 +72,7 @@ fn as_records(history: &History) -> History {
         let Some((argument, process)) = open.get(&event.process).cloned() else { continue };
         let found = history.datum(event.value).to_json();
         let step: Value = match (f, event.kind) {
-            ("poll", EventType::Ok) => json!(["poll", { key: found }]),
+            ("poll", EventType::Ok) => json!(["poll", { key: found }, argument]),
             ("poll", _) => json!(["poll"]),
             (_, EventType::Ok) => json!(["send", key, [found, argument]]),
             _ => json!(["send", key, argument]),
@@ -127,6 +127,21 @@ mod tests {
         for wrong in ["[[4,8]]", "[[0,8],[4,8]]", "[[0,7],[4,9]]", "[[4,8],[0,7]]"] {
             let found = polled(&[(3, "poll", "0", wrong), (3, "poll", "5", "[]")]);
             assert!(matches!(found, Verdict::Invalid { .. }), "{wrong}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn a_record_is_lost_only_if_a_poll_covered_its_offset() {
+        for (from, found, expected) in [
+            ("1", "[[4,8]]", "unknown"),
+            ("5", "[]", "unknown"),
+            ("0", "[[0,7]]", "unknown"),
+            ("0", "[[4,8]]", "invalid"),
+            ("4", "[]", "invalid"),
+        ] {
+            let operations =
+                [(0, "append", "7", "0"), (1, "append", "8", "4"), (2, "poll", from, found)];
+            assert_eq!(verdict(Object::Log, &operations).word(), expected, "{from}: {found}");
         }
     }
 

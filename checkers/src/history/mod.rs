@@ -12,7 +12,10 @@
 //! columns: checkers and reports always want a whole event, and 48 bytes stay under the budget of
 //! 64.
 
+pub mod absent;
 pub mod activity;
+mod balances;
+pub mod completed;
 mod edn;
 mod event;
 pub mod import;
@@ -25,6 +28,7 @@ mod paired;
 pub mod pairing;
 mod quote;
 mod remark;
+pub(crate) mod rename;
 mod symbols;
 pub mod trace;
 

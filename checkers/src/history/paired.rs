@@ -6,7 +6,8 @@
 //! anyway, and notes it then.
 
 use super::pairing::{Misfit, NONE, Operation, Processes, Step};
-use super::{Event, EventType, History, Process, Symbol, Value};
+use super::quote::quote;
+use super::{Event, EventType, History, Process, Symbol, Symbols, Value};
 use std::sync::OnceLock;
 
 /// What is known of the events so far.
@@ -117,7 +118,20 @@ impl Reader {
     }
 
     pub(super) fn is_in(&self, process: Process, f: Symbol) -> bool {
-        self.processes.is_in(process, f)
+        self.processes.open_function(process) == Some(f)
+    }
+
+    /// What was expected of this process, with the function of its invocation if that differs.
+    pub(super) fn expectation(
+        &self,
+        misfit: Misfit,
+        process: Process,
+        symbols: &Symbols,
+    ) -> String {
+        match (misfit, self.processes.open_function(process)) {
+            (Misfit::OtherFunction, Some(f)) => format!("{misfit} ({})", quote(symbols.text(f))),
+            _ => misfit.to_string(),
+        }
     }
 
     pub(super) fn is_gone(&self, process: Process) -> bool {

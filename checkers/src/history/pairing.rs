@@ -161,9 +161,12 @@ impl Processes {
         }
     }
 
-    /// Whether this process has an operation of this function open.
-    pub(super) fn is_in(&self, process: Process, f: Symbol) -> bool {
-        matches!(self.known(process), Some(State::Open { f: open, .. }) if *open == f)
+    /// The function of the operation that this process has open.
+    pub(super) fn open_function(&self, process: Process) -> Option<Symbol> {
+        match self.known(process)? {
+            State::Open { f, .. } => Some(*f),
+            State::Free | State::Gone => None,
+        }
     }
 
     /// Whether this process lost track of an operation.

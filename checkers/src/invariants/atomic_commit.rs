@@ -40,6 +40,7 @@ use super::shape::Item;
 use super::subject::show;
 use crate::history::pairing::Operation;
 use crate::history::{EventType, History, Value};
+use crate::invariants::Invariant;
 use crate::nearly_sorted::NearlySorted;
 use crate::verdict::Judgement;
 use rustc_hash::FxHashMap;
@@ -100,7 +101,7 @@ pub(super) fn check(claim: &str, history: &History, options: &super::Options) ->
     ];
     let waited = spread(&mut court.waited_ns);
     figures.extend(waited.map(|text| ("blocked time".to_owned(), text)));
-    court.complaints.judgement("atomic-commit", claim, figures, doubts.verdict())
+    court.complaints.judgement(Invariant::AtomicCommit, claim, figures, doubts.verdict())
 }
 
 impl<'h> Scene<'h> {

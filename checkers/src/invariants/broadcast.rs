@@ -36,7 +36,9 @@ use super::subject::{CHARS_MAX, show};
 use crate::crashes::{LOG_GAP_NOTE, LOG_MATCH_NOTE};
 use crate::history::notes::{FaultStep, Note, Phase};
 use crate::history::pairing::Operation;
+use crate::history::rename::IGNORED;
 use crate::history::{EventType, History, Process, Value};
+use crate::invariants::Invariant;
 use crate::verdict::Judgement;
 use crate::words::quoted;
 
@@ -104,7 +106,7 @@ pub(super) fn check(claim: &str, history: &History, options: &super::Options) ->
         ("reads".to_owned(), scene.reads.len().to_string()),
     ];
     figures.extend(spread(&mut delivered).map(|text| ("until every node had it".to_owned(), text)));
-    complaints.judgement("broadcast", claim, figures, doubts.verdict())
+    complaints.judgement(Invariant::Broadcast, claim, figures, doubts.verdict())
 }
 
 impl<'h> Scene<'h> {
@@ -329,7 +331,7 @@ fn calm(history: &History) -> usize {
             Some(Note::Phase(Phase::FinalReads)) => calm = index,
             Some(Note::Fault(note)) if note.step != FaultStep::Skipped => calm = index,
             Some(_) => {}
-            None if [LOG_MATCH_NOTE, LOG_GAP_NOTE].contains(&history.text(event.f)) => {}
+            None if [LOG_MATCH_NOTE, LOG_GAP_NOTE, IGNORED].contains(&history.text(event.f)) => {}
             // Another harness's faults.
             None => calm = index,
         }

@@ -18,6 +18,7 @@ use super::shape::Item;
 use super::subject::{Found, NONE, Part, Seen, figure, parts, show};
 use crate::history::pairing::Operation;
 use crate::history::{EventType, History};
+use crate::invariants::Invariant;
 use crate::nearly_sorted::NearlySorted;
 use crate::verdict::Judgement;
 
@@ -88,7 +89,12 @@ pub(super) fn check(claim: &str, history: &History, _: &super::Options) -> Judge
         figure("acknowledged", acknowledged),
         figure("elements read", elements),
     ];
-    found.complaints.judgement("causal-reverse", claim, figures, found.misfits.verdict(vacuous))
+    found.complaints.judgement(
+        Invariant::CausalReverse,
+        claim,
+        figures,
+        found.misfits.verdict(vacuous),
+    )
 }
 
 impl<'a> Writes<'a> {

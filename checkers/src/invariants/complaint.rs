@@ -5,6 +5,8 @@
 //!   duplicated  1   ...
 //! ```
 
+use super::Invariant;
+use super::functions::Unsupported;
 use crate::history::pairing::Operation;
 use crate::history::{History, Value};
 use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
@@ -71,22 +73,34 @@ impl<'a> Complaints<'a> {
     /// The judgement: invalid with the complaint of fewest operations, or what `otherwise` says.
     pub(crate) fn judgement(
         self,
-        checker: &str,
+        invariant: Invariant,
         claim: &str,
         mut figures: Vec<(String, String)>,
         otherwise: Verdict,
     ) -> Judgement {
         figures
             .extend(self.kinds.iter().map(|kind| (kind.name.to_owned(), kind.count.to_string())));
-        let verdict = match self.evidence() {
-            Some(evidence) => Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) },
-            None => otherwise,
+        let unsupported = Unsupported::of(self.history, invariant);
+        let first = self.kinds.iter().flat_map(|kind| &kind.samples).next();
+        let verdict = match (self.evidence(&unsupported), first) {
+            (Some(evidence), _) => {
+                Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
+            }
+            (None, Some(Sample { sentence, .. })) => Verdict::Unknown {
+                why: format!("{sentence}, but unsupported operations may explain that"),
+            },
+            (None, None) => otherwise,
         };
-        Judgement { checker: checker.to_owned(), claim: claim.to_owned(), verdict, figures }
+        let (checker, claim) = (invariant.name().to_owned(), claim.to_owned());
+        let mut judgement = Judgement { checker, claim, verdict, figures };
+        unsupported.qualify(&mut judgement);
+        judgement
     }
 
-    fn evidence(&self) -> Option<OrderEvidence> {
-        let samples = self.kinds.iter().flat_map(|kind| &kind.samples);
+    fn evidence(&self, unsupported: &Unsupported<'_>) -> Option<OrderEvidence> {
+        let samples = self.kinds.iter().flat_map(|kind| {
+            kind.samples.iter().filter(|sample| !unsupported.may_explain(kind.name, &sample.ops))
+        });
         let sample = samples.min_by_key(|sample| sample.ops.len())?;
         let mut sentence = sample.sentence.clone();
         let total: u64 = self.kinds.iter().map(|kind| kind.count).sum();

@@ -28,6 +28,7 @@ use super::queue::{Life, Put, Queues, Take, ended, key};
 use super::reading::{Doubts, spread};
 use crate::history::pairing::Operation;
 use crate::history::{EventType, History, Process, Symbol};
+use crate::invariants::Invariant;
 use crate::verdict::Judgement;
 use rustc_hash::FxHashMap;
 
@@ -79,7 +80,7 @@ pub(super) fn check(claim: &str, history: &History, options: &super::Options) ->
         ("out of order for one producer and one consumer".to_owned(), own.to_string()),
     ];
     figures.extend(spread(&mut waits).map(|text| ("time in the queue".to_owned(), text)));
-    complaints.judgement("fifo-order", claim, figures, doubts.verdict())
+    complaints.judgement(Invariant::FifoOrder, claim, figures, doubts.verdict())
 }
 
 /// The values that were enqueued once, and how many were enqueued more often.

@@ -1,14 +1,17 @@
-//! Functions that an invariant does not know: it does not judge them, and says so.
+//! The functions of each invariant, and what other functions mean for its verdict.
 //!
-//! ```text
-//!   monotonic:  read -> 5   read -> 7   read-operation -> 3
-//!                                       not judged, and named beside the verdict
-//! ```
+//! An unsupported operation that may have taken effect can hide a violation or explain one. So the
+//! verdict is `unknown`, unless a violation is independent of all such operations.
 
 use super::Invariant;
-use crate::history::{History, Symbol};
+use crate::history::pairing::Operation;
+use crate::history::{EventType, History, Symbol, Value};
 use crate::verdict::{Judgement, Verdict};
 use crate::words::quoted;
+
+/// Functions of Jepsen and Maelstrom suites that neither change nor return the data.
+const HOUSEKEEPING: [&str; 7] =
+    ["debug-topic-partitions", "topology", "refresh", "ping", "stats", "noop", "sleep"];
 
 /// So many functions are named; the others are counted.
 const NAMED_MAX: usize = 5;
@@ -18,7 +21,7 @@ const NAME_CHARS_MAX: usize = 40;
 
 impl Invariant {
     /// The functions that it judges.
-    fn functions(self) -> &'static [&'static str] {
+    pub fn functions(self) -> &'static [&'static str] {
         match self {
             Self::Bank => &["transfer", "read"],
             Self::LongFork => &["read", "write", "txn"],
@@ -26,7 +29,10 @@ impl Invariant {
             Self::Set | Self::SetFull => &["add", "read"],
             Self::Counter => &["add", "increment", "inc", "decrement", "dec", "read", "read-final"],
             Self::UniqueIds => &["generate"],
-            Self::Monotonic => &["read", "insert", "add", "inc", "increment", "append", "write"],
+            // A `cas` is checked through the reads that follow it.
+            Self::Monotonic => {
+                &["read", "insert", "add", "inc", "increment", "append", "write", "cas"]
+            }
             Self::TotalQueue | Self::FifoOrder => &["enqueue", "dequeue", "drain"],
             Self::Kafka => &["send", "poll", "txn", "assign", "subscribe", "crash"],
             Self::Broadcast => &["broadcast", "read"],
@@ -38,46 +44,98 @@ impl Invariant {
     }
 }
 
-/// Names in a judgement the functions of the history that were not judged.
-pub(super) fn name_strangers(judgement: &mut Judgement, history: &History, invariant: Invariant) {
-    let strangers = strangers(history, invariant);
-    if strangers.is_empty() {
-        return;
-    }
-    let named = strangers.iter().take(NAMED_MAX).map(|&(f, count)| {
-        let f = quoted(history.text(f), NAME_CHARS_MAX);
-        format!("{f} ({count} operation{})", if count == 1 { "" } else { "s" })
-    });
-    let mut named: Vec<String> = named.collect();
-    if strangers.len() > NAMED_MAX {
-        named.push(format!("{} more functions", strangers.len() - NAMED_MAX));
-    }
-    let named = named.join(", ");
-    if let Verdict::Unknown { why } = &mut judgement.verdict {
-        let (name, known) = (invariant.name(), invariant.functions().join(", "));
-        why.push_str(&format!("; not checked: {named}; {name} supports {known}"));
-    }
-    judgement.figures.push(("not judged".to_owned(), named));
+/// The operations of a history that an invariant does not support.
+pub(super) struct Unsupported<'a> {
+    history: &'a History,
+    invariant: Invariant,
+    operations: Vec<Operation>,
 }
 
-/// Each unknown function with how often it was invoked, in order of first sight.
-fn strangers(history: &History, invariant: Invariant) -> Vec<(Symbol, u64)> {
-    let mut counts: Vec<(Symbol, u64)> = Vec::new();
-    let mut last = 0;
-    for operation in history.operations() {
-        let f = operation.f();
-        // There are few of them, and mostly two that take turns.
-        if counts.get(last).is_none_or(|(known, _)| *known != f) {
-            last = counts.iter().position(|(known, _)| *known == f).unwrap_or(counts.len());
-            if last == counts.len() {
-                counts.push((f, 0));
+impl<'a> Unsupported<'a> {
+    pub(super) fn of(history: &'a History, invariant: Invariant) -> Self {
+        let known: Vec<Symbol> =
+            invariant.functions().iter().filter_map(|f| history.symbols.get(f)).collect();
+        // Long fork reads micro-operations whatever their function is.
+        let is_transaction = |op: &Operation| match history.events()[op.invoke_index()].value {
+            Value::Interned(value) if invariant == Invariant::LongFork => {
+                ["[[\"r\",", "[[\"w\","].iter().any(|start| history.text(value).starts_with(start))
             }
-        }
-        counts[last].1 += 1;
+            _ => false,
+        };
+        let all = history.operations().iter().copied();
+        let operations = all.filter(|op| !known.contains(&op.f()) && !is_transaction(op)).collect();
+        Self { history, invariant, operations }
     }
-    let known = invariant.functions();
-    counts.retain(|(f, _)| !known.contains(&history.text(*f)));
-    counts
+
+    /// Those that may have changed or returned data.
+    fn effective(&self) -> impl Iterator<Item = Operation> {
+        self.operations.iter().copied().filter(|op| {
+            op.outcome(self.history) != EventType::Fail
+                && !HOUSEKEEPING.contains(&self.history.text(op.f()))
+        })
+    }
+
+    /// Whether one of them may explain a violation of this kind among these operations.
+    pub(super) fn may_explain(&self, kind: &str, evidence: &[Operation]) -> bool {
+        use Invariant as I;
+        // These claim that something never happened, so later operations count too.
+        let is_omission = match (self.invariant, kind) {
+            (I::UniqueIds | I::Set | I::SetFull | I::Broadcast, "duplicated")
+            | (I::Kafka, "inconsistent-offsets")
+            | (I::AtomicCommit, "disagreement") => return false,
+            (I::TotalQueue | I::FifoOrder, "lost") | (_, "lost-write" | "blocked") => true,
+            _ => false,
+        };
+        let key = |op: Operation| self.history.events()[op.invoke_index()].key;
+        let end = evidence.iter().map(|op| op.complete_index().unwrap_or(op.invoke_index())).max();
+        self.effective().any(|op| {
+            let shares_key =
+                |other: &Operation| key(op).zip(key(*other)).is_none_or(|(a, b)| a == b);
+            let f = self.history.text(op.f());
+            let only_reads = f.starts_with("read-") && !f.contains("and") && !f.contains("write");
+            evidence.iter().any(shares_key)
+                && (is_omission || !only_reads && Some(op.invoke_index()) < end)
+        })
+    }
+
+    /// Names them in a judgement, which is no longer valid if one may have taken effect.
+    pub(super) fn qualify(&self, judgement: &mut Judgement) {
+        if self.operations.is_empty() {
+            return;
+        }
+        let named = self.describe();
+        let (name, known) = (self.invariant.name(), self.invariant.functions().join(", "));
+        let reason = format!(
+            "not checked: {named}; {name} supports {known}; pass --map-function FROM=TO for a \
+             synonym, or --ignore-function NAME if it does not affect the invariant"
+        );
+        match &mut judgement.verdict {
+            Verdict::Unknown { why } => why.push_str(&format!("; {reason}")),
+            Verdict::Valid if self.effective().next().is_some() => {
+                let why =
+                    format!("unsupported operations may have taken effect, and were {reason}");
+                judgement.verdict = Verdict::Unknown { why };
+            }
+            Verdict::Valid | Verdict::Invalid { .. } => {}
+        }
+        judgement.figures.push(("not judged".to_owned(), named));
+    }
+
+    /// Each function with how often it was invoked.
+    fn describe(&self) -> String {
+        let mut functions: Vec<Symbol> = self.operations.iter().map(|op| op.f()).collect();
+        functions.sort_unstable();
+        let mut groups = functions.chunk_by(PartialEq::eq);
+        let named = groups.by_ref().take(NAMED_MAX).map(|group| {
+            let (f, count) = (quoted(self.history.text(group[0]), NAME_CHARS_MAX), group.len());
+            format!("{f} ({count} operation{})", if count == 1 { "" } else { "s" })
+        });
+        let mut named: Vec<String> = named.collect();
+        if let more @ 1.. = groups.count() {
+            named.push(format!("{more} more functions"));
+        }
+        named.join(", ")
+    }
 }
 
 #[cfg(test)]
@@ -97,12 +155,12 @@ mod tests {
     }
 
     #[test]
-    fn a_verdict_stands_beside_the_functions_that_were_not_judged() {
+    fn a_history_with_an_unsupported_function_is_not_valid() {
         let text = "1 invoke read\n1 ok read 5\n2 invoke look\n2 ok look 3\n1 invoke read\n\
                     1 ok read 6\n";
         let judgement =
             check("it holds", &history(text), Invariant::Monotonic, &Options::default());
-        assert_eq!(judgement.verdict.word(), "valid");
+        assert_eq!(judgement.verdict.word(), "unknown");
         let figure = ("not judged".to_owned(), "look (1 operation)".to_owned());
         assert!(judgement.figures.contains(&figure), "{judgement:?}");
         let known = check(

@@ -17,6 +17,7 @@ use super::shape::Item;
 use super::subject::{Found, NONE, Part, Seen, figure, parts, show};
 use crate::history::pairing::Operation;
 use crate::history::{EventType, History};
+use crate::invariants::Invariant;
 use crate::verdict::Judgement;
 
 /// A group has so many keys at most: a mask is one word.
@@ -82,7 +83,7 @@ pub(super) fn check(claim: &str, history: &History, options: &super::Options) ->
     }
     let vacuous = (reads == 0).then_some("no read of a group succeeded");
     let figures = vec![figure("reads", reads), figure("writes", writes), figure("groups", groups)];
-    found.complaints.judgement("long-fork", claim, figures, found.misfits.verdict(vacuous))
+    found.complaints.judgement(Invariant::LongFork, claim, figures, found.misfits.verdict(vacuous))
 }
 
 impl<'a> Keys<'a> {

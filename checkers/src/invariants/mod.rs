@@ -172,17 +172,13 @@ impl Invariant {
 /// Judges a history by [`Invariant::Monotonic`], but holds each process only to what it saw itself,
 /// as sessions promise it.
 pub fn check_sessions(claim: &str, history: &History) -> Judgement {
-    let mut judgement = monotonic::check_sessions(claim, history);
-    functions::name_strangers(&mut judgement, history, Invariant::Monotonic);
-    judgement
+    monotonic::check_sessions(claim, history)
 }
 
 /// Judges a history in the words of [`Invariant::Kafka`] whose transactions poll as one consumer
 /// group: they are atomic, and the group takes each record exactly once.
 pub fn check_exactly_once(claim: &str, history: &History) -> Judgement {
-    let mut judgement = kafka::exactly_once::check(claim, history);
-    functions::name_strangers(&mut judgement, history, Invariant::Kafka);
-    judgement
+    kafka::exactly_once::check(claim, history)
 }
 
 /// Judges a history by an invariant: one or two passes, so there is no budget.
@@ -203,7 +199,5 @@ pub fn check(claim: &str, history: &History, invariant: Invariant, options: &Opt
         Invariant::AtomicCommit => atomic_commit::check,
         Invariant::FencedLocks => fenced_locks::check,
     };
-    let mut judgement = check(claim, history, options);
-    functions::name_strangers(&mut judgement, history, invariant);
-    judgement
+    check(claim, history, options)
 }

@@ -25,6 +25,7 @@ use super::shape::Item;
 use super::subject::{Found, Part, Seen, figure, parts};
 use crate::history::pairing::Operation;
 use crate::history::{EventType, History, Process};
+use crate::invariants::Invariant;
 use crate::nearly_sorted::NearlySorted;
 use crate::verdict::Judgement;
 use rustc_hash::FxHashMap;
@@ -65,7 +66,7 @@ fn judge(claim: &str, history: &History, each_process: bool) -> Judgement {
     let vacuous = (reads == 0 && inserts < 2).then_some("nothing was read");
     let figures =
         vec![figure("keys", parts.len()), figure("reads", reads), figure("inserts", inserts)];
-    found.complaints.judgement("monotonic", claim, figures, found.misfits.verdict(vacuous))
+    found.complaints.judgement(Invariant::Monotonic, claim, figures, found.misfits.verdict(vacuous))
 }
 
 fn steps<'a>(history: &'a History, part: &Part, found: &mut Found<'a>) -> Vec<Step<'a>> {

@@ -18,6 +18,7 @@
 use super::members::{self, Members};
 use super::subject::{FinalReads, Found, NONE, Part, Seen, figure, parts, show};
 use crate::history::{EventType, History};
+use crate::invariants::Invariant;
 use crate::verdict::Judgement;
 
 #[derive(Default)]
@@ -59,7 +60,7 @@ pub(super) fn check(claim: &str, history: &History, _: &super::Options) -> Judge
         figure("present", totals.present),
         figure("recovered", totals.recovered),
     ];
-    found.complaints.judgement("set", claim, figures, found.misfits.verdict(vacuous))
+    found.complaints.judgement(Invariant::Set, claim, figures, found.misfits.verdict(vacuous))
 }
 
 /// The event at which the final reads begin.

@@ -21,6 +21,7 @@ use super::members::{self, Member, Members};
 use super::subject::{Found, NONE, Part, figure, parts, show};
 use crate::history::History;
 use crate::history::pairing::Operation;
+use crate::invariants::Invariant;
 use crate::verdict::Judgement;
 
 #[derive(Default)]
@@ -59,7 +60,7 @@ pub(super) fn check(claim: &str, history: &History, options: &super::Options) ->
     ];
     figures.extend(quantiles("visible after", totals.visible_ns));
     figures.extend(quantiles("lost after", totals.lost_ns));
-    found.complaints.judgement("set-full", claim, figures, found.misfits.verdict(vacuous))
+    found.complaints.judgement(Invariant::SetFull, claim, figures, found.misfits.verdict(vacuous))
 }
 
 fn judge<'a>(

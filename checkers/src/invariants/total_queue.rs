@@ -20,6 +20,7 @@
 use super::queue::{Queue, Queues, ended, key};
 use super::reading::Doubts;
 use crate::history::{EventType, History, Symbol};
+use crate::invariants::Invariant;
 use crate::verdict::Judgement;
 use std::collections::BTreeMap;
 
@@ -37,7 +38,7 @@ pub(super) fn check(claim: &str, history: &History, options: &super::Options) ->
     let figures =
         [("enqueued", enqueued), ("dequeued", dequeued), ("recovered", queues.recovered())];
     let figures = figures.map(|(name, count)| (name.to_owned(), count.to_string())).to_vec();
-    complaints.judgement("total-queue", claim, figures, doubts.verdict())
+    complaints.judgement(Invariant::TotalQueue, claim, figures, doubts.verdict())
 }
 
 /// What a queue does not give back.

@@ -10,6 +10,7 @@ use super::shape::Item;
 use super::subject::{Found, Seen, figure, parts, show};
 use crate::history::pairing::Operation;
 use crate::history::{EventType, History};
+use crate::invariants::Invariant;
 use crate::verdict::Judgement;
 
 pub(super) fn check(claim: &str, history: &History, _: &super::Options) -> Judgement {
@@ -57,5 +58,5 @@ pub(super) fn check(claim: &str, history: &History, _: &super::Options) -> Judge
         figure("distinct", distinct),
     ];
     figures.extend(range.map(|(least, most)| figure("range", format!("{least} to {most}"))));
-    found.complaints.judgement("unique-ids", claim, figures, found.misfits.verdict(vacuous))
+    found.complaints.judgement(Invariant::UniqueIds, claim, figures, found.misfits.verdict(vacuous))
 }

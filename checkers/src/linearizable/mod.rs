@@ -27,6 +27,7 @@ pub mod model;
 mod numbers;
 pub mod object;
 pub mod objects;
+mod observed;
 #[cfg(test)]
 mod oracle;
 pub mod order;
@@ -40,6 +41,7 @@ pub use first_reads::silent_reads_come_first;
 pub use live::{Ending, Live, Violation};
 pub use model::Model;
 pub use object::Object;
+pub use observed::Observed;
 pub use semantics::Semantics;
 
 use crate::budget::Budget;

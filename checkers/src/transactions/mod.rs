@@ -200,6 +200,12 @@ fn has_effective_write(table: &Table) -> bool {
         || table.txns().any(|(id, txn)| txn.is_ok() && table.mops(id).iter().any(shows_a_write))
 }
 
+/// Whether an acknowledged transaction read anything. Writes alone fit every model.
+pub fn has_acknowledged_read(table: &Table) -> bool {
+    let is_read = |mop: &table::Mop| matches!(mop, table::Mop::Read(..) | table::Mop::List(..));
+    table.txns().any(|(id, txn)| txn.is_ok() && table.mops(id).iter().any(is_read))
+}
+
 /// Whether a history of this kind can break the model. Every history would pass any other.
 pub fn can_refute(kind: Kind, model: lattice::Model) -> bool {
     let is_causal = consequences::contains(model, lattice::Model::Causal);

@@ -122,7 +122,7 @@ fn where_the_window_ends_makes_no_difference() {
     let whole = edn(&format!("{{:process 0, :type :invoke, :f :read}}\n{tail}")).unwrap_err();
     assert_eq!(
         whole.to_string(),
-        "h:5:21: expected the same f as in the invocation, found other of process 1"
+        "h:5:21: expected the same f as in the invocation (cas), found other of process 1"
     );
     let head = "{:process 0, :type :invoke, :f :read}";
     for end in (1..=tail.len()).step_by(if cfg!(debug_assertions) { 3 } else { 1 }) {

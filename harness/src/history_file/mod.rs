@@ -29,14 +29,18 @@ pub const STANDARD_INPUT: &str = "-";
 const BUFFER_BYTES: usize = 256 << 10;
 
 /// What the histories in a store's folder are called: this program's, Jepsen's and Maelstrom's.
-const NAMES: [&str; 7] = [
+const NAMES: [&str; 11] = [
     "history.jsonl",
     "history.jsonl.zst",
     "history.edn",
+    "history.edn.gz",
     "latest/history.edn",
     "history.json",
     "history.txt",
     "latest/history.txt",
+    "jepsen.log",
+    "latest/jepsen.log",
+    "current/jepsen.log",
 ];
 
 /// How a file is to be read.
@@ -71,6 +75,14 @@ pub fn locate(path: &Path) -> Result<PathBuf, Failure> {
             path.display(),
             NAMES.join(", ")
         ))
+    })
+}
+
+/// What to say if a directory was named, and only its log was found.
+pub(crate) fn note_on_fallback(named: &Path, found: &Path) -> Option<String> {
+    (named != found && found.ends_with("jepsen.log")).then(|| {
+        let (named, found) = (named.display(), found.display());
+        format!("{named} has no history file, so {found} was checked; the run may be incomplete")
     })
 }
 

@@ -325,8 +325,7 @@ fn aliases_set_the_same_values_as_their_flags_and_are_shown_in_the_help() {
 fn values_in_jepsens_notation_are_refused_with_what_to_write() {
     let folder = folder();
     for command in ["run", "hunt"] {
-        for (flag, value, hint) in
-            [("--time-limit", "60", "write 60s"), ("--concurrency", "2n", "write 10")]
+        for (flag, value, hint) in [("--time", "60", "write 60s"), ("--clients", "2n", "write 10")]
         {
             let (code, _, error) = said(folder.path(), &[command, "raft", flag, value]);
             assert!(code == 64 && error.contains(hint), "{command} {flag} {value}: {error}");

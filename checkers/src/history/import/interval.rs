@@ -14,9 +14,9 @@ use super::draft::{Draft, Extra, NEVER_NS};
 use super::outcome::{Answer, Expects, Outcome};
 use super::pieces::{Moment, Piece, UNIT, moment};
 use super::rules::Rules;
-use crate::history::Process;
 use crate::history::edn::{Fallible, Fault};
 use crate::history::quote::quote;
+use crate::history::{EventType, Process};
 use serde_json::Value as Json;
 
 const FUNCTION: &[&str] = &["type", "op", "f", "operation", "function", "kind", "method"];
@@ -207,6 +207,8 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
     let result = if answers { outcome.value } else { argument.clone() };
     let argument = if reads { Json::Null } else { argument };
     let kind = draft.kind.map_or(outcome.kind, |kind| kind.is);
+    // A read that is recorded as failed keeps the error that says its key is absent.
+    let stated_error = draft.error.filter(|_| kind == EventType::Fail && outcome.nil.is_some());
     Ok(Piece {
         place,
         kind,
@@ -214,7 +216,7 @@ pub(super) fn piece_of_interval(draft: &mut Draft, rules: &mut Rules) -> Fallibl
         f: f.map(|f| rules.symbols.intern(f)),
         key: draft.key.or_else(|| key.map(|key| rules.symbols.intern(&key))),
         node: draft.node,
-        error: outcome.error.map(|error| rules.symbols.intern(&error)),
+        error: outcome.error.map(|error| rules.symbols.intern(&error)).or(stated_error),
         nil: draft.nil.or(outcome.nil),
         is_final: draft.is_final,
         argument: argument.to_string().into(),

@@ -22,6 +22,7 @@ use crate::history::jsonl::ahead::Ahead;
 use crate::history::jsonl::fast::{self, Values};
 use crate::history::jsonl::order::Order;
 use crate::history::nil::{self, NilAnswer};
+use crate::history::quote::quote;
 use crate::history::{Event, EventType, Process};
 use std::io::BufRead;
 
@@ -36,6 +37,8 @@ pub(super) struct MapEvents<R> {
     loosely: bool,
     order: Order,
     pieces: Pieces,
+    /// The fields of the first map that hold lists of maps: it may only wrap the history.
+    lists: Vec<String>,
     pub(super) rules: Rules,
 }
 
@@ -162,6 +165,7 @@ impl<R: BufRead> MapEvents<R> {
             loosely: false,
             order: Order::default(),
             pieces,
+            lists: Vec::new(),
             rules,
         }
     }
@@ -170,13 +174,42 @@ impl<R: BufRead> MapEvents<R> {
         if self.maps == Maps::Pieces {
             return self.pieces.next_event(&mut self.draft, &mut self.rules);
         }
+        if self.maps == Maps::Unknown {
+            let first =
+                self.next_map().and_then(|found| if found { self.first() } else { Ok(None) });
+            return first.map_err(|fault| match self.envelope_hint() {
+                Some(hint) => fault.and(&hint),
+                None => fault,
+            });
+        }
         if !self.next_map()? {
             return Ok(None);
         }
-        if self.maps == Maps::Unknown {
-            return self.first();
-        }
         self.rules.admit(&self.draft).map(Some)
+    }
+
+    /// What to do if the first map is no event because it wraps the history.
+    fn envelope_hint(&self) -> Option<String> {
+        let last =
+            self.lists.last().filter(|_| self.rules.count() == 0 && self.pieces.is_empty())?;
+        let how = match self.forms.dialect() {
+            Dialect::Json => format!(", as in: jq '.\"{last}\"' FILE | tribunal check -"),
+            Dialect::Edn => String::new(),
+        };
+        let fields = self.lists.join(" or ");
+        Some(format!("if the history is the list in the field {fields}, pass only that list{how}"))
+    }
+
+    /// Remembers a field if the value that begins with this token is a list of maps.
+    fn note_list(&mut self, name: String, token: Token) {
+        const NAMED_MAX: usize = 5;
+        let inside = self.forms.at_hand().get(1..).unwrap_or_default().trim_ascii_start();
+        if matches!(token, Token::Open(Bracket::Vector | Bracket::List))
+            && matches!(inside, [b'{' | b'#', ..])
+            && self.lists.len() < NAMED_MAX
+        {
+            self.lists.push(name);
+        }
     }
 
     /// What the last event means by nil, if that is its value.
@@ -317,7 +350,13 @@ impl<R: BufRead> MapEvents<R> {
                 }
             }
             let outcome = self.outcome_field(field, token);
+            let may_wrap = self.maps == Maps::Unknown && field != Field::Value;
+            let name = if may_wrap { self.forms.plain_name(token) } else { None };
+            let name = name.map(|name| quote(&String::from_utf8_lossy(name)));
             let token = self.forms.value_of_key()?;
+            if let Some(name) = name {
+                self.note_list(name, token);
+            }
             if let Some(name) = outcome {
                 let mut text = String::new();
                 self.forms.json(token, &mut text)?;

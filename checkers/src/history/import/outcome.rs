@@ -7,6 +7,7 @@
 //!   {"Applied": false}               refused: a dropped field could change the verdict
 //! ```
 
+use crate::history::absent::names_absent_key;
 use crate::history::quote::quote;
 use crate::history::{EventType, NilAnswer};
 use serde_json::Value as Json;
@@ -89,7 +90,7 @@ fn report(json: &Json) -> Report {
         {
             Report::Success
         }
-        "nokey" | "notfound" | "keynotfound" | "nosuchkey" | "keydoesnotexist" => Report::NoSuchKey,
+        name if names_absent_key(name) => Report::NoSuchKey,
         "fail" | "failed" | "failure" | "error" | "timeout" | "timedout" | "unknown" | "info"
         | "maybe" | "indeterminate" | "aborted" | "unavailable" => Report::Failure,
         _ => Report::Unrecognized,

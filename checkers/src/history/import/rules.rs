@@ -210,7 +210,8 @@ impl Rules {
             Misfit::OtherFunction => quote(self.symbols.text(event.f)),
             _ => event.kind.as_str().to_owned(),
         };
-        Fault::wrong(place, format!("{misfit}, found {found} of process {}", event.process))
+        let expected = self.processes.expectation(misfit, event.process, &self.symbols);
+        Fault::wrong(place, format!("{expected}, found {found} of process {}", event.process))
     }
 
     /// What is wrong with a completion that nothing was before.

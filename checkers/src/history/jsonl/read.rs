@@ -519,7 +519,10 @@ impl Parser {
             error: fields.error.map(|raw| text(raw, symbols)).transpose()?,
             kind: kind(fields.kind)?,
         };
-        self.admit(&event).map_err(|misfit| expected(fields.kind, misfit.to_string()))?;
+        self.admit(&event).map_err(|misfit| {
+            let field = if misfit == Misfit::OtherFunction { fields.f } else { fields.kind };
+            expected(field, self.processes.expectation(misfit, event.process, &self.symbols))
+        })?;
         if fields.is_final.is_some_and(|raw| raw.get() == "true") {
             self.final_from.get_or_insert(index as u32);
         }

@@ -27,6 +27,7 @@ use super::shape::Item;
 use super::subject::{FinalReads, Found, Part, Seen, figure, parts, show};
 use crate::history::pairing::Operation;
 use crate::history::{EventType, History};
+use crate::invariants::Invariant;
 use crate::nearly_sorted::NearlySorted;
 use crate::verdict::Judgement;
 use explain::Transfer;
@@ -87,7 +88,7 @@ pub(super) fn check(claim: &str, history: &History, options: &super::Options) ->
     ];
     let at = |index: u32| format!("event {index}");
     figures.extend(errors.iter().filter_map(|&(name, index)| Some(figure(name, at(index?)))));
-    found.complaints.judgement("bank", claim, figures, found.misfits.verdict(vacuous))
+    found.complaints.judgement(Invariant::Bank, claim, figures, found.misfits.verdict(vacuous))
 }
 
 /// The accounts of one key.

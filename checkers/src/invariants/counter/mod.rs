@@ -23,6 +23,7 @@ use super::shape::Item;
 use super::subject::{FinalReads, Found, NONE, Part, Seen, figure, parts};
 use crate::history::pairing::Operation;
 use crate::history::{EventType, History};
+use crate::invariants::Invariant;
 use crate::nearly_sorted::NearlySorted;
 use crate::verdict::Judgement;
 use std::collections::BTreeMap;
@@ -113,7 +114,7 @@ pub(super) fn check(claim: &str, history: &History, options: &super::Options) ->
         figure("final reads", totals.final_reads),
         figure("widest interval", totals.widest),
     ];
-    found.complaints.judgement("counter", claim, figures, found.misfits.verdict(vacuous))
+    found.complaints.judgement(Invariant::Counter, claim, figures, found.misfits.verdict(vacuous))
 }
 
 impl<'a> Counter<'a> {

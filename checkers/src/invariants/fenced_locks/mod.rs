@@ -46,6 +46,7 @@ use super::Complaints;
 use super::reading::{Done, Doubts, operations};
 use crate::history::pairing::Operation;
 use crate::history::{Datum, EventType, History, Process, Symbol, Value};
+use crate::invariants::Invariant;
 use crate::verdict::Judgement;
 use holds::{Clock, Grant, Renewal};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -115,7 +116,7 @@ pub(super) fn check(claim: &str, history: &History, options: &super::Options) ->
         figures.push(("renewed", renewed));
     }
     let figures = figures.into_iter().map(|(name, count)| (name.to_owned(), count.to_string()));
-    complaints.judgement("fenced-locks", claim, figures.collect(), doubts.verdict())
+    complaints.judgement(Invariant::FencedLocks, claim, figures.collect(), doubts.verdict())
 }
 
 /// What is read of each function.

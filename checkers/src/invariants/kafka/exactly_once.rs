@@ -22,6 +22,7 @@ use super::logs::{Logs, NONE, found_text};
 use super::read::{Records, Step};
 use super::{Found, cycles, positions};
 use crate::history::{EventType, History};
+use crate::invariants::Invariant;
 use crate::verdict::Judgement;
 
 pub(in super::super) fn check(claim: &str, history: &History) -> Judgement {
@@ -53,7 +54,8 @@ pub(in super::super) fn check(claim: &str, history: &History) -> Judgement {
         figure("records consumed", consumed),
         figure("gaps that a transaction of unknown result excuses", excused),
     ];
-    found.complaints.judgement("exactly-once", claim, figures, doubts.verdict())
+    let judgement = found.complaints.judgement(Invariant::Kafka, claim, figures, doubts.verdict());
+    Judgement { checker: "exactly-once".to_owned(), ..judgement }
 }
 
 struct Topic<'a> {

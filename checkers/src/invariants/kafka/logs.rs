@@ -13,6 +13,7 @@
 
 use super::super::reading::Doubts;
 use super::Found;
+use super::coverage::Coverage;
 use super::read::{Records, Step};
 use crate::history::EventType;
 use crate::history::pairing::Operation;
@@ -174,7 +175,9 @@ impl Logs {
         found: &mut Found<'_>,
     ) -> u64 {
         let reached = self.reached(records);
-        let read_out = self.read_out(records);
+        let ended = Self::sends_ended(records);
+        let read_out = Self::read_out(records, &ended);
+        let coverage = Coverage::new(&records.spans, &ended);
         let mut unseen = 0;
         for (number, message) in self.messages.iter().enumerate() {
             if message.poller != NONE || message.writer == NONE || message.sends > 1 {
@@ -182,14 +185,24 @@ impl Logs {
             }
             let writer = message.writer as usize;
             let step = &records.steps[writer];
-            let reader = reached[message.key as usize]
-                .filter(|(place, _)| message.last != NONE && message.last < *place);
+            let (reader, end) = if coverage.applies_to(message.key) {
+                let send =
+                    records.sends(writer).iter().find(|send| send.message as usize == number);
+                match send.and_then(|send| coverage.covering(send.key, send.offset?)) {
+                    Some(span) if span.last.is_some() => (Some(span.op), None),
+                    span => (None, span.map(|span| span.op)),
+                }
+            } else {
+                let later = reached[message.key as usize]
+                    .filter(|(place, _)| message.last != NONE && message.last < *place);
+                (later.map(|(_, op)| op), read_out[message.key as usize])
+            };
             let (why, other): (&str, Option<Operation>) = match reader {
-                Some((_, op)) if self.happened(records, writer) => {
+                Some(op) if self.happened(records, writer) => {
                     ("but never polled, although a later offset was", Some(op))
                 }
                 _ if step.outcome != EventType::Ok => continue,
-                _ => match read_out[message.key as usize] {
+                _ => match end {
                     Some(op) => {
                         ("but never polled, although polls reached the end of the log", Some(op))
                     }
@@ -220,9 +233,9 @@ impl Logs {
         reached
     }
 
-    /// A poll of each key that found nothing more, after everything that was sent to it was
-    /// decided. A transaction that nobody knows the end of may still hide what stands behind it.
-    fn read_out(&self, records: &Records<'_>) -> Vec<Option<Operation>> {
+    /// By key, the event by which all its sends were decided. A transaction that nobody knows the
+    /// end of may still hide what stands behind it.
+    fn sends_ended(records: &Records<'_>) -> Vec<usize> {
         let mut ended = vec![0_usize; records.keys.len()];
         for (number, step) in records.txns() {
             let hides = step.is_txn && step.outcome == EventType::Info;
@@ -232,6 +245,11 @@ impl Logs {
                 *ended = at.max(step.op.invoke_index()).max(*ended);
             }
         }
+        ended
+    }
+
+    /// A poll of each key that found nothing more, after all its sends were decided.
+    fn read_out(records: &Records<'_>, ended: &[usize]) -> Vec<Option<Operation>> {
         let mut out = vec![None; records.keys.len()];
         for (number, step) in records.txns().filter(|(_, step)| step.outcome == EventType::Ok) {
             for &key in records.ends(number) {

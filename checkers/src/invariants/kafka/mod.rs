@@ -5,6 +5,7 @@
 //! | `send` `poll` `txn` | micro-operations | the same with what came of them |
 //! | `send` in it | `["send", key, message]` | `["send", key, [offset, message]]` |
 //! | `poll` in it | `["poll"]` | `["poll", {key: [[offset, message], ...]}]`; `[]`: no more there |
+//! | `poll` from an offset | `["poll"]` | `["poll", {key: [...]}, offset]` |
 //! | `assign` `subscribe` | the list of keys | not looked at |
 //! | `crash` | not looked at: the process ends | |
 //!
@@ -36,6 +37,7 @@
 //! figures, as its tests allow them anyhow. Left out: its log of rebalances, which the histories
 //! here do not carry, and lag as a time (it is counted in messages).
 
+mod coverage;
 mod cycles;
 pub(super) mod exactly_once;
 mod logs;
@@ -49,6 +51,7 @@ use super::reading::{Doubts, quantiles};
 use super::subject::{figure, show};
 use crate::history::pairing::Operation;
 use crate::history::{EventType, History};
+use crate::invariants::Invariant;
 use crate::verdict::Judgement;
 use logs::Logs;
 use read::Records;
@@ -121,5 +124,5 @@ pub(super) fn check(claim: &str, history: &History, options: &super::Options) ->
     figures.extend(remarks.figures());
     let behind = quantiles(&mut positions::behind(&records, &logs), |count| count.to_string());
     figures.extend(behind.map(|text| figure("messages behind", text)));
-    found.complaints.judgement("kafka", claim, figures, doubts.verdict())
+    found.complaints.judgement(Invariant::Kafka, claim, figures, doubts.verdict())
 }

@@ -59,6 +59,16 @@ pub(super) struct Polled {
     pub(super) batch: u32,
 }
 
+/// The offsets of a key that one acknowledged poll went over.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Span {
+    pub(super) key: u32,
+    pub(super) from: i64,
+    /// The highest offset that it returned; nothing if it found the end of the log.
+    pub(super) last: Option<i64>,
+    pub(super) op: Operation,
+}
+
 /// All of them, in order of invocation.
 #[derive(Debug, Default)]
 pub(super) struct Records<'h> {
@@ -72,6 +82,8 @@ pub(super) struct Records<'h> {
     asked: Vec<u32>,
     /// The keys of which polls said that nothing more was there.
     ends: Vec<u32>,
+    /// The polls that say at which offset they began.
+    pub(super) spans: Vec<Span>,
 }
 
 const FUNCTIONS: [&str; 5] = ["send", "poll", "txn", "assign", "subscribe"];
@@ -159,7 +171,10 @@ impl<'h> Records<'h> {
                     let is_empty = mop.items().is_some_and(|parts| parts.count() == 2);
                     (is_empty || done.outcome() != EventType::Ok).then_some(())
                 }
-                Some([Item::Text("\"poll\""), polled, Item::Nil]) => self.poll(polled, batch),
+                Some([Item::Text("\"poll\""), polled, Item::Nil]) => self.poll(polled, batch, None),
+                Some([Item::Text("\"poll\""), polled, Item::Int(from)]) => {
+                    self.poll(polled, batch, done.answer().map(|_| (from, done.op)))
+                }
                 _ => None,
             };
             if read.is_none() {
@@ -184,7 +199,12 @@ impl<'h> Records<'h> {
         Some(())
     }
 
-    fn poll(&mut self, polled: Item<'h>, batch: u32) -> Option<()> {
+    fn poll(
+        &mut self,
+        polled: Item<'h>,
+        batch: u32,
+        start: Option<(i64, Operation)>,
+    ) -> Option<()> {
         for (name, list) in polled.fields()? {
             let key = self.key(Item::of_text(name));
             let before = self.polls.len();
@@ -194,6 +214,10 @@ impl<'h> Records<'h> {
                 let offset = if offset == Item::Nil { None } else { Some(offset.int()?) };
                 let message = self.messages.number(key, value);
                 self.polls.push(Polled { key, message, offset: checked(offset)?, batch });
+            }
+            if let Some((from, op)) = start {
+                let last = self.polls[before..].iter().filter_map(|polled| polled.offset).max();
+                self.spans.push(Span { key, from, last, op });
             }
             if self.polls.len() == before {
                 self.ends.push(key);

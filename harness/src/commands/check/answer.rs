@@ -3,6 +3,7 @@
 
 use crate::judge::HistoryVerdict;
 use checkers::history::import::Format;
+use checkers::verdict::Verdict;
 use std::path::PathBuf;
 
 /// What there is to say of one input.
@@ -47,6 +48,14 @@ impl Answer {
             certain_at: None,
             replacement: None,
         }
+    }
+}
+
+/// Makes the valid verdict of a single checker `unknown`, if there is a reason.
+pub(super) fn doubt(judged: &mut HistoryVerdict, why: Option<impl Into<String>>) {
+    if let (Verdict::Valid, Some(why)) = (&judged.verdict, why) {
+        judged.verdict = Verdict::Unknown { why: why.into() };
+        judged.judgements[0].verdict = judged.verdict.clone();
     }
 }
 

@@ -1,20 +1,25 @@
 //! One input from its name to its answer: what it is, which file it means, and who judges it.
 
 use super::answer::Answer;
-use super::{keys, lost_writes, needs, nil_reads, objects, question, store_text, transactions};
+use super::{conventions, invariants, lost_writes, objects, question, store_text, transactions};
 use crate::cli_check::CheckArgs;
+use crate::cli_functions::FunctionArgs;
 use crate::commands::stored::{self, StoredRun};
 use crate::exit::Failure;
-use crate::history_file::{self, Loaded, STANDARD_INPUT};
-use crate::judge::{Question, judge_invariant, judge_run};
+use crate::history_file::{self, STANDARD_INPUT};
+use crate::judge::{Question, judge_run};
 use crate::store::RunDir;
 use checkers::linearizable::Semantics;
-use checkers::vacuity;
 use checkers::verdict::Verdict;
 use std::path::Path;
 
 /// Judges a file, the history in a folder, or a stored run.
-pub(super) fn judge(args: &CheckArgs, question: &Question, input: &str) -> Result<Answer, Failure> {
+pub(super) fn judge(
+    args: &CheckArgs,
+    names: &FunctionArgs,
+    question: &Question,
+    input: &str,
+) -> Result<Answer, Failure> {
     let path = Path::new(input);
     let stored = || {
         RunDir::find(&args.store.store, input).map_err(|failure| match path.exists() {
@@ -25,15 +30,25 @@ pub(super) fn judge(args: &CheckArgs, question: &Question, input: &str) -> Resul
         })
     };
     let is_run = path.join("run.json").is_file() || !path.exists() && input != STANDARD_INPUT;
+    let is_as_recorded = is_run && !question::asks_something(args);
+    if !names.rules().is_empty()
+        && (is_as_recorded || matches!(question, Question::Transactions(_)))
+    {
+        let problem = "--map-function and --ignore-function need an object or an invariant";
+        return Err(Failure::Usage(format!("{input}: {problem} as --model")));
+    }
     let (file, question) = match is_run {
-        true if !question::asks_something(args) => return as_recorded(args, input, &stored()?),
+        true if is_as_recorded => return as_recorded(args, input, &stored()?),
         true => {
             let question = question::question(args, Semantics::STRICT)?;
             (stored()?.history()?, question)
         }
         false => (history_file::locate(path)?, question.clone()),
     };
-    let answer = judge_file(args, &question, input, &file, None);
+    let mut answer = judge_file(args, names, &question, input, &file, None);
+    if let Ok(answer) = &mut answer {
+        answer.notes.extend(history_file::note_on_fallback(path, &file));
+    }
     let is_clean =
         |answer: &Answer| answer.verdict.verdict == Verdict::Valid && answer.last_note.is_none();
     if answer.as_ref().is_ok_and(is_clean) {
@@ -44,7 +59,7 @@ pub(super) fn judge(args: &CheckArgs, question: &Question, input: &str) -> Resul
     };
     let (edn, txt, damage) = (file.display(), text.file.display(), &text.damage);
     if path.is_dir() && args.format.is_none() {
-        let mut answer = judge_file(args, &question, input, &text.file, text.final_from)?;
+        let mut answer = judge_file(args, names, &question, input, &text.file, text.final_from)?;
         answer.notes.insert(0, format!("{edn} {damage}, so {txt} was checked instead"));
         return Ok(Answer { replacement: Some(text.file), ..answer });
     }
@@ -74,6 +89,7 @@ pub(super) fn with_model_of_runs(args: &CheckArgs) -> CheckArgs {
 /// Judges a file. `final_from` is where its final reads begin, if another file marks that.
 fn judge_file(
     args: &CheckArgs,
+    names: &FunctionArgs,
     question: &Question,
     input: &str,
     file: &Path,
@@ -85,28 +101,16 @@ fn judge_file(
         return transactions::judge(args, question, input, file, read_as);
     }
     let mut loaded = history_file::load_within(file, read_as, args.mem)?;
-    let history = &mut loaded.reading.history;
     if let Some(index) = final_from {
-        history.mark_final_reads_from(index);
+        loaded.reading.history.mark_final_reads_from(index);
     }
-    loaded.notes.extend(keys::take_out(args, question, loaded.format, history));
-    let lost = lost_writes::count(question, history);
+    conventions::translate(args, names, question, &mut loaded);
+    let lost = lost_writes::count(question, &loaded.reading.history);
     let mut answer = match question {
         Question::Transactions(_) => unreachable!("they were judged above"),
         Question::Object(question) => objects::judge(args, question, input, file, loaded),
-        &Question::Invariant(invariant, options) => {
-            let Loaded { reading, mut notes, format } = loaded;
-            let real_time = needs::of_invariant(invariant);
-            needs::invocations(real_time, &reading.remarks, file, reading.line(0))?;
-            let history = &reading.history;
-            let mut judged = judge_invariant(input, history, invariant, &options);
-            if let (Verdict::Valid, Some(why)) = (&judged.verdict, vacuity::untested(history)) {
-                judged.verdict = Verdict::Unknown { why };
-                judged.judgements[0].verdict = judged.verdict.clone();
-            }
-            notes.extend(objects::type_mismatch(history, &judged.verdict));
-            notes.extend(nil_reads::note_on_collections(invariant, history));
-            Ok(Answer::new(input, Some(format), notes, judged))
+        Question::Invariant(invariant, options) => {
+            invariants::judge(*invariant, options, input, file, loaded)
         }
     }?;
     answer.notes.extend(lost_writes::report(lost, &mut answer.verdict));

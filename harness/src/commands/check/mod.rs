@@ -11,8 +11,11 @@
 //! that cannot be read does not keep the others from being judged.
 
 mod answer;
+mod conventions;
 mod drawings;
+mod functions;
 mod input;
+mod invariants;
 mod keys;
 mod lost_writes;
 mod needs;
@@ -28,6 +31,7 @@ mod unused;
 pub(super) use question::known_models;
 
 use crate::cli_check::CheckArgs;
+use crate::cli_functions::FunctionArgs;
 use crate::exit::{Ending, Failure};
 use crate::history_file;
 use crate::output::tell;
@@ -40,6 +44,7 @@ use std::path::Path;
 
 /// Judges everything that was named, even when some of it cannot be read.
 pub(super) fn check(args: &CheckArgs) -> Result<Ending, Failure> {
+    let names = &FunctionArgs::default();
     let args = &input::with_model_of_runs(args);
     let question = question::question(args, Semantics::default())?;
     unused::refuse(args, &question)?;
@@ -57,7 +62,7 @@ pub(super) fn check(args: &CheckArgs) -> Result<Ending, Failure> {
         drawings::prepare(folder)?;
     }
     let results: Vec<Result<Answer, Failure>> =
-        args.inputs.par_iter().map(|input| input::judge(args, &question, input)).collect();
+        args.inputs.par_iter().map(|input| input::judge(args, names, &question, input)).collect();
     print::all(args, &results)?;
     end(results)
 }
@@ -75,15 +80,16 @@ pub(super) fn one(args: &CheckArgs) -> Result<Checked, Failure> {
     let args = &input::with_model_of_runs(args);
     let question = question::question(args, Semantics::default())?;
     unused::refuse(args, &question)?;
-    let answer = input::judge(args, &question, &args.inputs[0])?;
+    let names = &FunctionArgs::default();
+    let answer = input::judge(args, names, &question, &args.inputs[0])?;
     // Transactions are judged without a history, so it is read by itself.
     let file = match answer.replacement {
         Some(file) => file,
         None => history_file::locate(Path::new(&args.inputs[0]))?,
     };
-    let loaded = history_file::load_within(&file, question::read_as(args), args.mem)?;
-    let mut history = loaded.reading.history;
-    keys::take_out(args, &question, loaded.format, &mut history);
+    let mut loaded = history_file::load_within(&file, question::read_as(args), args.mem)?;
+    conventions::translate(args, names, &question, &mut loaded);
+    let history = loaded.reading.history;
     Ok(Checked { history, judgements: answer.verdict.judgements, notes: answer.notes })
 }
 

@@ -1,6 +1,7 @@
 //! Objects from a file to their verdict, and to an order that explains them if it is asked for.
 
-use super::answer::Answer;
+use super::answer::{Answer, doubt};
+use super::conventions::{Reads, adopt_completed_values};
 use super::{needs, nil_reads, print, question};
 use crate::cli_check::CheckArgs;
 use crate::exit::Failure;
@@ -10,7 +11,7 @@ use crate::screen::harmless;
 use checkers::history::import::Format;
 use checkers::history::jsonl::Reading;
 use checkers::history::{History, NilAnswer};
-use checkers::linearizable::{self, Unfit};
+use checkers::linearizable::{self, Observed, Unfit};
 use checkers::provenance;
 use checkers::verdict::{Evidence, Verdict};
 use std::path::Path;
@@ -36,9 +37,17 @@ pub(super) fn judge(
     if as_written.is_some() {
         reading.history.take_unsaid_for_unknown();
     }
-    let (history, question) = (&reading.history, as_written.as_ref().unwrap_or(asked));
-    let spend = question::spend(args, history.len());
-    let verdict = judge_object(input, history, question, spend);
+    let question = as_written.as_ref().unwrap_or(asked);
+    let spend = question::spend(args, reading.history.len());
+    let mut verdict = judge_object(input, &reading.history, question, spend);
+    if verdict.verdict != Verdict::Valid
+        && let Some(note) =
+            adopt_completed_values(Reads::of_object(asked.object), &mut reading, file)?
+    {
+        notes.push(note);
+        verdict = judge_object(input, &reading.history, question, spend);
+    }
+    let history = &reading.history;
     notes.extend(failed_write(&reading, file, &verdict.verdict));
     notes.extend(type_mismatch(history, &verdict.verdict));
     // Only what could not be judged can have been no history of this object at all.
@@ -55,6 +64,8 @@ pub(super) fn judge(
             Some(Unfit::Nothing) | None => {}
         }
     }
+    let is_consistent = verdict.verdict == Verdict::Valid;
+    doubt(&mut verdict, Observed::of(history, question.object, &question.semantics).why_vacuous());
     let mut answer = Answer::new(input, Some(format), notes, verdict);
     if args.linearization && answer.verdict.verdict == Verdict::Valid {
         match linearize(history, question, spend) {
@@ -62,7 +73,7 @@ pub(super) fn judge(
             Err(why) => answer.notes.push(format!("no linearization to show: {why}")),
         }
     }
-    if answer.verdict.verdict == Verdict::Valid {
+    if is_consistent {
         reading.history.take_unsaid_for_nil();
         let (history, stats) = (&reading.history, &answer.verdict.stats);
         answer.last_note = nil_reads::second_opinion(args, asked, history, stats, spend);

@@ -69,7 +69,8 @@ pub(super) fn one_stream(args: &CheckArgs, answer: &Answer) {
     let key = key.map_or(String::new(), |key| format!(", key {}", harmless(key)));
     let at = certain_at.map_or(String::new(), |index| format!(" (detected at event {index}{key})"));
     let why = why.map_or(String::new(), |why| format!(": {}", harmless_sentence(why)));
-    let notes: String = notes.iter().map(|note| format!("\nNOTE: {note}")).collect();
+    let notes = notes.iter().chain(&answer.last_note);
+    let notes: String = notes.map(|note| format!("\nNOTE: {note}")).collect();
     let word = verdict.word().to_uppercase();
     let after = events_read.map_or(String::new(), |events| format!(" after {events} events"));
     say(&format!("{input}: {word}{after}{at}{why}{notes}"));

@@ -18,8 +18,9 @@ pub(super) struct IntactText {
 
 /// The intact text beside this file, if this is a damaged `history.edn`.
 pub(super) fn beside(file: &Path, read_as: ReadAs, memory_max: u64) -> Option<IntactText> {
-    let text_file = file.with_file_name("history.txt");
-    if file.file_name()? != "history.edn" || !text_file.is_file() {
+    let candidates = ["history.txt", "jepsen.log"].map(|name| file.with_file_name(name));
+    let text_file = candidates.into_iter().find(|text| text.is_file())?;
+    if file.file_name()? != "history.edn" {
         return None;
     }
     let read_as = ReadAs { format: None, ..read_as };

@@ -1,16 +1,19 @@
 //! Judging while reading: nothing is kept but what is still undecided.
 
 use super::answer::Answer;
+use super::conventions::Reads;
 use super::{needs, nil_reads, question};
 use crate::cli_check::CheckArgs;
 use crate::exit::Failure;
 use crate::history_file;
 use crate::judge::{HistoryVerdict, ObjectQuestion};
-use checkers::history::EventType;
+use checkers::history::absent::is_absent_read;
 use checkers::history::activity::Activity;
+use checkers::history::completed::CompletionWatch;
 use checkers::history::import::{Events, Format};
 use checkers::history::independent::asks_for_a_key;
-use checkers::linearizable::{Ending, Live, Object, Violation};
+use checkers::history::{EventType, NilAnswer, Value};
+use checkers::linearizable::{Ending, Live, Object, Observed, Violation};
 use checkers::stats::Stats;
 use checkers::verdict::{Evidence, OrderEvidence, Verdict};
 use std::io::BufRead;
@@ -32,6 +35,9 @@ pub(super) fn judge(
     let reader: &mut dyn BufRead = &mut reader;
     let mut events = Events::new(reader, input, format, read_as.options);
     let (mut count, mut activity) = (0, Activity::default());
+    let mut observed = Observed::new(question.object, &question.semantics);
+    let mut completions = Reads::of_object(question.object).map(|_| CompletionWatch::default());
+    let mut silent_reads = 0;
     while let Some((index, mut event)) =
         events.next_event().map_err(|error| Failure::Usage(error.to_string()))?
     {
@@ -42,25 +48,51 @@ pub(super) fn judge(
                  keys, use --independent"
             )));
         }
+        let mut nil = events.nil_answer();
+        if is_absent_read(&event, events.symbols()) {
+            (event.kind, event.value, nil) = (EventType::Ok, Value::Nil, NilAnswer::Unknown);
+        }
+        let is_silent = as_written.is_some()
+            && nil_reads::is_silent(question.object, &event, nil, events.symbols());
         activity.observe(&event, events.symbols());
-        if as_written.is_some()
-            && nil_reads::is_silent(question.object, &event, events.nil_answer(), events.symbols())
-        {
+        observed.observe(&event, is_silent, events.symbols());
+        if let Some(completions) = &mut completions {
+            completions.observe(index, &event, events.symbols());
+        }
+        if is_silent {
+            silent_reads += 1;
             // It says as little as one that failed.
             event.kind = EventType::Fail;
         }
         if let Some(violation) = live.event(index, &event, events.symbols()) {
+            refuse_completed_values(input, completions.as_ref())?;
             let damage = None;
             return Ok(answer(input, format, damage, Ending::Invalid(violation), count));
         }
     }
     needs::invocations(needs::of_object(question), &events.remarks(), &file, 1)?;
     let damage = events.torn().map(|torn| torn.to_string());
-    let ending = match (live.finish(), activity.why_vacuous()) {
+    let ending = match (live.finish(), activity.why_vacuous().or(observed.why_vacuous())) {
         (Ending::Valid, Some(why)) => Ending::Unknown(why.to_owned()),
         (ending, _) => ending,
     };
-    Ok(answer(input, format, damage, ending, count))
+    if matches!(ending, Ending::Invalid(_)) {
+        refuse_completed_values(input, completions.as_ref())?;
+    }
+    let last_note = (silent_reads > 0 && matches!(ending, Ending::Valid)).then(|| {
+        format!(
+            "nil reads were unconstrained ({silent_reads} in all); --nil-read found checks them"
+        )
+    });
+    Ok(Answer { last_note, ..answer(input, format, damage, ending, count) })
+}
+
+/// A violation proves nothing if the stream's writes were checked with incomplete values.
+fn refuse_completed_values(input: &str, watch: Option<&CompletionWatch>) -> Result<(), Failure> {
+    watch.and_then(CompletionWatch::first).map_or(Ok(()), |write| {
+        let hint = "without --stream, the value of the completion is used";
+        Err(Failure::Usage(format!("{input}: event {}: {write}\n{hint}", write.index)))
+    })
 }
 
 fn answer(

@@ -3,7 +3,7 @@
 //! Our own lines go straight into the table of transactions and are never held as a history; other
 //! formats are read into one first.
 
-use super::answer::Answer;
+use super::answer::{Answer, doubt};
 use super::{drawings, lost_writes, needs, question};
 use crate::cli_check::CheckArgs;
 use crate::exit::Failure;
@@ -30,6 +30,7 @@ pub(super) fn judge(
         || judge_transactions(input, &table, asked, question::spend(args, 0)),
         || count_lost_in_table(&table),
     );
+    doubt(&mut verdict, (!transactions::has_acknowledged_read(&table)).then_some(NO_READ));
     notes.extend(lost_writes::report(lost, &mut verdict));
     let mut answer = Answer::new(input, Some(format), notes, verdict);
     if let Some(folder) = &args.elle.directory {
@@ -43,6 +44,9 @@ pub(super) fn judge(
     }
     Ok(answer)
 }
+
+const NO_READ: &str = "vacuous: no acknowledged transaction read anything, so any system would \
+                       pass; record successful reads, such as final reads";
 
 /// What helps whoever named the wrong model.
 const OTHER_MODEL: &str = "\nis --model correct? see: tribunal list models";

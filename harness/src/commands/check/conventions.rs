@@ -1,0 +1,83 @@
+//! Translates the conventions of other tools into those of the checkers, with a note on each.
+
+use super::{functions, keys};
+use crate::cli_check::CheckArgs;
+use crate::cli_functions::FunctionArgs;
+use crate::exit::Failure;
+use crate::history_file::Loaded;
+use crate::judge::Question;
+use checkers::history::jsonl::Reading;
+use checkers::invariants::Invariant;
+use checkers::linearizable::Object;
+use std::path::Path;
+
+/// Translates function names, keys, absent keys and lists of balances.
+pub(super) fn translate(
+    args: &CheckArgs,
+    names: &FunctionArgs,
+    question: &Question,
+    loaded: &mut Loaded,
+) {
+    let (history, notes) = (&mut loaded.reading.history, &mut loaded.notes);
+    notes.extend(functions::rename(names, question, history));
+    notes.extend(keys::take_out(args, question, loaded.format, history));
+    if matches!(question, Question::Object(_))
+        && let count @ 1.. = history.treat_absent_reads_as_nil()
+    {
+        notes.push(format!("reads that failed on an absent key are nil reads ({count} in all)"));
+    }
+    if matches!(question, Question::Invariant(Invariant::Bank, _))
+        && history.key_balances_by_account()
+    {
+        notes.push("reads are lists: a balance without an account has that of its position".into());
+    }
+}
+
+/// How the values of writes appear in the result of a `read`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reads {
+    OneValue,
+    Collection,
+}
+
+impl Reads {
+    /// Nothing if the result of a write means something else, such as a sum or an offset.
+    pub(super) fn of_object(object: Object) -> Option<Self> {
+        use Object as O;
+        match object {
+            O::Set | O::Multiset => Some(Self::Collection),
+            O::Register
+            | O::CasRegister
+            | O::Kv
+            | O::FifoQueue
+            | O::UnorderedQueue
+            | O::Stack
+            | O::PriorityQueue { .. } => Some(Self::OneValue),
+            _ => None,
+        }
+    }
+
+    pub(super) fn of_invariant(invariant: Invariant) -> Option<Self> {
+        use Invariant as I;
+        [I::Set, I::SetFull, I::CausalReverse, I::Broadcast, I::TotalQueue, I::FifoOrder]
+            .contains(&invariant)
+            .then_some(Self::Collection)
+    }
+}
+
+/// Gives writes the values that the server completed, and returns a note if any changed. A valid
+/// history needs no such pass, since its reads return what was invoked.
+pub(super) fn adopt_completed_values(
+    reads: Option<Reads>,
+    reading: &mut Reading,
+    file: &Path,
+) -> Result<Option<String>, Failure> {
+    let Some(reads) = reads else { return Ok(None) };
+    let count =
+        reading.history.adopt_completed_values(reads == Reads::Collection).map_err(|write| {
+            Failure::Usage(format!("{}:{}: {write}", file.display(), reading.line(write.index)))
+        })?;
+    Ok((count > 0).then(|| {
+        format!("writes were checked with the values that the server completed ({count} in all)")
+    }))
+}

@@ -1,0 +1,89 @@
+//! An invariant from a file to its verdict.
+
+use super::answer::{Answer, doubt};
+use super::conventions::{Reads, adopt_completed_values};
+use super::{needs, nil_reads, objects};
+use crate::exit::Failure;
+use crate::history_file::Loaded;
+use crate::judge::{HistoryVerdict, judge_invariant};
+use checkers::history::{EventType, History, Value, pairing};
+use checkers::invariants::{Invariant, Options};
+use checkers::linearizable::{Object, Observed, Semantics};
+use checkers::vacuity;
+use checkers::verdict::Verdict;
+use std::path::Path;
+
+/// Judges one input.
+pub(super) fn judge(
+    invariant: Invariant,
+    options: &Options,
+    input: &str,
+    file: &Path,
+    loaded: Loaded,
+) -> Result<Answer, Failure> {
+    let Loaded { mut reading, mut notes, format } = loaded;
+    needs::invocations(needs::of_invariant(invariant), &reading.remarks, file, reading.line(0))?;
+    let mut judged = judge_invariant(input, &reading.history, invariant, options);
+    if judged.verdict != Verdict::Valid
+        && let Some(note) =
+            adopt_completed_values(Reads::of_invariant(invariant), &mut reading, file)?
+    {
+        notes.push(note);
+        judged = judge_invariant(input, &reading.history, invariant, options);
+    }
+    let history = &reading.history;
+    let vanished = |index| {
+        format!(
+            "line {}: the last read of a written key failed because the key does not exist; if \
+             that means that it is empty, record the read as ok with an empty result",
+            reading.line(index)
+        )
+    };
+    doubt(&mut judged, vacuity::untested(history).or_else(|| history.vanished_key().map(vanished)));
+    doubt(&mut judged, unobserved(invariant, history));
+    notes.extend(objects::type_mismatch(history, &judged.verdict));
+    notes.extend(nil_reads::note_on_collections(invariant, history));
+    let last_note = assumption(invariant, options, &judged).map(str::to_owned);
+    Ok(Answer { last_note, ..Answer::new(input, Some(format), notes, judged) })
+}
+
+/// Why no result depends on the writes, for the invariants that do not require that themselves.
+fn unobserved(invariant: Invariant, history: &History) -> Option<&'static str> {
+    let object = match invariant {
+        Invariant::Bank | Invariant::Counter | Invariant::Monotonic => Object::Counter,
+        Invariant::LongFork => Object::Register,
+        Invariant::FifoOrder => Object::FifoQueue,
+        _ => return None,
+    };
+    let why = Observed::of(history, object, &Semantics::STRICT).why_vacuous()?;
+    // A monotonic insert observes the state if the system chooses its value.
+    let value = |index: usize| history.events()[index].value;
+    let is_chosen = |op: pairing::Operation| {
+        let result = op.complete_index().map_or(Value::Nil, value);
+        op.outcome(history) == EventType::Ok
+            && history.text(history.events()[op.invoke_index()].f) != "read"
+            && ![Value::Nil, value(op.invoke_index())].contains(&result)
+    };
+    let observes = invariant == Invariant::Monotonic
+        && pairing::operations(history).into_iter().any(is_chosen);
+    (!observes).then_some(why)
+}
+
+/// What the verdict took from the first read, which may itself be the wrong one.
+fn assumption(
+    invariant: Invariant,
+    options: &Options,
+    judged: &HistoryVerdict,
+) -> Option<&'static str> {
+    let found = |kind: &str| judged.judgements[0].figures.iter().any(|(name, _)| name == kind);
+    match (invariant, &judged.verdict) {
+        (Invariant::Bank, _) if options.total.is_none() && found("wrong-total") => Some(
+            "the expected total was assumed from the first read, which may itself be the wrong \
+             one; pass the true total with --total-amount",
+        ),
+        (Invariant::LongFork, Verdict::Unknown { .. }) if options.group_size.is_none() => {
+            Some("the size of a group is assumed from the first read; --group-size sets it")
+        }
+        _ => None,
+    }
+}
