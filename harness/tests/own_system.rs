@@ -5,7 +5,7 @@
 #[path = "../examples/own_system/majority_set.rs"]
 mod majority_set;
 
-use std::path::Path;
+use libtest_mimic::{Arguments, Failed, Trial};
 use std::process::{Command, ExitCode};
 
 /// What is tried: the rest of the command line, the exit code, and what has to be said.
@@ -13,40 +13,32 @@ const TRIALS: &[(&str, i32, &str)] = &[
     ("list targets", 0, "majority-set"),
     ("show majority-set", 0, "reads-from-one"),
     ("run majority-set --on sim --seed 3 --time 20s", 0, "VALID"),
-    ("run majority-set --on local --time 4s --faults kill-one", 0, "VALID"),
+    ("run majority-set --on local --time 4s --rate 200 --faults kill-one", 0, "VALID"),
     ("hunt majority-set --seed 1 --seeds 40 --threads 1", 0, "NOTHING FOUND"),
     ("hunt majority-set --bug reads-from-one --seed 1 --seeds 40 --threads 1", 1, "FOUND 1"),
 ];
 
 fn main() -> ExitCode {
-    let mut words = std::env::args().skip(1).filter(|word| !word.starts_with("--test-threads"));
-    let is_command = words
-        .next()
-        .is_some_and(|word| ["list", "show", "run", "hunt", "node"].contains(&word.as_str()));
-    if is_command {
+    let command = std::env::args().nth(1).unwrap_or_default();
+    if ["list", "show", "run", "hunt", "node"].contains(&command.as_str()) {
         return harness::main_with(&[majority_set::TARGET]);
     }
-    let program = std::env::current_exe().expect("this program has a path");
-    let store = tempfile::tempdir().expect("there is room for a store");
-    let good = |(words, expected, said): &(&str, i32, &str)| {
-        let output = trial(&program, words, store.path());
-        let text = String::from_utf8_lossy(&output.stdout);
-        let good = output.status.code() == Some(*expected) && text.contains(said);
-        println!("test {words} ... {}", if good { "ok" } else { "FAILED" });
-        if !good {
-            println!("{}\n{text}\n{}", output.status, String::from_utf8_lossy(&output.stderr));
-        }
-        good
-    };
-    let all_good = !targets::threads::at_once(TRIALS.iter().collect(), good).contains(&false);
-    if all_good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    let tests = TRIALS
+        .iter()
+        .map(|&(words, code, text)| Trial::test(words, move || expect(words, code, text)));
+    libtest_mimic::run(&Arguments::from_args(), tests.collect()).exit_code()
 }
 
-fn trial(program: &Path, words: &str, store: &Path) -> std::process::Output {
-    let mut command = Command::new(program);
+fn expect(words: &str, code: i32, text: &str) -> Result<(), Failed> {
+    let store = tempfile::tempdir()?;
+    let mut command = Command::new(std::env::current_exe()?);
     command.args(words.split(' '));
     if !words.starts_with("list") {
-        command.arg("--store").arg(store);
+        command.arg("--store").arg(store.path());
     }
-    command.output().expect("this program starts")
+    let output = command.output()?;
+    let [stdout, stderr] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+    let is_expected = output.status.code() == Some(code) && stdout.contains(text);
+    assert!(is_expected, "{}\n{stdout}\n{stderr}", output.status);
+    Ok(())
 }

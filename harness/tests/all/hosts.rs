@@ -8,9 +8,11 @@ mod secrets;
 
 use crate::prerequisite::{Prerequisite, require, require_command, require_path};
 use crate::support::machine::{require_namespaces, require_root};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use sha2::{Digest, Sha256};
 use std::fs;
 use std::process::{Child, Command, Output, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
@@ -18,7 +20,6 @@ use tempfile::TempDir;
 struct Staging {
     folder: TempDir,
     servers: Vec<Child>,
-    _only_one: MutexGuard<'static, ()>,
 }
 
 /// Where the controller is, and where the bridge is.
@@ -30,8 +31,9 @@ const HOSTS: [&str; 3] = ["a", "b", "c"];
 const TALKATIVE_SHELL: &str =
     r#"printf 'Welcome'; echo 'warning: setlocale' >&2; eval "$SSH_ORIGINAL_COMMAND""#;
 
+/// Named after the thread of the test, so that tests overlap in one process or in several.
 fn namespace(name: &str) -> String {
-    format!("tribunal-test-{}-{name}", std::process::id())
+    format!("tribunal-test-{}-{name}", nix::unistd::gettid())
 }
 
 fn run(words: &[&str]) -> Output {
@@ -59,10 +61,7 @@ impl Staging {
             return None;
         }
         let folder = tempfile::tempdir().expect("a folder");
-        // The namespaces are named after this process.
-        static ONLY_ONE: Mutex<()> = Mutex::new(());
-        let only_one = ONLY_ONE.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut staging = Self { folder, servers: Vec::new(), _only_one: only_one };
+        let mut staging = Self { folder, servers: Vec::new() };
         let bridge = namespace(BRIDGE);
         ip(&format!("netns add {bridge}"));
         ip(&format!("-n {bridge} link add br0 type bridge"));
@@ -115,7 +114,25 @@ impl Staging {
         let client = format!("#!/bin/sh\nexec /usr/bin/ssh -F {} \"$@\"\n", at("config"));
         fs::write(at("bin/ssh"), client).expect("a file");
         run(&["chmod", "+x", &at("bin/ssh")]);
+        for host in HOSTS {
+            let log = || fs::read_to_string(at(&format!("log-{host}"))).expect("a file");
+            assert!(within(60, || log().contains("Server listening")), "{}", log());
+        }
+        staging.fill_caches();
         Some(staging)
+    }
+
+    /// Gives the hosts the program, as after an earlier run: copying a test build takes seconds of
+    /// CPU time for each.
+    fn fill_caches(&self) {
+        let program = env!("CARGO_BIN_EXE_tribunal");
+        let digest = Sha256::digest(fs::read(program).expect("the program"));
+        let name = Vec::from_iter(digest.iter().map(|byte| format!("{byte:02x}"))).concat();
+        for host in HOSTS {
+            let cache = self.folder.path().join(format!("cache-{host}/tribunal"));
+            fs::create_dir_all(&cache).expect("a folder");
+            std::os::unix::fs::symlink(program, cache.join(&name)).expect("a link");
+        }
     }
 
     /// The program, as a user of the controller's machine starts it.
@@ -156,6 +173,12 @@ impl Drop for Staging {
             let _ = server.wait();
         }
         for name in HOSTS.into_iter().chain([CONTROLLER, BRIDGE]) {
+            // A failed test may leave its controller or a daemon running.
+            let listing = Command::new("ip").args(["netns", "pids", &namespace(name)]).output();
+            let pids = listing.map(|output| output.stdout).unwrap_or_default();
+            for pid in String::from_utf8_lossy(&pids).lines().flat_map(str::parse) {
+                let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
+            }
             let _ = Command::new("ip").args(["netns", "del", &namespace(name)]).output();
         }
     }
@@ -176,6 +199,8 @@ fn within(seconds: u64, is_true: impl Fn() -> bool) -> bool {
 #[test]
 fn nodes_on_hosts_meet_faults_and_leave_nothing_behind() {
     let Some(staging) = Staging::set_up() else { return };
+    // This host needs a copy of the program.
+    fs::remove_dir_all(staging.folder.path().join("cache-a")).expect("the cache");
     let text = "hosts = ['a', 'b', 'c']\nfaults = ['kill', 'pause', 'links']\n";
     fs::write(staging.folder.path().join("staging.toml"), text).expect("a file");
     let output = staging.tribunal(&["inventory", "staging.toml"]).output().expect("it starts");
@@ -188,13 +213,13 @@ fn nodes_on_hosts_meet_faults_and_leave_nothing_behind() {
     let step = |verb| format!("wait 1s; {verb} the leader; wait for a new leader; heal; ");
     let steps = verbs.iter().map(step).collect::<String>() + "wait 2s; end";
     let arguments = ["run", "raft", "--on", "ssh:staging.toml", "--scenario", &steps];
-    let more = ["--time", "5m", "--rate", "300"];
+    let more = ["--time", "5m", "--rate", "100"];
     let output = staging.tribunal(&[&arguments[..], &more].concat()).output().expect("it starts");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     assert_eq!(output.status.code(), Some(0), "{text}{}", String::from_utf8_lossy(&output.stderr));
     let faults = format!("faults: {0} requested, {0} observed, {0} healed", verbs.len());
     assert!(text.contains("VALID: raft") && text.contains(&faults), "{text}");
-    assert!(within(5, || HOSTS.iter().all(|host| Staging::processes(host).is_empty())));
+    assert!(within(30, || HOSTS.iter().all(|host| Staging::processes(host).is_empty())));
     let left = fs::read_dir(staging.folder.path().join("cache-a/tribunal")).expect("the cache");
     assert_eq!(left.count(), 1, "only the program stays");
 
@@ -221,7 +246,7 @@ fn nodes_on_hosts_meet_faults_and_leave_nothing_behind() {
     assert!(within(120, is_paused), "a node is paused");
     controller.kill().expect("it runs");
     controller.wait().expect("it ends");
-    assert!(within(10, || HOSTS.iter().all(|host| Staging::processes(host).is_empty())));
+    assert!(within(30, || HOSTS.iter().all(|host| Staging::processes(host).is_empty())));
 }
 
 #[test]

@@ -8,10 +8,9 @@ use crate::support::machine::require_python_servers;
 use crate::your_system::{said, tribunal};
 use serde_json::Value;
 use std::fmt::Write as _;
-use std::io::Write as _;
 use std::path::Path;
 use std::process::Command;
-use std::sync::{LazyLock, Mutex};
+use std::sync::LazyLock;
 
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/mutants");
 
@@ -21,56 +20,74 @@ static PYTHON: LazyLock<String> = LazyLock::new(|| {
     String::from_utf8(output.unwrap().stdout).unwrap().trim().to_owned()
 });
 
-/// Defect, client, interface, consistency model (`-` for the default), and the checker that must
-/// object (`-` if none may). Those that wait for a deadline come first.
-const MATRIX: &str = "
-    hangs               http       kv         -             vacuity
-    hangs-on-n2         program    set        -             convergence
-    cannot-restart      http       kv         -             crashes
-    diverges-on-n1      maelstrom  counter    -             convergence
-    diverges-on-n2      http       kv         eventual      convergence
-    diverges-on-n3      maelstrom  broadcast  -             convergence
-    diverges-on-n3      program    txn        read-committed convergence
-    loses-late-writes   program    txn        serializable  durability
-    loses-late-writes   http       kv         sequential    durability
-    loses               maelstrom  set        -             durability
-    loses-deposits      program    bank       -             durability
-    lags                maelstrom  set        -             -
-    correct             maelstrom  broadcast  -             -
-    correct             maelstrom  counter    -             -
-    correct             http       kv         -             -
-    correct             http       set        -             -
-    correct             http       counter    -             -
-    correct             http       queue      -             -
-    correct             program    kv         sequential    -
-    correct             program    log        -             -
-    correct             program    txn        -             -
-    correct             program    bank       -             -
-    correct             program    ids        -             -
-    correct             maelstrom  kv         -             -
-    correct             maelstrom  txn        -             -
-    loses               http       queue      -             durability
-    loses               program    log        -             durability
-    loses               http       counter    -             durability
-    loses               maelstrom  ids        -             unique-ids
-    duplicates          http       counter    -             counter
-    duplicates          program    queue      -             linearizable
-    duplicates          maelstrom  txn        -             transactions
-    reorders            http       queue      -             linearizable
-    reorders            program    log        -             linearizable
-    garbles             http       kv         -             integrity
-    garbles             program    set        -             integrity
-    garbles             maelstrom  kv         -             integrity
-    flips-a-bit         http       set        -             linearizable
-    serves-stale-data   program    kv         -             linearizable
-    ignores-comparison  maelstrom  kv         -             linearizable
-    denies-what-it-did  http       kv         -             linearizable
-    half-commits        program    bank       -             bank
-    crashes             http       set        -             crashes
-    crashes             maelstrom  kv         -             crashes
-    rejects-writes      program    txn        -             progress
-    turns-read-only     http       set        -             progress
-";
+/// Declares a test for each entry of `defect { client_interface("model") => "checker" }`. The model
+/// is optional. The checker must object to the run; without one, the run must pass.
+macro_rules! mutants {
+    ($($defect:ident { $($test:ident $(($model:literal))? $(=> $checker:literal)?),* $(,)? })*) => {
+        $(mod $defect {
+            $(#[test]
+            fn $test() {
+                let (model, checker) = (concat!($($model)?), concat!($($checker)?));
+                super::test_mutant(stringify!($defect), stringify!($test), model, checker);
+            })*
+        })*
+    };
+}
+
+mutants! {
+    correct {
+        maelstrom_broadcast,
+        maelstrom_counter,
+        http_kv,
+        http_set,
+        http_counter,
+        http_queue,
+        program_kv("sequential"),
+        program_log,
+        program_txn,
+        program_bank,
+        program_ids,
+        maelstrom_kv,
+        maelstrom_txn,
+    }
+    lags { maelstrom_set }
+    cannot_restart { http_kv => "crashes" }
+    crashes { http_set => "crashes", maelstrom_kv => "crashes" }
+    denies_what_it_did { http_kv => "linearizable" }
+    diverges_on_n1 { maelstrom_counter => "convergence" }
+    diverges_on_n2 { http_kv("eventual") => "convergence" }
+    diverges_on_n3 {
+        maelstrom_broadcast => "convergence",
+        program_txn("read-committed") => "convergence",
+    }
+    duplicates {
+        http_counter => "counter",
+        program_queue => "linearizable",
+        maelstrom_txn => "transactions",
+    }
+    flips_a_bit { http_set => "linearizable" }
+    garbles { http_kv => "integrity", program_set => "integrity", maelstrom_kv => "integrity" }
+    half_commits { program_bank => "bank" }
+    hangs { http_kv => "vacuity" }
+    hangs_on_n2 { program_set => "convergence" }
+    ignores_comparison { maelstrom_kv => "linearizable" }
+    loses {
+        maelstrom_set => "durability",
+        http_queue => "durability",
+        program_log => "durability",
+        http_counter => "durability",
+        maelstrom_ids => "unique-ids",
+    }
+    loses_deposits { program_bank => "durability" }
+    loses_late_writes {
+        program_txn("serializable") => "durability",
+        http_kv("sequential") => "durability",
+    }
+    rejects_writes { program_txn => "progress" }
+    reorders { http_queue => "linearizable", program_log => "linearizable" }
+    serves_stale_data { program_kv => "linearizable" }
+    turns_read_only { http_set => "progress" }
+}
 
 /// Writes the `tribunal.toml` of a mutant.
 pub(crate) fn describe(directory: &Path, [defect, client, interface, model]: [&str; 4]) {
@@ -113,64 +130,46 @@ pub(crate) fn describe(directory: &Path, [defect, client, interface, model]: [&s
     std::fs::write(directory.join("tribunal.toml"), text).unwrap();
 }
 
-/// Runs one row; gives its line of the result, and what was printed if the result is wrong.
-fn run_row(row: &str, flags: &[&str]) -> (String, Option<String>) {
-    let fields: Vec<&str> = row.split_whitespace().collect();
-    let [defect, client, interface, model, checker] = fields[..] else { panic!("{row}") };
+fn test_mutant(defect: &str, test: &str, model: &str, checker: &str) {
+    let defect = defect.replace('_', "-");
+    let (client, interface) = test.split_once('_').unwrap();
+    let model = if model.is_empty() { "-" } else { model };
+    let mut flags = Vec::new();
+    if std::env::var_os("TRIBUNAL_FULL_MUTANTS").is_none() {
+        flags.push("--time=8s");
+        // Lost transfers show only where they outweigh the indeterminate ones, which takes the
+        // default rate.
+        flags.extend((defect != "loses-deposits").then_some("--rate=100"));
+        // No defect goes away with time.
+        flags.extend((!checker.is_empty()).then_some("--check=converge-within=5s"));
+    }
+    expect_objection([&defect, client, interface, model], &flags, checker);
+}
+
+/// Runs a mutant, and expects an objection from this checker, or a pass if the name is empty.
+fn expect_objection(mutant: [&str; 4], flags: &[&str], checker: &str) {
+    if !require_python_servers() {
+        return;
+    }
     let directory = tempfile::tempdir().unwrap();
-    describe(directory.path(), [defect, client, interface, model]);
-    // Lost transfers show only where they outweigh the indeterminate ones, which takes the default
-    // rate.
-    let rate =
-        flags.iter().position(|flag| *flag == "--rate").filter(|_| defect == "loses-deposits");
-    let flags = &flags[..rate.unwrap_or(flags.len())];
+    describe(directory.path(), mutant);
     let output = tribunal(directory.path(), &[&["run", "--json"], flags].concat());
     let result: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
     let judgements = result["judgements"].as_array().into_iter().flatten();
     let objections = judgements.filter(|judgement| judgement["verdict"] != "valid");
     let objections: Vec<&str> = objections.filter_map(|one| one["checker"].as_str()).collect();
     let is_right = match checker {
-        "-" => output.status.success(),
+        "" => output.status.success(),
         _ => !output.status.success() && objections.contains(&checker),
     };
-    let verdict = result["verdict"].as_str().unwrap_or("error");
-    let line = format!(
-        "{defect:<19} {client:<10} {interface:<10} {model:<15} {verdict:<8} {}",
-        objections.join(", ")
-    );
-    (line, (!is_right).then(|| format!("{row}\n{}", said(&output))))
-}
-
-#[test]
-fn no_defect_passes_and_the_correct_mode_always_does() {
-    if !require_python_servers() {
-        return;
-    }
-    let (flags, workers): (&[&str], _) = match std::env::var_os("TRIBUNAL_FULL_MUTANTS") {
-        Some(_) => (&[], 5),
-        None => (&["--time", "8s", "--rate", "100"], 5),
-    };
-    let rows = Mutex::new(MATRIX.trim().lines().map(str::trim));
-    let next = || rows.lock().unwrap().next();
-    let work = || std::iter::from_fn(next).map(|row| run_row(row, flags)).collect::<Vec<_>>();
-    let mut results: Vec<_> = std::thread::scope(|scope| {
-        let threads: Vec<_> = (0..workers).map(|_| scope.spawn(work)).collect();
-        threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
-    });
-    results.sort();
-    let (lines, wrong): (Vec<_>, Vec<_>) = results.into_iter().unzip();
-    // Past the capture of the test runner, so that a passing CI job shows the matrix.
-    writeln!(std::io::stderr(), "\nmutation matrix:\n{}", lines.join("\n")).unwrap();
-    let wrong: Vec<String> = wrong.into_iter().flatten().collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
+    assert!(is_right, "objections: {objections:?}\n{}", said(&output));
 }
 
 /// Losses in all directions mostly cancel out, and under faults some of the indeterminate transfers
 /// may really add up to the rest.
 #[test]
 fn transfers_that_are_lost_at_random_do_not_pass_without_indeterminate_ones() {
-    if require_python_servers() {
-        let flags = ["--time", "4s", "--rate", "200", "--faults", "none", "--op-timeout", "20s"];
-        assert_eq!(run_row("loses program bank - durability", &flags).1, None);
-    }
+    let flags = "--time 4s --rate 200 --faults none --op-timeout 20s --check converge-within=5s";
+    let flags: Vec<&str> = flags.split(' ').collect();
+    expect_objection(["loses", "program", "bank", "-"], &flags, "durability");
 }

@@ -3,6 +3,7 @@
 
 mod toy;
 
+use libtest_mimic::{Arguments, Trial};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, BufRead, BufReader, Write};
@@ -12,6 +13,15 @@ use std::process::{Command, ExitCode};
 
 const PASSWORD: &str = "open-sesame";
 
+macro_rules! tests {
+    ($($test:ident),*) => {
+        vec![$(Trial::test(stringify!($test), || {
+            $test();
+            Ok(())
+        })),*]
+    };
+}
+
 fn main() -> ExitCode {
     targets::external::clients::add(&[&toy::Toy]);
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -19,11 +29,13 @@ fn main() -> ExitCode {
         Some("run" | "try" | "check" | "node") => return harness::main_with(&[]),
         Some("serve-toy") => serve(&arguments[1]).expect("the toy's server listens"),
         _ => {
-            a_run_uses_the_driver_and_stores_no_secret();
-            the_checker_sees_what_the_driver_reads();
-            the_driver_classifies_a_refused_login();
-            mistakes_are_reported_from_the_table();
-            println!("test result: ok. 4 passed");
+            let tests = tests![
+                a_run_uses_the_driver_and_stores_no_secret,
+                the_checker_sees_what_the_driver_reads,
+                the_driver_classifies_a_refused_login,
+                mistakes_are_reported_from_the_table
+            ];
+            return libtest_mimic::run(&Arguments::from_args(), tests).exit_code();
         }
     }
     ExitCode::SUCCESS

@@ -10,6 +10,7 @@ mod node;
 #[path = "../../../checkers/tests/support/prerequisite.rs"]
 mod prerequisite;
 
+use libtest_mimic::{Arguments, Failed, Trial};
 use node::Seen;
 use prerequisite::{Prerequisite, why_command_fails};
 use std::process::{Command, ExitCode, Stdio};
@@ -31,17 +32,20 @@ fn main() -> ExitCode {
         ["serve"] => node::serve().unwrap(),
         ["ask", whom, count] => node::ask(whom, count.parse().unwrap()).unwrap(),
         ["heard", from] => node::heard(from).unwrap(),
-        ["--list", ..] => {}
-        _ => match missing_prerequisite() {
-            Some((missing, reason)) => prerequisite::skip(TEST, missing, &reason)
-                .unwrap_or_else(|forbidden| panic!("{forbidden}")),
-            None => {
-                Shop::open().links_do_what_was_asked();
-                println!("test {TEST} ... ok");
-            }
-        },
+        _ => {
+            let tests = vec![Trial::test(TEST, test_links)];
+            return libtest_mimic::run(&Arguments::from_args(), tests).exit_code();
+        }
     }
     ExitCode::SUCCESS
+}
+
+fn test_links() -> Result<(), Failed> {
+    match missing_prerequisite() {
+        Some((missing, reason)) => prerequisite::skip(TEST, missing, &reason)?,
+        None => Shop::open().links_do_what_was_asked(),
+    }
+    Ok(())
 }
 
 fn missing_prerequisite() -> Option<(Prerequisite, String)> {

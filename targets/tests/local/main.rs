@@ -8,8 +8,8 @@
 //!   local measure    what the switch costs (only when named)
 //! ```
 //!
-//! There is no test harness around it because namespaces belong to a whole process and must be
-//! entered while it has one thread. Where the machine refuses them, a case is skipped and says why.
+//! It has its own `main` because namespaces belong to a whole process and must be entered while it
+//! has one thread. Where the machine refuses them, a case is skipped and says why.
 
 // All of this is a test; clippy only knows those of the standard harness.
 #![allow(clippy::unwrap_used)]
@@ -27,6 +27,7 @@ mod prerequisite;
 mod processes;
 mod survivors;
 
+use libtest_mimic::{Arguments, Failed, Trial};
 use missing::{MISSING, exit_as_missing};
 use prerequisite::Prerequisite;
 use std::ffi::OsStr;
@@ -101,60 +102,49 @@ fn main() -> ExitCode {
         ["--node", file] => node::serve(Path::new(file)),
         ["--costs", _] => costs::serve(),
         ["--case", name, folder] => run_case(name, Path::new(folder)),
-        ["--list", ..] => ExitCode::SUCCESS,
-        rest => run_all(rest.iter().find(|arg| !arg.starts_with('-')).copied()),
+        _ => run_all(&Arguments::from_args()),
     }
 }
 
-/// Runs every case whose name holds `filter`, each in a process of its own.
-fn run_all(filter: Option<&str>) -> ExitCode {
+/// Runs the selected cases, each in a process of its own.
+fn run_all(arguments: &Arguments) -> ExitCode {
     let is_root = nix::unistd::geteuid().is_root();
     let users: &[Option<u32>] = if is_root { &[None, Some(NOBODY)] } else { &[None] };
-    let names = CASES.iter().map(|(name, _)| *name).chain(OUTSIDE.iter().map(|(name, _)| *name));
-    let mut names: Vec<&str> =
-        names.filter(|name| filter.is_none_or(|f| name.contains(f))).collect();
-    if filter == Some("measure") {
+    let mut names: Vec<&str> = CASES.iter().map(|(name, _)| *name).collect();
+    names.extend(OUTSIDE.iter().map(|(name, _)| *name));
+    let mut arguments = arguments.clone();
+    if arguments.filter.as_deref() == Some("measure") {
         names.push("measure");
+        arguments.test_threads = Some(1);
     }
     // Another user may not be able to enter the build directory.
     let shared = tempfile::Builder::new().prefix("tribunal-program-").tempdir().unwrap();
-    let program = shared.path().join("local");
-    std::fs::copy(std::env::current_exe().unwrap(), &program).unwrap();
-    for path in [shared.path(), &program] {
+    let copy = shared.path().join("local");
+    std::fs::copy(std::env::current_exe().unwrap(), &copy).unwrap();
+    for path in [shared.path(), &copy] {
         std::fs::set_permissions(path, Permissions::from_mode(0o755)).unwrap();
     }
-    let (mut cases, mut failures) = (0, 0);
-    for user in users {
-        let program = user.map_or_else(|| std::env::current_exe().unwrap(), |_| program.clone());
-        for name in names.iter().filter(|name| **name != NOT_FOR_ROOT || !is_root || user.is_some())
-        {
-            let title =
-                user.map_or_else(|| (*name).to_owned(), |uid| format!("{name} (uid {uid})"));
-            cases += 1;
-            match run_in_child(&program, name, *user, &title) {
-                Ok(said) => println!("test {title} ... {said}"),
-                Err(said) => {
-                    failures += 1;
-                    println!("test {title} ... FAILED\n{said}");
-                }
-            }
+    let mut tests = Vec::new();
+    for &user in users {
+        let applies = |name: &&str| *name != NOT_FOR_ROOT || !is_root || user.is_some();
+        for name in names.iter().copied().filter(applies) {
+            let (title, program) = match user {
+                Some(_) => (format!("unprivileged::{name}"), copy.clone()),
+                None => (name.to_owned(), std::env::current_exe().unwrap()),
+            };
+            tests.push(Trial::test(title.clone(), move || {
+                run_in_child(&program, name, user, &title)
+            }));
         }
     }
-    println!("\n{cases} cases, {failures} failed");
-    if failures == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    libtest_mimic::run(&arguments, tests).exit_code()
 }
 
-fn run_in_child(
-    program: &Path,
-    name: &str,
-    user: Option<u32>,
-    title: &str,
-) -> Result<String, String> {
+fn run_in_child(program: &Path, name: &str, user: Option<u32>, title: &str) -> Result<(), Failed> {
     let skip = |missing, reason: &str| {
         // The case has run as root already, so only its repetition without privileges is lost.
         let missing = if user.is_some() { Prerequisite::Unprivileged } else { missing };
-        let decision = prerequisite::skip(title, missing, reason);
-        decision.map(|()| "not run".to_owned()).map_err(|forbidden| forbidden.to_string())
+        prerequisite::skip(title, missing, reason).map_err(Failed::from)
     };
     let folder = tempfile::Builder::new().prefix("tribunal-local-").tempdir().unwrap();
     let mut command = Command::new(program);
@@ -173,7 +163,7 @@ fn run_in_child(
         Err(error) if user.is_some() => {
             return skip(Prerequisite::Unprivileged, &format!("the case cannot start: {error}"));
         }
-        Err(error) => return Err(format!("the case cannot start: {error}")),
+        Err(error) => return Err(format!("the case cannot start: {error}").into()),
     };
     let pid = child.id();
     let (done, is_done) = std::sync::mpsc::channel::<()>();
@@ -189,12 +179,20 @@ fn run_in_child(
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     let last = stdout.lines().last().unwrap_or("").to_owned();
     match output.status.code() {
-        Some(0) if name == "measure" => Ok(format!("ok\n{stdout}")),
-        Some(0) => Ok(format!("ok {last}").trim_end().to_owned()),
+        Some(0) => {
+            // Some cases print what they have measured.
+            for line in stdout.lines() {
+                println!("{title}: {line}");
+            }
+            Ok(())
+        }
         Some(MISSING) if let Some((missing, reason)) = missing::parse(&last) => {
             skip(missing, reason)
         }
-        _ => Err(format!("{}\n{stdout}{}", output.status, String::from_utf8_lossy(&output.stderr))),
+        _ => {
+            let stderr = String::from_utf8_lossy(&output.stderr);
+            Err(format!("{}\n{stdout}{stderr}", output.status).into())
+        }
     }
 }
 
