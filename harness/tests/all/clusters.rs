@@ -33,9 +33,9 @@ fn isolating_the_master_of_a_sentinel_cluster_loses_writes() {
         "redis-sentinel {file:sentinel.conf}",
         "redis-server {file:sentinel.conf} --sentinel",
     );
-    redis.write("faults.txt", "isolate the leader\nwait for a new leader\nwait 1s\nheal\n");
+    redis.write("faults.txt", "isolate the leader\nwait for a new leader\nwait 2s\nheal\nend\n");
     let flags =
-        "--scenario faults.txt --time 20s --rate 100 --settle 1s --check converge-within=15s";
+        "--scenario faults.txt --time 5m --rate 100 --settle 1s --check converge-within=25s";
     let text = redis.expect(1, "sentinel.toml", flags);
     assert!(text.contains("acknowledged by redis-") && !text.contains("changes: 0"), "{text}");
     assert!(read(redis.0.path(), "nodes/sentinel-1/stderr.log").contains("+switch-master"));
@@ -58,8 +58,11 @@ fn each_way_to_find_the_leader_kills_the_one_that_etcd_logs() {
         etcd.edit("kv.toml", "[client]", &format!("{leader}\n[client]"));
         // A busy machine must not cause an election of its own.
         etcd.edit("kv.toml", "timeout 500", "timeout 1500");
-        etcd.write("faults.txt", "kill the leader; wait for a new leader; heal");
-        etcd.expect(0, "kv.toml", "--scenario faults.txt --time 10s --rate 50 --settle 100ms");
+        etcd.write(
+            "faults.txt",
+            "wait 1s; kill the leader; wait for a new leader; heal; wait 1s; end",
+        );
+        etcd.expect(0, "kv.toml", "--scenario faults.txt --time 5m --rate 50 --settle 100ms");
         let kill = &fault_notes(etcd.0.path(), "installed")[0];
         let victim = &kill["text"].as_str().unwrap()[..2];
         let log = read(etcd.0.path(), &format!("nodes/{victim}/stderr.log"));
@@ -101,7 +104,7 @@ ok   = [200]
         &format!("http = \"http://{{ip}}:2379\"{requests}"),
     );
     let load = "--faults none --keys 1 --mix 1,1,4 --settle 100ms";
-    etcd.expect(0, "kv.toml", &format!("{load} --time 3s"));
+    etcd.expect(0, "kv.toml", &format!("{load} --time 3s --rate 500"));
     // A comparison that always holds lets a write come between the two steps.
     etcd.edit(
         "kv.toml",
@@ -138,8 +141,10 @@ value-size = 2000
     let log = read(redis.0.path(), "commands.log");
     assert!(log.contains("\nshop:") && log.contains("has 2000 bytes"), "{log}");
     // Any process of a node takes the node with it.
-    redis.edit("named.toml", "sleep 600", "sleep 3");
-    let text = redis.expect(1, "named.toml", "--faults none --time 4s --rate 100 --settle 100ms");
+    redis.write("idle.sh", "until redis-cli -h db keys 'shop:*' | grep shop; do sleep 0.2; done");
+    redis.edit("named.toml", "sleep 600", "sh idle.sh");
+    let flags = format!("--faults none --rate 100 --settle 100ms {UNTIL_VIOLATION}");
+    let text = redis.expect(1, "named.toml", &flags);
     assert!(text.contains("the process of role idle exited"), "{text}");
 }
 

@@ -26,7 +26,9 @@ fn run(directory: &TempDir, steps: &str, compact_every: u32) -> (i32, String) {
         (format!("wait 1s; {steps}; wait 1s; end"), format!("vary.compact-every={compact_every}"));
     // With many keys, later writes cannot hide all that were lost.
     let flags = ["--keys=200", "--rate=300", "--settle=100ms", "--time=5m", "--set", &setting];
-    tribunal(directory.path(), &[&["run", "--scenario", &steps][..], &flags].concat())
+    // A single node cannot catch up on a lost write.
+    let run = ["run", "--check=converge-within=2s", "--scenario", &steps];
+    tribunal(directory.path(), &[&run[..], &flags].concat())
 }
 
 #[test]
@@ -134,7 +136,7 @@ fn a_setting_without_values_or_without_a_use_is_refused() {
 fn stop_on_violation_ends_a_run_at_a_crash_but_not_at_a_stop_under_a_disk_fault() {
     let run_until_violation = |directory: &TempDir, steps: &str| {
         let flags = ["run", "--stop-on=violation", "--time=5m", "--set=vary.compact-every=20"];
-        tribunal(directory.path(), &[&flags[..], &["--scenario", steps]].concat())
+        tribunal(directory.path(), &[&flags[..], &["--rate=300", "--scenario", steps]].concat())
     };
     let Some(directory) = crash_store("counter-in-place") else { return };
     let (code, text) = run_until_violation(&directory, "after truncate compactions: kill for 50ms");
@@ -156,7 +158,15 @@ fn a_recovery_that_outlasts_the_deadline_is_no_crash_while_it_uses_its_files() {
     let system = fs::read_to_string(&file).unwrap();
     fs::write(file, system.replace("python3 -S store.py", "sh slow.sh")).unwrap();
     let steps = "wait 1s; kill n1; heal; wait 1s; end";
-    let flags = ["run", "--events", "--time=5m", "--check=progress=false", "--scenario", steps];
+    let flags = [
+        "run",
+        "--events",
+        "--rate=50",
+        "--time=5m",
+        "--check=progress=false",
+        "--scenario",
+        steps,
+    ];
     let (code, text) = tribunal(directory.path(), &flags);
     assert!(code == 0 && text.contains("1 requested, 1 observed, 1 healed"), "{text}");
 }

@@ -3,16 +3,12 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
 use crate::events::crash_store;
-use crate::support::tribunal;
+use crate::support::{tribunal, words};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
-
-fn words(text: &str) -> Vec<&str> {
-    text.split(' ').collect()
-}
 
 fn journal(directory: &Path) -> Value {
     serde_json::from_slice(&fs::read(directory.join("findings.json")).unwrap_or_default())
@@ -60,7 +56,8 @@ fn a_real_run_shrinks_to_a_scenario_that_fails_again() {
                  after truncate log while starting: kill for 50ms; wait 50ms; heal; \
                  wait 500ms; pause n1 for 50ms; wait 1s; end";
     let flags = words(
-        "run --keys 200 --rate 200 --clients 2 --settle 100ms --set vary.compact-every=9999 --scenario",
+        "run --keys 200 --rate 200 --clients 2 --settle 100ms --check converge-within=1s \
+         --set vary.compact-every=9999 --scenario",
     );
     assert_eq!(tribunal(directory.path(), &[&flags[..], &[steps]].concat()).0, 1);
     // Timing decides the order of the minimizer's twelve guesses, so the budget covers them all.
@@ -74,7 +71,7 @@ fn a_real_run_shrinks_to_a_scenario_that_fails_again() {
 #[test]
 fn kill_9_leaves_no_process_and_the_resumed_hunt_of_a_correct_store_keeps_no_valid_run() {
     let Some(directory) = crash_store("none") else { return };
-    let (path, flags) = (directory.path(), "hunt --seeds 4 --threads 2 --run-time 3s");
+    let (path, flags) = (directory.path(), "hunt --seeds 4 --threads 2 --run-time 3s --rate 200");
     let hunt = path.join("store/hunts/crashes-real-7");
     let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
     command.args(words(&format!("{flags} --seed 7"))).current_dir(path).stdout(Stdio::null());
@@ -116,7 +113,8 @@ fn a_system_that_never_starts_ends_the_hunt_and_a_hunt_without_cases_does_not_pa
 fn a_hunt_does_not_pass_if_a_requested_fault_never_took_effect() {
     let Some(directory) = crash_store("none") else { return };
     // One case has at most three classes of faults.
-    let hunt = "hunt --seeds 1 --run-time 3s --faults kill,power,pause,clock,disk-full,disk-slow";
+    let hunt = "hunt --seeds 1 --run-time 3s --rate 200 \
+                --faults kill,power,pause,clock,disk-full,disk-slow";
     let (code, text) = tribunal(directory.path(), &words(hunt));
     assert!(code == 2 && text.contains("never took effect"), "{text}");
 }

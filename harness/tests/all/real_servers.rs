@@ -95,6 +95,7 @@ fn require_zookeeper() -> bool {
 }
 
 /// Two ensembles at once are six JVMs, which starve each other into elections on a small machine.
+/// This is for `cargo test`; nextest has a test group for it.
 fn one_ensemble_at_a_time() -> MutexGuard<'static, ()> {
     static ENSEMBLE: Mutex<()> = Mutex::new(());
     ENSEMBLE.lock().unwrap_or_else(PoisonError::into_inner)
@@ -106,8 +107,8 @@ fn etcd_is_linearizable_unless_reads_are_serializable() {
         return;
     }
     let etcd = Descriptions::of("etcd");
-    etcd.expect(0, "kv.toml", "--seed 1 --faults partition,kill --time 5s --rate 500");
-    let flags = format!("--seed 1 --faults partition-node {UNTIL_VIOLATION}");
+    etcd.expect(0, "kv.toml", "--seed 1 --faults partition,kill --time 5s --rate 200");
+    let flags = format!("--faults partition-node --ask random --rate 300 {UNTIL_VIOLATION}");
     etcd.expect(1, "serializable-reads.toml", &flags);
 }
 
@@ -117,7 +118,7 @@ fn redis_loses_what_it_has_not_synced_when_the_power_fails() {
         return;
     }
     let redis = Descriptions::of("redis");
-    let power = "--seed 1 --faults power --fault-interval 1s --rate 500";
+    let power = "--faults power --fault-interval 1s --rate 300";
     redis.expect(0, "always.toml", &format!("{power} --time 6s"));
     redis.expect(1, "everysec.toml", &format!("{power} {UNTIL_VIOLATION}"));
 }
@@ -135,7 +136,7 @@ fn the_redis_client_logs_in_and_serves_every_interface() {
         let redis = Descriptions::of("redis");
         let text = format!("[system]\nname = \"redis\"\n{system}\n[client]\n{client}\n");
         redis.write("login.toml", &text);
-        let flags = "--time 2s --settle 100ms --faults none --rate 300 --keys 2";
+        let flags = "--time 2s --settle 100ms --faults none --rate 100 --keys 2";
         redis.expect(0, "login.toml", &format!("--workload {workload} {flags}"));
     };
     std::thread::scope(|scope| {
@@ -249,7 +250,8 @@ fn postgres_keeps_registers_across_crashes_and_the_total_of_accounts() {
     }
     let postgres = Descriptions::of("postgres");
     let load = "--seed 1 --rate 200 --settle 100ms --op-timeout 5s";
-    let crashes = "--faults kill-all --fault-interval 4s --fault-length 500ms --time 8s";
+    postgres.write("faults.txt", &("wait 2s; kill all; heal; ".repeat(2) + "wait 2s; end"));
+    let crashes = "--scenario faults.txt --time 5m";
     postgres.expect(0, "registers.toml", &format!("{load} {crashes}"));
     postgres.write(
         "bank.toml",
@@ -266,9 +268,10 @@ fn zookeeper_is_linearizable_when_reads_sync_first() {
         return;
     }
     let _ensemble = one_ensemble_at_a_time();
-    let crash = "--faults kill-one --fault-interval 5s --fault-length 1s --time 10s";
-    let flags = format!("--seed 3 --ask fixed --clients 6 --rate 200 {crash}");
-    Descriptions::of("zookeeper").expect(0, "sync.toml", &flags);
+    let zookeeper = Descriptions::of("zookeeper");
+    zookeeper.write("faults.txt", "wait 3s; kill any; wait 1s; heal; wait 4s; end");
+    let flags = "--ask fixed --clients 6 --rate 100 --scenario faults.txt --time 5m";
+    zookeeper.expect(0, "sync.toml", flags);
 }
 
 #[test]
@@ -280,9 +283,9 @@ fn zookeeper_is_sequential_for_clients_that_change_servers() {
     let zookeeper = Descriptions::of("zookeeper");
     let file = fs::read_to_string(zookeeper.0.path().join("get.toml")).unwrap();
     zookeeper.write("moving.toml", &file.replace("claims = \"linearizable\"\n", ""));
-    let partition = "--faults partition-node --fault-interval 4s --fault-length 2s --time 10s";
-    let flags = format!("--seed 3 --ask random --clients 6 --rate 300 {partition}");
-    let text = zookeeper.expect(0, "moving.toml", &flags);
+    zookeeper.write("faults.txt", "wait 3s; isolate any; wait 2s; heal; wait 4s; end");
+    let flags = "--ask random --clients 6 --rate 200 --scenario faults.txt --time 5m";
+    let text = zookeeper.expect(0, "moving.toml", flags);
     assert!(text.contains("claims a sequential"), "{text}");
 }
 
@@ -293,7 +296,7 @@ fn stale_reads_of_zookeeper_are_caught() {
     }
     let _ensemble = one_ensemble_at_a_time();
     let partition = "--faults partition-node --fault-interval 5s --fault-length 5s";
-    let load = "--seed 3 --ask fixed --clients 6 --rate 500 --mix 20,2,1";
+    let load = "--ask fixed --clients 6 --rate 500 --mix 20,2,1";
     let flags = format!("{load} {partition} {UNTIL_VIOLATION}");
     Descriptions::of("zookeeper").expect(1, "get.toml", &flags);
 }

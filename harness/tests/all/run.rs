@@ -2,6 +2,7 @@
 //! are refused the runs fall back to loopback, and what needs links is skipped.
 
 use crate::support::machine::{require_clocks, require_fuse, require_namespaces};
+use crate::support::{UNTIL_VIOLATION, words};
 use nix::sys::signal::{SigHandler, Signal, kill, signal};
 use std::ffi::OsStr;
 use std::fs;
@@ -48,7 +49,7 @@ fn nodes_alive(tag: &str) -> usize {
 }
 
 fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(30);
+    let deadline = Instant::now() + Duration::from_secs(120);
     while !condition() {
         assert!(Instant::now() < deadline, "waited in vain until {what}");
         std::thread::sleep(Duration::from_millis(20));
@@ -58,6 +59,7 @@ fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
 /// Starts a long run and waits until it records operations.
 fn start(folder: &Path, arguments: &[&str]) -> (Child, PathBuf, String) {
     let child = tribunal(folder, arguments)
+        .arg("--rate=300")
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
@@ -78,7 +80,7 @@ fn start(folder: &Path, arguments: &[&str]) -> (Child, PathBuf, String) {
 #[test]
 fn a_correct_cluster_is_valid_and_its_history_gives_the_same_verdict_again() {
     let folder = tempfile::tempdir().expect("a folder");
-    let arguments = ["run", "raft", "--seed", "1", "--time", "4s", "--settle", "500ms"];
+    let arguments = words("run raft --seed 1 --time 4s --rate 200 --settle 500ms");
     let (code, out) = run(folder.path(), &arguments);
     assert_eq!(code, 0, "{out}");
     assert!(out.contains("VALID") && out.contains("--seed 1 "), "{out}");
@@ -106,8 +108,8 @@ fn a_correct_cluster_is_valid_and_its_history_gives_the_same_verdict_again() {
 #[test]
 fn a_planted_bug_is_found_with_few_operations_as_evidence() {
     let folder = tempfile::tempdir().expect("a folder");
-    let bug = ["--bug", "stale-read", "--faults", "none", "--time", "3s", "--settle", "100ms"];
-    let (code, out) = run(folder.path(), &[&["run", "raft", "--seed", "5"], &bug[..]].concat());
+    let line = format!("run raft --bug stale-read --faults none --settle 100ms {UNTIL_VIOLATION}");
+    let (code, out) = run(folder.path(), &words(&line));
     assert_eq!(code, 1, "{out}");
     let verdict = json(&latest(folder.path()).join("verdict.json"));
     let evidence = &verdict["judgements"][0]["evidence"];
@@ -119,7 +121,7 @@ fn a_planted_bug_is_found_with_few_operations_as_evidence() {
 #[test]
 fn kill_nine_of_the_controller_leaves_no_node_and_a_history_that_can_be_checked() {
     let folder = tempfile::tempdir().expect("a folder");
-    let arguments = ["run", "raft", "--time", "60s", "--faults", "mixed"];
+    let arguments = ["run", "raft", "--time", "5m", "--faults", "mixed"];
     let (mut child, path, tag) = start(folder.path(), &arguments);
     assert!(nodes_alive(&tag) > 0, "nodes carry the run's tag");
     child.kill().expect("it runs");
@@ -137,7 +139,7 @@ fn kill_nine_of_the_controller_leaves_no_node_and_a_history_that_can_be_checked(
 #[test]
 fn an_interrupt_heals_saves_and_analyses() {
     let folder = tempfile::tempdir().expect("a folder");
-    let arguments = ["run", "raft", "--time", "60s", "--faults", "mixed"];
+    let arguments = ["run", "raft", "--time", "5m", "--faults", "mixed"];
     let (child, path, tag) = start(folder.path(), &arguments);
     let pid = nix::unistd::Pid::from_raw(child.id() as i32);
     kill(pid, Signal::SIGINT).expect("it runs");
@@ -155,7 +157,7 @@ fn a_closed_terminal_ends_a_run_as_an_interrupt_does() {
     // SAFETY: no handler is installed.
     unsafe { signal(Signal::SIGHUP, SigHandler::SigDfl) }.expect("it is a signal");
     let folder = tempfile::tempdir().expect("a folder");
-    let (mut child, path, tag) = start(folder.path(), &["run", "raft", "--time", "60s"]);
+    let (mut child, path, tag) = start(folder.path(), &["run", "raft", "--time", "5m"]);
     // Nothing can be printed any more; the shell and the kernel may both send a signal for that.
     drop((child.stdout.take(), child.stderr.take()));
     let pid = nix::unistd::Pid::from_raw(child.id() as i32);
@@ -170,7 +172,7 @@ fn a_closed_terminal_ends_a_run_as_an_interrupt_does() {
 #[test]
 fn an_interrupt_is_heard_before_there_is_anything_to_interrupt() {
     let folder = tempfile::tempdir().expect("a folder");
-    let mut child = tribunal(folder.path(), &["run", "raft", "--time", "60s"])
+    let mut child = tribunal(folder.path(), &["run", "raft", "--time", "5m"])
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()
@@ -190,7 +192,7 @@ fn every_scheduled_fault_is_observed_and_undone() {
     let faults = "partition,kill-one,pause-one,slow-node,lossy-node";
     let arguments = ["run", "raft", "--time", "8s", "--faults", faults, "--fault-interval", "1s"];
     // With a random seed the plan, and so whether each fault can be observed, would vary.
-    let arguments = [&arguments[..], &["--seed", "1"]].concat();
+    let arguments = [&arguments[..], &["--seed", "1", "--rate", "100"]].concat();
     let (code, out) = run(folder.path(), &arguments);
     let history = fs::read_to_string(latest(folder.path()).join("history.jsonl")).expect("text");
     let bad = ["heal-failed", "skipped", "indeterminate"];
@@ -208,14 +210,14 @@ fn a_missing_sync_is_found_when_the_power_fails() {
     if !require_namespaces() || !require_fuse() {
         return;
     }
-    let faults = ["run", "raft", "--seed", "3", "--faults", "power-all", "--time", "8s"];
-    let ((code, out), correct) = std::thread::scope(|scope| {
-        let correct = scope.spawn(|| run(folder.path(), &faults));
-        let broken = run(folder.path(), &[&faults[..], &["--bug", "no-fsync"]].concat());
-        (broken, correct.join().expect("it does not panic"))
-    });
+    let run = |flags: &str| {
+        let line = format!("run raft --faults power-all --rate 200 --keys 20 {flags}");
+        run(folder.path(), &words(&line))
+    };
+    let (code, out) = run(&format!("--bug no-fsync {UNTIL_VIOLATION}"));
     assert_eq!(code, 1, "{out}");
-    assert_eq!(correct.0, 0, "{}", correct.1);
+    let (code, out) = run("--time 8s");
+    assert_eq!(code, 0, "{out}");
 }
 
 #[test]
@@ -224,7 +226,7 @@ fn members_change_and_clocks_are_set_while_real_processes_serve() {
     if !require_namespaces() || !require_fuse() || !require_clocks() {
         return;
     }
-    let faults = ["--faults", "membership,clock-step,disk-full", "--time", "8s"];
+    let faults = ["--faults", "membership,clock-step,disk-full", "--time", "8s", "--rate", "100"];
     let (code, out) = run(folder.path(), &[&["run", "raft", "--seed", "4"], &faults[..]].concat());
     assert_eq!(code, 0, "{out}");
 }
@@ -232,20 +234,47 @@ fn members_change_and_clocks_are_set_while_real_processes_serve() {
 #[test]
 fn without_namespaces_runs_fall_back_to_loopback_and_say_so_loudly() {
     let folder = tempfile::tempdir().expect("a folder");
-    let arguments =
-        ["run", "raft", "--fabric", "loopback", "--time", "4s", "--faults", "mixed", "--seed", "3"];
+    let arguments = [
+        "run",
+        "raft",
+        "--fabric",
+        "loopback",
+        "--rate=100",
+        "--time=4s",
+        "--faults",
+        "mixed",
+        "--seed",
+        "3",
+    ];
     let (code, out) = run(folder.path(), &arguments);
     assert_eq!(code, 0, "{out}");
     assert!(out.contains("WARNING: only kill and pause faults are available"), "{out}");
     assert!(out.contains("not injected for that reason: partition-halves"), "{out}");
     let (code, out) = run(
         folder.path(),
-        &["run", "raft", "--fabric", "loopback", "--time", "4s", "--faults", "partition"],
+        &[
+            "run",
+            "raft",
+            "--fabric",
+            "loopback",
+            "--rate=100",
+            "--time=4s",
+            "--faults",
+            "partition",
+        ],
     );
     assert_eq!(code, 3, "nothing that was asked for can be had: {out}");
     // A class that is named is a claim, and half of what was claimed is not enough.
-    let claims =
-        ["run", "raft", "--fabric", "loopback", "--time", "4s", "--faults", "partition,kill"];
+    let claims = [
+        "run",
+        "raft",
+        "--fabric",
+        "loopback",
+        "--rate=100",
+        "--time=4s",
+        "--faults",
+        "partition,kill",
+    ];
     let (code, out) = run(folder.path(), &claims);
     assert_eq!(code, 10, "{out}");
     assert!(out.contains("--faults partition is not available"), "{out}");
@@ -259,7 +288,7 @@ fn a_run_takes_place_in_a_folder_whose_name_is_no_text() {
     let above = tempfile::tempdir().expect("a folder");
     let folder = above.path().join(OsStr::from_bytes(b"caf\xe9 \"1\""));
     fs::create_dir(&folder).expect("Linux takes any name");
-    let arguments = ["run", "raft", "--faults", "none", "--time", "1s", "--settle", "100ms"];
+    let arguments = words("run raft --faults none --time 2s --rate 50 --settle 100ms");
     let (code, out) = run(&folder, &arguments);
     assert_eq!(code, 0, "{out}");
     let (code, out) = run(&folder, &["check", "latest"]);

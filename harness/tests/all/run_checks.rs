@@ -97,8 +97,10 @@ fn corrupt_packets_do_not_reach_the_clients_of_a_users_system() {
     }
     let directory = tempfile::tempdir().unwrap();
     describe(directory.path(), ["correct", "http", "set", "-"]);
-    let steps = "corrupt-all; corrupt-node on n1; corrupt-node on n2; corrupt-node on n3";
-    let (code, text) = tribunal(directory.path(), &["run", "--scenario", steps, "--time", "10s"]);
+    let steps = "corrupt-all; corrupt-node on n1; corrupt-node on n2; corrupt-node on n3; \
+                 wait 5s; end";
+    let (code, text) =
+        tribunal(directory.path(), &["run", "--scenario", steps, "--time=5m", "--rate=300"]);
     assert!(code == 0 && text.contains("4 observed"), "{text}");
 }
 

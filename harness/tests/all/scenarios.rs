@@ -97,14 +97,14 @@ fn commands_are_undone_and_an_upgrade_stops_gracefully() {
          [client]\nredis = 'redis://{{ip}}'\n"
     );
     redis.write("db.toml", &file);
-    let flags = "--scenario faults.txt --time 5s --rate 200 --keys 20 --settle 100ms";
-    redis.write("faults.txt", "wait 1s; upgrade db; at 4s; full");
+    let flags = "--scenario faults.txt --time 5m --rate 200 --keys 20 --settle 100ms";
+    redis.write("faults.txt", "wait 1s; upgrade db; wait 3s; full; wait 1s; end");
     redis.expect(0, "db.toml", flags);
     let log = fs::read_to_string(redis.0.path().join("store/latest/commands.log")).unwrap();
     assert!(log.contains("maxclients\n777") && log.contains("maxmemory\n0"), "{log}");
     assert!(tribunal(redis.0.path(), &["export", "latest", "--format", "jsonl"]).1.contains("OOM"));
     for planted in ["kill db; heal", "flush"] {
-        redis.write("faults.txt", &format!("wait 2s; {planted}"));
+        redis.write("faults.txt", &format!("wait 2s; {planted}; wait 1s; end"));
         redis.expect(1, "db.toml", &format!("{flags} --check converge-within=1s"));
     }
 }

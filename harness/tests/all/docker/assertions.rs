@@ -2,7 +2,7 @@
 //! file as the Antithesis SDK for Go does: they truncate it, and drop assertions if that fails.
 
 use super::own::Image;
-use super::{compose, require_compose, require_docker, slow_clients};
+use super::{compose, require_compose, require_docker};
 use crate::support::machine::require_python;
 use crate::support::tribunal;
 use std::fs;
@@ -60,7 +60,6 @@ fn failed_assertions_of_commands_and_services_fail_a_run() {
     if !require_docker() || !require_compose() || !require_python() {
         return;
     }
-    let _slow_clients = slow_clients();
     let (image, directory) = (Image::make("assertions"), tempfile::tempdir().unwrap());
     let directory = directory.path();
 
@@ -98,7 +97,6 @@ fn a_command_that_times_out_is_killed_with_its_children() {
     if !require_docker() || !require_compose() || !require_python() {
         return;
     }
-    let _slow_clients = slow_clients();
     let (image, directory) = (Image::make("timeout"), tempfile::tempdir().unwrap());
     // The child has another session and an empty environment.
     let driver = "if not os.fork():\n    os.setsid()\n    \

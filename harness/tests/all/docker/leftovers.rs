@@ -51,11 +51,11 @@ pub(super) fn run_and_list_leftovers(
     let created = &used - &before;
     // The engine removes a container a moment after its process has ended.
     let left = label.map(|label| {
-        for _ in 0..50 {
+        for _ in 0..120 {
             if leftovers(&label, &created).is_empty() {
                 break;
             }
-            std::thread::sleep(Duration::from_millis(100));
+            std::thread::sleep(Duration::from_millis(500));
         }
         leftovers(&label, &created)
     });

@@ -9,7 +9,7 @@ mod projects;
 
 use crate::prerequisite::{Prerequisite, require, require_command, why_command_fails};
 use crate::support::machine::{require_fuse, require_root};
-use crate::support::tribunal;
+use crate::support::{UNTIL_VIOLATION, tribunal, words};
 use leftovers::run_and_list_leftovers;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -53,7 +53,7 @@ fn a_run_in_containers_has_faults_and_a_verdict_and_leaves_nothing() {
         return;
     }
     let folder = tempfile::tempdir().expect("a folder");
-    let arguments = ["run", "raft", "--on", "docker", "--time", "6s", "--seed", "3"];
+    let arguments = ["run", "raft", "--on", "docker", "--time", "6s", "--seed", "3", "--rate=100"];
     let arguments = [&arguments[..], &["--faults", "kill-one,partition-node"]].concat();
     let (code, text, leftovers) = run_and_list_leftovers(folder.path(), &arguments);
     assert_eq!(code, 0, "{text}");
@@ -70,9 +70,9 @@ fn a_missing_sync_is_found_when_the_power_of_containers_fails() {
         return;
     }
     let folder = tempfile::tempdir().expect("a folder");
-    let faults = ["run", "raft", "--on", "docker", "--faults", "power-all", "--seed", "3"];
-    let more = ["--bug", "no-fsync", "--time", "8s", "--keys", "20"];
-    let (code, text) = tribunal(folder.path(), &[&faults[..], &more[..]].concat());
+    let run =
+        "run raft --on docker --nodes 3 --faults power-all --bug no-fsync --keys 20 --rate 200";
+    let (code, text) = tribunal(folder.path(), &words(&format!("{run} {UNTIL_VIOLATION}")));
     assert_eq!(code, 1, "{text}");
 }
 
@@ -118,13 +118,17 @@ fn the_compose_file_of_the_manual_is_put_on_trial_and_left_as_it_was() {
     let of_project = format!("label=com.docker.compose.project={}", project(folder.path()));
     let running = || docker(&["ps", "-q", "--filter", &of_project]).map(|ids| ids.lines().count());
     let before = running();
-    let run = |nodes: &str, faults: &str| {
+    let run = |nodes: &str, steps: &str| {
         let services = ["run", "raft", "--compose", "compose.yml", "--nodes", nodes];
-        // The links of a service that is dead show nothing: this seed slows down one that runs.
-        let rest = ["--time", "8s", "--faults", faults, "--seed", "3"];
+        let rest = match steps {
+            "none" => ["--rate=100", "--time=3s", "--faults", "none"],
+            _ => ["--rate=100", "--time=5m", "--scenario", steps],
+        };
         run_and_list_leftovers(folder.path(), &[&services[..], &rest].concat())
     };
-    let (code, text, leftovers) = run("a,b,c", "kill-one,pause-one,partition-node,slow-node");
+    let faults = ["kill any", "pause any", "isolate any", "slow-node on any"];
+    let steps = faults.map(|fault| format!("wait 1s; {fault}; wait 1s; heal; ")).concat() + "end";
+    let (code, text, leftovers) = run("a,b,c", &steps);
     let after = running();
     let unknown = run("a,b,x", "none");
     let name = format!("tribunal-{}-clients", project(folder.path()));
@@ -164,8 +168,8 @@ fn nothing_stays_behind_when_a_part_of_a_run_is_killed_while_a_node_is_paused() 
 /// Kills a part of a run in mid-fault, and waits for the end of the rest.
 fn nothing_stays_behind(part: &str) {
     let folder = tempfile::tempdir().expect("a folder");
-    let faults = ["--faults", "pause-one,partition-node", "--fault-length", "40s"];
-    let arguments = ["run", "raft", "--on", "docker", "--time", "1m"];
+    let faults = ["--scenario", "isolate n2; pause n1"];
+    let arguments = words("run raft --on docker --nodes 3 --time 5m --rate 20");
     let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
     command.args(arguments).args(faults).current_dir(folder.path());
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
@@ -190,8 +194,8 @@ fn nothing_stays_behind(part: &str) {
         docker(&["kill", controller.trim()]).expect("it runs");
     }
     run.wait().expect("it ends");
-    let gone = (0..300).any(|_| {
-        std::thread::sleep(Duration::from_millis(100));
+    let gone = (0..240).any(|_| {
+        std::thread::sleep(Duration::from_millis(500));
         containers().is_empty()
     });
     assert!(gone, "the {part} was killed, and these are left: {}", containers());
@@ -257,7 +261,7 @@ fn an_engine_that_stops_in_mid_run_is_named_with_what_to_do() {
     }
     let engine = Engine::start(folder.path());
     let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-    command.args(["run", "raft", "--on", "docker", "--time", "1m", "--faults", "none"]);
+    command.args(words("run raft --on docker --nodes 3 --time 5m --rate 100 --faults none"));
     command.current_dir(folder.path()).env("DOCKER_HOST", host(folder.path()));
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
     let mut run = command.spawn().expect("the program starts");

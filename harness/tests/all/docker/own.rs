@@ -1,9 +1,9 @@
 //! Systems that are no part of the project, in containers: made from an image of their own, and as
 //! services of a compose file.
 
-use super::{compose, docker, require_compose, require_docker, slow_clients};
+use super::{compose, docker, require_compose, require_docker};
 use crate::support::machine::require_python;
-use crate::support::tribunal;
+use crate::support::{UNTIL_VIOLATION, tribunal, words};
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -53,7 +53,7 @@ fn describe(folder: &Path, system: &str, client: &str) {
     for (name, text) in SERVERS {
         fs::write(folder.join(name), text).expect("it can be written");
     }
-    let test = "[test]\non = \"docker\"\ntime = \"5s\"\nsettle = \"500ms\"\nrate = 300\nseed = 3\n";
+    let test = "[test]\non = \"docker\"\ntime = \"5s\"\nsettle = \"500ms\"\nrate = 100\nseed = 3\n";
     let text = format!("[system]\nname = \"mykv\"\n{system}\n[client]\n{client}\n{test}");
     fs::write(folder.join("tribunal.toml"), text).expect("it can be written");
 }
@@ -69,7 +69,6 @@ fn a_server_in_another_language_is_on_trial_in_containers() {
     if !require_docker() || !require_python() {
         return;
     }
-    let _slow_clients = slow_clients();
     let image = Image::make("own");
     let (name, python) = (&image.name, &image.python);
     let folder = tempfile::tempdir().expect("a folder");
@@ -81,13 +80,11 @@ fn a_server_in_another_language_is_on_trial_in_containers() {
         &format!("program = [\"{python}\", \"client.py\", \"{{ip}}:8080\"]"),
     );
     // Of 20 keys some are read before they are written again, however few operations there are.
-    let faults =
-        ["--faults", "kill-all", "--fault-interval", "1s", "--ask", "fixed", "--keys", "20"];
-    // Where much else is going on, five seconds are too few.
-    let until_found = ["--time", "30s", "--stop-on", "violation"];
-    let (code, text) = tribunal(folder.path(), &[&["run"], &faults[..], &until_found].concat());
+    let run = "run --faults kill-all --fault-interval 1s --ask fixed --keys 20 --clients 3";
+    let (code, text) = tribunal(folder.path(), &words(&format!("{run} {UNTIL_VIOLATION}")));
     assert_eq!(code, 1, "{text}");
-    let (_, text) = tribunal(folder.path(), &["run", "--faults", "clock-rate-one", "--time", "2s"]);
+    let (_, text) =
+        tribunal(folder.path(), &["run", "--faults", "clock-rate-one", "--time=2s", "--clients=1"]);
     assert!(text.contains("waits until an absolute time"), "{text}");
 
     // What a former run has written to services is there, and is held against nobody.

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
 use super::own::Image;
-use super::{docker, require_compose, require_docker, slow_clients};
+use super::{docker, require_compose, require_docker};
 use crate::support::machine::{require_fuse, require_python};
 use crate::support::tribunal;
 use crate::your_system::HTTP;
@@ -43,14 +43,14 @@ fn a_named_volume_loses_what_was_not_synced_when_the_power_fails() {
     if !(require_docker() && require_compose() && require_python() && require_fuse()) {
         return;
     }
-    let (_slow_clients, image) = (slow_clients(), Image::make("power"));
+    let image = Image::make("power");
     let directory = tempfile::tempdir().unwrap();
     let synced = SERVER
         .replace("log = open(path, \"a\")", "log = open(path, \"a\")\nos.fsync(os.open(data, 0))");
     let unsynced = synced.replace("os.fsync(log.fileno())", "");
     for (server, expected) in [(synced, 0), (unsynced, 1)] {
         describe(directory.path(), &image, &server);
-        let run = ["run", "--scenario", "wait 4s; power-off db; heal", "--time", "10s"];
+        let run = ["run", "--scenario", "wait 3s; power-off db; heal; wait 2s; end", "--time=5m"];
         let (code, text) =
             tribunal(directory.path(), &[&run[..], &["--check", "converge-within=2s"]].concat());
         assert!(code == expected && text.contains("1 observed"), "{text}");
@@ -87,9 +87,9 @@ fn a_partition_cuts_every_network_that_the_services_share() {
          [faults.probe]\nrun = '{python} /app/probe.py'\non = 'left'\n[client]{HTTP}"
     );
     fs::write(directory.path().join("tribunal.toml"), system).unwrap();
-    let steps = "probe; isolate left; probe; heal";
+    let steps = "probe; isolate left; probe; heal; end";
     let (_, text) =
-        tribunal(directory.path(), &["run", "--scenario", steps, "--time", "15s", "--rate", "10"]);
+        tribunal(directory.path(), &["run", "--scenario", steps, "--time", "5m", "--rate", "10"]);
     let log = fs::read_to_string(directory.path().join("store/latest/commands.log")).expect(&text);
     let reached: Vec<&str> = log.lines().filter(|line| line.starts_with('[')).collect();
     assert_eq!(reached, ["[True, True]", "[False, False]"], "{log}\n{text}");

@@ -144,7 +144,8 @@ fn partitions_cut_the_ports_of_the_service_and_no_others() {
         command.args([CONNECTS, port]).stdin(Stdio::piped()).stdout(Stdio::piped());
         command.spawn().unwrap()
     });
-    let faults = "-f partition-node --fault-interval 200ms --fault-length 20s --time 10s --seed 1";
+    staging.write("faults.txt", "isolate any; wait 5s; end");
+    let faults = "--scenario faults.txt --time 5m --check converge-within=1s";
     let (code, text) =
         staging.said(&format!("run redis.toml --on ssh:hosts.toml {faults} --rate 50"));
     // Two servers that do not replicate may well be caught.

@@ -74,7 +74,7 @@ fn a_port_selects_one_of_two_namesakes_and_a_valid_run_removes_its_keys() {
     // The end of a login sends SIGTERM to all of its processes.
     staging.write("faults.txt", "idle; pause n1");
     let mut controller = staging
-        .spawn("run redis.toml --on ssh:hosts.toml --scenario faults.txt --time 60s --rate 20");
+        .spawn("run redis.toml --on ssh:hosts.toml --scenario faults.txt --time 10m --rate 20");
     assert!(within(60, || Staging::find("a", ":6379")[0].1), "{}", staging.read("output"));
     assert!(!Staging::find("a", ":6380")[0].1);
     for (pid, _) in Staging::find("a", "/proc/self/exe host")
@@ -212,10 +212,9 @@ fn a_partition_that_no_packet_of_the_service_meets_is_not_observed() {
     assert_eq!(redis_cli("b", "replicaof 127.0.0.1 1"), "OK");
     assert_eq!(redis_cli("b", "config set replica-serve-stale-data no"), "OK");
     staging.write("hosts.toml", "hosts = ['a', 'b']\nfaults = ['links']\n");
-    staging.write("faults.txt", "isolate n1");
-    let words = format!(
-        "run redis.toml --on ssh:hosts.toml --scenario faults.txt {SHORT} --claim eventual"
-    );
+    staging.write("faults.txt", "wait 1s; isolate n1; wait 3s; end");
+    let load = "--time 5m --settle 100ms --rate 100 --claim eventual";
+    let words = format!("run redis.toml --on ssh:hosts.toml --scenario faults.txt {load}");
     let (code, text) = staging.said(&words);
     assert!(code == Some(2) && text.contains("no packet of the system"), "{text}");
     assert_eq!(redis_cli("b", "replicaof 10.98.0.2 6379"), "OK");

@@ -7,7 +7,13 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 /// A violation depends on a race, so a run waits for one instead of expecting it by some time.
-pub(crate) const UNTIL_VIOLATION: &str = "--time 2m --stop-on violation";
+/// Once it is proved, there is no reason to wait for lost writes to appear.
+pub(crate) const UNTIL_VIOLATION: &str = "--time 2m --stop-on violation --check converge-within=2s";
+
+/// The arguments of a command line that has no quotes.
+pub(crate) fn words(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
 
 /// Runs the program in a folder: its exit code, and what it printed.
 pub(crate) fn tribunal(folder: &Path, arguments: &[&str]) -> (i32, String) {
