@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::sync::OnceLock;
 
 /// The label that names the service of a container.
@@ -186,10 +186,21 @@ pub fn running(engine: &Engine, file: &Path) -> Result<BTreeMap<String, String>,
 /// The real path of a Compose file. A controller knows its project by name, and may not see the
 /// file.
 fn resolve(file: &Path) -> Result<PathBuf, ComposeError> {
-    match std::fs::canonicalize(file) {
+    match real_path(file) {
         Err(_) if SELECTED.get().is_some() => Ok(file.to_owned()),
         whole => whole.map_err(|error| ComposeError::File { file: file.to_owned(), error }),
     }
+}
+
+/// Resolves symbolic links, except one to a file in another directory: directories that share a
+/// Compose file in this way are separate projects.
+fn real_path(file: &Path) -> std::io::Result<PathBuf> {
+    let (target, given) = (file.canonicalize()?, std::path::absolute(file)?);
+    let (Some(directory), Some(name)) = (given.parent(), given.file_name()) else {
+        return Ok(target);
+    };
+    let directory = directory.canonicalize()?;
+    Ok(if target.parent() == Some(&directory) { target } else { directory.join(name) })
 }
 
 /// The containers of the project that are not nodes, as (`service-number`, id).
@@ -256,16 +267,36 @@ fn of_file<'a>(
 
 /// Whether Compose made a container from this file, and not for a single command.
 fn is_of(container: &Value, file: &Path) -> bool {
-    let folder = Path::new(label(container, FOLDER));
-    let is_it = |one: &str| {
-        // Older versions say the path as it was given, from a folder that they do not say.
-        let beside = Path::new(one).file_name().map(|name| folder.join(name));
-        // Compose keeps symbolic links in these paths.
-        let is_file =
-            |path: PathBuf| path == file || path.canonicalize().is_ok_and(|it| it == file);
-        is_file(folder.join(one)) || beside.is_some_and(is_file)
-    };
-    label(container, FILES).split(',').any(is_it) && label(container, ONE_OFF) != "True"
+    let directory = Path::new(label(container, FOLDER));
+    let files: Vec<&Path> = label(container, FILES).split(',').map(Path::new).collect();
+    let mut paths = files.iter().filter_map(|given| locate(given, files[0], directory));
+    // Compose keeps symbolic links in these paths.
+    paths.any(|path| path == file || real_path(&path).is_ok_and(|it| it == file))
+        && label(container, ONE_OFF) != "True"
+}
+
+/// The absolute path of one of a project's files, if its labels determine it.
+///
+/// Compose 1 records paths as they were given, but not the directory in which it ran. That follows
+/// from the project's `directory`, which by default contains the `first` file.
+fn locate(given: &Path, first: &Path, directory: &Path) -> Option<PathBuf> {
+    if given.is_absolute() {
+        return Some(given.to_owned());
+    }
+    let prefix = first.parent().filter(|_| first.is_relative() && directory.is_absolute())?;
+    let descent: PathBuf =
+        prefix.components().filter(|it| matches!(it, Component::Normal(_))).collect();
+    if !directory.ends_with(&descent) {
+        // The project was started with `--project-directory`.
+        return Some(directory.join(given));
+    }
+    match given.strip_prefix(prefix) {
+        Ok(rest) => Some(directory.join(rest)),
+        Err(_) if descent == prefix => {
+            Some(directory.ancestors().nth(descent.components().count())?.join(given))
+        }
+        Err(_) => None,
+    }
 }
 
 fn choose<'a, 'b>(
@@ -342,7 +373,7 @@ pub fn set_right(engine: &Engine, container: &str) -> Result<(), EngineError> {
 
 #[cfg(test)]
 mod tests {
-    use super::{bridge, is_of, subnet};
+    use super::{FILES, FOLDER, bridge, is_of, real_path, subnet};
     use serde_json::json;
     use std::net::Ipv4Addr;
     use std::path::Path;
@@ -389,5 +420,38 @@ mod tests {
             Some((Ipv4Addr::new(10, 0, 0, 4), Ipv4Addr::new(10, 0, 0, 4)))
         );
         assert_eq!(subnet("10.0.0.0"), None);
+    }
+
+    #[test]
+    fn a_file_of_the_same_name_belongs_to_another_project() {
+        for (directory, files, is_ours) in [
+            ("/me/shop", "/me/shop/base.yml,/me/shop/shared/compose.yml", false),
+            ("/me/shop", "/elsewhere/compose.yml", false),
+            ("/me/shop", "base.yml,shared/compose.yml", false),
+            ("/me/shop", "shared/compose.yml", false),
+            ("/me/shop", "shop/base.yml,compose.yml", false),
+            ("/me/shop", "../base.yml,compose.yml", false),
+            ("/me/shop", "/me/shop/base.yml,compose.yml", false),
+            ("/me/shop", "shop/base.yml,shop/compose.yml", true),
+            ("/me/shop", "../shop/compose.yml", true),
+            ("/me/shop", "./compose.yml", true),
+            ("/me/shop/base", "base/base.yml,compose.yml", true),
+        ] {
+            let container = json!({ "Labels": { FOLDER: directory, FILES: files } });
+            assert_eq!(is_of(&container, Path::new("/me/shop/compose.yml")), is_ours, "{files}");
+        }
+    }
+
+    #[test]
+    fn directories_that_link_to_one_file_are_separate_projects() {
+        let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let [real, link] = directories.each_ref().map(|it| it.path().join("compose.yml"));
+        std::fs::write(&real, "").unwrap();
+        std::os::unix::fs::symlink(&real, &link).unwrap();
+        for (started, other) in [(&real, &link), (&link, &real)] {
+            let container = json!({ "Labels": { FOLDER: started.parent(), FILES: started } });
+            assert!(is_of(&container, &real_path(started).unwrap()));
+            assert!(!is_of(&container, &real_path(other).unwrap()));
+        }
     }
 }

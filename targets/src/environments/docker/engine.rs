@@ -16,7 +16,7 @@ const MINOR_VERSION: u32 = 44;
 /// The oldest one that has all that is needed.
 const MINOR_VERSION_MIN: u32 = 40;
 pub(super) const NOT_FOUND: u16 = 404;
-const CONFLICT: u16 = 409;
+pub(super) const CONFLICT: u16 = 409;
 /// The longest answer that is read; a list of some thousand containers.
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
 /// The most that is quoted of an engine's complaint, in characters.

@@ -6,7 +6,7 @@
 
 use super::RUN_LABEL;
 use super::compose::{PROJECT, TEMPORARY_PREFIX};
-use super::engine::{Engine, EngineError, NOT_FOUND, encoded};
+use super::engine::{CONFLICT, Engine, EngineError, NOT_FOUND, encoded};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
@@ -64,7 +64,7 @@ pub fn registered(engine: &Engine) -> Result<Vec<(String, String)>, EngineError>
     Ok(list(engine, "volumes", MARKER_LABEL)?.iter().filter_map(labels).collect())
 }
 
-/// Removes a project with its containers, networks and volumes.
+/// Removes a project with its containers, networks and volumes, and the images named after it.
 ///
 /// # Errors
 /// What could not be removed. The marker stays then.
@@ -82,7 +82,30 @@ pub fn remove(engine: &Engine, name: &str) -> Result<(), EngineError> {
             delete(kind, item[field].as_str().unwrap_or_default())?;
         }
     }
+    remove_images(engine, name)?;
     delete("volumes", name)
+}
+
+/// Compose tags what it builds as `PROJECT-SERVICE`, or `PROJECT_SERVICE` in version 1. Only that
+/// tag is removed: an identical image of the user's has the same id.
+fn remove_images(engine: &Engine, project: &str) -> Result<(), EngineError> {
+    let filters = json!({ "reference": [format!("{project}*")] }).to_string();
+    let path = format!("/images/json?filters={}", encoded(&filters));
+    let images = engine.call("list images", "GET", &path, &Value::Null)?;
+    let tags = images.as_array().into_iter().flatten().filter_map(|it| it["RepoTags"].as_array());
+    let is_own =
+        |tag: &&str| tag.strip_prefix(project).is_some_and(|it| it.starts_with(['-', '_']));
+    for tag in tags.flatten().filter_map(Value::as_str).filter(is_own) {
+        // Its parents are the build cache of the next run. A conflict means that others use it.
+        let path = format!("/images/{}?noprune=1", encoded(tag));
+        engine.call_unless(
+            &[NOT_FOUND, CONFLICT],
+            &format!("remove the image {tag}"),
+            "DELETE",
+            &path,
+        )?;
+    }
+    Ok(())
 }
 
 fn list(engine: &Engine, kind: &str, label: &str) -> Result<Vec<Value>, EngineError> {
