@@ -80,8 +80,10 @@ pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judg
         Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
     } else if let Some(node) = unsearched {
         let node = quoted(&node, LINE_CHARS_MAX);
-        let why =
-            format!("the log of {node} is too large to search completely; lower its log level");
+        let why = format!(
+            "part of the log of {node} could not be searched for log patterns, because the log was \
+             too large, rotated or unavailable; see the lines with `[tribunal:` in it, and repeat the run"
+        );
         Verdict::Unknown { why }
     } else if unreachable.is_empty() {
         Verdict::Valid

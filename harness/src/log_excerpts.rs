@@ -13,6 +13,9 @@ use targets::environments::cluster::LOG_GAP;
 
 const LOGS_MAX: usize = 64;
 
+/// [`LOG_GAP`] in runs that version 0.1 has stored.
+const LOG_GAP_0_1: &str = "[tribunal: output was left out here, because the log is too large]";
+
 /// The rest of a longer line is skipped.
 const LINE_BYTES_MAX: u64 = 8 << 10;
 
@@ -77,7 +80,7 @@ fn sample(path: &Path, origin_us: Option<i64>, sampler: &mut LogSampler) -> io::
             log.skip_until(b'\n')?;
         }
         let mut text = &line[..];
-        if text.ends_with(LOG_GAP.as_bytes()) {
+        if [LOG_GAP, LOG_GAP_0_1].iter().any(|gap| text.ends_with(gap.as_bytes())) {
             sampler.mark_gap();
         }
         // A line without a timestamp continues the one before.

@@ -20,6 +20,9 @@ const LINE_CHARS_MAX: usize = 190;
 /// A longer line is matched in pieces.
 const LINE_BYTES_MAX: u64 = 1 << 20;
 
+/// Begins a line that an environment adds to a log, such as the reason for a gap.
+const ANNOTATION: &[u8] = b"[tribunal: ";
+
 /// So many matching lines of one node are recorded.
 const MATCHES_MAX: usize = 3;
 
@@ -86,6 +89,7 @@ pub(crate) struct PatternSearch {
 #[derive(Default)]
 struct Streamed {
     has_lines: bool,
+    has_gap: bool,
     matches: Vec<String>,
 }
 
@@ -99,6 +103,7 @@ impl PatternSearch {
             let watch = LogWatch::new(&log, move |line| {
                 let mut streamed = shared.lock().unwrap_or_else(PoisonError::into_inner);
                 streamed.has_lines = true;
+                streamed.has_gap |= line.ends_with(LOG_GAP.as_bytes());
                 if streamed.matches.len() < MATCHES_MAX {
                     streamed.matches.extend(matching_part(line, &patterns));
                 }
@@ -114,9 +119,8 @@ impl PatternSearch {
     pub(crate) fn finish(self) -> io::Result<Vec<(&'static str, String, String)>> {
         let mut notes = Vec::new();
         for (node, streamed, _) in &self.nodes {
-            let Streamed { has_lines, mut matches } =
+            let Streamed { has_lines, mut has_gap, mut matches } =
                 std::mem::take(&mut *streamed.lock().unwrap_or_else(PoisonError::into_inner));
-            let mut has_gap = false;
             // The log of an SSH host was not streamed, and a node may write a log itself.
             for log in logs_of(&self.directory, *node) {
                 if !has_lines || !log.ends_with("stderr.log") {
@@ -137,10 +141,9 @@ fn search(mut log: impl BufRead, patterns: &[Regex], found: &mut Vec<String>) ->
     while found.len() < MATCHES_MAX
         && log.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line)? > 0
     {
-        match without_stamp(&line).trim_ascii_end() {
-            text if text == LOG_GAP.as_bytes() => has_gap = true,
-            text => found.extend(matching_part(text, patterns)),
-        }
+        let text = without_stamp(&line).trim_ascii_end();
+        has_gap |= text.ends_with(LOG_GAP.as_bytes());
+        found.extend(matching_part(text, patterns));
         line.clear();
     }
     Ok(has_gap)
@@ -148,6 +151,10 @@ fn search(mut log: impl BufRead, patterns: &[Regex], found: &mut Vec<String>) ->
 
 /// The match stays in view however long the line is.
 fn matching_part(line: &[u8], patterns: &[Regex]) -> Option<String> {
+    let line = line.strip_suffix(LOG_GAP.as_bytes()).unwrap_or(line);
+    if line.starts_with(ANNOTATION) {
+        return None;
+    }
     let hit = patterns.iter().find_map(|pattern| pattern.find(line))?;
     let from = hit.start().saturating_sub(LINE_CHARS_MAX / 2);
     Some(shorten(&String::from_utf8_lossy(&line[from..])))
@@ -178,9 +185,16 @@ mod tests {
     fn a_log_that_was_copied_in_part_is_not_called_free_of_matches() {
         let nodes = tempfile::tempdir().unwrap();
         let search =
-            PatternSearch::start(nodes.path().into(), 1, vec![Regex::new("large").unwrap()]);
+            PatternSearch::start(nodes.path().into(), 1, vec![Regex::new("output").unwrap()]);
         std::fs::create_dir(nodes.path().join("n1")).unwrap();
         std::fs::write(nodes.path().join("n1/stderr.log"), format!("{LOG_GAP}\nfine\n")).unwrap();
         assert_eq!(search.finish().unwrap(), [(LOG_GAP_NOTE, "n1".to_owned(), String::new())]);
+    }
+
+    #[test]
+    fn a_gap_counts_within_a_line_and_its_reason_matches_no_pattern() {
+        let (log, mut found) = (format!("[tribunal: os error 2]\nan error{LOG_GAP}\n"), Vec::new());
+        assert!(search(log.as_bytes(), &[Regex::new("error").unwrap()], &mut found).unwrap());
+        assert_eq!(found, ["an error"]);
     }
 }

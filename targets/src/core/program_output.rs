@@ -7,7 +7,7 @@ use std::time::Duration;
 const LOG_BYTES_MAX: usize = 16 << 20;
 
 /// The line that stands in a log where output is missing.
-pub const LOG_GAP: &str = "[tribunal: output was left out here, because the log is too large]";
+pub const LOG_GAP: &str = "[tribunal: output was left out here]";
 
 const TAIL_LINES: usize = 8;
 const TAIL_BYTES: usize = 2000;

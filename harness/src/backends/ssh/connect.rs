@@ -156,6 +156,13 @@ fn load_balancer(system: SystemUnderTest) -> Result<Option<SocketAddr>, Failure>
     }
 }
 
+/// Names the units that stop with the service, if the run may kill it.
+pub(super) fn dependents_notice(host: &Host, survey: &Survey) -> Option<String> {
+    let units = harmless_sentence(&Vec::from_iter(survey.dependents.iter().cloned()).join(", "));
+    (host.grants.kill && !units.is_empty())
+        .then(|| format!("a kill also stops these units, until the run starts them again: {units}"))
+}
+
 /// Makes sure that the service serves, and that a connection from here arrives at this very host.
 fn examine(host: &mut Host, running: &Running, is_balanced: bool) -> Result<Survey, String> {
     let mut survey = host.survey(running)?;
@@ -164,6 +171,9 @@ fn examine(host: &mut Host, running: &Running, is_balanced: bool) -> Result<Surv
         survey = host.survey(running)?;
     }
     let (name, address) = (&host.name, SocketAddr::from((host.address, host.port)));
+    if let Some(notice) = dependents_notice(host, &survey) {
+        crate::output::tell(&format!("tribunal: {name}: {notice}"));
+    }
     if survey.is_paused {
         return Err(format!(
             "{name}: the service is paused; if an earlier run left it paused: tribunal heal"

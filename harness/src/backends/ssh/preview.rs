@@ -1,6 +1,6 @@
 //! What a run would touch on the hosts, and what an administrator installs to allow only that.
 
-use super::connect::{assigned, reach_all};
+use super::connect::{assigned, dependents_notice, reach_all};
 use super::running_service;
 use crate::exit::Failure;
 use crate::screen::harmless_sentence;
@@ -22,6 +22,7 @@ pub(super) fn of_service(
     for host in reach_all(&inventory)? {
         let survey =
             host.survey(&running).map_err(|why| Failure::SetUp(harmless_sentence(&why)))?;
+        let dependents = dependents_notice(&host, &survey);
         let ports: Vec<String> = survey.ports.iter().map(u16::to_string).collect();
         let or = |text: String, otherwise: &str| {
             if text.is_empty() { otherwise.to_owned() } else { text }
@@ -36,6 +37,7 @@ pub(super) fn of_service(
         ] {
             lines.push(format!("  {what:<9}  {}", harmless_sentence(&text)));
         }
+        lines.extend(dependents.map(|text| format!("  {text}")));
     }
     Ok(Some(lines.join("\n")))
 }

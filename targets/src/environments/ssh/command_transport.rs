@@ -1,6 +1,7 @@
 //! A host behind a command's standard input and output: the system's `ssh`, or one of the user's,
 //! such as `docker exec -i HOST`.
 
+use super::control_socket::ControlSocket;
 use super::transport::{Transport, Tunnel};
 use crate::threads;
 use std::io::{self, Read, Write};
@@ -15,7 +16,7 @@ const OUTPUT_BYTES_MAX: u64 = 1 << 20;
 
 /// No prompt, no unknown host key, and none of the forwardings that the configuration has for
 /// people.
-const SSH_OPTIONS: [&str; 7] = [
+const SSH_OPTIONS: [&str; 9] = [
     "-T",
     "-oBatchMode=yes",
     "-oStrictHostKeyChecking=yes",
@@ -23,6 +24,8 @@ const SSH_OPTIONS: [&str; 7] = [
     "-oServerAliveInterval=5",
     "-oRemoteCommand=none",
     "-oForwardAgent=no",
+    "-oForwardX11=no",
+    "-oClearAllForwardings=yes",
 ];
 
 pub(super) struct CommandTransport {
@@ -77,17 +80,19 @@ impl Transport for CommandTransport {
     }
 
     fn start(self: Box<Self>, script: &str, tunnel: Option<Tunnel>) -> io::Result<UnixStream> {
-        let mut options = Vec::new();
-        if let Some(Tunnel { listener, to: (address, port) }) = tunnel {
-            // A shared master connection would keep the forwarding after the run.
-            options.extend(["-oExitOnForwardFailure=yes", "-oControlPath=none"].map(String::from));
-            options.push(format!("-L{}:{address}:{port}", listener.local_addr()?));
-        }
+        let control = tunnel.as_ref().map(|_| ControlSocket::create()).transpose()?;
+        let options = control.as_ref().map(ControlSocket::master_options).unwrap_or_default();
         let (near, far) = UnixStream::pair()?;
         let mut command = self.command(&options, script)?;
         command.stdin(OwnedFd::from(far.try_clone()?)).stdout(OwnedFd::from(far.try_clone()?));
         let child = command.stderr(OwnedFd::from(far)).spawn();
         let mut child = child.map_err(|error| self.cannot_start(&error))?;
+        if let Some((control, tunnel)) = control.zip(tunnel)
+            && let Err(error) = control.forward(&self.words[0], &mut child, tunnel)
+        {
+            let _ = child.kill().and_then(|()| child.wait());
+            return Err(error);
+        }
         threads::try_spawn("transport", move || drop(child.wait()))?;
         Ok(near)
     }

@@ -14,6 +14,8 @@ mod bootstrap;
 pub mod client;
 #[cfg(feature = "ssh")]
 mod command_transport;
+#[cfg(feature = "ssh")]
+mod control_socket;
 pub(crate) mod deployment;
 mod nodes;
 #[cfg(feature = "ssh")]

@@ -3,6 +3,7 @@
 
 use super::container::Container;
 use super::links::Helper;
+use super::log_file::FollowedFile;
 use super::logs::NodeLog;
 use super::policy::Policy;
 use super::probes::{Probes, now_ns};
@@ -416,7 +417,10 @@ impl Agent {
                 .and_then(|()| std::fs::write(process::node_file(&folder), &part.node_file))
                 .map_err(failed(folder.display().to_string()))?;
             let node = own_node(&part, &folder).map_err(failed("a node".to_owned()))?;
-            (Occupant::Own(Box::new(node)), NodeLog::File(folder.join("stderr.log"), 0))
+            (
+                Occupant::Own(Box::new(node)),
+                NodeLog::File(FollowedFile::new(folder.join("stderr.log"))),
+            )
         };
         let nodes = part.nodes.len() as u8;
         let ear = ear_of(here.0, here.1).ok_or("the next port must be free for probes")?;
@@ -438,6 +442,7 @@ impl Agent {
             seat.desk.add(seat.part.node, seat.node.place().generation(), death);
         }
         seat.node.place().look_after(&seat.desk);
+        seat.log.poll();
         for news in seat.desk.take() {
             if let NodeEvent::Died { .. } = news.what {
                 say(&Said::Log(seat.log.read()));

@@ -12,6 +12,7 @@
 use super::command::{self, run_script, sudo};
 use super::discovery::{is_alive, state_of};
 use super::selector::Selector;
+use super::units;
 use super::words::{say, write_line};
 use crate::environment::Clock;
 use crate::environments::linux::clock::{NodeClocks, Which};
@@ -20,7 +21,7 @@ use nix::errno::Errno;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, BufReader};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
@@ -42,6 +43,9 @@ pub(super) struct Pending {
     pub(super) is_stopped: bool,
     /// The processes that were told to end.
     pub(super) stopping: Vec<i32>,
+    /// The systemd units that stop with the service.
+    #[serde(default)]
+    pub(super) dependents: BTreeSet<String>,
     /// The undo of each fault that is a command.
     pub(super) commands: BTreeMap<String, Vec<String>>,
 }
@@ -95,7 +99,10 @@ impl Drop for Keeper {
 
 impl Pending {
     pub(super) fn is_empty(&self) -> bool {
-        !self.is_paused && !self.is_stopped && self.commands.is_empty()
+        !self.is_paused
+            && !self.is_stopped
+            && self.commands.is_empty()
+            && self.dependents.is_empty()
     }
 
     /// Undoes it all, and keeps what could not be.
@@ -122,6 +129,8 @@ impl Pending {
             }
             self.commands.pop_first();
         }
+        units::start(&self.dependents).map_err(|error| error.to_string())?;
+        self.dependents.clear();
         Ok(())
     }
 

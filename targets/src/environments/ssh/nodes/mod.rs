@@ -25,6 +25,7 @@ mod discovery;
 pub(crate) mod keeper;
 mod line;
 pub(crate) mod links;
+mod log_file;
 mod logs;
 pub(crate) mod network;
 pub(crate) mod pod;
@@ -34,6 +35,7 @@ pub(crate) mod remote;
 mod running;
 pub(crate) mod selector;
 pub(crate) mod survey;
+mod units;
 pub(super) mod words;
 
 pub(crate) use line::Line;

@@ -181,9 +181,12 @@ impl Place for Remote {
     fn let_go(&mut self) {
         // A host that does not hear it undoes everything by itself.
         let _ = self.line.ask(Order::End);
-        // Logs of a host that is lost are lost, too.
         if let Ok(Answer::Log(text)) = self.line.ask(Order::Log) {
             log::replace(&self.log, &text);
+        } else {
+            let earlier = std::fs::read_to_string(&self.log).unwrap_or_default();
+            let why = "[tribunal: the host did not send the rest of the log]";
+            log::replace(&self.log, &format!("{earlier}\n{why}\n{}\n", log::LOG_GAP));
         }
     }
 }

@@ -4,6 +4,7 @@
 use super::discovery::{is_alive, state_of};
 use super::keeper::{self, Keeper, KeeperOrder, Pending};
 use super::selector::Selector;
+use super::units;
 use super::words::Service;
 use crate::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen, SUPERVISOR_RESTART};
 use crate::environments::cluster::output::NewsDesk;
@@ -12,6 +13,7 @@ use crate::environments::linux::clock::Which;
 use crate::links::NodeId;
 use crate::protocol::Note;
 use crate::threads;
+use checkers::crashes::RESTART_FAILED;
 use nix::sys::signal::Signal;
 use std::cell::RefCell;
 use std::net::{SocketAddr, TcpStream};
@@ -112,6 +114,9 @@ impl RunningService {
     fn stop(&mut self, what: &str, signal: Signal) -> Result<(), EnvironmentError> {
         self.discover(what)?;
         let pids = self.pids.clone();
+        let dependents = units::dependents(&self.selector, &pids)
+            .map_err(|error| self.failed(what, &error.to_string()))?;
+        self.pending.dependents.extend(dependents);
         self.expect(|pending| (pending.is_stopped, pending.stopping) = (true, pids))?;
         let sent = self.signal(what, signal);
         if sent.is_err() && self.pids.iter().all(|pid| is_alive(*pid)) {
@@ -151,6 +156,9 @@ impl RunningService {
                 std::thread::sleep(LOOK_EVERY);
             }
         });
+        // They stay pending: the next kill may come while their start is still queued.
+        units::start(&self.pending.dependents)
+            .map_err(|error| self.failed("start", &format!("{RESTART_FAILED}: {error}")))?;
         Ok(ProcessSeen::Started { pid })
     }
 

@@ -70,6 +70,8 @@ pub(super) fn survey(
         addresses: sockets.iter().map(|it| it.local.ip()).filter(|ip| !ip.is_loopback()).collect(),
         ports,
         restart: selector.restart(&service.running.restart).unwrap_or_default(),
+        dependents: super::units::dependents(&selector, &pids)
+            .map_err(|error| error.to_string())?,
         logs: super::logs::source(service, &pids),
     })
 }

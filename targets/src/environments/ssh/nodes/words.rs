@@ -258,6 +258,9 @@ pub struct Survey {
     pub addresses: BTreeSet<IpAddr>,
     /// The command that would start it after a kill.
     pub restart: String,
+    /// The systemd units that a kill would stop too, until the service is back.
+    #[serde(default)]
+    pub dependents: BTreeSet<String>,
     /// Where its log would come from.
     pub logs: Option<String>,
 }
