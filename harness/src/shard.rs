@@ -4,13 +4,36 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
+/// The most shards of a hunt or a suite.
+const PARTS_MAX: u64 = 10_000;
+
 /// A part of all cases: of `of` parts the one with this number, from zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "Unchecked")]
 pub struct Shard {
     /// Which part, from zero.
     pub part: u64,
     /// How many parts there are.
     pub of: u64,
+}
+
+/// A shard as a file or a flag gives it.
+#[derive(Deserialize)]
+struct Unchecked {
+    part: u64,
+    of: u64,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("expected PART/PARTS with 1 <= PART <= PARTS <= {PARTS_MAX}, such as 3/8, for a shard")]
+struct InvalidShard;
+
+impl TryFrom<Unchecked> for Shard {
+    type Error = InvalidShard;
+
+    fn try_from(Unchecked { part, of }: Unchecked) -> Result<Self, InvalidShard> {
+        (part < of && of <= PARTS_MAX).then_some(Self { part, of }).ok_or(InvalidShard)
+    }
 }
 
 impl Shard {
@@ -39,11 +62,26 @@ impl FromStr for Shard {
 
     /// `3/8`: the third of eight.
     fn from_str(text: &str) -> Result<Self, String> {
-        let hint = "expected PART/PARTS with 1 <= PART <= PARTS <= 10000, such as 3/8";
         let parts = text.split_once('/').and_then(|(part, of)| {
             let (part, of): (u64, u64) = (part.parse().ok()?, of.parse().ok()?);
-            (1 <= part && part <= of && of <= 10_000).then(|| Self { part: part - 1, of })
+            Self::try_from(Unchecked { part: part.checked_sub(1)?, of }).ok()
         });
-        parts.ok_or_else(|| hint.to_owned())
+        parts.ok_or_else(|| InvalidShard.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Shard;
+    use serde_json::{from_value, json};
+
+    #[test]
+    fn a_stored_shard_has_the_limits_of_the_flag() {
+        for (part, of, is_valid) in
+            [(9_999, 10_000, true), (0, 10_001, false), (0, 0, false), (3, 3, false)]
+        {
+            assert_eq!(from_value::<Shard>(json!({ "part": part, "of": of })).is_ok(), is_valid);
+            assert_eq!(format!("{}/{of}", part + 1).parse::<Shard>().is_ok(), is_valid);
+        }
     }
 }

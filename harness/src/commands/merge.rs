@@ -28,7 +28,12 @@ pub(super) fn merge(args: &MergeArgs, deny_warnings: bool) -> Result<Ending, Fai
                 folder.display()
             )));
         }
-        parts.push((folder, artefacts::read(folder)?));
+        let part = artefacts::read(folder)?;
+        // Otherwise nothing would show that its other shards are missing.
+        if let Some(Err(why)) = part.facts.shard.as_deref().map(str::parse::<Shard>) {
+            return Err(Failure::Usage(format!("{}: results.json: {why}", folder.display())));
+        }
+        parts.push((folder, part));
     }
     let all: Vec<&SuiteFacts> = parts.iter().map(|(_, part)| &part.facts).collect();
     let mut merged = SuiteResults::from(joined(&all));

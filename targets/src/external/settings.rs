@@ -17,10 +17,26 @@ impl SystemFile {
 
     /// A text with the `chosen` settings, and the defaults of the others.
     pub(super) fn fill_settings(&self, text: &str, chosen: &BTreeMap<String, String>) -> String {
-        self.settings().iter().fold(text.to_owned(), |text, (name, values)| {
-            let value = chosen.get(name).or(values.first()).map_or("", String::as_str);
-            text.replace(&format!("{{vary:{name}}}"), value)
-        })
+        // Each level can multiply the text. `check_settings` refuses those that are left out.
+        self.settings().iter().filter(|(name, _)| !self.is_nested_too_deeply(name)).fold(
+            text.to_owned(),
+            |text, (name, values)| {
+                let value = chosen.get(name).or(values.first()).map_or("", String::as_str);
+                text.replace(&format!("{{vary:{name}}}"), value)
+            },
+        )
+    }
+
+    /// The settings that the values of a setting refer to.
+    fn settings_in<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+        let values = self.vary.get(name).into_iter().flatten().filter_map(Value::as_str);
+        values
+            .flat_map(|it| it.split("{vary:").skip(1))
+            .filter_map(|it| Some(it.split_once('}')?.0))
+    }
+
+    fn is_nested_too_deeply(&self, name: &str) -> bool {
+        self.settings_in(name).any(|inner| self.settings_in(inner).next().is_some())
     }
 
     /// The same for every text of the file.
@@ -47,6 +63,9 @@ impl SystemFile {
             let is_plain = |it: &Value| it.is_string() || it.is_number() || it.is_boolean();
             if values.is_empty() || !values.iter().all(is_plain) {
                 return Err(format!("[vary] {name}: expected a list of numbers or strings").into());
+            }
+            if self.is_nested_too_deeply(name) {
+                return Err(format!("[vary] {name}: settings may be nested at most 2 deep").into());
             }
             if !texts.contains(&format!("{{vary:{name}}}")) {
                 let hint = "add the placeholder where the value is needed";

@@ -3,11 +3,18 @@
 //! A place is a word in lower case in braces, so that JSON and most other text is left as it is.
 //! What stands behind a colon belongs to the place, braces in it included. `{{` is one brace.
 
+/// Placeholders nest at most this deep.
+const DEPTH_MAX: usize = 4;
+
+/// The largest text, with the pattern of each list counted once for each of the most nodes of a run.
+const EXPANDED_BYTES_MAX: usize = 16 << 20;
+const NODES_MAX: usize = 9;
+
 /// A place that nobody can fill.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", in_words(.name, .text, .known))]
 pub struct UnknownPlace {
-    /// Its name.
+    /// Its name; empty if the text exceeds the limits on nesting.
     pub name: String,
     /// The text that it stands in.
     pub text: String,
@@ -16,6 +23,13 @@ pub struct UnknownPlace {
 }
 
 fn in_words(name: &str, text: &str, known: &str) -> String {
+    if name.is_empty() {
+        return format!(
+            "the placeholders in {:?} exceed a limit: they may be nested {DEPTH_MAX} deep, and expand to {} MiB",
+            format!("{text:.60}"),
+            EXPANDED_BYTES_MAX >> 20
+        );
+    }
     // The place is known, and what it names is not there.
     if name == "env" && known.contains("{env:") {
         return format!("an environment variable in {text:?} is not set");
@@ -40,6 +54,13 @@ pub type Fill<'a> = &'a dyn Fn(&str, Option<&str>) -> Option<String>;
 /// # Errors
 /// At the first place that cannot be filled.
 pub fn fill(text: &str, known: &[&str], fill: Fill<'_>) -> Result<String, UnknownPlace> {
+    if !is_within_limits(text) {
+        return Err(UnknownPlace {
+            name: String::new(),
+            text: text.to_owned(),
+            known: String::new(),
+        });
+    }
     let (mut filled, mut rest) = (String::with_capacity(text.len()), text);
     while let Some(at) = rest.find('{') {
         filled.push_str(&rest[..at]);
@@ -65,15 +86,49 @@ pub fn fill(text: &str, known: &[&str], fill: Fill<'_>) -> Result<String, Unknow
     Ok(filled)
 }
 
-/// The place that this text begins with: its name, what stands behind the colon, its length.
-fn place(text: &str) -> Option<(&str, Option<&str>, usize)> {
+/// Decided before anything is expanded, which takes time exponential in the depth.
+fn is_within_limits(text: &str) -> bool {
+    // For each open brace: the depth inside it, and how often its contents are repeated.
+    let (mut open, mut rest, mut bytes) = (Vec::<(usize, usize)>::new(), text, 0);
+    while let Some(at) = rest.find(['{', '}']) {
+        let (depth, copies) = open.last().copied().unwrap_or((0, 1));
+        let length = match split_name(&rest[at..]) {
+            Some((name, after)) if after.starts_with(':') => {
+                let is_list = LISTS.iter().any(|list| name.starts_with(list));
+                open.push((depth + 1, if is_list { copies * NODES_MAX } else { copies }));
+                1 + name.len()
+            }
+            _ if rest[at..].starts_with('}') => {
+                open.pop();
+                1
+            }
+            _ => {
+                let braces = if rest[at..].starts_with("{{") { 2 } else { 1 };
+                open.extend(std::iter::repeat_n((depth, copies), braces));
+                braces
+            }
+        };
+        bytes += (at + length) * copies;
+        if depth > DEPTH_MAX || bytes > EXPANDED_BYTES_MAX {
+            return false;
+        }
+        rest = &rest[at + length..];
+    }
+    true
+}
+
+/// The name after the brace that a text begins with, and what follows the name.
+fn split_name(text: &str) -> Option<(&str, &str)> {
     let inside = text.strip_prefix('{')?;
     let name_end = inside.find(|c: char| !c.is_ascii_lowercase())?;
     let name_end = name_end + list_options(inside.split_at(name_end)).unwrap_or(0);
-    let (name, rest) = inside.split_at(name_end);
-    if name.is_empty() {
-        return None;
-    }
+    (name_end > 0).then(|| inside.split_at(name_end))
+}
+
+/// The place that this text begins with: its name, what stands behind the colon, its length.
+fn place(text: &str) -> Option<(&str, Option<&str>, usize)> {
+    let (name, rest) = split_name(text)?;
+    let name_end = name.len();
     if rest.starts_with('}') {
         return Some((name, None, name_end + 2));
     }
@@ -169,5 +224,28 @@ mod tests {
         let text = "a: {listen: \"{key}\", b: {key: 1}}\nhome=${home} {{key}";
         let wanted = "a: {listen: \"7\", b: {key: 1}}\nhome=${home} {key}";
         assert_eq!(filled(&super::escape_foreign_braces(text)).as_deref(), Ok(wanted));
+    }
+
+    #[test]
+    fn nesting_is_limited_but_json_and_long_texts_are_not() {
+        let nested =
+            |head: &str, depth, inner: &str| head.repeat(depth) + inner + &"}".repeat(depth);
+        let fill = |text: &str| fill(text, &[], &|_, _| Some(String::new()));
+        for text in [
+            nested("{nodes:", 4, "{ip}"),
+            nested("{\"a\":", 50, "1"),
+            "{env:A} {{a: 1}".repeat(999),
+        ] {
+            assert!(fill(&text).is_ok(), "{text}");
+        }
+        for text in [
+            nested("{encode:", 5, "x"),
+            nested("{nodes.db(}):", 5, "x"),
+            nested("{nodes:", 4, &"x".repeat(3000)),
+            "{nodes:".repeat(50_000),
+        ] {
+            let error = fill(&text).unwrap_err().to_string();
+            assert!(error.contains("nested 4 deep") && error.len() < 200, "{error}");
+        }
     }
 }
