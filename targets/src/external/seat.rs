@@ -89,6 +89,11 @@ impl<'a> Seat<'a> {
         directory.join(name).to_string_lossy().into_owned()
     }
 
+    /// The value of `{port}`.
+    pub(super) fn port(&self) -> u16 {
+        self.label(self.me).port.unwrap_or(self.nodes[self.me].port())
+    }
+
     fn label(&self, node: usize) -> NodeLabel {
         self.labels.get(node).cloned().unwrap_or_else(|| NodeLabel::numbered(node))
     }
@@ -118,7 +123,7 @@ impl<'a> Seat<'a> {
             ("id", None) => Some(self.label(self.me).number.to_string()),
             ("name", None) => Some(self.label(self.me).name),
             ("ip", None) => Some(address.ip().to_string()),
-            ("port", None) => Some(self.label(self.me).port.unwrap_or(address.port()).to_string()),
+            ("port", None) => Some(self.port().to_string()),
             ("data", None) => Some(self.data.to_owned()),
             ("file", Some(template)) => Some(self.file(template)),
             ("env", Some(_)) if self.is_draft => Some(String::new()),

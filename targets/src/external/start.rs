@@ -285,4 +285,17 @@ mod tests {
         assert_eq!(asked(json!(null), postgres("postgres://a:b@{ip}:6432/c")), (6432, None));
         assert_eq!(asked(json!(null), postgres("postgres://a@{ip}")), (5432, None));
     }
+
+    #[test]
+    fn a_role_is_ready_on_its_port_unless_the_client_has_another() {
+        for (address, port) in [("redis://{ip}", 6379), ("{ip}:8080", 8080)] {
+            let file = json!({
+                "system": {"name": "kv"},
+                "roles": {"db": {"start": "./kv", "port": 6379}},
+                "client": {"program": ["./client", address]},
+            });
+            let file: super::SystemFile = serde_json::from_value(file).unwrap();
+            assert_eq!(super::ready_ports(&file, &file.topology(1)), [port]);
+        }
+    }
 }

@@ -256,7 +256,7 @@ pub(super) fn port(
     let driver = select(system, client)?;
     let node = seat.nodes[seat.me];
     let host = format!("{}:", node.ip());
-    let mut port = driver.default_port(system, client).unwrap_or(node.port());
+    let mut port = driver.default_port(system, client).unwrap_or_else(|| seat.port());
     for address in driver.addresses(client) {
         let address = seat.fill(&address)?;
         let behind = address.split(&host).nth(1).unwrap_or_default();
