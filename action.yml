@@ -30,7 +30,7 @@ inputs:
     description: The directory for the results, relative to working-directory.
     default: suite-results
   artifact:
-    description: The name of the uploaded artifact, unique within the workflow run. If empty, nothing is uploaded.
+    description: The name of the uploaded artifact, unique within the workflow run. If empty, and on GitHub Enterprise Server, nothing is uploaded.
     default: tribunal
 
 outputs:
@@ -86,8 +86,11 @@ runs:
         INPUT_OUT: ${{ inputs.out }}
       run: '"$GITHUB_ACTION_PATH/scripts/github-action" suite'
 
+    # This version of upload-artifact fails on GitHub Enterprise Server.
     - name: Upload the results
-      if: always() && inputs.artifact != '' && steps.suite.outputs.results != ''
+      if: >-
+        always() && inputs.artifact != '' && steps.suite.outputs.results != ''
+        && (github.server_url == 'https://github.com' || endsWith(github.server_url, '.ghe.com'))
       uses: actions/upload-artifact@v6
       with:
         name: ${{ inputs.artifact }}
