@@ -29,7 +29,7 @@ pub struct Finding {
 impl Finding {
     /// An assertion that failed in `source`, such as a node or a service.
     pub fn failed(source: &str, message: &str) -> Self {
-        let printable = |one: char| if one.is_control() { ' ' } else { one };
+        let printable = |one: char| if crate::words::is_control(one) { ' ' } else { one };
         let message = message.chars().take(MESSAGE_CHARS_MAX).map(printable).collect();
         Self { source: source.to_owned(), message, certain: true }
     }

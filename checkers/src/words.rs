@@ -5,8 +5,14 @@ pub(crate) fn quoted(text: &str, chars_max: usize) -> String {
     text.chars().take(chars_max).flat_map(plain).collect()
 }
 
+/// Control characters, including those that change the direction of the text after them.
+pub(crate) fn is_control(character: char) -> bool {
+    character.is_control()
+        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
 fn plain(character: char) -> impl Iterator<Item = char> {
-    let escape = character.is_control().then(|| character.escape_default());
+    let escape = is_control(character).then(|| character.escape_default());
     let as_it_is = escape.is_none().then_some(character);
     escape.into_iter().flatten().chain(as_it_is)
 }

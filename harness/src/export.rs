@@ -9,6 +9,7 @@
 //! `check` reads each of them back with the same verdict. What a format cannot say by itself stands
 //! in additional fields, which other tools ignore: `final?`, `nil-means` and `independent?`.
 
+use crate::inert::is_obeyed;
 use checkers::history::{Event, History, NilAnswer, Process, jsonl};
 use serde_json::Value;
 use std::fmt::Write as _;
@@ -199,7 +200,7 @@ fn text_edn(text: &str, line: &mut String) {
             '\n' => line.push_str("\\n"),
             '\r' => line.push_str("\\r"),
             '\t' => line.push_str("\\t"),
-            c if c.is_control() => _ = write!(line, "\\u{:04x}", u32::from(c)),
+            c if is_obeyed(c) => _ = write!(line, "\\u{:04x}", u32::from(c)),
             c => line.push(c),
         }
     }
@@ -225,9 +226,9 @@ fn csv(history: &History, index: usize, event: &Event, marks: Marks, is_wide: bo
         event.kind.as_str().to_owned(),
         history.text(event.f).to_owned(),
         text(event.key).to_owned(),
-        value,
+        escape_controls(&value),
         text(event.node).to_owned(),
-        text(event.error).replace('\u{1b}', "\\u001b"),
+        escape_controls(text(event.error)),
     ];
     if is_wide {
         cells.push(if marks.is_final { "true" } else { "" }.to_owned());
@@ -237,11 +238,23 @@ fn csv(history: &History, index: usize, event: &Event, marks: Marks, is_wide: bo
     cells.iter().map(|text| cell(text)).collect::<Vec<_>>().join(",") + "\r\n"
 }
 
+/// Escapes what a terminal would obey as JSON does. A cell may contain tabs and line breaks.
+fn escape_controls(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for c in text.chars() {
+        match is_obeyed(c) && !c.is_ascii_whitespace() {
+            true => _ = write!(escaped, "\\u{:04x}", u32::from(c)),
+            false => escaped.push(c),
+        }
+    }
+    escaped
+}
+
 /// Whether this text is read back as itself without JSON's quotes: `27` would be a number.
 fn is_unambiguous(text: &str) -> bool {
     !text.is_empty()
         && text.trim() == text
-        && !text.contains(char::is_control)
+        && !text.contains(is_obeyed)
         && serde_json::from_str::<serde::de::IgnoredAny>(text).is_err()
 }
 

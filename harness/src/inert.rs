@@ -6,7 +6,7 @@
 use crate::colour::SEQUENCES;
 
 /// What a terminal would obey: controls, and marks that turn the direction of what follows.
-fn is_obeyed(c: char) -> bool {
+pub(crate) fn is_obeyed(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}')
         || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')

@@ -11,7 +11,7 @@ pub fn quoted(word: &str) -> String {
     if !word.is_empty() && word.chars().all(plain) {
         return word.to_owned();
     }
-    if word.chars().any(char::is_control) {
+    if word.chars().any(crate::inert::is_obeyed) {
         return escaped(word.as_bytes());
     }
     format!("'{}'", word.replace('\'', "'\\''"))

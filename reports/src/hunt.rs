@@ -95,7 +95,7 @@ impl HuntPage {
     /// # Errors
     /// When the template fails: a mistake in this crate.
     pub fn render_html(&self) -> Result<String, ReportError> {
-        Ok(self.render()?)
+        Ok(crate::text::without_controls(&self.render()?))
     }
 
     /// The events at which a fault was injected, and the others.

@@ -42,11 +42,19 @@ pub(crate) fn bounded(text: &str, chars_max: usize) -> String {
 }
 
 /// Control characters, marks of direction, and separators that break a line or a script.
-fn is_hidden(character: char) -> bool {
+pub(crate) fn is_hidden(character: char) -> bool {
     character.is_control()
         || matches!(character,
             '\u{061c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}'
             | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}')
+}
+
+/// A whole document without hidden characters. XML has no way to write control characters, and a
+/// terminal that shows a file would obey them.
+pub(crate) fn without_controls(text: &str) -> String {
+    let forbidden =
+        |c: char| is_hidden(c) && !matches!(c, '\n' | '\t') || c > '\u{fffd}' && c < '\u{10000}';
+    text.replace(forbidden, "\u{fffd}")
 }
 
 /// JSON in words: `delivering links 18, probes per link 3`; `n4: how signal 9, seen gone`. What

@@ -1,6 +1,7 @@
 //! What GitHub shows beside a change: lines on standard output that its runner obeys.
 
 use super::{Outcome, SuiteFacts, SuiteResults};
+use crate::text::is_hidden;
 
 /// GitHub shows no more errors of one step, and no more warnings.
 const LINES_MAX: usize = 10;
@@ -32,7 +33,7 @@ pub fn annotations(suite: &SuiteFacts) -> Vec<String> {
 /// A text in which the runner finds the end of a line only where there is one.
 fn message(text: &str) -> String {
     let text = text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
-    text.replace(char::is_control, "\u{fffd}")
+    text.replace(is_hidden, "\u{fffd}")
 }
 
 /// The same between the signs of a command.

@@ -3,6 +3,7 @@
 use super::trend::Trend;
 use super::{Outcome, SuiteFacts, SuiteResults, TestFacts};
 use crate::ReportError;
+use crate::text::without_controls;
 use askama::Template;
 
 /// The file `index.css`. Servers that show artefacts may forbid styles inside pages.
@@ -66,13 +67,6 @@ pub fn index(suite: &SuiteFacts) -> Result<String, ReportError> {
 /// As [`index`].
 pub fn junit(suite: &SuiteFacts) -> Result<String, ReportError> {
     SuiteResults::from(suite.clone()).junit()
-}
-
-/// XML has no way to write control characters, and a terminal that shows a file would obey them.
-fn without_controls(text: &str) -> String {
-    let forbidden =
-        |c: char| c.is_control() && !matches!(c, '\n' | '\t') || c > '\u{fffd}' && c < '\u{10000}';
-    text.replace(forbidden, "\u{fffd}")
 }
 
 #[cfg(test)]

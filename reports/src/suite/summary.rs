@@ -1,6 +1,7 @@
 //! The summary in Markdown, which CI servers show on the page of a job.
 
 use super::{Outcome, SuiteFacts, SuiteResults, TestFacts};
+use crate::text::is_hidden;
 
 /// Rows of the table: servers refuse a page that is too long.
 const ROWS_MAX: usize = 100;
@@ -73,7 +74,7 @@ fn plain(text: &str) -> String {
             // Else a server makes a link or a mention of it.
             '@' => plain.push_str("&#64;"),
             ':' => plain.push_str("&#58;"),
-            c if c.is_control() => plain.push(' '),
+            c if is_hidden(c) => plain.push(' '),
             c => plain.push(c),
         }
     }
@@ -85,7 +86,7 @@ fn plain(text: &str) -> String {
 
 /// A command in a cell of a table.
 fn code(command: &str) -> String {
-    let command: String = command.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
+    let command: String = command.chars().map(|c| if is_hidden(c) { ' ' } else { c }).collect();
     let command = command.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     format!("<code>{}</code>", command.replace('|', "&#124;"))
 }

@@ -30,7 +30,8 @@ impl Words<'_> {
         let known = self.key.values.get(value as usize);
         let text = known.map_or_else(|| "another value".to_owned(), ToString::to_string);
         let bounded = text.chars().take(VALUE_CHARS_MAX);
-        let mut shown: String = bounded.map(|c| if c.is_control() { ' ' } else { c }).collect();
+        let mut shown: String =
+            bounded.map(|c| if crate::words::is_control(c) { ' ' } else { c }).collect();
         if text.chars().nth(VALUE_CHARS_MAX).is_some() {
             shown.push_str("...");
         }

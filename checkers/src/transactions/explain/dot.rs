@@ -61,7 +61,9 @@ fn escaped(text: &str) -> String {
         match character {
             '"' | '\\' => out.extend(['\\', character]),
             '\n' => out.push_str("\\n"),
-            control if control.is_control() => out.extend(control.escape_unicode().skip(1)),
+            control if crate::words::is_control(control) => {
+                out.extend(control.escape_unicode().skip(1))
+            }
             plain => out.push(plain),
         }
     }

@@ -53,7 +53,7 @@ fn push_wildcard(masked: &mut String) {
     }
 }
 
-/// `wal/0000-00a3.wal` becomes `wal/*.wal`.
+/// `wal/0000-00a3.wal` becomes `wal/*.wal`. A secret becomes a wildcard too.
 pub fn mask_path(path: &str) -> String {
     let mask_name = |name: &str| {
         let mut masked = String::new();
@@ -73,7 +73,7 @@ pub fn mask_path(path: &str) -> String {
         }
         masked
     };
-    path.split('/').map(mask_name).collect::<Vec<_>>().join("/")
+    crate::secrets::mask(path).split('/').map(mask_name).collect::<Vec<_>>().join("/")
 }
 
 /// `12:03:01 n2 became leader at term 7` becomes `became leader at term`.

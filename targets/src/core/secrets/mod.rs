@@ -56,6 +56,14 @@ pub fn mask(text: &str) -> Cow<'_, str> {
     registered().map_or(Cow::Borrowed(text), |secrets| secrets.mask(text, End::Whole))
 }
 
+/// Copies a stream so that no secret of this process reaches `to`. Returns the bytes read.
+///
+/// # Errors
+/// Those of reading and writing.
+pub fn copy_masked(mut from: impl io::Read, to: impl Write) -> io::Result<u64> {
+    io::copy(&mut from, &mut MaskingWriter::new(to))
+}
+
 /// What is known about the end of a piece of output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {

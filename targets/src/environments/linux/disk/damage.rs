@@ -17,7 +17,7 @@ const ENTRIES_MAX: usize = 20_000;
 
 /// A damaged file, and what it was before.
 pub(crate) struct Damaged {
-    /// Its path below the data directory.
+    /// Its path below the data directory, without secrets.
     pub(crate) name: String,
     pub(crate) offset: u64,
     file: File,
@@ -57,7 +57,8 @@ impl Damaged {
                 FileDamage::Truncate => file.set_len(offset)?,
             }
             let checksum = crc32fast::hash(&contents(&file)?);
-            return Ok(Some(Self { name: name.clone(), offset, file, original, checksum }));
+            let name = crate::secrets::mask(name).into_owned();
+            return Ok(Some(Self { name, offset, file, original, checksum }));
         }
         Ok(None)
     }
