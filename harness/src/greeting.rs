@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use targets::external::clients::PROGRAM_CANNOT_START;
-use targets::external::greeting::{Silence, await_answers};
+use targets::external::greeting::await_answers;
 use targets::remote_client::ClientOptions;
 use targets::system::ClientSeat;
 
@@ -24,21 +24,22 @@ pub fn greet(request: &Request, addresses: &Arc<[SocketAddr]>, log: &Path) -> Re
     let options = ClientOptions { op_timeout: request.args.op_timeout, ..Default::default() };
     let seat = ClientSeat { interface, addresses, options, log, tap: None };
     let silence = await_answers(request.target.system, seat, request.client_nodes());
-    let Some(Silence { node, f, why, .. }) = silence.map_err(Failure::SetUp)? else {
+    let Some(silence) = silence.map_err(Failure::SetUp)? else {
         return Ok(());
     };
-    let hint =
-        match why.starts_with(PROGRAM_CANNOT_START) && request.args.services.compose.is_some() {
-            true => Some(
-                "client programs run in the container specified by `image` in [system]".to_owned(),
-            ),
-            false => crate::cluster::log_end(log),
-        };
+    let hint = match silence.why.starts_with(PROGRAM_CANNOT_START)
+        && request.args.services.compose.is_some()
+    {
+        true => {
+            Some("client programs run in the container specified by `image` in [system]".to_owned())
+        }
+        false => crate::cluster::log_end(log),
+    };
     let hint = hint.map(|hint| format!("\n{hint}")).unwrap_or_default();
     Err(Failure::SetUp(format!(
-        "{node} is running, but its response to `{f}` does not match the system file: {}{hint}\nto \
-         see its responses: tribunal try {}",
-        harmless_sentence(&why),
+        "{}: {}{hint}\nto see its responses: tribunal try {}",
+        silence.summary(),
+        harmless_sentence(&silence.why),
         crate::shell::quoted(&request.args.target),
     )))
 }

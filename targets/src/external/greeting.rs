@@ -28,6 +28,19 @@ pub struct Silence {
     pub why: String,
 }
 
+impl Silence {
+    /// What is wrong with the node, as a clause that [`Self::why`] can follow.
+    pub fn summary(&self) -> String {
+        let Self { node, f, why } = self;
+        match is_for_good(why) {
+            true => format!("{node} is running, but the client cannot use it"),
+            false => format!(
+                "{node} is running, but its response to `{f}` does not match the system file"
+            ),
+        }
+    }
+}
+
 /// Something to ask that changes nothing; there is not always one.
 pub fn look(interface: Interface) -> Option<Op> {
     let (f, key, value) = match interface {

@@ -1,7 +1,7 @@
 //! The clients of simulated servers. This executable is started once more, as a traced program, so
 //! the clients, set-up steps and leader probes of real runs work unchanged in virtual time.
 
-use super::greeting::{Silence, await_answers};
+use super::greeting::await_answers;
 use super::leader::LeaderWatch;
 use super::operator::Operator;
 use super::start::await_ready;
@@ -240,10 +240,8 @@ impl Cluster {
             self.leader.probe(&self.operator, &client)?;
         }
         let asked = self.operator.topology.client_nodes().min(self.addresses.len() as u8);
-        if let Some(Silence { node, f, why }) = await_answers(&self.system, seat, asked)? {
-            return Err(format!(
-                "{node} is running, but its response to `{f}` does not match the system file: {why}"
-            ));
+        if let Some(silence) = await_answers(&self.system, seat, asked)? {
+            return Err(format!("{}: {}", silence.summary(), silence.why));
         }
         self.leader.await_first(file, &|| false)?;
         if !follows_leader {

@@ -75,6 +75,36 @@ impl Tls {
         Self { checks_name, ..self }
     }
 
+    /// The same settings for the MySQL driver, which takes a client certificate only as PKCS #12.
+    #[cfg(feature = "mysql")]
+    pub(super) fn for_mysql(
+        &self,
+        folder: &Path,
+        client: &ClientConfig,
+    ) -> io::Result<mysql_async::SslOpts> {
+        use openssl::{pkcs12::Pkcs12, stack::Stack, x509::X509};
+        let read = |key| std::fs::read(folder.join(client.get::<String>(key).unwrap_or_default()));
+        let mut roots = Vec::new();
+        for root in X509::stack_from_pem(&read("ca")?)? {
+            roots.push(root.to_der()?.into());
+        }
+        let options = mysql_async::SslOpts::default()
+            .with_root_certs(roots)
+            .with_disable_built_in_roots(true)
+            .with_danger_tls_hostname_override(self.name.clone());
+        let context = self.connector.context();
+        let Some((certificate, key)) = context.certificate().zip(context.private_key()) else {
+            return Ok(options);
+        };
+        let mut chain = Stack::new()?;
+        for intermediate in X509::stack_from_pem(&read("certificate")?)?.into_iter().skip(1) {
+            chain.push(intermediate)?;
+        }
+        let archive =
+            Pkcs12::builder().cert(certificate).pkey(key).ca(chain).build2("")?.to_der()?;
+        Ok(options.with_client_identity(Some(mysql_async::ClientIdentity::new(archive.into()))))
+    }
+
     fn session(&self, address: IpAddr) -> io::Result<Ssl> {
         let address = address.to_string();
         let name = self.name.as_deref().unwrap_or(&address);

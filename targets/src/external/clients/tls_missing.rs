@@ -22,6 +22,11 @@ impl Tls {
         match self {}
     }
 
+    #[cfg(feature = "mysql")]
+    pub(super) fn for_mysql(&self, _: &Path, _: &ClientConfig) -> io::Result<mysql_async::SslOpts> {
+        match *self {}
+    }
+
     #[allow(clippy::unused_async, reason = "the other one has to wait")]
     pub(super) async fn wrap(
         &self,

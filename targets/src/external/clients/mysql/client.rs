@@ -1,9 +1,11 @@
 //! A client with one connection to each node. Nothing is sent twice, and no other node is asked.
 
 use super::super::address::NodeUrl;
-use super::super::{Connection, LEADER, login_refused};
+use super::super::tls::Tls;
+use super::super::{ConfigError, Connection, LEADER};
 use super::PORT;
-use super::session::{Session, SqlError};
+use super::errors::SqlError;
+use super::session::Session;
 use crate::address_book::AddressBook;
 use crate::client::{AnyClient, Client};
 use crate::external::answer::unreadable;
@@ -22,11 +24,9 @@ use tokio::time::{Instant, timeout_at};
 /// The largest packet that a server can make a client keep.
 const PACKET_BYTES_MAX: usize = 16 << 20;
 
-/// Errors of a login that no waiting mends: access denied, unknown database, host not allowed.
-const LOGIN_IN_VAIN: [u16; 5] = [1044, 1045, 1049, 1130, 1698];
-
 /// How to log in on a node.
 pub(super) fn options(
+    base: OptsBuilder,
     template: &str,
     me: usize,
     nodes: &[SocketAddr],
@@ -41,13 +41,12 @@ pub(super) fn options(
     let url = url.map_err(|error| wrong(&error.to_string()))?;
     let (socket, database) = (url.socket(PORT), url.url.path().trim_matches('/'));
     if url.url.query().is_some() {
-        return Err(wrong("parameters are not supported"));
+        return Err(wrong("parameters are not supported, and `ca` turns TLS on"));
     }
     if database.is_empty() || url.user().is_none() {
         return Err(wrong("it needs a user and a database"));
     }
-    let options =
-        OptsBuilder::default().ip_or_hostname(socket.ip().to_string()).tcp_port(socket.port());
+    let options = base.ip_or_hostname(socket.ip().to_string()).tcp_port(socket.port());
     let options = options.user(url.user()).pass(url.password()).db_name(Some(database));
     // A socket file that the server names would be that of another server on this machine.
     let options = options.prefer_socket(false).client_found_rows(true);
@@ -59,24 +58,30 @@ struct Plan {
     interface: Interface,
     isolation: Isolation,
     template: String,
+    /// The TLS settings. Its clones share one TLS context, which is slow to build.
+    base: OptsBuilder,
     book: AddressBook,
     tap: Option<Tap>,
 }
 
-pub(super) fn clients(connection: &Connection<'_>) -> Vec<AnyClient> {
-    let Connection { client, interface, book, options, tap, .. } = *connection;
+pub(super) fn clients(connection: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {
+    let Connection { client, interface, book, options, tap, folder, .. } = *connection;
+    let tls = client.has("ca").then(|| Tls::new(folder, client)).transpose()?;
+    let tls = tls.map(|tls| tls.for_mysql(folder, client)).transpose();
+    let tls = tls.map_err(|error| format!("[client] cannot load the TLS files: {error}"))?;
     let plan = Arc::new(Plan {
         interface,
         isolation: client.get("isolation").unwrap_or_default(),
         template: client.get("mysql").unwrap_or_default(),
+        base: OptsBuilder::default().ssl_opts(tls),
         book: book.clone(),
         tap: tap.cloned(),
     });
-    connection.clients(|| MysqlClient {
+    Ok(connection.clients(|| MysqlClient {
         plan: Arc::clone(&plan),
         options,
         sessions: (0..book.nodes()).map(|_| None).collect(),
-    })
+    }))
 }
 
 #[derive(Debug)]
@@ -148,19 +153,18 @@ impl MysqlClient {
         if let Some(session) = self.sessions[node].take() {
             return Ok(session);
         }
-        let Plan { template, book, isolation, tap, .. } = &*self.plan;
-        let opened =
-            Session::open(options(template, node, &book.all())?, *isolation, needs_tables).await;
+        let Plan { template, base, book, isolation, tap, .. } = &*self.plan;
+        let opened = Session::open(
+            options(base.clone(), template, node, &book.all())?,
+            *isolation,
+            needs_tables,
+        )
+        .await;
         opened.map_err(|error| {
-            let SqlError::Server { code, .. } = &error else { return error.to_string() };
-            if let Some(tap) = tap {
+            if let (Some(tap), SqlError::Server { .. }) = (tap, &error) {
                 tap.note("login".to_owned(), error.to_string());
             }
-            if LOGIN_IN_VAIN.contains(code) {
-                login_refused(&error.to_string())
-            } else {
-                error.to_string()
-            }
+            error.login_failure()
         })
     }
 }

@@ -6,6 +6,8 @@
 #[cfg(feature = "mysql")]
 mod client;
 #[cfg(feature = "mysql")]
+mod errors;
+#[cfg(feature = "mysql")]
 mod session;
 
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, database_interface};
@@ -34,10 +36,12 @@ impl ClientDriver for Driver {
     }
 
     fn check(&self, _: &Start, client: &ClientConfig) -> Result<(), ConfigError> {
-        match client.has("ca") {
-            true => Err("[client] ca: the MySQL client does not support TLS".into()),
-            false => super::refuse_requests(client),
+        if let Some(key) =
+            ["ca", "certificate", "key", "server-name"].iter().find(|it| client.has(it))
+        {
+            super::check_tls_keys(client, key)?;
         }
+        super::refuse_requests(client)
     }
 
     fn interface(&self, system: &Start, _: &ClientConfig) -> Result<Interface, ConfigError> {
@@ -73,12 +77,18 @@ impl ClientDriver for Driver {
 
     #[cfg(feature = "mysql")]
     fn check_address(&self, template: &str) -> Result<(), ConfigError> {
-        Ok(client::options(template, 0, &[([127, 0, 0, 1], PORT).into()]).map(drop)?)
+        Ok(client::options(
+            mysql_async::OptsBuilder::default(),
+            template,
+            0,
+            &[([127, 0, 0, 1], PORT).into()],
+        )
+        .map(drop)?)
     }
 
     #[cfg(feature = "mysql")]
     fn connect(&self, connection: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {
-        Ok(client::clients(connection))
+        client::clients(connection)
     }
 
     #[cfg(not(feature = "mysql"))]

@@ -1,18 +1,16 @@
 //! One connection to a MySQL server, and the statements of each operation. Nothing but numbers is
 //! ever put into a statement.
 
+use super::errors::SqlError;
 use crate::external::description::Isolation;
 use crate::interfaces::bank::BankRequest;
 use crate::interfaces::kv::KvRequest;
 use crate::interfaces::txn::{Micro, TxnRequest};
 use crate::interfaces::{Reply, Request, Value};
+use futures_util::FutureExt;
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, OptsBuilder};
-
-/// The errors after which a transaction is rolled back although its commit was sent: a changed row
-/// (1020), a lock timeout (1205), a deadlock or a lost certification (1213, 3101), a read-only
-/// server (1290, 1836), a missing table (1146), and a Galera node outside the cluster (1047).
-const DEFINITE: [u16; 8] = [1020, 1047, 1146, 1205, 1213, 1290, 1836, 3101];
+use std::panic::AssertUnwindSafe;
 
 const NO_TABLE: u16 = 1146;
 
@@ -26,36 +24,6 @@ const SCHEMA: [&str; 3] = [
      (5, 100), (6, 100), (7, 100)",
     "CREATE TABLE IF NOT EXISTS tribunal_keys (k BIGINT PRIMARY KEY, register BIGINT, list MEDIUMTEXT)",
 ];
-
-#[derive(Debug, thiserror::Error)]
-pub(super) enum SqlError {
-    #[error("{message:.200} ({code})")]
-    Server { code: u16, message: String },
-    #[error("{0:.200}")]
-    Connection(String),
-    #[error("timeout")]
-    Timeout,
-    /// Rows that the statement cannot return.
-    #[error("{0}")]
-    Unreadable(String),
-}
-
-impl SqlError {
-    pub(super) fn is_definite(&self) -> bool {
-        matches!(self, Self::Server { code, .. } if DEFINITE.contains(code))
-    }
-}
-
-impl From<mysql_async::Error> for SqlError {
-    fn from(error: mysql_async::Error) -> Self {
-        match error {
-            mysql_async::Error::Server(error) => {
-                Self::Server { code: error.code, message: error.message }
-            }
-            other => Self::Connection(other.to_string()),
-        }
-    }
-}
 
 /// The text of each column; nothing for NULL.
 type Row = Vec<Option<String>>;
@@ -72,7 +40,11 @@ impl Session {
         isolation: Isolation,
         needs_tables: bool,
     ) -> Result<Self, SqlError> {
-        let mut session = Self { connection: Conn::new(options).await?, has_sent_commit: false };
+        // The driver panics if the server asks for a plugin that it was built without.
+        let connected = AssertUnwindSafe(Conn::new(options)).catch_unwind().await;
+        let connection = connected
+            .map_err(|_| SqlError::AuthenticationPlugin("of this account".to_owned()))??;
+        let mut session = Self { connection, has_sent_commit: false };
         let level = match isolation {
             Isolation::ReadCommitted => "READ COMMITTED",
             Isolation::RepeatableRead => "REPEATABLE READ",
@@ -113,14 +85,15 @@ impl Session {
 
     /// Whether it accepts writes and replicates from nobody.
     pub(super) async fn is_primary(&mut self) -> Result<bool, SqlError> {
-        let is_writable =
-            self.query("SELECT @@global.read_only = 0").await? == [[Some("1".to_owned())]];
-        let sources = match self.query("SHOW REPLICA STATUS").await {
+        let read_only = self.query("SELECT @@global.read_only").await?;
+        let is_thread_state =
+            |name: &str| name.ends_with("_IO_Running") || name.ends_with("_SQL_Running");
+        let threads = match self.query_columns("SHOW REPLICA STATUS", is_thread_state).await {
             // The user may lack the privilege.
             Err(SqlError::Server { .. }) => Vec::new(),
-            sources => sources?,
+            threads => threads?,
         };
-        Ok(is_writable && sources.is_empty())
+        Ok(is_primary(&read_only, &threads))
     }
 
     /// Whether the last operation has come as far as its commit.
@@ -222,6 +195,15 @@ impl Session {
     }
 
     async fn query(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
+        self.query_columns(statement, |_| true).await
+    }
+
+    /// Keeps the columns whose name is wanted.
+    async fn query_columns(
+        &mut self,
+        statement: &str,
+        is_wanted: fn(&str) -> bool,
+    ) -> Result<Vec<Row>, SqlError> {
         let mut result = self.connection.query_iter(statement).await?;
         let mut rows = Vec::new();
         while let Some(row) = result.next().await? {
@@ -234,10 +216,17 @@ impl Session {
                 }
                 _ => None,
             };
-            rows.push((0..row.len()).map(text).collect());
+            let wanted = (0..row.len()).filter(|at| is_wanted(&row.columns_ref()[*at].name_str()));
+            rows.push(wanted.map(text).collect());
         }
         Ok(rows)
     }
+}
+
+/// `read_only` is an enumeration since MariaDB 12. A promoted replica keeps its stopped channels.
+fn is_primary(read_only: &[Row], replication_threads: &[Row]) -> bool {
+    matches!(read_only.first().and_then(|row| row.first()?.as_deref()), Some("0" | "OFF"))
+        && replication_threads.iter().flatten().all(|state| state.as_deref() == Some("No"))
 }
 
 fn parse<T>(rows: &[Row], read: impl FnOnce(&[Row]) -> Option<T>) -> Result<T, SqlError> {
@@ -271,7 +260,7 @@ fn balances(rows: &[Row]) -> Option<Value> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Value, register_or_list};
+    use super::{Row, Value, is_primary, register_or_list};
 
     #[test]
     fn rows_that_no_write_makes_are_unreadable() {
@@ -286,6 +275,28 @@ mod tests {
         let seven = || row(Some("7"), None);
         for rows in [vec![row(None, Some("1,,2"))], vec![row(None, None)], vec![seven(), seven()]] {
             assert_eq!(register_or_list(&rows), None, "{rows:?}");
+        }
+    }
+
+    #[test]
+    fn a_primary_is_writable_and_has_no_running_replication_thread() {
+        let rows = |text: &str| -> [Row; 1] {
+            [text.split_whitespace().map(|it| Some(it.to_owned())).collect()]
+        };
+        for (read_only, threads, expected) in [
+            ("0", "", true),
+            ("OFF", "No No", true),
+            ("1", "", false),
+            ("ON", "", false),
+            ("NO_LOCK", "", false),
+            ("0", "Connecting No", false),
+            ("0", "No Yes", false),
+        ] {
+            assert_eq!(
+                is_primary(&rows(read_only), &rows(threads)),
+                expected,
+                "{read_only} {threads}"
+            );
         }
     }
 }
