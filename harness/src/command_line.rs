@@ -112,9 +112,12 @@ impl Invocation {
         let mut hunt = HuntFlags::default();
         if let Command::Hunt(_) = &command {
             hunt.stops_on_violation = flags.contains_id(STOP_ON);
-            hunt.denies_warnings = flags.get_flag(DENY_WARNINGS);
-            hunt.run_flags
-                .extend(flags.get_many::<String>(RUN_FLAGS).into_iter().flatten().cloned());
+            let run_flags = flags.get_many::<String>(RUN_FLAGS).into_iter().flatten().cloned();
+            // The warnings of cases are those of the hunt, so the flag means the same after `--`.
+            let (denials, run_flags): (Vec<_>, Vec<_>) =
+                run_flags.partition(|flag| flag.strip_prefix("--") == Some(DENY_WARNINGS));
+            hunt.denies_warnings = flags.get_flag(DENY_WARNINGS) || !denials.is_empty();
+            hunt.run_flags = run_flags;
         }
         let mut replay = ReplayFlags::default();
         if let Command::Replay(_) = &command {
@@ -233,10 +236,7 @@ fn with_deny_warnings(command: clap::Command) -> clap::Command {
         "run" => {
             "Exit with code 2 if a valid run has warnings, such as dropped or shortened faults"
         }
-        "hunt" => {
-            "On real nodes and simulated servers: exit with code 2 if a hunt without findings has \
-             warnings"
-        }
+        "hunt" => "Exit with code 2 if a hunt without findings has warnings",
         "suite" | "merge" => "Fail tests that have warnings, such as dropped or shortened faults",
         _ => return command,
     };
@@ -329,5 +329,20 @@ mod tests {
             |on| Invocation::parse(["tribunal", "run", "--on", on]).unwrap_err().to_string();
         assert!(refusal("dockr").contains("a similar value exists: 'docker'"));
         assert!(refusal("local:x").contains("local takes no argument after a colon"));
+    }
+
+    #[test]
+    fn a_hunt_denies_warnings_before_and_after_the_separator() {
+        for (flags, denies) in
+            [("--deny-warnings --", true), ("-- --deny-warnings", true), ("--", false)]
+        {
+            let hunt = Invocation::parse(format!("tribunal hunt {flags} --keys=2").split(' '))
+                .unwrap()
+                .hunt;
+            assert_eq!(
+                (hunt.denies_warnings, hunt.run_flags),
+                (denies, vec!["--keys=2".to_owned()])
+            );
+        }
     }
 }

@@ -142,6 +142,15 @@ pub(crate) trait Backend: Sync {
         Ok(None)
     }
 
+    /// The same for services that the flags name. It refuses those that a run would refuse.
+    fn preview_services(
+        &self,
+        _services: &crate::cli::ServiceArgs,
+        _warnings: &mut reports::Warnings,
+    ) -> Result<Option<String>, Failure> {
+        Ok(None)
+    }
+
     /// The run's directory, if this process is a controller that the backend started for a run.
     fn inherited_run(&self) -> Option<RunDir> {
         None

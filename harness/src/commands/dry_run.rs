@@ -1,17 +1,20 @@
 //! `tribunal run --dry-run`: the nodes and the faults of a run, which is not started.
 
 use crate::exit::{Ending, Failure};
+use crate::output::tell;
 use crate::screen::{self, listing, say};
 use crate::spec::RunSpec;
 use crate::{leader_faults, shell};
 use targets::links::NodeId;
 
-pub(super) fn dry_run(mut spec: RunSpec) -> Result<Ending, Failure> {
+pub(super) fn dry_run(mut spec: RunSpec, deny_warnings: bool) -> Result<Ending, Failure> {
     let words = spec.portable_words();
     let preview = spec.environment.backend.preview(spec.environment.argument(), spec.system)?;
     let request = &mut spec.request;
     request.install_node_names();
-    let warnings = leader_faults::leave_out(request)?;
+    let mut warnings = leader_faults::leave_out(request)?;
+    let services =
+        spec.environment.backend.preview_services(&request.args.services, &mut warnings)?;
     let (roster, client_nodes) = (request.roster(), request.client_nodes());
     let yes_or_no = |is_so: bool| if is_so { "yes" } else { "no" }.to_owned();
     let row = |(node, label): (NodeId, &targets::node_names::NodeLabel)| {
@@ -20,7 +23,7 @@ pub(super) fn dry_run(mut spec: RunSpec) -> Result<Ending, Failure> {
     };
     let nodes: Vec<_> = (0..).map(NodeId).zip(&roster.labels).map(row).collect();
     say(&listing(["node", "role", "clients", "faults"], &nodes));
-    preview.iter().for_each(|text| say(&format!("\n{text}")));
+    preview.iter().chain(&services).for_each(|text| say(&format!("\n{text}")));
     let (plan, scenarios) = (request.plan(&request.faults)?, request.scenarios());
     let (seed, seconds) = (request.seed.0, request.args.time.as_secs_f64());
     say(&format!("\nfaults for seed {seed}, over {seconds} s:"));
@@ -38,5 +41,9 @@ pub(super) fn dry_run(mut spec: RunSpec) -> Result<Ending, Failure> {
         screen::warnings(&warnings),
         shell::command(&words)
     ));
+    if deny_warnings && !warnings.warnings.is_empty() {
+        tell("tribunal: the dry run has warnings, and --deny-warnings was given");
+        return Ok(Ending::Unknown);
+    }
     Ok(Ending::Valid)
 }

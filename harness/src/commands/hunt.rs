@@ -95,7 +95,17 @@ pub(super) fn hunt(
         // Beside what was found and never instead of it.
         tell(&format!("tribunal: {damage}"));
     }
-    ending(&ended, &findings)
+    let (ending, tally) = (ending(&ended, &findings)?, &ended.reach.tally);
+    if ending == Ending::Valid && tally.valid * 2 <= tally.cases {
+        tell(&format!(
+            "tribunal: warning: only {} of {} cases have a verdict; increase --run-time, or choose other --faults",
+            tally.valid, tally.cases
+        ));
+        if flags.denies_warnings {
+            return Ok(Ending::Unknown);
+        }
+    }
+    Ok(ending)
 }
 
 /// Refuses a user's program, and says what can test it.

@@ -49,7 +49,7 @@ pub(crate) fn dispatch(invocation: Invocation) -> ExitCode {
     match command {
         Command::Run(args) if is_dry_run => {
             let spec = RunOptions::load(*args, or_default(), &given).and_then(RunOptions::resolve);
-            conclude(spec.and_then(dry_run::dry_run))
+            conclude(spec.and_then(|spec| dry_run::dry_run(spec, deny_warnings)))
         }
         Command::Run(args) => run::run(*args, or_default(), &given, deny_warnings),
         Command::Init(args) => conclude(init::init(&args)),

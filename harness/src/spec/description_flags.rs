@@ -58,6 +58,12 @@ impl RunOptions {
             if name == scenario_option::FLAG {
                 continue;
             }
+            if [command_line::DRY_RUN, command_line::DENY_WARNINGS].contains(&name.as_str()) {
+                return Err(Failure::Usage(format!(
+                    "{file}: [test] {}",
+                    super::misplaced_flag(&name)
+                )));
+            }
             let Some(flag) = parser.get_arguments().find(|flag| flag.get_long() == Some(&name))
             else {
                 let flags = parser.get_arguments().filter_map(clap::Arg::get_long);

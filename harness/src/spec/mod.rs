@@ -16,7 +16,7 @@ use crate::backends::docker::antithesis;
 use crate::backends::{Launch, Preparation, Selection, Site};
 use crate::checks;
 use crate::cli::{Command, RunArgs};
-use crate::command_line::{Given, Invocation};
+use crate::command_line::{DENY_WARNINGS, DRY_RUN, Given, Invocation};
 use crate::exit::{Ending, Failure, conclude};
 use crate::request::Request;
 use crate::store::{RunDir, RunRecord};
@@ -237,12 +237,21 @@ fn check_nodes(system: SystemUnderTest, args: &RunArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Parses `tribunal run ...`.
+/// Refuses a flag that says how to execute a command, where only a run is described.
+fn misplaced_flag(flag: &str) -> Failure {
+    Failure::Usage(format!(
+        "--{flag} is not supported here: give it on the command line of `tribunal run`"
+    ))
+}
+
+/// Parses `tribunal run ...`. Flags that the result cannot hold are refused, never dropped.
 pub(crate) fn parse_run<'a>(
     words: impl IntoIterator<Item = &'a str>,
 ) -> Result<(RunArgs, Selection, Given), Failure> {
     let words: Vec<&str> = words.into_iter().collect();
     match Invocation::parse(&words).map_err(|error| Failure::Usage(error.to_string()))? {
+        Invocation { is_dry_run: true, .. } => Err(misplaced_flag(DRY_RUN)),
+        Invocation { deny_warnings: true, .. } => Err(misplaced_flag(DENY_WARNINGS)),
         Invocation { command: Command::Run(args), environment: Some(on), given, .. } => {
             Ok((*args, on, given))
         }

@@ -2,8 +2,10 @@
 //! itself in its container. See [`targets::environments::docker`].
 
 pub mod antithesis;
+mod compose_config;
 mod overlay;
 mod owner;
+mod preview;
 mod project;
 mod requirements;
 
@@ -71,6 +73,15 @@ impl Backend for Docker {
         request: &crate::request::Request,
     ) -> Vec<(String, Result<String, String>)> {
         requirements::requirements(request)
+    }
+
+    fn preview_services(
+        &self,
+        services: &ServiceArgs,
+        warnings: &mut reports::Warnings,
+    ) -> Result<Option<String>, Failure> {
+        let Some(file) = &services.compose else { return Ok(None) };
+        preview::of_project(file, &services.names, warnings)
     }
 
     fn uses_images(&self) -> bool {

@@ -7,6 +7,7 @@
 //!
 //! The Compose file is never parsed: what the engine says of the containers is what counts.
 
+use super::compose_config::{ProjectError, service_of};
 use super::overlay::Overlay;
 use super::owner;
 use crate::exit::Failure;
@@ -39,6 +40,14 @@ fn failed(error: impl std::fmt::Display) -> Failure {
     Failure::SetUp(error.to_string())
 }
 
+pub(super) fn not_installed(file: &Path) -> Failure {
+    failed(format!(
+        "{} is not running, and Compose is not installed: install docker-compose-v2, or \
+         start the project yourself",
+        file.display()
+    ))
+}
+
 impl Project {
     /// Starts the project of a file with these nodes, also those of inactive profiles. With
     /// `has_disks`, their volumes can fail. Its files are kept below `scratch`.
@@ -57,13 +66,7 @@ impl Project {
             }
             Err(error) => return Err(failed(error)),
         }
-        let compose = program().ok_or_else(|| {
-            failed(format!(
-                "{} is not running, and Compose is not installed: install docker-compose-v2, or \
-                 start the project yourself",
-                file.display()
-            ))
-        })?;
+        let compose = program().ok_or_else(|| not_installed(file))?;
         let overlay = Overlay::create(scratch, file).map_err(failed)?;
         let name =
             project::register(&engine, &owner::tag(&sweep::tag("project"))).map_err(failed)?;
@@ -86,18 +89,9 @@ impl Project {
             let flags = profiles.iter().flat_map(|profile| ["--profile", profile]);
             all = self.list(&flags.chain(["config", "--services"]).collect::<Vec<_>>())?;
         }
-        let mut of_nodes = Vec::new();
-        for node in nodes {
-            let replicated = node.rsplit_once('-').map(|(service, _)| service);
-            let service = all
-                .iter()
-                .find(|it| *it == node)
-                .or(all.iter().find(|it| Some(it.as_str()) == replicated));
-            let unknown = || targets::user_input::unknown_name("service", node, &all);
-            of_nodes.push(service.cloned().ok_or_else(|| {
-                Failure::Usage(format!("{}: {}", self.file.display(), unknown()))
-            })?);
-        }
+        let of_nodes = nodes.iter().map(|node| service_of(node, &all).cloned());
+        let of_nodes =
+            of_nodes.collect::<Result<Vec<_>, _>>().map_err(|it| it.in_file(&self.file))?;
         wanted.extend(of_nodes.iter().cloned());
         wanted.sort();
         wanted.dedup();
@@ -107,11 +101,7 @@ impl Project {
         if let Some(volume) =
             project::foreign_volumes(&self.engine, &self.name).map_err(failed)?.first()
         {
-            return Err(failed(format!(
-                "{} writes to the volume {volume}, which exists outside of this run\n\
-                 remove `name` and `external` from the volume, or start the project yourself",
-                self.file.display()
-            )));
+            return Err(ProjectError::ForeignVolume(volume.clone()).in_file(&self.file));
         }
         let containers = project::containers(&self.engine, &self.name).map_err(failed)?;
         for container in &containers {
@@ -213,7 +203,7 @@ fn pause() -> Result<(), Failure> {
 }
 
 /// The file that Compose would add to one with a default name, if it were not given `-f`.
-fn override_of(file: &Path) -> Option<PathBuf> {
+pub(super) fn override_of(file: &Path) -> Option<PathBuf> {
     let stem =
         file.file_stem()?.to_str().filter(|it| ["compose", "docker-compose"].contains(it))?;
     let candidates = ["yml", "yaml"].map(|it| file.with_file_name(format!("{stem}.override.{it}")));

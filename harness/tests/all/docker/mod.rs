@@ -5,6 +5,7 @@ mod assertions;
 mod leftovers;
 mod logs;
 mod own;
+mod preparation;
 mod projects;
 
 use crate::prerequisite::{Prerequisite, require, require_command, why_command_fails};
