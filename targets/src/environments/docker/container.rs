@@ -184,7 +184,10 @@ impl Container {
     }
 
     fn act(&self, what: &str, action: &str) -> Result<(), EnvironmentError> {
-        self.engine.act(&self.container, action).map_err(|error| self.failed(what, &error))
+        self.engine
+            .bounded()
+            .act(&self.container, action)
+            .map_err(|error| self.failed(what, &error))
     }
 
     fn failed(&self, what: &str, reason: &dyn std::fmt::Display) -> EnvironmentError {
@@ -193,7 +196,7 @@ impl Container {
     }
 
     fn state(&self) -> State {
-        let known = self.engine.inspect(&self.container).unwrap_or(Value::Null);
+        let known = self.engine.bounded().inspect(&self.container).unwrap_or(Value::Null);
         let state = &known["State"];
         let is = |name: &str| state[name].as_bool().unwrap_or(false);
         let pid = state["Pid"].as_i64().and_then(|pid| i32::try_from(pid).ok()).unwrap_or(0);
@@ -221,7 +224,7 @@ impl Place for Container {
             return Err(self.failed("start", &"it is already running"));
         }
         let runs = self.is_service() && self.state().runs;
-        let output = Output::attach(&self.engine, &self.container);
+        let output = Output::attach(&self.engine.bounded(), &self.container);
         let mut output = output.map_err(|error| self.failed("start", &error))?;
         if runs && self.generation == 0 {
             output.recall_earlier(&self.engine, &self.container);
@@ -230,7 +233,7 @@ impl Place for Container {
             output.recall_start_up(&self.engine, &self.container);
         }
         // Asked before the start, so that no death is missed.
-        let (engine, container) = (self.engine.clone(), self.container.clone());
+        let (engine, container) = (self.engine.bounded(), self.container.clone());
         let (sender, exit) = channel();
         let waiting = engine.wait_for_next_exit(&container);
         let waiting = waiting.map_err(|error| self.failed("start", &error))?;
@@ -382,7 +385,12 @@ impl Place for Container {
 
     fn resume(&mut self) -> Result<ProcessSeen, EnvironmentError> {
         self.wanted = Wanted::Run;
-        self.act("resume", "unpause")?;
+        // An earlier request may have timed out, and still have worked.
+        if let Err(error) = self.act("resume", "unpause")
+            && !matches!(self.state(), State { runs: true, stands: false, .. })
+        {
+            return Err(error);
+        }
         Ok(ProcessSeen::Started { pid: self.pid })
     }
 

@@ -10,6 +10,7 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 /// The minor version of the API that is used if the engine has it: Docker 29.0 accepts none below.
 const MINOR_VERSION: u32 = 44;
@@ -21,6 +22,9 @@ pub(super) const CONFLICT: u16 = 409;
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
 /// The most that is quoted of an engine's complaint, in characters.
 const COMPLAINT_CHARS_MAX: usize = 300;
+
+/// How long a request that faults depend on may take. The engine can block on a paused container.
+const RESPONSE_WITHIN: Duration = Duration::from_secs(20);
 
 /// Why the engine did not do its work.
 #[derive(Debug, thiserror::Error)]
@@ -60,6 +64,8 @@ pub struct Engine {
     socket: PathBuf,
     /// Agreed on with the first request.
     minor_version: Arc<OnceLock<u32>>,
+    /// How long the head of a response may take.
+    timeout: Option<Duration>,
 }
 
 /// An answer whose body is still to come.
@@ -87,7 +93,12 @@ impl Engine {
         let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         let socket = super::context::socket(&variable);
         let socket = socket.map_err(|error| refused("accept a connection", &error.to_string()))?;
-        Ok(Self { socket, minor_version: Arc::default() })
+        Ok(Self { socket, minor_version: Arc::default(), timeout: None })
+    }
+
+    /// The same engine, for a request that must not wait for ever.
+    pub(super) fn bounded(&self) -> Self {
+        Self { timeout: Some(RESPONSE_WITHIN), ..self.clone() }
     }
 
     /// The newest version that both sides have.
@@ -167,6 +178,7 @@ impl Engine {
         let exchange = || -> io::Result<Answer> {
             let minor = self.minor_version()?;
             let mut stream = UnixStream::connect(&self.socket)?;
+            stream.set_read_timeout(self.timeout)?;
             let length = body.len();
             write!(
                 stream,
@@ -185,9 +197,15 @@ impl Engine {
                     break;
                 }
             }
+            body.get_ref().set_read_timeout(None)?;
             Ok(Answer { body, status })
         };
-        let answer = exchange().map_err(|error| self.unreachable(error))?;
+        let answer = exchange().map_err(|error| match (error.kind(), self.timeout) {
+            (io::ErrorKind::WouldBlock, Some(timeout)) => {
+                refused(what, &format!("no response within {} s", timeout.as_secs()))
+            }
+            _ => self.unreachable(error),
+        })?;
         match answer.status {
             404 if path.contains("/attach") => Err(refused(what, "there is no such container")),
             _ => Ok(answer),
@@ -216,7 +234,7 @@ impl Engine {
     /// Sets what a container may use of the machine.
     pub(crate) fn limit(&self, id: &str, limits: &Value) -> Result<(), EngineError> {
         let path = format!("/containers/{id}/update");
-        self.call("limit a container", "POST", &path, limits).map(drop)
+        self.bounded().call("limit a container", "POST", &path, limits).map(drop)
     }
 
     /// Begins to wait for the next end of a container that may not even run yet.
@@ -260,7 +278,7 @@ impl Engine {
 
     /// What the engine knows of a network, with the containers that are in it.
     pub(crate) fn network(&self, id: &str) -> Result<Value, EngineError> {
-        self.call("inspect a network", "GET", &format!("/networks/{id}"), &Value::Null)
+        self.bounded().call("inspect a network", "GET", &format!("/networks/{id}"), &Value::Null)
     }
 
     /// Begins to hear of events, a line of JSON each.

@@ -77,7 +77,7 @@ impl Bridge {
         services: &'static Services,
         ready_ports: Vec<u16>,
     ) -> Result<Joined, ClusterError> {
-        let engine = Engine::find().map_err(ClusterError::environment)?;
+        let engine = Engine::find().map_err(ClusterError::environment)?.bounded();
         let refused =
             |why| ClusterError::environment(BridgeError { bridge: services.bridge.clone(), why });
         let endpoints = services.nodes.len() + 1;
@@ -212,11 +212,12 @@ pub(crate) fn try_out() -> Result<(), String> {
         .map_err(|error| format!("{error}: requires Linux 5.12 with nftables bridge support"))
 }
 
-/// Hears from the engine which containers start, end, stand still or go on, and who joins the
+/// Hears from the engine which containers start, end or are resumed, and who joins the
 /// network. It ends with the engine; what happens then is not learned any more.
 fn listen(engine: &Engine, services: &Services) -> Result<Receiver<String>, EngineError> {
+    // A pause needs no reaction, and inspecting a container that was just paused can block.
     let filters = serde_json::json!({
-        "event": ["start", "die", "pause", "unpause", "connect"],
+        "event": ["start", "die", "unpause", "connect"],
         "type": ["container", "network"],
     });
     let answer = engine.watch(&filters)?;
