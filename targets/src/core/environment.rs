@@ -278,6 +278,12 @@ pub trait Environment: Send {
         None
     }
 
+    /// How many packets other than probes a link has been given so far, if they are counted.
+    fn link_traffic(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
+        let _ = (from, to);
+        None
+    }
+
     /// Asks a node to shut down (SIGTERM), without waiting. Its end is then not reported as a
     /// death.
     fn begin_stop(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
@@ -496,6 +502,10 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
 
     fn service_packets(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
         (**self).service_packets(from, to)
+    }
+
+    fn link_traffic(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
+        (**self).link_traffic(from, to)
     }
 
     fn begin_stop(&mut self, node: NodeId) -> Result<(), EnvironmentError> {

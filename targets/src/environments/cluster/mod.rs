@@ -605,6 +605,10 @@ impl Environment for RealCluster {
         self.network.service_packets(from, to)
     }
 
+    fn link_traffic(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
+        self.network.link_traffic(from, to)
+    }
+
     fn link_counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters {
         self.network.counters(from, to)
     }

@@ -29,6 +29,11 @@ pub(crate) trait Network: std::fmt::Debug + Send {
         None
     }
 
+    /// See [`Environment::link_traffic`](crate::environment::Environment::link_traffic).
+    fn link_traffic(&self, _from: Endpoint, _to: Endpoint) -> Option<u64> {
+        None
+    }
+
     /// Reports connections and large transfers between nodes, if every packet is seen.
     fn watch_events(&self, _hub: &Arc<EventHub>) {}
 
@@ -115,6 +120,10 @@ impl Network for SwitchedNetwork {
 
     fn counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters {
         self.switch.counters(self.matrix.position(from), self.matrix.position(to))
+    }
+
+    fn link_traffic(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
+        Some(self.switch.traffic(self.matrix.position(from), self.matrix.position(to)))
     }
 
     fn watch_events(&self, hub: &Arc<EventHub>) {

@@ -204,6 +204,12 @@ impl Network for BridgedNetwork {
         self.switched.counters(from, to)
     }
 
+    fn link_traffic(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
+        let is_between_nodes = from != Endpoint::Clients && to != Endpoint::Clients;
+        let may_bypass_switch = is_between_nodes && self.others.are_used();
+        self.switched.link_traffic(from, to).filter(|_| !may_bypass_switch)
+    }
+
     fn clients_namespace(&self) -> Option<Arc<OwnedFd>> {
         self.switched.clients_namespace()
     }

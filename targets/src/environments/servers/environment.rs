@@ -224,6 +224,11 @@ impl Environment for ServerWorld {
         false
     }
 
+    fn link_traffic(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
+        let clients = self.clients_at();
+        Some(self.tcp.network.traffic(from.position(clients), to.position(clients)))
+    }
+
     fn link_counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters {
         self.tcp.network.counters(from.position(self.clients_at()), to.position(self.clients_at()))
     }

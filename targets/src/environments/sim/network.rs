@@ -98,6 +98,8 @@ struct Line {
     under_way: u32,
     held: VecDeque<u32>,
     counters: LinkCounters,
+    /// All packets but probes.
+    traffic: u64,
 }
 
 impl Line {
@@ -150,6 +152,7 @@ impl<C: Clone> Network<C> {
                 under_way: 0,
                 held: VecDeque::new(),
                 counters: LinkCounters::default(),
+                traffic: 0,
             };
             line.set(Link::default(), calm_us.1.saturating_sub(calm_us.0));
             line
@@ -198,6 +201,7 @@ impl<C: Clone> Network<C> {
         let index = from * self.ports + to;
         let least_ns = self.least_ns();
         let line = &mut self.lines[index];
+        line.traffic += 1;
         let fate = line.course.admit(&line.effective, now_ns, length);
         let Fate::Goes { first, second, overtakes } = fate else {
             line.counters.dropped += 1;
@@ -350,6 +354,11 @@ impl<C: Clone> Network<C> {
     /// What a link has handled.
     pub(crate) fn counters(&self, from: usize, to: usize) -> LinkCounters {
         self.lines[from * self.ports + to].counters
+    }
+
+    /// The packets other than probes that a link has been given.
+    pub(crate) fn traffic(&self, from: usize, to: usize) -> u64 {
+        self.lines[from * self.ports + to].traffic
     }
 
     /// Asks every link what it would do to so many probes, of which those count that take no longer

@@ -37,6 +37,10 @@ impl OtherNetworks {
         self.apply()
     }
 
+    pub(crate) fn are_used(&self) -> bool {
+        self.addresses.values().any(|networks| !networks.is_empty())
+    }
+
     fn apply(&mut self) -> Result<(), NetlinkError> {
         let mut contents = Contents::default();
         for (from, to) in &self.cuts {

@@ -75,6 +75,8 @@ pub(super) struct Counters {
     dropped: AtomicU64,
     delayed: AtomicU64,
     mangled: AtomicU64,
+    /// All packets but probes.
+    pub(super) traffic: AtomicU64,
 }
 
 impl Counters {
@@ -144,6 +146,9 @@ impl Fabric {
         let index = from * self.ports + to;
         let line = &mut self.lines[index];
         let counters = &self.counters[index];
+        if super::packet::is_traffic(packet) {
+            count(&counters.traffic);
+        }
         if line.link.is_clear() && line.is_empty() {
             count(&counters.passed);
             return Offered::AtOnce;

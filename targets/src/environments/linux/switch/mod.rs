@@ -143,6 +143,11 @@ impl Switch {
         self.counters[from * self.ports + to].read()
     }
 
+    /// The packets other than probes that a link has been given.
+    pub(crate) fn traffic(&self, from: usize, to: usize) -> u64 {
+        self.counters[from * self.ports + to].traffic.load(Ordering::Relaxed)
+    }
+
     /// Packets that nobody asked to drop: the machine was too busy for the switch to keep up.
     pub(crate) fn overflows(&self) -> u64 {
         self.overflows.load(Ordering::Relaxed)

@@ -7,6 +7,7 @@
 //! Packets come from systems under test: every offset is checked, nothing is trusted.
 
 use crate::environments::linux::namespace::mac;
+use crate::environments::linux::probe::Probe;
 use std::net::Ipv4Addr;
 
 /// `struct virtio_net_hdr`, which the kernel puts before every packet of such a socket.
@@ -61,6 +62,12 @@ pub(super) fn flip_payload_bit(packet: &mut [u8], entropy: u64) -> bool {
     let bit = entropy % bits;
     payload[(bit / 8) as usize] ^= 1 << (bit % 8);
     true
+}
+
+/// Whether a packet is TCP or UDP, and no probe.
+pub(super) fn is_traffic(packet: &[u8]) -> bool {
+    let payload = payload_start(packet).and_then(|start| packet.get(start..));
+    payload.is_some_and(|payload| Probe::decode(payload).is_none())
 }
 
 fn payload_start(packet: &[u8]) -> Option<usize> {
