@@ -12,7 +12,7 @@
 //! depends on what was done before: every phase is told of every event of the run. What has to be
 //! there before anything may go wrong is made by a phase of its own, before the main one.
 
-use crate::generator::{BoxGenerator, Context, Generator, GeneratorExt, Next, Update};
+use crate::generator::{BoxGenerator, Context, Generator, GeneratorExt, Next, TimeLimit, Update};
 use crate::question::Question;
 use std::time::Duration;
 use targets::catalogue::Interface;
@@ -212,14 +212,15 @@ impl Settings {
     ) -> Phases {
         let main_phase = Duration::from_millis(self.main_phase_ms);
         let final_reads = final_reads.time_limit(Duration::from_millis(self.final_reads_max_ms));
-        match self.rate_per_s {
+        let operations = match self.rate_per_s {
             Some(rate_per_s) => {
                 let mean = Duration::from_secs(1) / rate_per_s;
-                let paced = operations.stagger(mean, seed.stream("workload stagger"));
-                Phases::new(paced.time_limit(main_phase), final_reads)
+                operations.stagger(mean, seed.stream("workload stagger")).boxed()
             }
-            None => Phases::new(operations.time_limit(main_phase), final_reads),
-        }
+            None => operations.boxed(),
+        };
+        let main = Main::Timed(operations.time_limit(main_phase));
+        Phases { preparation: None, main, final_reads: final_reads.boxed(), reading: false }
     }
 
     /// Refuses what no workload can follow.
@@ -251,15 +252,23 @@ impl Settings {
 #[derive(Debug)]
 pub struct Phases {
     preparation: Option<BoxGenerator>,
-    main: BoxGenerator,
+    main: Main,
     final_reads: BoxGenerator,
     reading: bool,
+}
+
+/// The generator of the main phase.
+#[derive(Debug)]
+enum Main {
+    Timed(TimeLimit<BoxGenerator>),
+    /// It decides by itself when it is done.
+    Other(BoxGenerator),
 }
 
 impl Phases {
     /// A main phase and its final reads.
     pub fn new(main: impl Generator + 'static, final_reads: impl Generator + 'static) -> Self {
-        let (main, final_reads) = (main.boxed(), final_reads.boxed());
+        let (main, final_reads) = (Main::Other(main.boxed()), final_reads.boxed());
         Self { preparation: None, main, final_reads, reading: false }
     }
 
@@ -279,6 +288,13 @@ impl Phases {
         self.preparation = None;
     }
 
+    /// Lets the main phase go on for this long, and says whether it can.
+    pub fn extend_main(&mut self, length: Duration) -> bool {
+        let Main::Timed(main) = &mut self.main else { return false };
+        main.renew(length);
+        true
+    }
+
     /// Turns the switch: faults are healed, the system has settled, and the main phase is over,
     /// done or not.
     pub fn begin_final_reads(&mut self) {
@@ -291,7 +307,10 @@ impl Generator for Phases {
         match &mut self.preparation {
             Some(preparation) => preparation.next(context),
             None if self.reading => self.final_reads.next(context),
-            None => self.main.next(context),
+            None => match &mut self.main {
+                Main::Timed(main) => main.next(context),
+                Main::Other(main) => main.next(context),
+            },
         }
     }
 
@@ -299,7 +318,10 @@ impl Generator for Phases {
         if let Some(preparation) = &mut self.preparation {
             preparation.update(context, update);
         }
-        self.main.update(context, update);
+        match &mut self.main {
+            Main::Timed(main) => main.update(context, update),
+            Main::Other(main) => main.update(context, update),
+        }
         self.final_reads.update(context, update);
     }
 }

@@ -87,6 +87,11 @@ impl<G> TimeLimit<G> {
     pub(super) fn new(child: G, length: Duration) -> Self {
         Self { child, length_ns: nanoseconds(length), deadline_ns: None }
     }
+
+    /// Goes on for this long from when it is next asked.
+    pub(crate) fn renew(&mut self, length: Duration) {
+        (self.length_ns, self.deadline_ns) = (nanoseconds(length), None);
+    }
 }
 
 impl<G: Generator> Generator for TimeLimit<G> {
