@@ -24,7 +24,9 @@ pub mod liveness;
 mod nearly_sorted;
 pub mod progress;
 pub mod provenance;
+pub mod recovery;
 pub mod stats;
+pub mod still_answering;
 #[cfg(test)]
 mod test_history;
 pub mod transactions;

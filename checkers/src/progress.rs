@@ -40,6 +40,8 @@ const ACKNOWLEDGED_MIN: u64 = 20;
 /// The most that is quoted of an error, in characters.
 const ERROR_CHARS_MAX: usize = 80;
 
+const ADVICE: &str = "see the logs of the nodes, or use a longer --fault-interval or --op-timeout";
+
 /// From and until, in nanoseconds since the run began.
 type Span = (u64, u64);
 
@@ -105,7 +107,9 @@ fn check_with(
     let verdict = match late {
         Some(evidence) => Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) },
         None if reasons.is_empty() => Verdict::Valid,
-        None => Verdict::Unknown { why: format!("too little progress: {}", reasons.join("; ")) },
+        None => Verdict::Unknown {
+            why: format!("too little progress: {} ({ADVICE})", reasons.join("; ")),
+        },
     };
     let claim = match bound_ns {
         Some(bound_ns) => format!("{target} recovers within {}", seconds(bound_ns)),
@@ -129,15 +133,17 @@ fn overlap(one: Span, other: Span) -> Span {
     (one.0.max(other.0), one.1.min(other.1))
 }
 
-struct Timeline {
+pub(crate) struct Timeline {
     main: Span,
     /// The periods without any fault in force, in order; the last one outlasts the main phase.
     fault_free: Vec<Span>,
-    first_fault_ns: u64,
+    pub(crate) first_fault_ns: u64,
+    /// When the last fault was healed; nothing if one is in force.
+    pub(crate) healed_ns: Option<u64>,
 }
 
 impl Timeline {
-    fn of(history: &History) -> Self {
+    pub(crate) fn of(history: &History) -> Self {
         let end_ns = history.events().last().map_or(0, |event| event.time_ns);
         let (mut main, mut fault_free) = ((0, end_ns), Vec::new());
         let (mut in_force, mut free_since_ns) = (BTreeSet::new(), 0);
@@ -163,7 +169,12 @@ impl Timeline {
             }
         }
         fault_free.extend(in_force.is_empty().then_some((free_since_ns, end_ns)));
-        Self { main, fault_free, first_fault_ns }
+        Self {
+            main,
+            fault_free,
+            first_fault_ns,
+            healed_ns: in_force.is_empty().then_some(free_since_ns),
+        }
     }
 
     fn fault_free_within(&self, span: Span) -> impl Iterator<Item = Span> {
@@ -172,7 +183,7 @@ impl Timeline {
         periods.map(move |free| overlap(*free, span))
     }
 
-    fn fault_free_ns(&self, span: Span) -> u64 {
+    pub(crate) fn fault_free_ns(&self, span: Span) -> u64 {
         self.fault_free_within(span).map(length).sum()
     }
 }

@@ -22,6 +22,9 @@ const FAULTS_NAMED_MAX: usize = 10;
 /// The most that is quoted of a fault's text, in characters.
 const TEXT_CHARS_MAX: usize = 80;
 
+const WORKLOAD_ADVICE: &str =
+    " (see the errors in the report: a slow system may need a longer --op-timeout or --settle)";
+
 /// What a run set out to do.
 #[derive(Clone, Copy, Debug)]
 pub struct Expected<'a> {
@@ -42,14 +45,8 @@ pub fn check(history: &History, expected: &Expected<'_>) -> Judgement {
 /// key.
 pub fn check_looks(history: &History, expected: &Expected<'_>, looks: &[&str]) -> Judgement {
     let stats = stats::stats(history);
-    let faults = faults(history);
-    let mut reasons = Vec::new();
-    reasons.extend(stats::interrupted(history));
-    main_phase(&stats, expected, &mut reasons);
-    if expected.final_reads {
-        reasons.extend(final_reads(&stats));
-        reasons.extend(keys_not_read(history, looks));
-    }
+    let (faults, mut reasons) =
+        (faults(history), workload_reasons(history, &stats, expected, looks));
     if faults.len() < expected.faults_planned {
         reasons.push(format!(
             "{} of {} planned faults were never asked for",
@@ -59,10 +56,50 @@ pub fn check_looks(history: &History, expected: &Expected<'_>, looks: &[&str]) -
     }
     unseen_faults(&faults, &mut reasons);
     let seen = faults.values().filter(|fault| fault.installed).count();
+    judgement(&stats, (faults.len(), seen), &reasons)
+}
+
+/// As [`check_looks`], for a caller that knows how the faults were requested and has judged them:
+/// how many were requested and observed, and why that is not enough.
+pub fn check_with_faults(
+    history: &History,
+    expected: &Expected<'_>,
+    looks: &[&str],
+    counts: (usize, usize),
+    of_faults: Vec<String>,
+) -> Judgement {
+    let stats = stats::stats(history);
+    let mut reasons = workload_reasons(history, &stats, expected, looks);
+    if stats::interrupted(history).is_none() {
+        if let Some(last) = reasons.last_mut() {
+            last.push_str(WORKLOAD_ADVICE);
+        }
+        reasons.extend(of_faults);
+    }
+    judgement(&stats, counts, &reasons)
+}
+
+fn workload_reasons(
+    history: &History,
+    stats: &Stats,
+    expected: &Expected<'_>,
+    looks: &[&str],
+) -> Vec<String> {
+    let mut reasons = Vec::new();
+    reasons.extend(stats::interrupted(history));
+    main_phase(stats, expected, &mut reasons);
+    if expected.final_reads {
+        reasons.extend(final_reads(stats));
+        reasons.extend(keys_not_read(history, looks));
+    }
+    reasons
+}
+
+fn judgement(stats: &Stats, (requested, seen): (usize, usize), reasons: &[String]) -> Judgement {
     let figures = [
         ("acknowledged in the main phase", sum_ok(stats.phase(Phase::Main))),
         ("acknowledged final reads", sum_ok(stats.phase(Phase::FinalReads))),
-        ("faults asked for", faults.len() as u64),
+        ("faults asked for", requested as u64),
         ("faults observed", seen as u64),
     ];
     let verdict = if reasons.is_empty() {
@@ -160,6 +197,7 @@ fn faults(history: &History) -> BTreeMap<u32, Fault> {
         let first = || Fault { installed: false, skipped: false, note: note.clone() };
         let fault = faults.entry(note.id).or_insert_with(first);
         fault.installed |= note.step == FaultStep::Installed;
+        fault.installed &= !note.is_refuted();
         fault.skipped |= note.step == FaultStep::Skipped;
         if matches!(note.step, FaultStep::Skipped | FaultStep::Indeterminate | FaultStep::Installed)
         {

@@ -67,6 +67,29 @@ pub struct Judgement {
     pub figures: Vec<(String, String)>,
 }
 
+impl Judgement {
+    /// What went wrong, for a headline. Nothing unless it is invalid, and nothing for a consistency
+    /// model, whose claim is worded as one.
+    pub fn failure(&self) -> Option<&'static str> {
+        let Verdict::Invalid { evidence } = &self.verdict else { return None };
+        let is_log_match = evidence.ops().first().is_some_and(|op| op.f == "log-match");
+        Some(match self.checker.as_str() {
+            "assertions" => "an assertion failed",
+            "commands" => "a test command failed",
+            "convergence" => "the nodes did not converge",
+            "crashes" if is_log_match => "a log line matched a forbidden pattern",
+            "crashes" => "a node crashed or did not restart",
+            "custom" => "the custom checker found a violation",
+            "durability" => "acknowledged writes were lost",
+            "elections" => "a term had two leaders",
+            "integrity" => "a successful response had an unreadable value",
+            "liveness" | "recovery" => "the system did not recover from its faults",
+            "progress" => "an outage exceeded the recovery deadline",
+            _ => return None,
+        })
+    }
+}
+
 /// How much of a silence is worth a look from inside.
 const SILENCE_LOOK_NS: u64 = 1_000_000_000;
 

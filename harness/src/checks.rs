@@ -15,11 +15,15 @@ pub(crate) const PREFIX: &str = "check.";
 /// The option with which a run behaves as it did before these checks existed.
 pub(crate) const ALL_OFF: &str = "check.all=false";
 
+/// The same for the recovery check, which came with version 0.2.0.
+pub(crate) const RECOVERY_OFF: &str = "check.recovery=false";
+
 /// The fact of a stored run that lists its checks. Runs of earlier releases have none.
 pub(crate) const FACT: &str = "checks";
 
 /// The checks that can be turned off.
-const NAMES: [&str; 5] = ["durability", "convergence", "crashes", "integrity", "progress"];
+const NAMES: [&str; 6] =
+    ["durability", "convergence", "crashes", "integrity", "progress", "recovery"];
 
 const OTHER_KEYS: [&str; 4] = ["all", "converge-within", "recover-within", LOG_PATTERN];
 
@@ -111,7 +115,11 @@ impl Checks {
             _ if key == "all" || NAMES.contains(&key) => {
                 let is_on: bool =
                     value.parse().map_err(|_| bad("expected true or false".into()))?;
-                for name in NAMES.into_iter().filter(|name| key == "all" || key == *name) {
+                // A system that need not make progress need not recover either.
+                let is_meant = |name: &&str| {
+                    key == "all" || key == *name || (key, *name) == ("progress", "recovery")
+                };
+                for name in NAMES.into_iter().filter(is_meant) {
                     self.relaxed.retain(|relaxed| *relaxed != name);
                     self.relaxed.extend((!is_on).then_some(name));
                 }

@@ -248,7 +248,7 @@ fn with_deny_warnings(command: clap::Command) -> clap::Command {
 fn check_flag() -> Arg {
     let about = "Configure a built-in check; may be repeated";
     let keys = [
-        "durability, convergence, crashes, integrity, progress, all",
+        "durability, convergence, crashes, integrity, progress, recovery, all",
         "    with false, findings are reported but do not fail the run",
         "converge-within=DURATION",
         "    how long nodes may lag after the faults are healed [default: 30s]",

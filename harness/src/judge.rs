@@ -7,6 +7,7 @@ pub use self::{HistoryVerdict as Sentence, RunClaims as Charge};
 use crate::case::Case;
 use crate::checks::Checks;
 use crate::exit::Failure;
+use crate::fault_coverage::FaultCoverage;
 use crate::request::{self, Request};
 use crate::run_checks;
 use crate::spec::RunSpec;
@@ -136,6 +137,11 @@ pub const CHECKERS: &[CheckerInfo] = &[
                 deadline if one is set",
     },
     CheckerInfo {
+        name: "recovery",
+        about: "reads and writes that succeeded before the faults succeed again after all faults \
+                are healed",
+    },
+    CheckerInfo {
         name: "vacuity",
         about: "the run was not vacuous: operations were acknowledged, faults took effect and \
                 final reads completed; otherwise the verdict is unknown",
@@ -181,12 +187,13 @@ pub fn judge(
     spend: Spend,
     cancelled: impl Fn() -> bool + Sync,
 ) -> HistoryVerdict {
-    judge_with(history, claims, |check| within(spend, &cancelled, check))
+    judge_with(history, claims, None, |check| within(spend, &cancelled, check))
 }
 
 fn judge_with(
     history: &History,
     claims: &RunClaims<'_>,
+    faults: Option<FaultCoverage>,
     give_budget: impl Fn(&dyn Fn(&Budget<'_>) -> Judgement) -> Judgement,
 ) -> HistoryVerdict {
     let stats = stats::stats(history);
@@ -209,9 +216,7 @@ fn judge_with(
     if let Some(bound_ms) = claims.answers_within_ms {
         judgements.push(liveness::check(claims.target, history, bound_ms));
     }
-    let unserved = &claims.settings.unserved;
-    let functions = claims.workload.functions.iter().copied().filter(|f| !unserved.contains(f));
-    let functions: Vec<&str> = functions.collect();
+    let functions = served_functions(claims);
     if catalogue::target(claims.target).is_some_and(|target| target.elects) {
         let looks = claims.workload.looks;
         let changes: Vec<&str> = functions.iter().copied().filter(|f| !looks.contains(f)).collect();
@@ -219,14 +224,53 @@ fn judge_with(
         judgements.extend(elections::check(claims.target, history, changes));
     }
     judgements.extend(checkers::assertions::check(claims.target, history));
+    judgements.push(judge_vacuity(history, claims, faults));
+    merged(judgements, stats)
+}
+
+fn served_functions(claims: &RunClaims<'_>) -> Vec<&'static str> {
+    let unserved = &claims.settings.unserved;
+    claims.workload.functions.iter().copied().filter(|f| !unserved.contains(f)).collect()
+}
+
+/// Without `faults`, nothing says how they were requested, so each one has to take effect.
+fn judge_vacuity(
+    history: &History,
+    claims: &RunClaims<'_>,
+    faults: Option<FaultCoverage>,
+) -> Judgement {
     let expected = Expected {
-        functions: &functions,
+        functions: &served_functions(claims),
         final_reads: claims.final_reads
             && workloads::catalogue::has_final_reads(claims.workload, claims.settings, history),
         faults_planned: claims.faults_planned,
     };
-    judgements.push(vacuity::check_looks(history, &expected, claims.workload.looks));
-    merged(judgements, stats)
+    let looks = claims.workload.looks;
+    match faults {
+        Some(FaultCoverage { requested, observed, reasons, .. }) => {
+            vacuity::check_with_faults(history, &expected, looks, (requested, observed), reasons)
+        }
+        None => vacuity::check_looks(history, &expected, looks),
+    }
+}
+
+/// Whether a run has exercised its workload, whatever became of its faults.
+pub(crate) fn workload_vacuity(request: &Request, history: &History) -> Judgement {
+    let settings = request.settings();
+    judge_vacuity(history, &claims_of(request, &settings), Some(FaultCoverage::default()))
+}
+
+/// For a run whose faults are judged by [`FaultCoverage`].
+fn claims_of<'a>(request: &Request, settings: &'a Settings) -> RunClaims<'a> {
+    RunClaims {
+        target: request.target.name,
+        claim: request.claim,
+        workload: request.workload,
+        final_reads: true,
+        faults_planned: 0,
+        answers_within_ms: request.answers_within_ms(),
+        settings,
+    }
 }
 
 /// `a linearizable`, `an atomic`.
@@ -236,8 +280,14 @@ pub(crate) fn with_article(word: &str) -> String {
 }
 
 fn merged(judgements: Vec<Judgement>, stats: Stats) -> HistoryVerdict {
+    // A system that did not recover leaves other checks undecided, and is the reason to give.
+    let is_cause = |it: &&Judgement| {
+        it.checker == checkers::recovery::CHECKER && matches!(it.verdict, Verdict::Unknown { .. })
+    };
     let verdict = judgements
         .iter()
+        .filter(is_cause)
+        .chain(judgements.iter().filter(|it| !is_cause(it)))
         .map(|judgement| judgement.verdict.clone())
         .reduce(Verdict::merge)
         .expect("there is at least one judgement");
@@ -414,16 +464,14 @@ pub fn judge_run(
             _ => request::workload(&record.facts.workload)?,
         },
         final_reads: true,
-        faults_planned: match record.facts.simulated || record.predates_checks() {
-            true => record.plan.len(),
-            false => run_checks::faults_required(&record.plan, history),
-        },
+        faults_planned: record.plan.len(),
         answers_within_ms: simulated.and_then(Request::answers_within_ms),
         settings: &settings,
     };
-    let mut judged = judge(history, &claims, spend, cancelled);
+    let faults =
+        request.as_ref().map(|it| FaultCoverage::of(&it.args.faults, &record.plan, history));
+    let mut judged = judge_with(history, &claims, faults, |check| within(spend, &cancelled, check));
     if let Some(request) = &request {
-        crate::leader_faults::require_named(&mut judged.judgements, request, history);
         let checks = match record.predates_checks() {
             true => Checks::none(),
             false => request.checks(),
@@ -449,23 +497,10 @@ fn held(mut judged: HistoryVerdict) -> HistoryVerdict {
 /// same on every machine, and without a thread that watches the clock.
 pub fn judge_case(case: &Case, history: &History) -> HistoryVerdict {
     let request = &case.request;
-    let claims = RunClaims {
-        target: request.target.name,
-        claim: request.claim,
-        workload: request.workload,
-        final_reads: true,
-        faults_planned: case.plan.len(),
-        answers_within_ms: request.answers_within_ms(),
-        settings: &request.settings(),
-    };
-    let mut judged = judge_with(history, &claims, |check| check(&Budget::default()));
-    run_checks::excuse_backlog(
-        &mut judged.judgements,
-        request,
-        &case.plan,
-        &request.checks(),
-        history,
-    );
+    let (settings, faults) =
+        (request.settings(), FaultCoverage::of(&request.args.faults, &case.plan, history));
+    let claims = claims_of(request, &settings);
+    let judged = judge_with(history, &claims, Some(faults), |check| check(&Budget::default()));
     let script = case.operations.as_deref();
     let more = run_checks::judge(request, &case.plan, script, &request.checks(), history);
     let judged = with_more(judged, more);

@@ -7,12 +7,8 @@
 
 use crate::exit::Failure;
 use crate::request::{Request, stands_for};
-use checkers::history::History;
-use checkers::history::notes::{FaultStep, Note};
-use checkers::verdict::{Judgement, Verdict};
 use nemesis::catalogue::Entry;
 use reports::Warnings;
-use std::collections::BTreeSet;
 
 /// Removes the faults that need a leader from a request whose system never reports one, and says
 /// what was left out.
@@ -43,33 +39,4 @@ pub(crate) fn leave_out(request: &mut Request) -> Result<Warnings, Failure> {
     if named.is_empty() { &mut said.notes } else { &mut said.warnings }.push(text);
     request.faults = kept;
     Ok(said)
-}
-
-/// Makes a run vacuous in which a fault that `--faults` names never reached a leader.
-pub(crate) fn require_named(judgements: &mut [Judgement], request: &Request, history: &History) {
-    let (mut missed, mut observed) = (BTreeSet::new(), BTreeSet::new());
-    let needs_leader =
-        |name: &str| nemesis::catalogue::fault(name).is_some_and(Entry::needs_leader);
-    let is_users = request.target.system.is_a_program();
-    for event in history.events() {
-        let Some(Note::Fault(note)) = Note::from_event(history, event) else { continue };
-        if note.step == FaultStep::Installed {
-            observed.insert(note.fault);
-            continue;
-        }
-        let was_skipped = is_users && note.step == FaultStep::Skipped && needs_leader(&note.fault);
-        if (note.missed_leader() || was_skipped) && request.args.faults.contains(&note.fault) {
-            missed.insert(note.fault);
-        }
-    }
-    let never: Vec<&str> = missed.difference(&observed).map(String::as_str).collect();
-    let vacuity = judgements.iter_mut().find(|judgement| judgement.checker == "vacuity");
-    if let Some(vacuity) = vacuity.filter(|vacuity| vacuity.verdict == Verdict::Valid)
-        && !never.is_empty()
-    {
-        let names = never.join(", ");
-        let did = if is_users { "was never injected" } else { "only hit random nodes" };
-        let why = format!("vacuous: {names} {did}, because no leader was known");
-        vacuity.verdict = Verdict::Unknown { why };
-    }
 }

@@ -7,12 +7,10 @@ use crate::scripted::ScriptedOp;
 use checkers::crashes::{self, DiskFault};
 use checkers::final_state::{DataModel, FinalState, Requirements, WriteOrder};
 use checkers::history::History;
-use checkers::history::notes::{FaultStep, Note};
 use checkers::verdict::{Judgement, Verdict};
 use checkers::{integrity, progress};
 use nemesis::fault::Fault;
 use nemesis::plan::PlannedFault;
-use std::collections::BTreeSet;
 use workloads::read_back;
 
 /// The consistency models under which no read may be stale.
@@ -49,6 +47,8 @@ pub(crate) fn judge(
         let check = if is_custom { progress::check_with_conflicts } else { progress::check };
         judgements.push(check(target, history, workload.looks, planned, recovery_ms));
     }
+    let recovery = crate::recovery::expectation(request, history);
+    judgements.extend(recovery.map(|expected| expected.check(target, history)));
     for judgement in judgements.iter_mut().filter(|one| !checks.enforces(&one.checker)) {
         relax(judgement);
     }
@@ -97,24 +97,6 @@ pub(crate) fn requirements(
     requirements.awaits_durability = checks.enforces("durability");
     requirements.awaits_convergence = checks.enforces("convergence");
     Some(requirements)
-}
-
-/// How many faults of the plan must have begun for the run to count. One that the run ended
-/// before, because real nodes were slow to return, is excused if another of its class took effect.
-pub(crate) fn faults_required(plan: &[PlannedFault], history: &History) -> usize {
-    let (mut begun, mut observed) = (BTreeSet::new(), BTreeSet::new());
-    let class_of = |name: &str| nemesis::catalogue::fault(name).map(|entry| entry.class);
-    for event in history.events() {
-        if let Some(Note::Fault(note)) = Note::from_event(history, event) {
-            begun.insert(note.id);
-            observed.extend(class_of(&note.fault).filter(|_| note.step == FaultStep::Installed));
-        }
-    }
-    let is_excused = |planned: &&PlannedFault| {
-        !begun.contains(&planned.id)
-            && class_of(&planned.fault).is_some_and(|class| observed.contains(&class))
-    };
-    plan.len() - plan.iter().filter(is_excused).count()
 }
 
 fn planned_operations(request: &Request) -> u64 {

@@ -26,6 +26,9 @@ const ANOMALY_TXNS_MAX: usize = 6;
 /// The sentence of a checker: several steps, each with its reason.
 const SENTENCE_CHARS_MAX: usize = 900;
 
+/// All reasons of an `unknown`, each with its next step.
+const REASONS_CHARS_MAX: usize = 4000;
+
 /// The longest text from a system under test that is printed in one piece.
 const TEXT_CHARS_MAX: usize = 160;
 
@@ -110,6 +113,7 @@ pub fn fault_counts(history: &History) -> FaultCounts {
             Some(Note::Fault(note)) => match note.step {
                 FaultStep::Asked => counts.asked += 1,
                 FaultStep::Installed => counts.observed += 1,
+                _ if note.is_refuted() => counts.observed = counts.observed.saturating_sub(1),
                 FaultStep::Healed => counts.healed += 1,
                 FaultStep::Skipped | FaultStep::Indeterminate | FaultStep::HealFailed => {}
             },
@@ -180,7 +184,7 @@ fn closing_with(
     for judgement in judgements {
         let why = match &judgement.verdict {
             Verdict::Valid => figures(judgement),
-            Verdict::Unknown { why } => harmless_sentence(why),
+            Verdict::Unknown { why } => harmless_up_to(why, REASONS_CHARS_MAX),
             Verdict::Invalid { evidence } => harmless_sentence(evidence.sentence()),
         };
         table.push_record([&judgement.checker, judgement.verdict.word(), &wrap(&why, 72)]);
@@ -198,14 +202,15 @@ fn closing_with(
 
 /// The verdict as a line that can be found from across the room.
 pub fn headline(verdict: &Verdict, judgements: &[Judgement]) -> String {
-    let claim = judgements
-        .iter()
-        .find(|judgement| judgement.verdict.word() == verdict.word())
-        .map_or("", |judgement| judgement.claim.as_str());
+    let decisive = judgements.iter().find(|judgement| judgement.verdict.word() == verdict.word());
+    let claim = decisive.map_or("", |judgement| judgement.claim.as_str());
     match verdict {
         Verdict::Valid => format!("VALID: {claim}; no violation found in this history"),
-        Verdict::Unknown { why } => format!("UNKNOWN: {}", harmless_sentence(why)),
-        Verdict::Invalid { .. } => format!("INVALID: {claim}; this history violates the claim"),
+        Verdict::Unknown { why } => format!("UNKNOWN: {}", harmless_up_to(why, REASONS_CHARS_MAX)),
+        Verdict::Invalid { evidence } => match decisive.and_then(Judgement::failure) {
+            Some(failure) => format!("INVALID: {failure}: {}", harmless(evidence.sentence())),
+            None => format!("INVALID: {claim}; this history violates the claim"),
+        },
     }
 }
 

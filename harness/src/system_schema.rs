@@ -225,7 +225,8 @@ impl Types {
 
     fn checks(&self) -> Value {
         let Self { text, switch, command, .. } = self;
-        let switches = ["all", "durability", "convergence", "crashes", "integrity", "progress"];
+        let switches =
+            ["all", "durability", "convergence", "crashes", "integrity", "progress", "recovery"];
         let switches =
             switches.map(|name| (name, switch, "If false, findings do not fail the run"));
         let others = [

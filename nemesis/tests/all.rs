@@ -1,6 +1,7 @@
 //! Plans of faults, and the engine that carries them out. It is one program: each more would have
 //! everything linked to it once again. A new file is named here and not in `Cargo.toml`.
 
+mod adapt;
 mod engine;
 mod plans;
 mod support;

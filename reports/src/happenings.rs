@@ -81,6 +81,10 @@ impl Fault {
         let said = text::plain(&note.text);
         match note.step {
             FaultStep::Asked => self.asked = said,
+            _ if note.is_refuted() => {
+                (self.effect, self.observed) = (Effect::Indeterminate, said);
+                (self.killed, self.paused) = (Vec::new(), Vec::new());
+            }
             FaultStep::Installed | FaultStep::Indeterminate => {
                 self.effect = match note.step {
                     FaultStep::Installed => Effect::Installed,

@@ -177,8 +177,10 @@ fn evidences(judgements: &[Judgement]) -> impl Iterator<Item = &Evidence> {
 fn decisive(judgements: &[Judgement]) -> Option<&Judgement> {
     let rank = |judgement: &&Judgement| match judgement.verdict {
         Verdict::Invalid { .. } => 0,
-        Verdict::Unknown { .. } => 1,
-        Verdict::Valid => 2,
+        // A system that did not recover is why other checks are undecided.
+        Verdict::Unknown { .. } if judgement.checker == checkers::recovery::CHECKER => 1,
+        Verdict::Unknown { .. } => 2,
+        Verdict::Valid => 3,
     };
     judgements.iter().min_by_key(rank)
 }
@@ -187,7 +189,7 @@ fn decisive(judgements: &[Judgement]) -> Option<&Judgement> {
 pub(crate) fn outcome(judgements: &[Judgement]) -> (&'static str, Option<String>) {
     match decisive(judgements).map(|judgement| &judgement.verdict) {
         Some(Verdict::Valid) => ("valid", None),
-        Some(Verdict::Unknown { why }) => ("unknown", Some(text::plain(why))),
+        Some(Verdict::Unknown { why }) => ("unknown", Some(text::plain_long(why))),
         Some(Verdict::Invalid { evidence }) => {
             ("invalid", Some(text::plain_long(evidence.sentence())))
         }
@@ -209,11 +211,16 @@ fn header(
         (_, Some(_)) => "The result is inconclusive.",
         (_, None) => "No check was run on this history.",
     };
+    let failure = decisive.and_then(Judgement::failure);
     Header {
         word,
-        claim: decisive.map(|judgement| text::plain(&judgement.claim)).unwrap_or_default(),
+        claim: decisive
+            .filter(|_| failure.is_none())
+            .map(|judgement| text::plain(&judgement.claim))
+            .unwrap_or_default(),
         broken_keys: decisive.and_then(broken_keys),
-        finding: finding.to_owned(),
+        finding: failure
+            .map_or(finding.to_owned(), |it| format!("{}{}.", it[..1].to_uppercase(), &it[1..])),
         terms: terms(word, why.as_deref(), operations),
         why,
         facts: header_facts(facts, operations, cluster),

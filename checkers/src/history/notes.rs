@@ -74,6 +74,11 @@ impl FaultNote {
         self.step == FaultStep::Skipped && self.seen["left_out"] == true
     }
 
+    /// Whether this withdraws the fault's earlier confirmation: it did not reach the system.
+    pub fn is_refuted(&self) -> bool {
+        self.step == FaultStep::Indeterminate && self.seen["refuted"] == true
+    }
+
     fn from_value(history: &History, value: Value) -> Option<Self> {
         let Value::Interned(symbol) = value else { return None };
         let text = history.text(symbol);

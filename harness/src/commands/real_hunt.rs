@@ -58,9 +58,10 @@ pub(super) fn hunt(
     let interrupts = listen()?;
     let time = args.time.or(args.seeds.is_none().then_some(TIME_DEFAULT));
     let (began, seed) = (Instant::now(), journal.seed);
-    let cancelled = || interrupts.interrupted() || time.is_some_and(|time| began.elapsed() >= time);
+    let cancelled = || interrupts.interrupted();
     let threads = args.threads.map(usize::from).or(simulated_parallelism(&spec.environment));
-    let runner = Runner::new(directory.clone(), threads, &cancelled);
+    let mut runner = Runner::new(directory.clone(), threads, &cancelled);
+    runner.deadline = time.and_then(|time| began.checked_add(time));
     let announce = |text: &str| {
         if !args.json {
             say(text);

@@ -286,6 +286,13 @@ pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, RunSpec), Failure> {
             record.facts.repeat_command
         )));
     }
+    mention_other_build(run, &record);
+    let spec = RunSpec::of_record(&record)?;
+    Ok((record, spec))
+}
+
+/// Says so if another version or commit has recorded the run.
+pub(super) fn mention_other_build(run: &RunDir, record: &RunRecord) {
     let version = crate::build_id::VERSION;
     if record.facts.version != version {
         tell(&format!(
@@ -295,8 +302,6 @@ pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, RunSpec), Failure> {
             record.facts.version
         ));
     }
-    let spec = RunSpec::of_record(&record)?;
-    Ok((record, spec))
 }
 
 /// The latest simulated run with this seed.

@@ -30,6 +30,7 @@ pub(super) fn shrink(args: &ShrinkArgs, given: &Given) -> Result<Ending, Failure
     if !record.facts.simulated || record.system.is_some() {
         let is_given = matches!(given, Given::Only(ids) if ids.iter().any(|id| id == "budget"));
         let budget = if is_given { args.budget } else { super::real_hunt::TIME_DEFAULT };
+        replay::mention_other_build(&run, &record);
         return super::real_hunt::shrink(args, run, budget);
     }
     let (record, spec) = replay::stored(&run)?;

@@ -15,18 +15,25 @@ use crate::trial::events::{self, EventsFile};
 use checkers::history::notes::{FaultStep, Note, Phase};
 use checkers::history::{EventType, History, Process};
 use checkers::verdict::Verdict;
+use std::cell::OnceCell;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 /// The directory below a hunt's that holds its runs.
 pub(crate) const RUNS: &str = "runs";
+
+/// A case that has been down for so long without a fault is finished even if the time is up.
+const STALLED_AFTER: Duration = Duration::from_secs(1);
 
 /// Executes the runs of a hunt, or of `shrink`.
 pub(crate) struct Runner<'a> {
     pub(crate) directory: PathBuf,
     pub(crate) capacity: Capacity,
     cancelled: &'a (dyn Fn() -> bool + Sync),
+    /// When runs end, except those that may show that the system does not recover.
+    pub(crate) deadline: Option<Instant>,
     /// Why no further run may begin.
     halt: OnceLock<(Ending, String)>,
     has_shared_nodes: AtomicBool,
@@ -53,6 +60,10 @@ pub(crate) struct Observed {
     /// When the first write was acknowledged, and the longest time without one after that.
     pub(crate) first_write_ms: Option<u64>,
     pub(crate) outage_ms: u64,
+    /// Whether the recovery check is undecided.
+    pub(super) has_not_recovered: bool,
+    /// The longest time from the heal of a fault to the next successful read or write.
+    pub(super) longest_recovery_ms: u64,
     store: Option<PathBuf>,
 }
 
@@ -76,6 +87,7 @@ impl<'a> Runner<'a> {
             directory,
             capacity,
             cancelled,
+            deadline: None,
             halt,
             has_shared_nodes: AtomicBool::new(false),
             repetitions: AtomicU64::new(0),
@@ -84,6 +96,11 @@ impl<'a> Runner<'a> {
     }
 
     pub(crate) fn is_stopped(&self) -> bool {
+        self.is_aborted() || self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
+    }
+
+    /// Whether it is stopped for another reason than its deadline.
+    pub(super) fn is_aborted(&self) -> bool {
         self.halt.get().is_some() || (self.cancelled)()
     }
 
@@ -126,6 +143,13 @@ impl<'a> Runner<'a> {
         self.run(spec, &format!("repeat-{}-{number}", spec.request.seed.0), stop)
     }
 
+    /// Executes a repetition even after the deadline.
+    pub(super) fn repeat_to_the_end(&self, spec: &RunSpec) -> Result<Observed, AttemptError> {
+        let number = self.repetitions.fetch_add(1, Ordering::Relaxed);
+        let name = format!("repeat-{}-{number}", spec.request.seed.0);
+        self.run_in(spec, self.directory.join(RUNS).join(name), &|| self.is_aborted())
+    }
+
     /// Executes a run in the directory of this name; the caller has a slot.
     pub(crate) fn run(
         &self,
@@ -134,8 +158,19 @@ impl<'a> Runner<'a> {
         stop: &dyn Fn() -> bool,
     ) -> Result<Observed, AttemptError> {
         let store = self.directory.join(RUNS).join(name);
+        let is_spared = OnceCell::new();
+        let is_late = || self.is_stopped() && !is_spared.get_or_init(|| is_stalled(spec, &store));
+        self.run_in(spec, store.clone(), &|| self.is_aborted() || stop() || is_late())
+    }
+
+    fn run_in(
+        &self,
+        spec: &RunSpec,
+        store: PathBuf,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Observed, AttemptError> {
         let output = Output::Logged { store: &store, log: "log.txt" };
-        let observed = match executor::execute(spec, output, &|| self.is_stopped() || stop()) {
+        let observed = match executor::execute(spec, output, stop) {
             Ok(execution) => {
                 let observed = execution.run.clone().and_then(|run| Observed::read(run).ok());
                 if let Some(run) = execution.run.filter(|run| events::read(run).is_exclusive)
@@ -158,7 +193,7 @@ impl<'a> Runner<'a> {
                     }
                 }
             }
-            Err(_) if self.is_stopped() || stop() => Err(AttemptError::Interrupted),
+            Err(_) if stop() => Err(AttemptError::Interrupted),
             Err(ExecutionError::Exited { last_lines, .. }) => {
                 Err(AttemptError::Failed(message(&last_lines)))
             }
@@ -222,6 +257,8 @@ impl Observed {
             elections_ms: Vec::new(),
             first_write_ms: None,
             outage_ms: 0,
+            has_not_recovered: false,
+            longest_recovery_ms: 0,
             store: None,
         };
         let main_ns = observed.count(&history);
@@ -237,11 +274,15 @@ impl Observed {
             observed.violation = Some((symptom, harmless_sentence(evidence.sentence())));
         }
         // Random faults get in each other's way. A case counts if one of them took effect.
-        let has_faults = !observed.tried.faults.is_empty();
         let mut judgements = judgements;
-        judgements.retain(|it| {
-            !matches!(&it.verdict, Verdict::Unknown { why }
-                if has_faults && it.checker == "vacuity" && is_only_about_faults(why))
+        if !observed.tried.faults.is_empty()
+            && let Some(vacuity) = judgements.iter_mut().find(|it| it.checker == "vacuity")
+        {
+            *vacuity = crate::judge::workload_vacuity(&observed.spec.request, &history);
+        }
+        observed.has_not_recovered = judgements.iter().any(|it| {
+            it.checker == checkers::recovery::CHECKER
+                && matches!(it.verdict, Verdict::Unknown { .. })
         });
         observed.tried.outcome = outcome(&judgements);
         Ok(observed)
@@ -250,14 +291,21 @@ impl Observed {
     /// Counts what the history has, and gives the start of its main phase.
     fn count(&mut self, history: &History) -> u64 {
         let (mut main_ns, mut written_ms, mut is_main) = (0, None, false);
+        // For writes and for reads: the last heal, until one of them succeeds.
+        let mut healed_ms = [None; 2];
         for event in history.events() {
             let time_ms = event.time_ns.saturating_sub(main_ns) / 1_000_000;
             let is_ok = event.process != Process::NEMESIS && event.kind == EventType::Ok;
             self.tried.acknowledged += u64::from(is_ok);
+            let is_read = self.spec.request.workload.looks.contains(&history.text(event.f));
+            if let Some(since_ms) = healed_ms[usize::from(is_read)].take_if(|_| is_ok) {
+                self.longest_recovery_ms =
+                    self.longest_recovery_ms.max(time_ms.saturating_sub(since_ms));
+            }
             if is_main {
                 self.main_ms = time_ms;
                 self.outage_ms = self.outage_ms.max(time_ms - written_ms.unwrap_or(time_ms));
-                if is_ok && !self.spec.request.workload.looks.contains(&history.text(event.f)) {
+                if is_ok && !is_read {
                     written_ms = Some(time_ms);
                     self.first_write_ms.get_or_insert(time_ms);
                 }
@@ -268,6 +316,13 @@ impl Observed {
                 Some(Note::Leader { .. }) => self.elections_ms.push(time_ms),
                 Some(Note::Fault(note)) if note.step == FaultStep::Installed => {
                     *self.tried.faults.entry(note.fault).or_default() += 1;
+                }
+                Some(Note::Fault(note)) if note.is_refuted() => {
+                    self.tried.faults.entry(note.fault).and_modify(|count| *count -= 1);
+                    self.tried.faults.retain(|_, count| *count > 0);
+                }
+                Some(Note::Fault(note)) if note.step == FaultStep::Healed => {
+                    healed_ms = [Some(time_ms); 2];
                 }
                 _ => {}
             }
@@ -306,12 +361,14 @@ impl Observed {
     }
 }
 
-/// The reasons about faults come last in a list of reasons.
-fn is_only_about_faults(why: &str) -> bool {
-    let first = why.split(';').next().unwrap_or_default();
-    first.starts_with("vacuous: fault ")
-        || first.ends_with("planned faults were never asked for")
-        || first.ends_with("because no leader was known")
+/// Whether the run that is under way in this store is in an outage that no fault explains.
+fn is_stalled(spec: &RunSpec, store: &Path) -> bool {
+    let outages = || {
+        let file = RunDir::all(store).pop()?.history().ok()?;
+        let history = history_file::load(&file, ReadAs::default()).ok()?.reading.history;
+        Some(crate::recovery::expectation(&spec.request, &history)?.outages(&history))
+    };
+    outages().iter().flatten().any(|outage| outage.fault_free_time() >= STALLED_AFTER)
 }
 
 impl Drop for Observed {

@@ -64,6 +64,9 @@ pub(crate) struct Journal {
     /// By reason, the run of the first case that had no result for it.
     #[serde(default)]
     pub(crate) examples: BTreeMap<String, String>,
+    /// The cases in which the system did not recover, and that no repetition has explained.
+    #[serde(default)]
+    pub(crate) unrecovered: u64,
     /// Where the hunt tests less than was requested.
     pub(crate) warnings: Vec<String>,
     last_number: usize,
@@ -174,6 +177,7 @@ impl Journal {
             coverage: Coverage::default(),
             findings: Vec::new(),
             examples: BTreeMap::new(),
+            unrecovered: 0,
             warnings: Vec::new(),
             last_number: 0,
         }
@@ -213,13 +217,14 @@ impl Journal {
         write_whole(&directory.join(FILE), &json)
     }
 
-    /// Counts a case. A cluster that never recovers is only `unknown`, so the first run of each
-    /// reason stays in `directory` to be looked at.
+    /// Counts a case. The first run of each reason for `unknown` stays in `directory`.
     pub(crate) fn count_case(&mut self, observed: &mut Observed, directory: &Path) {
         let known = self.tally.reasons.clone();
         self.tally.add(&observed.tried);
         let new = self.tally.reasons.keys().find(|reason| !known.contains_key(*reason));
-        if let Some(reason) = new.filter(|_| self.examples.len() < EXAMPLES_MAX) {
+        if let Some(reason) =
+            new.filter(|_| self.examples.len() < EXAMPLES_MAX || observed.has_not_recovered)
+        {
             self.examples.insert(reason.clone(), observed.keep(directory));
         }
         self.coverage.add(&observed.events.events, &observed.steps, observed.main_ms);
@@ -316,6 +321,7 @@ impl Journal {
         self.coverage.merge(other.coverage);
         self.wall_ms = self.wall_ms.max(other.wall_ms);
         self.calibration_cases += other.calibration_cases;
+        self.unrecovered += other.unrecovered;
         self.repetitions += other.repetitions;
         self.parallel_runs += other.parallel_runs;
         self.profile = self.profile.take().or(other.profile);

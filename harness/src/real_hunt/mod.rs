@@ -10,6 +10,7 @@
 
 pub(crate) mod attempt;
 mod capacity;
+mod confirm;
 mod coverage;
 pub(crate) mod draw;
 pub(crate) mod journal;
@@ -26,6 +27,7 @@ use crate::spec::RunSpec;
 use crate::store::RunDir;
 use attempt::{AttemptError, Observed, RUNS, Runner};
 use capacity::Purpose;
+use confirm::Confirmation;
 use draw::CaseTemplate;
 use journal::{Finding, Journal, remove_run};
 use profile::{FAILOVER_MS_MAX, Profile};
@@ -151,7 +153,7 @@ impl<'a> Hunt<'a> {
             let run = RunDir::all(&store).pop();
             let is_case = !entry.file_name().to_string_lossy().starts_with("repeat-");
             match run.filter(|_| is_case).and_then(|run| Observed::read(run).ok()) {
-                Some(observed) if observed.violation.is_some() => {
+                Some(observed) if observed.violation.is_some() || observed.has_not_recovered => {
                     self.record(observed.owning(store));
                 }
                 _ if is_needed => {}
@@ -272,7 +274,51 @@ impl<'a> Hunt<'a> {
         let (mut journal, directory) = (self.journal(), &self.runner.directory);
         journal.count_case(&mut observed, directory);
         self.warn(&mut journal, &observed.events.setup_warnings);
-        let Some(finding) = Finding::new(&mut observed, directory) else {
+        let is_suspect = observed.has_not_recovered && observed.violation.is_none();
+        journal.unrecovered += u64::from(is_suspect);
+        drop(journal);
+        self.add_finding(&mut observed);
+        if is_suspect {
+            self.follow_up(&observed);
+        }
+    }
+
+    /// Decides what a case means in which the system did not recover.
+    fn follow_up(&self, case: &Observed) {
+        if self.runner.has_shared_nodes() {
+            let why = "the service has not recovered from its faults, so it gets no more";
+            return self.runner.halt(Ending::Unknown, why.to_owned());
+        }
+        if self.journal().findings.iter().any(|it| it.symptom.check == checkers::recovery::CHECKER)
+        {
+            return;
+        }
+        (self.announce)("the system did not recover in one case; repeating it with a longer wait");
+        match confirm::confirm(self.runner, case) {
+            Confirmation::Violation(mut observed) => {
+                let mut journal = self.journal();
+                journal.unrecovered -= 1;
+                journal.tally.unknown = journal.tally.unknown.saturating_sub(1);
+                journal.tally.findings += 1;
+                drop(journal);
+                self.add_finding(&mut observed);
+            }
+            Confirmation::SlowRecovery => {
+                let mut journal = self.journal();
+                journal.unrecovered -= 1;
+                let text = "the system recovers very slowly; give its deadline with \
+                            --set check.recover-within=DURATION";
+                self.warn(&mut journal, &[text.to_owned()]);
+                self.save(&journal);
+            }
+            Confirmation::NotReproduced => {}
+        }
+    }
+
+    /// Keeps a run if it is a new finding, and saves the journal.
+    fn add_finding(&self, observed: &mut Observed) {
+        let (mut journal, directory) = (self.journal(), &self.runner.directory);
+        let Some(finding) = Finding::new(observed, directory) else {
             return self.save(&journal);
         };
         let is_first = journal.findings.iter().all(|it| !it.symptom.is_like(&finding.symptom));

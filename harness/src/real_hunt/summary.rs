@@ -87,6 +87,7 @@ impl Journal {
     pub(crate) fn ending(&self) -> Ending {
         match self.tally.valid {
             _ if !self.findings.is_empty() => Ending::Invalid,
+            _ if self.unrecovered > 0 => Ending::Unknown,
             _ if self.profile.is_none() || !self.untested_faults().is_empty() => Ending::Unknown,
             valid if 2 * valid > self.tally.cases && self.tally.cases > self.calibration_cases => {
                 Ending::Valid
@@ -102,6 +103,11 @@ impl Journal {
                 format!("{} in {cases}, in {time}", count(self.distinct().len() as u64, "finding"))
             }
             Ending::Valid => format!("nothing found in {cases}, in {time}"),
+            _ if self.unrecovered > 0 => format!(
+                "the system did not recover in {} of {cases}, which no repetition has confirmed; \
+                 see the report, or hunt with --set check.recover-within=90s",
+                self.unrecovered
+            ),
             _ if self.tally.cases <= self.calibration_cases || self.profile.is_none() => {
                 format!("no case finished in {time}, apart from calibration")
             }
@@ -224,6 +230,7 @@ impl Journal {
             "directory": directory.display().to_string(), "wall_ms": self.wall_ms, "tally": self.tally,
             "events": self.coverage.events.len(), "pairs": pairs, "pairs_tried": tried,
             "calibration": self.profile, "findings": self.distinct(), "warnings": self.warnings,
+            "unrecovered": self.unrecovered,
         })
     }
 

@@ -8,7 +8,7 @@ use targets::events::{Event, mask_line};
 const CRASHES: &str = "crashes";
 
 /// The checks that say most about a cause, in that order.
-const TELLING_CHECKS: [&str; 3] = [CRASHES, "integrity", "durability"];
+const TELLING_CHECKS: [&str; 4] = [CRASHES, "integrity", "durability", checkers::recovery::CHECKER];
 
 /// Words of the line in which a program says why it ends.
 const FATAL_WORDS: [&str; 10] = [

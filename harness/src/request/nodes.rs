@@ -72,6 +72,7 @@ pub(super) fn roster(config: Option<&SystemConfig>, args: &RunArgs) -> Roster {
             let leading = file.and_then(|file| file.leader.as_ref()?.on.as_ref());
             roster.candidates =
                 leading.map_or_else(|| topology.servers(), |it| NodeId::select(&roster.labels, it));
+            roster.client_nodes = Some(topology.client_nodes());
             (roster.spared, roster.upgradable) = (topology.spared(), topology.upgradable());
             roster
         }
@@ -89,6 +90,7 @@ pub(super) fn roster(config: Option<&SystemConfig>, args: &RunArgs) -> Roster {
         ),
     };
     roster.is_users_system = file.is_some();
+    roster.has_single_channel = file.is_some_and(|file| file.system.speaks.is_some());
     let commands = file.iter().flat_map(|file| &file.faults);
     roster.commands = commands.map(|(name, fault)| (name.clone(), fault.on.clone())).collect();
     roster

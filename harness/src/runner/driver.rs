@@ -18,9 +18,10 @@ pub use self::NemesisReport as Report;
 
 use super::every_node::EveryNode;
 use super::recorder::Recorder;
+use super::recovery_wait::RecoveryWait;
 use super::scheduler::{NextStep, Scheduler};
 use checkers::history::notes::Note;
-use checkers::history::{Op, Outcome};
+use checkers::history::{History, Op, Outcome};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -187,6 +188,23 @@ impl<C: Client> Driver<C> {
             }
             self.run(scheduler, &mut observe).await;
         }
+    }
+
+    /// Keeps asking a system that has not recovered.
+    pub(super) async fn await_recovery(
+        &mut self,
+        wait: Option<RecoveryWait<'_>>,
+        scheduler: &mut Scheduler,
+        mut observe: impl FnMut(&Recorder, u64),
+    ) {
+        let Some(wait) = wait else { return };
+        while wait.begin_burst(self.recorder.history(), self.clock.now_ns(), scheduler) {
+            self.run(scheduler, &mut observe).await;
+        }
+    }
+
+    pub(super) fn history(&self) -> &History {
+        self.recorder.history()
     }
 
     /// Waits, and records what the nemesis reports meanwhile, until this future is ready.

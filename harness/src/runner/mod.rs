@@ -4,7 +4,7 @@
 //!   phase        clients                       faults
 //!   preparation  what has to be there, if any  none
 //!   main         the workload's generator      the plan, as drawn from the seed
-//!   heal         idle                          every fault undone, and seen to be
+//!   heal         idle, or waiting to recover   every fault undone, and seen to be
 //!   settle       idle, or waiting to converge  none
 //!   final-reads  every key on every node       none
 //!   done
@@ -19,7 +19,9 @@ pub mod driver;
 mod every_node;
 pub mod interrupt;
 pub mod nemesis_thread;
+mod outage_watch;
 pub mod recorder;
+mod recovery_wait;
 mod round;
 pub mod scheduler;
 pub mod script;
@@ -36,12 +38,17 @@ use driver::{Driver, RunClock};
 use every_node::EveryNode;
 use interrupt::Interrupts;
 use nemesis_thread::NemesisThread;
+use outage_watch::OutageWatch;
 use recorder::Recorder;
+use recovery_wait::RecoveryWait;
 use scheduler::Scheduler;
 use std::io;
 use std::time::Duration;
 use targets::client::Client;
 use tokio::sync::mpsc::UnboundedReceiver;
+
+/// How much longer the main phase may last for kinds of faults that have not had their turn.
+const OVERTIME_MAX: Duration = Duration::from_secs(30);
 
 /// What a run leaves for the checkers.
 #[derive(Debug)]
@@ -115,9 +122,15 @@ impl<C: Client> Conductor<'_, C> {
         driver.note(&Note::Phase(Phase::Main));
         progress.phase("main", clock.now_ns());
         nemesis.start();
-        let observe =
-            |recorder: &Recorder, now_ns| progress.tick(now_ns, length, recorder.counts());
-        driver.run_until(&mut scheduler, observe, || nemesis.is_ended()).await;
+        let mut outages = OutageWatch::default();
+        let mut observe = |recorder: &Recorder, now_ns| {
+            nemesis.set_outage(outages.observe(recorder.counts(), now_ns));
+            progress.tick(now_ns, length, recorder.counts());
+        };
+        driver.run_until(&mut scheduler, &mut observe, || nemesis.is_ended()).await;
+        if nemesis.needs_more_time() && scheduler.extend_main(0, OVERTIME_MAX) {
+            driver.run_until(&mut scheduler, observe, || !nemesis.needs_more_time()).await;
+        }
 
         if let Some(end_ms) = case.script_ends_ms().filter(|_| !driver.is_over()) {
             let left =
@@ -131,6 +144,9 @@ impl<C: Client> Conductor<'_, C> {
         }
         progress.phase("heal", clock.now_ns());
         let healed = driver.wait_for(nemesis.heal()).await;
+        let wait = RecoveryWait::after_heal(case, driver.history());
+        let observe = |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
+        driver.await_recovery(wait, &mut scheduler, observe).await;
 
         // After a violation nothing that comes would change the verdict.
         let over = driver.is_over();
@@ -153,7 +169,9 @@ impl<C: Client> Conductor<'_, C> {
             let mut observe =
                 |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
             driver.run(&mut scheduler, &mut observe).await;
-            driver.read_every_node(&mut rounds, &mut scheduler, true, observe).await;
+            driver.read_every_node(&mut rounds, &mut scheduler, true, &mut observe).await;
+            let wait = RecoveryWait::after_final_reads(case, driver.history());
+            driver.await_recovery(wait, &mut scheduler, observe).await;
             complete = !interrupts.interrupted();
         }
         // Without this note the history itself says that its run was cut short.

@@ -35,12 +35,20 @@ enum Order {
     Heal(oneshot::Sender<bool>),
 }
 
+/// What the driver and the nemesis tell each other all the time.
+#[derive(Debug, Default)]
+struct Signals {
+    is_ended: AtomicBool,
+    needs_more_time: AtomicBool,
+    is_in_outage: AtomicBool,
+}
+
 /// The driver's end of the nemesis thread.
 #[derive(Debug)]
 pub struct NemesisThread {
     orders: mpsc::Sender<Order>,
     thread: JoinHandle<Box<dyn Environment>>,
-    is_ended: Arc<AtomicBool>,
+    signals: Arc<Signals>,
 }
 
 impl NemesisThread {
@@ -61,8 +69,8 @@ impl NemesisThread {
         interrupts: Option<Interrupts>,
     ) -> std::io::Result<Self> {
         let (orders, inbox) = mpsc::channel();
-        let is_ended = Arc::new(AtomicBool::new(false));
-        let ended = Arc::clone(&is_ended);
+        let signals = Arc::new(Signals::default());
+        let shared = Arc::clone(&signals);
         let thread = std::thread::Builder::new().name("nemesis".into()).spawn(
             move || -> Box<dyn Environment> {
                 Box::new(follow(
@@ -71,16 +79,26 @@ impl NemesisThread {
                     &reports,
                     logs.as_deref(),
                     interrupts.as_ref(),
-                    &ended,
+                    &shared,
                 ))
             },
         )?;
-        Ok(Self { orders, thread, is_ended })
+        Ok(Self { orders, thread, signals })
     }
 
     /// Whether a scenario has ended the main phase.
     pub(super) fn is_ended(&self) -> bool {
-        self.is_ended.load(Ordering::Relaxed)
+        self.signals.is_ended.load(Ordering::Relaxed)
+    }
+
+    /// See [`Engine::needs_more_time`].
+    pub(super) fn needs_more_time(&self) -> bool {
+        self.signals.needs_more_time.load(Ordering::Relaxed) && !self.is_ended()
+    }
+
+    /// See [`Engine::set_outage`].
+    pub(super) fn set_outage(&self, is_in_outage: bool) {
+        self.signals.is_in_outage.store(is_in_outage, Ordering::Relaxed);
     }
 
     /// The main phase begins now.
@@ -115,7 +133,7 @@ fn follow<E: Environment>(
     reports: &UnboundedSender<NemesisReport>,
     logs: Option<&Path>,
     interrupts: Option<&Interrupts>,
-    is_ended: &AtomicBool,
+    signals: &Signals,
 ) -> E {
     let (mut deaths, mut leader) = (0, None);
     let mut main_start: Option<Instant> = None;
@@ -135,6 +153,7 @@ fn follow<E: Environment>(
         let Some(start) = main_start else {
             continue;
         };
+        engine.set_outage(signals.is_in_outage.load(Ordering::Relaxed));
         for mut happened in engine.poll(start.elapsed()) {
             // The leader of a user's system is confirmed several times a second.
             if let Happened::Leader { node, term } = happened
@@ -155,7 +174,8 @@ fn follow<E: Environment>(
             // Without a driver there is nobody to tell, and the thread is about to end.
             let _ = reports.send(translate(happened));
         }
-        is_ended.store(engine.is_ended(), Ordering::Relaxed);
+        signals.needs_more_time.store(engine.needs_more_time(), Ordering::Relaxed);
+        signals.is_ended.store(engine.is_ended(), Ordering::Relaxed);
         if let (Some(interrupts), Some(why)) = (interrupts, engine.breach()) {
             interrupts.abort(&why);
         }

@@ -82,6 +82,8 @@ pub struct Scheduler {
     /// By thread: the number of the process that it acts under.
     processes: Vec<u32>,
     stopped: bool,
+    /// Nothing begins before this time.
+    resume_ns: u64,
 }
 
 impl Scheduler {
@@ -110,7 +112,15 @@ impl Scheduler {
     fn with(source: Source, threads: u32) -> Self {
         let threads: Vec<ThreadId> = (0..threads).collect();
         let processes = threads.clone();
-        Self { source, round: None, free: threads.clone(), threads, processes, stopped: false }
+        Self {
+            source,
+            round: None,
+            free: threads.clone(),
+            threads,
+            processes,
+            stopped: false,
+            resume_ns: 0,
+        }
     }
 
     /// Whether something is to be done before faults may come. A script has no such part.
@@ -123,6 +133,13 @@ impl Scheduler {
         if let Source::Generated { phases, .. } = &mut self.source {
             phases.begin_main();
         }
+    }
+
+    /// Lets the workload go on from this time, and says whether it can. A script cannot.
+    pub(super) fn extend_main(&mut self, from_ns: u64, length: std::time::Duration) -> bool {
+        let Source::Generated { phases, .. } = &mut self.source else { return false };
+        self.resume_ns = from_ns;
+        phases.extend_main(length)
     }
 
     /// The main phase is over: go on with the final reads.
@@ -138,6 +155,9 @@ impl Scheduler {
     pub fn next(&mut self, now_ns: u64) -> NextStep {
         if self.stopped {
             return self.done();
+        }
+        if now_ns < self.resume_ns {
+            return NextStep::Wait { until_ns: Some(self.resume_ns) };
         }
         if let Some(round) = &mut self.round {
             return match round.next(now_ns, &self.free) {

@@ -15,6 +15,7 @@ use super::driver::NemesisReport;
 use super::every_node::EveryNode;
 use super::nemesis_thread::translate;
 use super::recorder::Recorder;
+use super::recovery_wait::RecoveryWait;
 use super::scheduler::{NextStep, Scheduler};
 use super::servers::{SimulatedCommands, server_options};
 use crate::case::Case;
@@ -271,6 +272,7 @@ impl Stage<'_> {
         }
         self.phase(Phase::Heal, "heal");
         self.heal();
+        self.await_recovery(RecoveryWait::after_heal(case, self.recorder.history()));
         // After a violation nothing that comes would change the verdict.
         if self.recorder.is_over() {
             return false;
@@ -288,6 +290,7 @@ impl Stage<'_> {
         self.scheduler.begin_final_reads();
         self.operate(None);
         self.read_every_node(&mut rounds, true);
+        self.await_recovery(RecoveryWait::after_final_reads(case, self.recorder.history()));
         if self.is_stopped() {
             return false;
         }
@@ -311,6 +314,16 @@ impl Stage<'_> {
             if are_final && rounds.is_in_first_round() {
                 self.recorder.note_every_node(self.now_ns());
             }
+            self.operate(None);
+        }
+    }
+
+    /// Keeps asking a system that has not recovered.
+    fn await_recovery(&mut self, wait: Option<RecoveryWait<'_>>) {
+        let Some(wait) = wait else { return };
+        while !self.is_halted()
+            && wait.begin_burst(self.recorder.history(), self.now_ns(), &mut self.scheduler)
+        {
             self.operate(None);
         }
     }

@@ -22,10 +22,22 @@ impl RunOptions {
                 self.apply_flags(is_wanted)?;
                 // A scenario takes the place of the faults, unless the command line names those.
                 if is_wanted("faults") {
+                    self.drop_default_partition();
                     self.apply_scenario();
                 }
                 Ok(())
             }
+        }
+    }
+
+    /// The default of a protocol must not be refused like a fault that the user has named.
+    fn drop_default_partition(&mut self) {
+        let is_default = |it: &SystemConfig| !it.description.test.contains_key("faults");
+        if self.args.nodes == 1
+            && self.args.faults == ["partition"]
+            && self.system.configuration.is_some_and(is_default)
+        {
+            self.args.faults = vec!["none".to_owned()];
         }
     }
 

@@ -132,6 +132,8 @@ impl RunSpec {
         // The checks add reads, with which the replay would differ from the stored history.
         if record.facts.simulated && record.predates_checks() {
             args.options.push(checks::ALL_OFF.to_owned());
+        } else if record.facts.version == "0.1.0" {
+            args.options.push(checks::RECOVERY_OFF.to_owned());
         }
         let system = match &record.system {
             None => SystemUnderTest::find(&args.target)?,

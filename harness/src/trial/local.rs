@@ -19,8 +19,8 @@ use crate::runner::{Conductor, Recorded};
 use crate::store::RunDir;
 use crate::test_data::FIRST_KEY;
 use crate::watch::Watch;
-use checkers::history::notes::text_note;
-use nemesis::engine::{Engine, EngineOptions};
+use checkers::history::notes::{Note, text_note};
+use nemesis::engine::{Adaptation, Engine, EngineOptions};
 use nemesis::fault::Need;
 use nemesis::ledger::{self, Ledger, Mode};
 use std::time::Duration;
@@ -64,6 +64,7 @@ pub(super) fn take_place(
     let events = environment.events();
     let balanced = guard.and_then(Guard::balanced_addresses);
     let book = balanced.clone().map_or_else(|| environment.address_book(), Into::into);
+    let is_balanced = balanced.is_some();
     let addresses = balanced.unwrap_or(addresses);
     let stream = request.seed.stream("nemesis engine");
     let serving_deadline = HEALED_WITHIN + deployment.restart_delay();
@@ -74,6 +75,10 @@ pub(super) fn take_place(
     guard.iter().for_each(|guard| guard.limit(&mut roster));
     engine.follow(scenarios, roster, steps.as_ref().map(ClusterSteps::command_runner));
     engine.hear(news);
+    // The times of scripted operations fit the plan as it is.
+    if case.operations.is_none() {
+        engine.adapt(adaptation(case, site));
+    }
 
     let (sender, reports) = tokio::sync::mpsc::unbounded_channel();
     let nemesis = NemesisThread::spawn_with_logs(
@@ -143,11 +148,39 @@ pub(super) fn take_place(
     super::assertions::record(assertions, run, &mut recorded);
     drop(environment);
     record_log_matches(search, run, &mut recorded);
+    if operations_name_their_node(case, deployment, is_balanced) {
+        let refutations = checkers::still_answering::refutations(&recorded.history);
+        let notes: Vec<Note> = refutations.into_iter().map(Note::Fault).collect();
+        late_notes::append(run, &mut recorded, &notes, Note::to_event);
+    }
     super::user_checker::record(request, run, &mut recorded, &|| interrupts.impatient());
     let left = ledger::replay(&run.file("faults.jsonl"), Mode::Check);
     recorded.healed &= left.is_ok_and(|replay| !replay.leaves_faults());
     cluster::remove_data(request, run);
     Ok((recorded, warnings))
+}
+
+fn adaptation(case: &Case, site: &Site) -> Adaptation {
+    let (args, mut adaptation) = (&case.request.args, Adaptation::default());
+    adaptation.offered.clone_from(&case.request.faults);
+    adaptation.offered.retain(|entry| site.why_not(entry).is_none());
+    adaptation.requested.clone_from(&args.faults);
+    adaptation.main_phase_ms = args.time.as_millis() as u64;
+    adaptation.has_fixed_rhythm = args.fault_interval.or(args.fault_length).is_some();
+    adaptation
+}
+
+/// Whether an operation cannot succeed without the node that the history names. A load balancer,
+/// a client program or the client of a bundled system may turn to another one.
+fn operations_name_their_node(case: &Case, deployment: &dyn Deployment, is_balanced: bool) -> bool {
+    let request = &case.request;
+    let Some(driver) = request.description().and_then(|it| it.description.driver().ok()) else {
+        return false;
+    };
+    let is_alone = request.args.nodes == 1 && deployment.unlisted_services().is_empty();
+    !is_balanced
+        && !workloads::catalogue::runs_test_commands(request.workload)
+        && (is_alone || !driver.starts_processes())
 }
 
 /// Adds the log lines that match the user's patterns to the history, once the logs are complete.

@@ -93,6 +93,7 @@ pub(crate) fn run_test(
     let mut warnings = warnings::of_site(&case, site, &missing);
     warnings.append(of_leaders);
     warnings::add_planned_lengths(&mut warnings, &case);
+    warnings::add_unplanned(&mut warnings, &case, &offered);
     let trial = Trial {
         case: &case,
         run,

@@ -7,10 +7,11 @@ use super::{assertions, by_reason, planned_names};
 use crate::backends::{Nodes, Site};
 use crate::case::Case;
 use crate::exit::Failure;
+use crate::fault_coverage::FaultCoverage;
 use crate::request::last_value;
 use crate::runner::Recorded;
 use crate::store::RunDir;
-use checkers::history::notes::{FaultStep, Note};
+use checkers::history::notes::{FaultNote, FaultStep, Note};
 use nemesis::catalogue::{Entry, fault};
 use nemesis::fault::Need;
 use nemesis::plan::{longest_mean_ms, main_phase_for_ms};
@@ -31,11 +32,36 @@ pub(super) fn of_site(case: &Case, site: &Site, dropped: &[&'static Entry]) -> W
         true => found.notes.extend(site.warning.clone()),
         false => found.warnings.extend(site.warning.iter().cloned().chain(dropped)),
     }
+    found.notes.extend(nothing_to_partition(case));
     found.warnings.extend(beyond_clock_bounds(case));
     found.warnings.extend(true_deadlines(case, site));
     found.warnings.extend(unlisted_services(case, site));
     found.warnings.extend(assertions::warning(&case.request));
     found
+}
+
+/// A protocol whose default fault is a partition has no default fault on one node.
+fn nothing_to_partition(case: &Case) -> Option<String> {
+    let (request, text) = (&case.request, "one node cannot be partitioned, so there are no faults");
+    let has_no_faults = request.faults.is_empty() && request.scenarios().is_empty();
+    let flags = request
+        .description()
+        .filter(|_| request.args.nodes == 1 && has_no_faults)?
+        .description
+        .flags();
+    flags.contains(&("faults", "partition")).then(|| text.to_owned())
+}
+
+/// Adds the faults that `--faults` names and that the plan has no window for.
+pub(super) fn add_unplanned(found: &mut Warnings, case: &Case, offered: &[&Entry]) {
+    let (planned, mut names) = (planned_names(case), case.request.args.faults.clone());
+    names.retain(|name| offered.iter().any(|it| it.name == name) && !planned.contains(name));
+    if !names.is_empty() {
+        found.warnings.push(format!(
+            "the run is too short for {}: faults of one class take turns, so increase --time",
+            names.join(", ")
+        ));
+    }
 }
 
 /// Faults that go beyond what the system relies on.
@@ -118,21 +144,32 @@ pub(super) fn of_history(case: &Case, recorded: &Recorded) -> Warnings {
     let (mut installed_ns, mut lasted_ms) = (BTreeMap::new(), BTreeMap::new());
     let (mut missed, mut deaths, mut begun) = (Vec::new(), 0, BTreeSet::new());
     let mut restarts = 0;
+    let (mut replaced, mut answering, mut latest) = (0, BTreeSet::new(), None);
     let mut left_out = BTreeMap::<String, Vec<String>>::new();
     for event in history.events() {
         match Note::from_event(history, event) {
             Some(Note::Fault(note)) if note.was_left_out() => {
                 left_out.entry(note.text).or_default().push(note.fault);
             }
+            Some(Note::Fault(note))
+                if note.is_refuted() && note.seen["system_packets"].is_null() =>
+            {
+                answering.insert(crate::screen::harmless(&note.text));
+            }
             Some(Note::Fault(note)) if note.missed_leader() => missed.push(note.fault),
             Some(Note::Fault(note)) if note.step == FaultStep::Installed => {
                 installed_ns.insert(note.id, event.time_ns);
             }
             Some(Note::Fault(note)) if note.step == FaultStep::Healed => {
+                latest = latest.max(overrun(&note));
                 let since_ns = installed_ns.get(&note.id);
                 lasted_ms.extend(since_ns.map(|ns| (note.id, (event.time_ns - ns) / 1_000_000)));
             }
-            Some(Note::Fault(note)) if note.step == FaultStep::Asked => _ = begun.insert(note.id),
+            Some(Note::Fault(note)) if note.step == FaultStep::Asked => {
+                let original = note.seen["replaces"].as_u64().and_then(|id| id.try_into().ok());
+                replaced += usize::from(original.is_some());
+                begun.insert(original.unwrap_or(note.id));
+            }
             Some(Note::Died { .. }) => deaths += 1,
             Some(Note::Reached { place, .. }) if place == SUPERVISOR_RESTART => restarts += 1,
             _ => {}
@@ -145,7 +182,14 @@ pub(super) fn of_history(case: &Case, recorded: &Recorded) -> Warnings {
             0 => text,
             _ => "kills were much shorter than --fault-length, because of a supervisor".to_owned(),
         }));
-        found.append(of_dropped_faults(case, &begun));
+        found.notes.extend(dropped_faults(case, &begun));
+        let coverage = FaultCoverage::of(&case.request.args.faults, &case.plan, history);
+        found.warnings.extend(coverage.warnings);
+    }
+    found.warnings.extend(answering);
+    found.notes.extend(latest.map(|(_, text)| text));
+    if replaced > 0 {
+        found.notes.push(format!("random faults that were retargeted or replaced: {replaced}"));
     }
     if restarts > 0 {
         found
@@ -176,27 +220,26 @@ pub(super) fn of_history(case: &Case, recorded: &Recorded) -> Warnings {
     found
 }
 
-/// The planned faults that the run ended before. One that `--faults` names and that never began is
-/// a warning; a repetition or a member of a group that is missing is a note.
-fn of_dropped_faults(case: &Case, begun: &BTreeSet<u32>) -> Warnings {
-    let (ran, dropped): (Vec<_>, Vec<_>) = case.plan.iter().partition(|p| begun.contains(&p.id));
-    let names: BTreeSet<&str> = dropped.iter().map(|planned| planned.fault.as_str()).collect();
-    let is_untested = |name: &&str| {
-        case.request.args.faults.iter().any(|given| given == name)
-            && ran.iter().all(|planned| planned.fault != *name)
-    };
-    let mut found = Warnings::default();
-    let list = if names.iter().any(is_untested) { &mut found.warnings } else { &mut found.notes };
-    list.extend((!dropped.is_empty()).then(|| {
+/// How late a fault has ended, with a sentence about it.
+fn overrun(healed: &FaultNote) -> Option<(u64, String)> {
+    let (late_ms, cause) = (healed.seen["late_ms"].as_u64()?, healed.seen["waited_for"].as_str()?);
+    let (id, name, late) = (healed.id, &healed.fault, seconds(late_ms));
+    Some((late_ms, format!("fault {id} ({name}) ended {late} late, after a wait for {cause}")))
+}
+
+/// The planned faults that the run ended before.
+fn dropped_faults(case: &Case, begun: &BTreeSet<u32>) -> Option<String> {
+    let dropped = || case.plan.iter().filter(|planned| !begun.contains(&planned.id));
+    let names: BTreeSet<&str> = dropped().map(|planned| planned.fault.as_str()).collect();
+    (!names.is_empty()).then(|| {
         format!(
-            "{} of {} planned faults were not injected, because earlier ones took too long to \
-             heal: {}",
-            dropped.len(),
+            "{} of {} planned faults were not injected, because the cluster needed a slower pace: \
+             {}",
+            dropped().count(),
             case.plan.len(),
             Vec::from_iter(names).join(", ")
         )
-    }));
-    found
+    })
 }
 
 /// Faults that began so late that they lasted less than half of their window and of

@@ -92,6 +92,10 @@ impl<E: Environment> Engine<E> {
             failed_disk: None,
             damaged: None,
             reported: false,
+            is_confirmed: false,
+            activated_ms: self.now_ms,
+            traffic_baseline: None,
+            overrun: None,
             retry_ms: 0,
             unseen: None,
             looks: 0,
@@ -116,7 +120,7 @@ impl<E: Environment> Engine<E> {
             };
             if self.now_ms < aim.latest_ms + POSTPONE_MS_MAX && self.would_not_be_felt(&fault) {
                 let is_late = self.now_ms >= aim.latest_ms;
-                let may_move = is_late && id <= self.planned_ids;
+                let may_move = is_late && self.is_random(id);
                 let Some(other) = may_move.then(|| self.on_another_clock(&fault)).flatten() else {
                     if let Stage::Aiming(aim) = &mut self.active[index].stage {
                         aim.crowded = true;
@@ -163,7 +167,7 @@ impl<E: Environment> Engine<E> {
     /// Whether other faults leave nothing for this one now: its nodes are dead or starting, and no
     /// other one runs that it could take instead; or every link that it would slow down is cut.
     /// They end, and its window may last longer than theirs.
-    fn would_not_be_felt(&self, fault: &Fault) -> bool {
+    pub(super) fn would_not_be_felt(&self, fault: &Fault) -> bool {
         let stops = self.would_stop(fault);
         if !self.has_room_for(stops) && self.roster.max_down.is_some_and(|it| stops <= it.into()) {
             return true;
@@ -189,7 +193,7 @@ impl<E: Environment> Engine<E> {
                             other.planned.does,
                             Fault::Clocks { .. } | Fault::WallClocks { .. }
                         )
-                        && other.planned.id <= self.planned_ids
+                        && self.is_random(other.planned.id)
                 };
                 clocks.iter().all(|one| self.has_no_clock(one.node) || starts(one.node))
                     || self.environment.is_in_real_time() && self.active.iter().any(has_clocks)
@@ -235,9 +239,10 @@ impl<E: Environment> Engine<E> {
         if !self.has_room_for(self.would_stop(fault)) {
             let why = "more nodes would be down than max-down allows".to_owned();
             // A step of a scenario has to happen.
-            let give_up = if id <= self.planned_ids { Self::leave_out } else { Self::skip };
+            let give_up = if self.is_random(id) { Self::leave_out } else { Self::skip };
             return give_up(self, id, why);
         }
+        self.note_activity("the start of", index);
         let text = fault.to_string();
         if let Err(error) = self.write_undo(index, fault, &text) {
             self.skip(id, format!("not tried: {error}"));
@@ -294,7 +299,7 @@ impl<E: Environment> Engine<E> {
     /// HTTP and most other protocols rely on TCP's checksum, so a client would record a flipped bit
     /// as the system's response. In some environments, no fault reaches the clients. Nothing if no
     /// link is left.
-    fn spare_clients(&self, mut layer: LinkMatrix) -> Option<LinkMatrix> {
+    pub(super) fn spare_clients(&self, mut layer: LinkMatrix) -> Option<LinkMatrix> {
         let corrupts = layer.touched().any(|(.., link)| link.corrupt_ppm > 0);
         if !(self.roster.spares_clients || self.roster.is_users_system && corrupts) {
             return Some(layer);
@@ -334,10 +339,7 @@ impl<E: Environment> Engine<E> {
         }
         let skipped = |(_, taken): &(NodeId, Taken)| matches!(taken, Taken::Skipped(_));
         // A step of a scenario means its own target.
-        if id <= self.planned_ids
-            && taken.iter().all(skipped)
-            && self.nodes.contains(&NodeState::Up)
-        {
+        if self.is_random(id) && taken.iter().all(skipped) && self.nodes.contains(&NodeState::Up) {
             let other = self.by_lot();
             taken.push((other, take(self, id, other)));
         }
@@ -380,6 +382,8 @@ impl<E: Environment> Engine<E> {
         let id = self.active[index].planned.id;
         self.active[index].layer.clone_from(&layer);
         self.active[index].touched.clone_from(&layer);
+        self.active[index].traffic_baseline =
+            layer.as_ref().and_then(|it| self.traffic_baseline(it));
         match (self.apply_links(), layer) {
             (Err(EnvironmentError::Unsupported { what, reason }), _) => {
                 self.active[index].layer = None;
@@ -421,6 +425,15 @@ impl<E: Environment> Engine<E> {
     /// Looks again for effects that have not been seen yet.
     pub(super) fn look_for_effects(&mut self) {
         for index in 0..self.active.len() {
+            // Probes would only wait in vain, and delay other faults.
+            let Active { layer, looks, unseen, .. } = &self.active[index];
+            if self.schedule.is_some()
+                && unseen.is_some()
+                && *looks > 0
+                && layer.as_ref().is_some_and(|layer| self.visible_links(layer).is_empty())
+            {
+                continue;
+            }
             let active = &mut self.active[index];
             if let (Stage::Holding, Some(_)) = (&active.stage, &active.layer)
                 && let Some(unseen) = active.unseen.take_if(|unseen| unseen.next_ms <= self.now_ms)
@@ -453,6 +466,7 @@ impl<E: Environment> Engine<E> {
             (true, true) => (Step::Indeterminate, json!({ "missed_leader": true, "effect": seen })),
             (false, _) => (Step::Indeterminate, seen),
         };
+        self.active[index].is_confirmed = step == Step::Installed;
         self.report_step(&planned, step, text, seen);
     }
 

@@ -35,7 +35,10 @@
 //! leader waits a moment for one to be known, and then takes a node by lot. It has not done
 //! what its name says then, so it is indeterminate, with `missed_leader` in its evidence. In a
 //! user's system it waits for the election instead, and is skipped if there is none.
+//!
+//! **A plan** is followed as it is, unless [`Engine::adapt`] lets it follow the cluster.
 
+mod adapt;
 mod at_event;
 mod commands;
 mod damage;
@@ -48,10 +51,12 @@ mod observe;
 mod postpone;
 mod restart;
 mod scenarios;
+mod traffic;
 mod undo;
 mod wake;
 mod watch;
 
+pub use adapt::Adaptation;
 pub use at_event::FiredTrigger;
 pub use commands::CommandRunner;
 
@@ -240,6 +245,13 @@ struct Active {
     damaged: Option<NodeId>,
     /// Whether it has been reported as installed or indeterminate.
     reported: bool,
+    /// Whether it has been reported as installed.
+    is_confirmed: bool,
+    activated_ms: u64,
+    /// The system's packets on its links when it began, if it has to meet more.
+    traffic_baseline: Option<u64>,
+    /// How late it ended, and what the engine was waiting for.
+    overrun: Option<(u64, String)>,
     /// When a start that failed is tried again.
     retry_ms: u64,
     /// What was seen instead of its effect on the links, as long as it is looked for.
@@ -287,6 +299,8 @@ pub struct Engine<E> {
     stream: Stream,
     options: EngineOptions,
     waiting: VecDeque<PlannedFault>,
+    /// Has the faults of an adaptive plan, instead of `waiting`.
+    schedule: Option<adapt::Schedule>,
     /// When the last window of the plan ends.
     plan_end_ms: u64,
     /// The last number of the plan. Faults of scenarios get later ones.
@@ -358,6 +372,7 @@ impl<E: Environment> Engine<E> {
             commands: Vec::new(),
             stopping: Vec::new(),
             waiting: plan.into(),
+            schedule: None,
             active: Vec::new(),
             nodes: vec![NodeState::Up; nodes],
             orphans: vec![None; nodes],
@@ -382,6 +397,10 @@ impl<E: Environment> Engine<E> {
     /// In a real environment it may block for a round of probes: some 20 ms, longer where delays
     /// are measured.
     pub fn poll(&mut self, since_main_start: Duration) -> Vec<Happened> {
+        if let Some(schedule) = &mut self.schedule {
+            let gap_ms = (since_main_start.as_millis() as u64).saturating_sub(self.now_ms);
+            schedule.speed.begin_poll(gap_ms);
+        }
         self.now_ns = since_main_start.as_nanos() as u64;
         self.now_ms = since_main_start.as_millis() as u64;
         self.stirred = false;
@@ -393,6 +412,11 @@ impl<E: Environment> Engine<E> {
         self.revive_due();
         // First, while the news are fresh: the others may wait for probes.
         self.run_scripts();
+        if self.schedule.is_some() {
+            // A real environment may block, so ending faults comes before beginning others.
+            self.stop_due();
+            self.start_queued();
+        }
         self.postpone_for_victims();
         self.start_due();
         self.progress_scenarios();
@@ -401,6 +425,7 @@ impl<E: Environment> Engine<E> {
         self.stop_due();
         self.progress();
         self.progress_heal();
+        self.update_schedule();
         std::mem::take(&mut self.happened)
     }
 
@@ -408,6 +433,7 @@ impl<E: Environment> Engine<E> {
     pub fn is_busy(&self) -> bool {
         let failed = |active: &Active| matches!(active.stage, Stage::Failed);
         !self.waiting.is_empty()
+            || self.schedule.as_ref().is_some_and(adapt::Schedule::has_queued_faults)
             || self.follows_steps()
             || self.active.iter().any(|active| !failed(active))
     }
@@ -434,6 +460,11 @@ impl<E: Environment> Engine<E> {
 
     fn all_nodes(&self) -> impl Iterator<Item = NodeId> + use<E> {
         (0..self.nodes.len() as u8).map(NodeId)
+    }
+
+    /// Whether a fault comes from the plan, and is not a step of a scenario.
+    fn is_random(&self, id: u32) -> bool {
+        id <= self.planned_ids || self.schedule.as_ref().is_some_and(|it| it.is_random(id))
     }
 
     fn report(&mut self, what: Happened) {
@@ -544,10 +575,15 @@ impl<E: Environment> Engine<E> {
             wait: self.options.probe_wait + calm,
             calm_us: u32::try_from(calm.as_micros()).unwrap_or(u32::MAX),
             probes_max: self.environment.probes_max(),
-            looks,
+            looks: looks + self.schedule.as_ref().map_or(0, |it| it.speed.doublings),
+            budget: self.probing_budget(),
             in_real_time: self.environment.is_in_real_time(),
         };
         let mut seen = observe::observe(&mut self.environment, &focus);
+        if let Some(schedule) = &mut self.schedule {
+            let figure = |name: &str| seen.seen[name].as_u64().unwrap_or(0);
+            schedule.speed.note_probes(figure("rounds") * figure("wait_ms"), looks, seen.confirmed);
+        }
         if when == observe::When::Installed {
             self.require_service_packets(layer, &mut seen);
         }

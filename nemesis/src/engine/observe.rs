@@ -62,6 +62,8 @@ pub(crate) struct Focus<'a> {
     pub(crate) probes_max: u32,
     /// How often the same was looked for in vain. Each time the probes get twice as long.
     pub(crate) looks: u32,
+    /// The time for all rounds together, if that is limited. There is always one round.
+    pub(crate) budget: Option<Duration>,
     /// Whether a busy machine may delay what there is to be seen.
     pub(crate) in_real_time: bool,
 }
@@ -90,7 +92,8 @@ pub(crate) fn observe(environment: &mut dyn Environment, focus: &Focus<'_>) -> O
         let after = counters(environment, focus.effective);
         tally = judge(focus, &seen, &before, &after, wait);
         tally.rounds = round;
-        if tally.contradictions.is_empty() || tally.leaked {
+        let is_out_of_time = focus.budget.is_some_and(|budget| wait * (round + 1) > budget);
+        if tally.contradictions.is_empty() || tally.leaked || is_out_of_time {
             break;
         }
     }
@@ -149,7 +152,8 @@ impl Focus<'_> {
         let once =
             self.wait + SENDING * probes as u32 + Duration::from_micros(longest.max().unwrap_or(0));
         match self.in_real_time {
-            true => once * 2_u32.saturating_pow(self.looks).min(LONGER_MAX),
+            true => (once * 2_u32.saturating_pow(self.looks).min(LONGER_MAX))
+                .min(self.budget.unwrap_or(Duration::MAX).max(once)),
             false => once,
         }
     }
@@ -227,12 +231,14 @@ fn judge(
             None => tally.contradictions.push(format!("{from} -> {to} was not probed")),
         }
     }
+    let mut dropped = 0;
     for (from, to, link) in focus.layer.touched() {
         let (before, after) = (&before[focus.index(from, to)], &after[focus.index(from, to)]);
         let effective = focus.effective.link(from, to);
         if blocked(effective) {
             continue;
         }
+        dropped += after.dropped.saturating_sub(before.dropped);
         let asked = if focus.when == When::Installed { link } else { effective };
         let mangles = asked.duplicate_ppm + asked.reorder_ppm + asked.corrupt_ppm > 0;
         if mangles || focus.when == When::Undone && by_chance_ppm(link) > 0 {
@@ -241,6 +247,10 @@ fn judge(
         if link.rate_bytes_per_s.is_some() {
             tally.delayed += after.delayed.saturating_sub(before.delayed);
         }
+    }
+    // On a busy machine, a missing probe may only be late.
+    if focus.in_real_time && focus.when == When::Installed {
+        tally.lost = tally.lost.min(dropped);
     }
     match focus.when {
         When::Installed => tally.judge_effect(focus),

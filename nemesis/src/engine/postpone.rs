@@ -1,4 +1,4 @@
-//! A fault waits for the previous victim of its class to return.
+//! In a plan that does not adapt, a fault waits for the previous victim of its class to return.
 //!
 //! A plan assumes that a node is back as soon as its fault ends. A real server may take many
 //! seconds, and the next kill of "one node" would then take a majority down.

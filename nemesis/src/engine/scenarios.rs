@@ -310,7 +310,15 @@ impl<E: Environment> Engine<E> {
             let whom = if *target == Target::Leader { "the leader" } else { "a follower" };
             seen["step"] = format!("{} {whom}", action.verb()).into();
         }
+        let first_report = self.happened.len();
         self.begin_action(id, action, nodes, stop_ms, seen);
+        // A step of a random schedule has to take effect only once.
+        if progress.scenario.latest_fault_ms.is_some()
+            && (self.schedule.is_some() || self.roster.is_users_system)
+            && let Some(super::Happened::Fault { seen, .. }) = self.happened.get_mut(first_report)
+        {
+            seen["schedule"] = progress.scenario.steps[progress.position].text.as_str().into();
+        }
         progress.injected.push(id);
         progress.has_injected = true;
         // A fault with a length lets the next step overlap it at once.

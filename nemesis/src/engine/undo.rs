@@ -48,6 +48,7 @@ impl<E: Environment> Engine<E> {
     pub(super) fn heal(&mut self) {
         self.stirred = true;
         self.waiting.clear();
+        self.drop_queued();
         self.end_scenarios();
         // Disks first: whoever is started should be able to read its records.
         let disks = |active: &&Active| matches!(active.planned.does, Fault::Disks { .. });
@@ -127,10 +128,10 @@ impl<E: Environment> Engine<E> {
         let active = &self.active[index];
         if let Stage::Aiming(aim) = active.stage {
             // A step of a scenario has to happen.
-            if aim.length_ms.is_some() && id <= self.planned_ids {
+            if aim.length_ms.is_some() && self.is_random(id) {
                 return self.leave_out(id, "no leader was known".to_owned());
             }
-            if aim.crowded && self.roster.max_down.is_some() && id <= self.planned_ids {
+            if aim.crowded && self.roster.max_down.is_some() && self.is_random(id) {
                 return self
                     .leave_out(id, "more nodes would be down than max-down allows".to_owned());
             }
@@ -146,7 +147,10 @@ impl<E: Environment> Engine<E> {
             self.skip(id, "no leader with enough others was seen, so nothing was done".to_owned());
             return;
         }
+        self.active[index].overrun = self.overrun(&self.active[index]);
+        self.note_activity("the end of", index);
         self.say_what_was_seen(index);
+        self.refute_if_idle(index);
         self.active[index].looks = 0;
         self.undo_machines(index);
         let links = self.undo_links(index);
@@ -290,7 +294,10 @@ impl<E: Environment> Engine<E> {
         let names: Vec<String> = left.iter().map(ToString::to_string).collect();
         // Who is only not known to vote hinders nobody: it is the system that has to say so.
         let hinders = !right || !left.is_empty();
-        let seen = json!({ "links": links, "not_serving": names, "hinders": hinders });
+        let mut seen = json!({ "links": links, "not_serving": names, "hinders": hinders });
+        if let Some((late_ms, waited_for)) = self.active[index].overrun.take() {
+            (seen["late_ms"], seen["waited_for"]) = (late_ms.into(), waited_for.into());
+        }
         if clear && left.is_empty() {
             self.close(index);
             self.report_step(&planned, Step::Healed, words.join("; "), seen);

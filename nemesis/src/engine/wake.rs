@@ -27,7 +27,9 @@ impl<E: Environment> Engine<E> {
             Some(Healing::Going { retry_ms, deadline_ms }) => Some(retry_ms.min(deadline_ms + 1)),
             _ => None,
         };
-        let step_ms = self.follows_steps().then_some(self.now_ms + STEPS_EVERY_MS);
+        let is_adapting =
+            self.schedule.as_ref().is_some_and(super::adapt::Schedule::has_queued_faults);
+        let step_ms = (self.follows_steps() || is_adapting).then_some(self.now_ms + STEPS_EVERY_MS);
         active
             .chain(start_ms)
             .chain(heal_ms)

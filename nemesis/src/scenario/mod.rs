@@ -44,6 +44,11 @@ pub struct Roster {
     pub is_existing_service: bool,
     /// Whether faults cannot reach the links between clients and nodes, and leave them alone.
     pub spares_clients: bool,
+    /// How many of the first nodes the clients connect to, if not all.
+    pub client_nodes: Option<u8>,
+    /// Whether nodes have no way to talk but the links, as with Maelstrom. A partition then counts
+    /// even if they never do.
+    pub has_single_channel: bool,
     /// The most nodes that may be stopped or paused at once, by faults or by themselves.
     pub max_down: Option<u8>,
     /// The faults that are commands, each with its default target if it has one.

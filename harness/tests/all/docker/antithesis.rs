@@ -89,10 +89,7 @@ fn test_commands_made_for_antithesis_judge_a_system_under_faults() {
     assert_eq!(code, 0, "{text}");
     let (code, text) = run("forgets");
     assert_eq!(code, 1, "{text}");
-    assert!(
-        text.contains("passes its own test commands; this history violates the claim"),
-        "{text}"
-    );
+    assert!(text.contains("INVALID: a test command failed"), "{text}");
     let left = docker(&["ps", "-aq", "--filter", &format!("ancestor={}", image.name)]);
     assert_eq!(left.as_deref(), Some(""), "the project is removed");
 }

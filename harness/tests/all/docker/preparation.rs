@@ -11,7 +11,8 @@ fn describe(directory: &Path, node: &str, service: &str) {
         "[system]\nname = 'kv'\ncompose = 'compose.yml'\nservices = ['{node}']\n[client]\nredis = 'redis://{{ip}}'\n"
     );
     fs::write(directory.join("tribunal.toml"), system).expect("a file");
-    fs::write(directory.join("compose.yml"), format!("services:\n  db: {{ {service} }}\n")).expect("a file");
+    fs::write(directory.join("compose.yml"), format!("services:\n  db: {{ {service} }}\n"))
+        .expect("a file");
 }
 
 #[test]
@@ -51,12 +52,15 @@ fn an_image_is_removed_with_its_temporary_project_unless_the_file_names_it() {
     if !(require_docker() && require_compose()) {
         return;
     }
-    let (directory, name) = (tempfile::tempdir().unwrap(), format!("tribunal-test-built-{}", std::process::id()));
-    fs::write(directory.path().join("Dockerfile"), format!("FROM scratch\nLABEL {name}=1\n")).unwrap();
+    let (directory, name) =
+        (tempfile::tempdir().unwrap(), format!("tribunal-test-built-{}", std::process::id()));
+    fs::write(directory.path().join("Dockerfile"), format!("FROM scratch\nLABEL {name}=1\n"))
+        .unwrap();
     for (image, expected) in [(String::new(), ""), (format!(", image: {name}"), name.as_str())] {
         describe(directory.path(), "db", &format!("build: ., command: /absent{image}"));
         let (code, text) = tribunal(directory.path(), &["run", "--faults", "none"]);
-        let left = docker(&["images", "--format={{.Repository}}", &format!("--filter=label={name}")]);
+        let left =
+            docker(&["images", "--format={{.Repository}}", &format!("--filter=label={name}")]);
         docker(&["rmi", &name]);
         // The image was built, and only the start of its container failed.
         assert!(code == 10 && text.contains("up --detach"), "{text}");

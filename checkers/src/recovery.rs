@@ -1,0 +1,231 @@
+//! Recovery: a system that served before its faults serves again once they are all healed.
+//!
+//! ```text
+//!   faults     [--kill--]
+//!   writes   ok x x x x x x x x x x x x x x x x x   the history ends
+//!                        '------- stalled -------'
+//! ```
+//!
+//! Reads and writes are judged separately, since a system may stay read-only.
+
+use crate::history::notes::{Note, Phase};
+use crate::history::{EventType, History, Process, Symbol};
+use crate::invariants::evidence_at;
+use crate::progress::{Timeline, has_write_step};
+use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
+use crate::words::{quoted, seconds};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The name of this check.
+pub const CHECKER: &str = "recovery";
+
+/// So many failures in a row are no coincidence, even where most nodes refuse by design.
+const FAILURES_MIN: u64 = 20;
+
+const ERROR_CHARS_MAX: usize = 80;
+
+/// What a system is expected to do after its faults.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Expectation {
+    /// The functions that change nothing.
+    pub reads: &'static [&'static str],
+    /// Whether a definite failure is a proper answer, as for a lock that is taken.
+    pub accepts_refusals: bool,
+    /// How many nodes clients can connect to.
+    pub nodes: usize,
+    /// How long it may take to serve again.
+    pub deadline: Duration,
+    /// Whether a missed deadline is a violation. Otherwise the machine may be slow.
+    pub is_binding: bool,
+}
+
+/// Reads or writes that have succeeded before, and fail at the end of the history.
+#[derive(Clone, Debug, Default)]
+pub struct Outage {
+    is_of_reads: bool,
+    failures: u64,
+    /// The invocations of the first and the last attempt.
+    attempts: Option<[usize; 2]>,
+    last_error: Option<Symbol>,
+    nodes: BTreeSet<Symbol>,
+    length_ns: u64,
+    fault_free_ns: u64,
+    /// How long it has lasted since the last fault was healed; nothing if one is in force.
+    stalled_ns: Option<u64>,
+}
+
+impl Outage {
+    /// Whether reads fail, and not writes.
+    pub fn is_of_reads(&self) -> bool {
+        self.is_of_reads
+    }
+
+    /// The index of the last failed invocation.
+    pub fn last_attempt(&self) -> Option<usize> {
+        self.attempts.map(|[_, last]| last)
+    }
+
+    /// The time from its first attempt to its last.
+    pub fn length(&self) -> Duration {
+        Duration::from_nanos(self.length_ns)
+    }
+
+    /// How much of that was without any fault.
+    pub fn fault_free_time(&self) -> Duration {
+        Duration::from_nanos(self.fault_free_ns)
+    }
+
+    /// Whether all faults are healed, and it is too early to say that it misses the deadline.
+    pub fn is_undecided(&self, deadline: Duration) -> bool {
+        self.stalled_ns.is_some() && !self.exceeds(deadline)
+    }
+
+    fn exceeds(&self, deadline: Duration) -> bool {
+        self.failures >= FAILURES_MIN
+            && self.stalled_ns.is_some_and(|ns| Duration::from_nanos(ns) >= deadline)
+    }
+}
+
+impl Expectation {
+    /// The outages that a history with faults ends in: of reads, of writes, or of both.
+    pub fn outages(&self, history: &History) -> Vec<Outage> {
+        let ongoing = [true, false].map(|of_reads| self.trailing_failures(history, of_reads));
+        let mut outages: Vec<Outage> = ongoing.into_iter().flatten().collect();
+        if outages.is_empty() {
+            return outages;
+        }
+        let timeline = Timeline::of(history);
+        outages.retain_mut(|outage| {
+            let Some(attempts) = outage.attempts else { return false };
+            let [from_ns, until_ns] = attempts.map(|index| history.events()[index].time_ns);
+            outage.length_ns = until_ns.saturating_sub(from_ns);
+            outage.fault_free_ns = timeline.fault_free_ns((from_ns, until_ns));
+            outage.stalled_ns =
+                timeline.healed_ns.map(|healed_ns| until_ns.saturating_sub(healed_ns.max(from_ns)));
+            timeline.first_fault_ns <= until_ns
+        });
+        outages
+    }
+
+    /// Goes back to the last success of reads, or of writes.
+    fn trailing_failures(&self, history: &History, is_of_reads: bool) -> Option<Outage> {
+        let reads: Vec<Symbol> = self.reads.iter().filter_map(|f| history.symbols.get(f)).collect();
+        let txn = history.symbols.get("txn");
+        let settled = history.notes().iter().map(|index| *index as usize).find(|index| {
+            let note = Note::from_event_unless_fault(history, &history.events()[*index]);
+            note == Some(Note::Phase(Phase::Settle))
+        });
+        let mut outage = Outage { is_of_reads, ..Outage::default() };
+        for (index, event) in history.events().iter().enumerate().rev() {
+            let is_read = reads.contains(&event.f)
+                && !(Some(event.f) == txn && has_write_step(history, event.value));
+            if event.process == Process::NEMESIS || is_read != is_of_reads {
+                continue;
+            }
+            let is_refusal = event.kind == EventType::Fail && self.accepts_refusals;
+            if event.kind == EventType::Invoke {
+                outage.attempts.get_or_insert([index; 2])[0] = index;
+            } else if event.kind == EventType::Ok || is_refusal {
+                // Final reads are repeated only where they fail, which is no outage.
+                let is_final = settled.is_some_and(|settled| index > settled);
+                return (outage.failures > 0 && !is_final).then_some(outage);
+            } else {
+                outage.failures += 1;
+                outage.last_error = outage.last_error.or(event.error);
+                outage.nodes.extend(event.node);
+            }
+        }
+        None
+    }
+
+    /// Judges whether the system served again in time.
+    pub fn check(&self, target: &str, history: &History) -> Judgement {
+        let outages = self.outages(history).into_iter();
+        let missed = outages.filter(|outage| outage.exceeds(self.deadline));
+        let verdict = missed.map(|outage| self.verdict(target, history, &outage));
+        Judgement {
+            checker: CHECKER.to_owned(),
+            claim: format!("{target} serves again after its faults are healed"),
+            verdict: verdict.fold(Verdict::Valid, Verdict::merge),
+            figures: vec![("s allowed".to_owned(), self.deadline.as_secs().to_string())],
+        }
+    }
+
+    fn verdict(&self, target: &str, history: &History, outage: &Outage) -> Verdict {
+        let error = outage.last_error.map_or("no response", |error| history.text(error));
+        let sentence = format!(
+            "{target} served {} before, but none succeeded for {} after all faults were healed; \
+             the last error is \"{}\"",
+            if outage.is_of_reads { "reads" } else { "writes" },
+            seconds(outage.stalled_ns.unwrap_or(0)),
+            quoted(error, ERROR_CHARS_MAX)
+        );
+        let advice = if outage.nodes.len() < self.nodes {
+            "the clients did not try every node: use --ask random"
+        } else if !self.is_binding {
+            "it may only be slow: to wait longer and then fail, use --check recover-within=90s"
+        } else {
+            let ops = evidence_at(history, outage.attempts.into_iter().flatten().collect());
+            let evidence = Evidence::Order(OrderEvidence::of(None, ops, sentence));
+            return Verdict::Invalid { evidence: Box::new(evidence) };
+        };
+        Verdict::Unknown { why: format!("{sentence} ({advice})") }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Duration, Expectation};
+    use crate::history::notes::FaultStep;
+    use crate::test_history::Builder;
+    use std::ops::Range;
+
+    fn strict() -> Expectation {
+        let deadline = Duration::from_secs(30);
+        Expectation { reads: &["read"], nodes: 1, deadline, is_binding: true, ..Default::default() }
+    }
+
+    /// A run of 60 s in which reads always succeed. Times are in seconds.
+    fn verdict(expected: &Expectation, fault: Range<u64>, outage: Range<u64>) -> &'static str {
+        let mut run = Builder::default();
+        for second in 0..60 {
+            run.at_ms(second * 1000);
+            if second == fault.start {
+                run.fault(1, FaultStep::Asked);
+            } else if second == fault.end {
+                run.fault(1, FaultStep::Healed);
+            }
+            run.ok("n1", "read", 0, "null", "1");
+            match outage.contains(&second) {
+                true => run.fail("n1", "write", 0, "1"),
+                false => run.ok("n1", "write", 0, "1", "1"),
+            }
+        }
+        expected.check("db", &run.history).verdict.word()
+    }
+
+    #[test]
+    fn a_system_that_stays_read_only_is_broken_unless_something_else_may_explain_it() {
+        assert_eq!(verdict(&strict(), 5..10, 5..99), "invalid");
+        let real = Expectation { is_binding: false, ..strict() };
+        assert_eq!(verdict(&real, 5..10, 5..99), "unknown");
+        assert_eq!(verdict(&Expectation { nodes: 2, ..strict() }, 5..10, 5..99), "unknown");
+        let lock = Expectation { accepts_refusals: true, ..strict() };
+        assert_eq!(verdict(&lock, 5..10, 5..99), "valid");
+    }
+
+    #[test]
+    fn other_outages_are_left_to_the_progress_check() {
+        for (fault, outage, what) in [
+            (5..10, 5..55, "it recovers late"),
+            (5..40, 5..99, "the deadline has not passed"),
+            (5..99, 5..99, "the fault is not healed"),
+            (5..10, 0..99, "it never served"),
+            (98..99, 5..99, "there is no fault"),
+        ] {
+            assert_eq!(verdict(&strict(), fault, outage), "valid", "{what}");
+        }
+    }
+}

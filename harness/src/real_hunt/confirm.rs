@@ -1,0 +1,45 @@
+//! Follows up a case in which the system did not recover. A busy machine can cause that once, so it
+//! is a finding only if a repetition with a longer wait fails too.
+
+use super::attempt::{Observed, Runner};
+use crate::checks;
+use crate::recovery::{CONFIRMED_AFTER, SUSPECTED_AFTER};
+use crate::spec::RunOptions;
+use std::time::Duration;
+
+/// Real faults hit another moment each time.
+const REPETITIONS: usize = 4;
+
+/// What the repetitions have shown.
+pub(super) enum Confirmation {
+    Violation(Box<Observed>),
+    /// The long outage came again, and ended.
+    SlowRecovery,
+    NotReproduced,
+}
+
+/// Repeats the faults that the case has injected, and the case as it was drawn, in turn.
+pub(super) fn confirm(runner: &Runner<'_>, case: &Observed) -> Confirmation {
+    let deadline = format!("{}recover-within={}s", checks::PREFIX, CONFIRMED_AFTER.as_secs());
+    let mut recipe = case.recipe();
+    let mut drawn = RunOptions { args: case.spec.request.args.clone(), ..recipe.options.clone() };
+    if case.spec.request.checks().recover_within.is_none() {
+        recipe.options.args.options.push(deadline.clone());
+        drawn.args.options.push(deadline);
+    }
+    let specs = (0..REPETITIONS).filter_map(|number| match number % 2 {
+        0 => recipe.spec().ok(),
+        _ => drawn.clone().resolve().ok(),
+    });
+    for spec in specs.take_while(|_| !runner.is_aborted()) {
+        let Ok(observed) = runner.repeat_to_the_end(&spec) else { continue };
+        if observed.violation.is_some() {
+            return Confirmation::Violation(Box::new(observed));
+        }
+        let recovery = Duration::from_millis(observed.longest_recovery_ms);
+        if !observed.has_not_recovered && recovery >= SUSPECTED_AFTER {
+            return Confirmation::SlowRecovery;
+        }
+    }
+    Confirmation::NotReproduced
+}

@@ -1,0 +1,272 @@
+//! Adapts a random plan to real nodes, whose speed and state no plan can foresee.
+//!
+//! A fault begins when it can take effect, and then keeps its planned length. `pace` decides when,
+//! and `target` whether it needs other nodes or another fault of its class. A replacement has a new
+//! id, and its first report says what it does and which planned fault it `replaces`.
+//!
+//! A *kind* is a fault that the user has named, or else a class. Until a kind has taken effect, its
+//! faults have priority, are never dropped, and are tried again.
+
+mod pace;
+mod target;
+
+use super::{Engine, Happened, Stage, Step};
+use crate::catalogue::{self, Class, Entry};
+use crate::plan::PlannedFault;
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+use target::Obstacle;
+use targets::environment::Environment;
+use targets::links::Endpoint;
+
+/// After so many attempts without effect, a kind loses its priority.
+const ATTEMPTS_MAX: u32 = 3;
+
+/// The pause before a fault without effect is tried again.
+const RETRY_AFTER_MS: u64 = 200;
+
+/// What the engine may change of its plan.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Adaptation {
+    /// The faults that may replace another of their class.
+    pub offered: Vec<&'static Entry>,
+    /// The values of `--faults`. A fault that is named here is only replaced by the same fault.
+    pub requested: Vec<String>,
+    /// The planned length of the main phase.
+    pub main_phase_ms: u64,
+    /// Whether the user has set the interval or the length of faults.
+    pub has_fixed_rhythm: bool,
+}
+
+/// A random fault that has not begun.
+#[derive(Clone, Debug)]
+struct Queued {
+    planned: PlannedFault,
+    entry: &'static Entry,
+    /// The planned pause after the previous fault of its class.
+    pause_ms: u64,
+    /// Whether it repeats a fault that had no effect, whose id it has.
+    is_retry: bool,
+    /// What keeps it from beginning, and since when.
+    obstacle: Option<(Obstacle, u64)>,
+}
+
+impl Queued {
+    fn length_ms(&self) -> u64 {
+        self.planned.stop_ms - self.planned.start_ms
+    }
+}
+
+/// A random fault that has begun and is not healed yet.
+#[derive(Debug)]
+struct Attempt {
+    fault: Queued,
+    /// Whether its kind had not taken effect before.
+    is_first: bool,
+}
+
+/// The plan as it has become, and what was learned about the cluster.
+#[derive(Debug, Default)]
+pub(super) struct Schedule {
+    settings: Adaptation,
+    queue: Vec<Queued>,
+    attempts: BTreeMap<u32, Attempt>,
+    /// The faults that took effect, by id.
+    effective: BTreeMap<u32, &'static Entry>,
+    /// By kind, the attempts without effect.
+    misses: BTreeMap<&'static str, u32>,
+    /// By class: when its last fault was healed, and how long healing took.
+    healed: BTreeMap<Class, (u64, u64)>,
+    /// Links on which a fault met no traffic.
+    idle_links: BTreeSet<(Endpoint, Endpoint)>,
+    has_seen_leader: bool,
+    is_in_outage: bool,
+    pub(super) speed: pace::Speed,
+}
+
+impl Schedule {
+    fn is_named(&self, entry: &Entry) -> bool {
+        self.settings.requested.iter().any(|name| name == entry.name)
+    }
+
+    fn kind(&self, entry: &Entry) -> &'static str {
+        if self.is_named(entry) { entry.name } else { entry.class.name() }
+    }
+
+    /// Whether the kind of this fault has yet to take effect, and is still worth trying.
+    fn is_outstanding(&self, entry: &Entry) -> bool {
+        let kind = self.kind(entry);
+        self.misses.get(kind).is_none_or(|misses| *misses < ATTEMPTS_MAX)
+            && !self.effective.values().any(|it| it.name == kind || it.class.name() == kind)
+    }
+
+    pub(super) fn is_random(&self, id: u32) -> bool {
+        self.attempts.contains_key(&id)
+    }
+
+    pub(super) fn has_queued_faults(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
+    fn finish_attempt(&mut self, id: u32, now_ms: u64) {
+        let Some(Attempt { mut fault, .. }) = self.attempts.remove(&id) else { return };
+        let (entry, kind) = (fault.entry, self.kind(fault.entry));
+        if self.effective.contains_key(&id) {
+            let healing_ms = now_ms.saturating_sub(fault.planned.stop_ms);
+            self.healed.insert(entry.class, (now_ms, healing_ms));
+            return;
+        }
+        *self.misses.entry(kind).or_default() += 1;
+        let comes_again = self.queue.iter().any(|it| self.kind(it.entry) == kind);
+        if self.is_outstanding(entry) && !comes_again && target::is_replaceable(entry) {
+            let (start_ms, length_ms) = (now_ms + RETRY_AFTER_MS, fault.length_ms());
+            (fault.planned.start_ms, fault.planned.stop_ms) = (start_ms, start_ms + length_ms);
+            self.queue.insert(0, Queued { is_retry: true, obstacle: None, ..fault });
+        }
+    }
+}
+
+impl<E: Environment> Engine<E> {
+    /// Lets the plan adapt to the cluster: a fault that would be late, hidden or pointless is
+    /// moved, retargeted or replaced. For real time only, with a poll every few milliseconds: the
+    /// gaps between polls are taken as the time that the environment needs.
+    pub fn adapt(&mut self, settings: Adaptation) {
+        let mut schedule = Schedule { settings, ..Schedule::default() };
+        let mut stops_ms = BTreeMap::new();
+        self.waiting.retain(|planned| {
+            let Some(entry) = catalogue::fault(&planned.fault) else { return true };
+            let previous_ms = stops_ms.insert(entry.class, planned.stop_ms);
+            schedule.queue.push(Queued {
+                planned: planned.clone(),
+                entry,
+                pause_ms: previous_ms.map_or(0, |ms| planned.start_ms.saturating_sub(ms)),
+                is_retry: false,
+                obstacle: None,
+            });
+            false
+        });
+        self.schedule = Some(schedule);
+    }
+
+    /// Says whether clients have been failing for a while. An adaptive plan then lets the system
+    /// recover, because further faults would test nothing.
+    pub fn set_outage(&mut self, is_in_outage: bool) {
+        if let Some(schedule) = &mut self.schedule {
+            schedule.is_in_outage = is_in_outage;
+        }
+    }
+
+    /// Whether a kind of fault of an adaptive plan has not had its turn, so that the main phase
+    /// should go on.
+    pub fn needs_more_time(&self) -> bool {
+        let Some(schedule) = &self.schedule else { return false };
+        let is_unfinished = |(id, attempt): (&u32, &Attempt)| {
+            let holds = |at: usize| matches!(self.active[at].stage, Stage::Holding);
+            attempt.is_first
+                && (self.index_of(*id).is_some_and(holds) || !schedule.effective.contains_key(id))
+        };
+        schedule.attempts.iter().any(is_unfinished)
+            || schedule.queue.iter().any(|it| schedule.is_outstanding(it.entry))
+    }
+
+    /// Begins at most one fault: the environment may block, which makes this poll's time stale.
+    pub(super) fn start_queued(&mut self) {
+        let Some(mut schedule) = self.schedule.take() else { return };
+        for position in self.due_faults(&mut schedule) {
+            if self.try_to_begin(&mut schedule, position) {
+                break;
+            }
+        }
+        self.schedule = Some(schedule);
+    }
+
+    /// Begins a queued fault or its replacement, or gives it up. False if it keeps waiting.
+    fn try_to_begin(&mut self, schedule: &mut Schedule, position: usize) -> bool {
+        let mut fault = schedule.queue[position].clone();
+        let mut is_replaced = fault.is_retry;
+        if let Some(obstacle) = self.obstacle(schedule, fault.entry, &fault.planned.does) {
+            let since_ms = fault.obstacle.map_or(self.now_ms, |(_, since_ms)| since_ms);
+            schedule.queue[position].obstacle = Some((obstacle, since_ms));
+            let (waited_ms, patience) = (self.now_ms - since_ms, obstacle.patience(schedule));
+            if waited_ms < patience.before_replacing_ms {
+                return false;
+            }
+            match self.replacement(schedule, fault.entry) {
+                Some((entry, does)) => {
+                    (fault.entry, fault.planned.does, is_replaced) = (entry, does, true);
+                    entry.name.clone_into(&mut fault.planned.fault);
+                }
+                // Traffic may only be sparse.
+                None if obstacle == Obstacle::NoTraffic => {}
+                None if waited_ms < patience.before_giving_up_ms => return false,
+                None => {
+                    schedule.queue.remove(position);
+                    schedule.misses.insert(schedule.kind(fault.entry), ATTEMPTS_MAX);
+                    self.give_up_queued(fault, obstacle);
+                    return true;
+                }
+            }
+        }
+        schedule.queue.remove(position);
+        let (is_first, length_ms) = (schedule.is_outstanding(fault.entry), fault.length_ms());
+        let planned = &mut fault.planned;
+        (planned.start_ms, planned.stop_ms) = (self.now_ms, self.now_ms + length_ms);
+        let mut seen = json!({ "window_ms": [planned.start_ms, planned.stop_ms] });
+        if is_replaced {
+            (seen["does"], seen["length_ms"]) = (json!(planned.does), length_ms.into());
+            seen["replaces"] = std::mem::replace(&mut planned.id, self.next_id()).into();
+        }
+        self.begin(planned.clone(), seen);
+        schedule.attempts.insert(fault.planned.id, Attempt { fault, is_first });
+        true
+    }
+
+    fn give_up_queued(&mut self, fault: Queued, obstacle: Obstacle) {
+        let Queued { planned, is_retry, .. } = fault;
+        // The history has the outcome of the first attempt.
+        if !is_retry {
+            let window = json!({ "window_ms": [planned.start_ms, planned.stop_ms] });
+            self.report_step(&planned, Step::Asked, planned.does.to_string(), window);
+            let seen = json!({ "left_out": obstacle != Obstacle::Hidden });
+            self.report_step(&planned, Step::Skipped, obstacle.to_string(), seen);
+        }
+    }
+
+    /// The main phase is over: reports the faults that were waiting for something.
+    pub(super) fn drop_queued(&mut self) {
+        let queue = self.schedule.as_mut().map(|it| std::mem::take(&mut it.queue));
+        for fault in queue.into_iter().flatten() {
+            if let Some((obstacle, _)) = fault.obstacle {
+                self.give_up_queued(fault, obstacle);
+            }
+        }
+    }
+
+    /// Learns from the reports of this poll.
+    pub(super) fn update_schedule(&mut self) {
+        let Some(schedule) = &mut self.schedule else { return };
+        schedule.has_seen_leader |= self.leader.is_some();
+        for happened in &self.happened {
+            let Happened::Fault { id, step, seen, .. } = happened else { continue };
+            let Some(Attempt { fault, .. }) = schedule.attempts.get(id) else { continue };
+            match step {
+                Step::Asked => {}
+                Step::Installed => _ = schedule.effective.insert(*id, fault.entry),
+                Step::Indeterminate => {
+                    schedule.effective.remove(id);
+                    let layer = fault.planned.does.layer(self.environment.nodes());
+                    let idle = layer.iter().filter(|_| seen["system_packets"]["all"] == 0);
+                    let links = idle.flat_map(targets::links::LinkMatrix::touched);
+                    schedule.idle_links.extend(links.map(|(from, to, _)| (from, to)));
+                }
+                Step::Skipped | Step::Healed | Step::HealFailed => {
+                    schedule.finish_attempt(*id, self.now_ms);
+                }
+            }
+        }
+        if self.healing.is_some() {
+            schedule.queue.clear();
+        }
+    }
+}

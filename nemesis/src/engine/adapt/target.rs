@@ -1,0 +1,125 @@
+//! Whether a random fault can take effect now, and what can take its place.
+
+use super::Schedule;
+use crate::catalogue::{Class, Entry};
+use crate::engine::nodes::NodeState;
+use crate::engine::{ELECTION_PATIENCE_MS, Engine};
+use crate::fault::Fault;
+use targets::environment::Environment;
+use targets::links::{Endpoint, LinkMatrix};
+
+/// How often the nodes of each candidate are drawn.
+const DRAWS: usize = 4;
+
+/// Why a fault would have no effect now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Obstacle {
+    #[error("no leader was known")]
+    NoLeader,
+    #[error("more nodes would be down than max-down allows")]
+    NoRoom,
+    #[error("more nodes would be down than max-down allows")]
+    ExceedsLimit,
+    #[error("other faults had stopped its nodes or cut its links")]
+    Hidden,
+    #[error("its links carried no traffic")]
+    NoTraffic,
+}
+
+/// How long a fault waits for an obstacle to go away.
+pub(super) struct Patience {
+    pub(super) before_replacing_ms: u64,
+    pub(super) before_giving_up_ms: u64,
+}
+
+impl Obstacle {
+    pub(super) fn patience(self, schedule: &Schedule) -> Patience {
+        let (before_replacing_ms, before_giving_up_ms) = match self {
+            // Faults of the leader find the most bugs, so an election is worth waiting for.
+            Self::NoLeader if schedule.has_seen_leader => (4000, ELECTION_PATIENCE_MS),
+            Self::NoLeader => (500, 5000),
+            Self::NoRoom | Self::Hidden => (500, 30_000),
+            Self::ExceedsLimit | Self::NoTraffic => (0, 0),
+        };
+        Patience { before_replacing_ms, before_giving_up_ms }
+    }
+}
+
+/// A node may stop under a disk fault, which the checks of a run learn from the plan.
+pub(super) fn is_replaceable(entry: &Entry) -> bool {
+    !matches!(entry.class, Class::Disk | Class::Wipe)
+}
+
+impl<E: Environment> Engine<E> {
+    pub(super) fn obstacle(
+        &self,
+        schedule: &Schedule,
+        entry: &Entry,
+        fault: &Fault,
+    ) -> Option<Obstacle> {
+        let nodes = self.environment.nodes();
+        let fault = match self.running_leader() {
+            Some((leader, _)) => fault.aimed_at(leader, nodes),
+            None if !fault.needs_leader() => fault.clone(),
+            // A bundled system may report its first leader only after a fault of a random node.
+            None if !self.roster.is_users_system && schedule.is_named(entry) => return None,
+            None => return Some(Obstacle::NoLeader),
+        };
+        let stops = self.would_stop(&fault);
+        if !self.has_room_for(stops) {
+            let never_fits = self.roster.max_down.is_some_and(|limit| stops > limit.into());
+            return Some(if never_fits { Obstacle::ExceedsLimit } else { Obstacle::NoRoom });
+        }
+        if self.would_not_be_felt(&fault) {
+            return Some(Obstacle::Hidden);
+        }
+        let layer = self.spare_clients(fault.layer(nodes)?)?;
+        let links = self.visible_links(&layer);
+        let is_idle = |link: &(Endpoint, Endpoint)| {
+            schedule.idle_links.contains(link) || !self.may_carry_traffic(link.0, link.1)
+        };
+        if links.is_empty() {
+            return Some(Obstacle::Hidden);
+        }
+        links.iter().all(is_idle).then_some(Obstacle::NoTraffic)
+    }
+
+    /// The links of a layer on which its effect can show: both ends exist, and no cut hides it.
+    pub(in crate::engine) fn visible_links(&self, layer: &LinkMatrix) -> Vec<(Endpoint, Endpoint)> {
+        let effective = self.effective();
+        let exists = |end: Endpoint| match end {
+            Endpoint::Node(node) => {
+                matches!(self.state(node), NodeState::Up | NodeState::Paused { .. })
+            }
+            Endpoint::Clients => true,
+        };
+        let visible = layer.touched().filter(|(from, to, link)| {
+            let all = effective.link(*from, *to);
+            exists(*from) && exists(*to) && (link.drop || link.hold || !(all.drop || all.hold))
+        });
+        visible.map(|(from, to, _)| (from, to)).collect()
+    }
+
+    /// The same fault on other nodes, or else another of its class, that can take effect now.
+    pub(super) fn replacement(
+        &mut self,
+        schedule: &Schedule,
+        entry: &'static Entry,
+    ) -> Option<(&'static Entry, Fault)> {
+        if !is_replaceable(entry) {
+            return None;
+        }
+        let mut others = schedule.settings.offered.clone();
+        others.retain(|other| other.class == entry.class && !schedule.is_named(entry));
+        self.stream.shuffle(&mut others);
+        let victims = self.roster.victims();
+        let candidates = [entry].into_iter().chain(others);
+        let mut draws = candidates
+            .filter(|candidate| victims.len() >= candidate.min_nodes.into())
+            .flat_map(|candidate| [candidate; DRAWS]);
+        draws.find_map(|candidate| {
+            let fault = candidate.draw(&victims, &mut self.stream);
+            self.obstacle(schedule, candidate, &fault).is_none().then_some((candidate, fault))
+        })
+    }
+}

@@ -1,0 +1,162 @@
+//! An adaptive plan against a cluster in memory.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
+use crate::support::{Cluster, Lie, Process};
+use nemesis::catalogue;
+use nemesis::engine::{Adaptation, Engine, EngineOptions, Happened, Step};
+use nemesis::fault::{Fault, Scope, Victims};
+use nemesis::ledger::Ledger;
+use nemesis::plan::{PlanOptions, PlannedFault, plan};
+use nemesis::scenario::Roster;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+use targets::links::{Link, NodeId};
+use targets::node_names::NodeLabel;
+use targets::seed::Seed;
+
+const MAIN_PHASE_MS: u64 = 10_000;
+
+struct Run {
+    cluster: Cluster,
+    engine: Engine<Cluster>,
+    now_ms: u64,
+    reports: Vec<(u64, String, Step, Value)>,
+}
+
+impl Run {
+    fn new(requested: &str, mut plan: Vec<PlannedFault>, max_down: Option<u8>) -> Self {
+        plan.iter_mut().zip(1..).for_each(|(planned, id)| planned.id = id);
+        let (cluster, stream) = (Cluster::new(3), Seed(1).stream("engine"));
+        let (ledger, options) = (Ledger::in_memory(), EngineOptions::default());
+        let mut engine = Engine::new(cluster.clone(), plan, ledger, stream, options).unwrap();
+        let mut roster = Roster::new((0..3).map(NodeLabel::numbered).collect());
+        (roster.is_users_system, roster.max_down) = (true, max_down);
+        engine.follow(Vec::new(), roster, None);
+        let mut adaptation = Adaptation::default();
+        adaptation.offered = catalogue::members("mixed");
+        (adaptation.requested, adaptation.main_phase_ms) = (vec![requested.into()], MAIN_PHASE_MS);
+        engine.adapt(adaptation);
+        Self { cluster, engine, now_ms: 0, reports: Vec::new() }
+    }
+
+    fn poll_after(&mut self, ms: u64) {
+        self.now_ms += ms;
+        for happened in self.engine.poll(Duration::from_millis(self.now_ms)) {
+            if let Happened::Fault { name, step, seen, .. } = happened {
+                self.reports.push((self.now_ms, name, step, seen));
+            }
+        }
+    }
+
+    fn until(&mut self, ms: u64) {
+        while self.now_ms < ms {
+            self.poll_after(10);
+        }
+    }
+
+    fn steps(&self, wanted: Step) -> Vec<(u64, &str)> {
+        let reports = self.reports.iter().filter(|report| report.2 == wanted);
+        reports.map(|(ms, name, ..)| (*ms, name.as_str())).collect()
+    }
+}
+
+/// A fault of n1, or of the leader.
+fn fault(name: &str, ms: Range<u64>) -> PlannedFault {
+    let (on, link) =
+        (Victims::Nodes(vec![NodeId(0)]), Link { delay_us: 20_000, ..Link::default() });
+    let does = match name {
+        "kill-one" => Fault::Kill { on },
+        "pause-one" => Fault::Pause { on },
+        "pause-leader" => Fault::Pause { on: Victims::Leader },
+        _ => Fault::Links { on: Scope::Node(NodeId(0)), link },
+    };
+    PlannedFault { id: 0, start_ms: ms.start, stop_ms: ms.end, fault: name.to_owned(), does }
+}
+
+#[test]
+fn a_late_fault_keeps_its_length_and_one_that_ends_late_says_why() {
+    let plan = vec![fault("pause-one", 100..600), fault("slow-node", 1000..2000)];
+    let mut run = Run::new("mixed", plan, None);
+    run.until(100);
+    run.poll_after(4900);
+    run.until(MAIN_PHASE_MS);
+    assert_eq!(run.steps(Step::Installed), [(100, "pause-one"), (5010, "slow-node")]);
+    assert_eq!(run.steps(Step::Healed), [(5000, "pause-one"), (6010, "slow-node")]);
+    assert_eq!(run.reports[2].3["waited_for"], "the start of pause-one");
+}
+
+#[test]
+fn a_delay_of_a_dead_node_takes_another_node() {
+    let plan = vec![fault("kill-one", 100..5000), fault("slow-node", 200..1200)];
+    let mut run = Run::new("mixed", plan, None);
+    run.until(1000);
+    assert_eq!(run.steps(Step::Installed), [(100, "kill-one"), (700, "slow-node")]);
+    assert_eq!(run.reports[2].3["replaces"], 2);
+    assert!(run.cluster.links().contains(&"n2-n3 20 ms".to_owned()));
+}
+
+#[test]
+fn without_a_leader_a_default_fault_is_replaced_and_a_named_one_is_not() {
+    let mut default = Run::new("mixed", vec![fault("pause-leader", 100..600)], None);
+    default.until(MAIN_PHASE_MS);
+    assert_eq!(default.steps(Step::Installed), [(600, "pause-one")]);
+    let mut named = Run::new("pause-leader", vec![fault("pause-leader", 100..600)], None);
+    named.until(MAIN_PHASE_MS);
+    assert_eq!(named.steps(Step::Installed), []);
+    assert_eq!(named.steps(Step::Skipped), [(5100, "pause-leader")]);
+    assert!(!named.engine.needs_more_time());
+}
+
+#[test]
+fn a_fault_without_effect_is_tried_three_times() {
+    let mut run = Run::new("mixed", vec![fault("slow-node", 100..600)], None);
+    run.cluster.with(|state| state.lies.insert(Lie::NoDelay));
+    run.until(MAIN_PHASE_MS);
+    assert_eq!((run.steps(Step::Indeterminate).len(), run.steps(Step::Installed).len()), (3, 0));
+    assert!(!run.engine.needs_more_time());
+}
+
+#[test]
+fn under_max_down_a_slow_restart_does_not_keep_out_the_pause() {
+    let plan = vec![fault("kill-one", 100..600), fault("pause-one", 2000..3000)];
+    let mut run = Run::new("mixed", plan, Some(1));
+    run.cluster.with(|state| state.lies.insert(Lie::StartSilent));
+    run.until(MAIN_PHASE_MS);
+    assert_eq!(run.steps(Step::Installed), [(2000, "pause-one"), (3010, "kill-one")]);
+}
+
+#[test]
+fn repetitions_wait_for_the_end_of_an_outage() {
+    let plan = vec![fault("pause-one", 100..600), fault("pause-one", 1000..1500)];
+    let mut run = Run::new("mixed", plan, None);
+    run.engine.set_outage(true);
+    run.until(5000);
+    run.engine.set_outage(false);
+    run.until(MAIN_PHASE_MS);
+    assert_eq!(run.steps(Step::Installed), [(100, "pause-one"), (5010, "pause-one")]);
+}
+
+#[test]
+fn every_class_takes_effect_within_the_limit_however_slow_the_environment() {
+    for seed in 0..60 {
+        let mut stream = Seed(seed).stream("plan");
+        let plan = plan(&["mixed".into()], 3, MAIN_PHASE_MS, PlanOptions::default(), &mut stream);
+        let mut run = Run::new("mixed", plan.unwrap(), Some(1));
+        let mut known = 0;
+        while run.now_ms < MAIN_PHASE_MS || run.engine.needs_more_time() {
+            let has_acted = std::mem::replace(&mut known, run.reports.len()) < run.reports.len();
+            run.poll_after(if has_acted { stream.between(10, 2000) } else { 10 });
+            let processes = run.cluster.with(|state| state.processes.clone());
+            assert!(processes.iter().filter(|it| **it != Process::Running).count() <= 1);
+            assert!(run.now_ms < MAIN_PHASE_MS + 30_000, "seed {seed}: {:?}", run.reports);
+        }
+        run.engine.begin_heal();
+        run.until(run.now_ms + 100);
+        let class_of = |(_, name)| catalogue::fault(name).unwrap().class;
+        let classes: BTreeSet<_> = run.steps(Step::Installed).into_iter().map(class_of).collect();
+        assert!(classes.len() == 5 && run.cluster.is_whole(), "seed {seed}: {:?}", run.reports);
+    }
+}
