@@ -39,6 +39,8 @@ fn type_of<T: ?Sized>(_: &T) -> PhantomData<T> {
 }
 
 #[rustfmt::skip]
+mod release_08b820c;
+#[rustfmt::skip]
 mod release_20e2451;
 #[rustfmt::skip]
 mod release_90f2098;
