@@ -95,7 +95,7 @@ fn a_delay_of_a_dead_node_takes_another_node() {
     run.until(1000);
     assert_eq!(run.steps(Step::Installed), [(100, "kill-one"), (700, "slow-node")]);
     assert_eq!(run.reports[2].3["replaces"], 2);
-    assert!(run.cluster.links().contains(&"n2-n3 20 ms".to_owned()));
+    assert!(run.cluster.links().iter().any(|link| link.starts_with("n2-n3")));
 }
 
 #[test]

@@ -95,6 +95,14 @@ impl Tally {
         let kind = if known { kind } else { "other reasons".to_owned() };
         *self.reasons.entry(kind).or_default() += 1;
     }
+
+    /// A case that was counted as `unknown` has turned out to be a finding.
+    pub(crate) fn recount_as_finding(&mut self, tried: &TriedCase) {
+        let CaseOutcome::Unknown(why) = &tried.outcome else { return };
+        (self.unknown, self.findings) = (self.unknown - 1, self.findings + 1);
+        self.reasons.entry(kind(why)).and_modify(|cases| *cases -= 1);
+        self.reasons.retain(|_, cases| *cases > 0);
+    }
 }
 
 /// The first reason without its numbers: `fault # (kill-leader) was skipped: ...`.

@@ -298,8 +298,7 @@ impl<'a> Hunt<'a> {
             Confirmation::Violation(mut observed) => {
                 let mut journal = self.journal();
                 journal.unrecovered -= 1;
-                journal.tally.unknown = journal.tally.unknown.saturating_sub(1);
-                journal.tally.findings += 1;
+                journal.tally.recount_as_finding(&case.tried);
                 drop(journal);
                 self.add_finding(&mut observed);
             }

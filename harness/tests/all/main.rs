@@ -14,6 +14,7 @@ mod docker;
 mod dry_run;
 mod events;
 mod export;
+mod fault_effects;
 mod foreign_histories;
 mod formats;
 mod hosts;
