@@ -36,6 +36,14 @@ pub(super) fn of_site(case: &Case, site: &Site, dropped: &[&'static Entry]) -> W
     found.warnings.extend(beyond_clock_bounds(case));
     found.warnings.extend(true_deadlines(case, site));
     found.warnings.extend(unlisted_services(case, site));
+    if let Nodes::Real { deployment, .. } = &site.nodes {
+        if case.request.scenarios().iter().any(nemesis::scenario::Scenario::deletes) {
+            found.warnings.extend(deployment.deletion_warnings());
+        }
+        if case.request.needs(Need::Links) {
+            found.warnings.extend(deployment.link_warnings());
+        }
+    }
     found.warnings.extend(assertions::warning(&case.request));
     found
 }

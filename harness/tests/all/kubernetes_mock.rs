@@ -25,6 +25,7 @@ fn expect(features: &str, system: &str, arguments: &[&str], code: i32, part: &st
     let output = Command::new("python3")
         .args([concat!(env!("CARGO_MANIFEST_DIR"), "/tests/own/kubernetes.py"), features])
         .args([env!("CARGO_BIN_EXE_tribunal"), "run", "--on=k8s:in-cluster/mock", "--rate=40"])
+        .arg("--settle=100ms")
         .args(arguments)
         .current_dir(&directory)
         .env_remove("TRIBUNAL_STORE")
@@ -67,7 +68,7 @@ fn a_refused_eviction_is_a_skipped_fault() {
 
 #[test]
 fn a_role_without_eviction_is_warned_about_only_if_the_run_deletes() {
-    let text = expect("old-role", SYSTEM, DELETE_TWO, 0, "cannot respect disruption budgets");
+    let text = expect("old-role", SYSTEM, DELETE_TWO, 0, "WARNING: `delete` cannot respect");
     assert_eq!(text.matches("mock: deleted, leaving 2 Ready").count(), 2, "{text}");
     assert!(!expect("old-role", SYSTEM, CALM, 0, "VALID").contains("budgets"));
 }

@@ -97,6 +97,16 @@ pub trait Deployment: std::fmt::Debug + Send + Sync {
         Some(process::NO_DELETION.to_owned())
     }
 
+    /// What the user should know before a run that deletes nodes.
+    fn deletion_warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// What the user should know before a run with network faults.
+    fn link_warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// How long something else than the run may take to start a node again.
     fn restart_delay(&self) -> Duration {
         Duration::ZERO

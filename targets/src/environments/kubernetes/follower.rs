@@ -32,6 +32,9 @@ pub(super) const RETURNS_WITHIN: Duration = Duration::from_secs(600);
 /// An agent's connection ends a little before the pod's status says why.
 pub(super) const STATUS_LAG: Duration = Duration::from_secs(8);
 
+/// How long a busy kubelet may take to report a killed container.
+const KILLED_WITHIN: Duration = Duration::from_secs(60);
+
 const ATTEMPTS_MAX: u32 = 3;
 
 /// A pod that has replaced the node's last one while one of its links had a fault.
@@ -147,8 +150,11 @@ impl Follower {
         if self.node.state().is_serving {
             return self.check_connections(pod);
         }
-        if self.node.state().expected.is_some() {
-            return Ok(());
+        let expected = self.node.state().expected;
+        match expected {
+            Some(Expected::Kill) => return self.await_kill(pod).map_err(|error| error.reason()),
+            Some(Expected::Stop | Expected::Deletion) => return Ok(()),
+            None => {}
         }
         match self.attach(pod, &running) {
             Ok(()) if self.accepts(pod) => {
@@ -166,6 +172,17 @@ impl Follower {
             }
         }
         Ok(())
+    }
+
+    /// An agent dies with its container, so a lost connection looks like a successful kill.
+    fn await_kill(&mut self, pod: &Pod) -> Result<(), KubernetesError> {
+        match self.disconnected_since.get_or_insert_with(Instant::now).elapsed() > KILLED_WITHIN {
+            true => Err(KubernetesError::Other(format!(
+                "{} still runs {KILLED_WITHIN:?} after it was killed",
+                pod.name()
+            ))),
+            false => Ok(()),
+        }
     }
 
     fn note_sidecar_restarts(&mut self, pod: &Pod) {

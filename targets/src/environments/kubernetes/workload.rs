@@ -10,6 +10,7 @@ use super::logs::{self, PodLog};
 use super::node::PodPlace;
 use super::pod::{Pod, PodWatch, items, text};
 use super::relay::Relay;
+use super::replicas::Replicas;
 use super::selector::SelectedPod;
 use super::shared::{PodNetwork, PodNode, Shared, State, lock};
 use crate::environment::Capabilities;
@@ -147,7 +148,7 @@ impl Workload {
         let followers = Mutex::new(followers.into_iter().collect::<Result<_, _>>()?);
         shared.has_started.store(true, Ordering::Relaxed);
         let lacks_deletion = why_no_deletion(spec, &access, &shared.deletion);
-        let warnings = warnings(spec, &access, &shared, &pods);
+        let warnings = warnings(spec, &access);
         Ok(Self { shared, followers, balancer, access, lacks_deletion, warnings })
     }
 
@@ -257,31 +258,20 @@ fn why_no_deletion(spec: &WorkloadSpec, access: &Access, deletion: &Deletion) ->
         .or(orphan)
 }
 
-fn warnings(
-    spec: &WorkloadSpec,
-    access: &Access,
-    shared: &Shared,
-    pods: &[Arc<Pod>],
-) -> Vec<String> {
+fn warnings(spec: &WorkloadSpec, access: &Access) -> Vec<String> {
     let has_probes = spec.pods.iter().any(|(pod, _)| pod.has_liveness_probe);
+    let mut replicas = spec.pods.iter().filter_map(|(pod, _)| pod.replicas.as_ref());
+    let has_other_controllers = replicas.any(Replicas::may_rename);
     let lacks = |right, effect: &str| access.lacks(&[right]).map(|why| format!("{why}: {effect}"));
     let warnings = [
         lacks(Right::Logs, "the report has no logs"),
         lacks(Right::Discover, "a replaced pod may be reached through its Service during a cut"),
+        lacks(Right::Replicas, "a pod that was missing before the run is not counted as down")
+            .filter(|_| has_other_controllers),
         lacks(Right::Events, "a restart by a liveness probe counts as a crash")
             .filter(|_| has_probes),
-        (shared.lacks_links.get().is_none() && pods.iter().any(|pod| pod.has_ipv6_address())).then(|| {
-            "the pods also have IPv6 addresses, and network faults affect only IPv4: traffic over \
-             IPv6 passes through every cut"
-                .to_owned()
-        }),
     ];
-    let of_deletion = shared.deletion.warnings(spec.pods.iter().map(|(pod, _)| pod));
-    warnings
-        .into_iter()
-        .flatten()
-        .chain(of_deletion.into_iter().filter(|_| spec.may_delete))
-        .collect()
+    warnings.into_iter().flatten().collect()
 }
 
 /// A placeholder for the pod's own address, and those of Services that lead to no other node.
@@ -412,6 +402,17 @@ impl Deployment for Workload {
 
     fn lacks_deletion(&self) -> Option<String> {
         self.lacks_deletion.clone()
+    }
+
+    fn deletion_warnings(&self) -> Vec<String> {
+        self.shared.deletion.warnings(self.shared.nodes.iter().map(|node| &node.selected))
+    }
+
+    fn link_warnings(&self) -> Vec<String> {
+        let mut pods = self.shared.nodes.iter().filter_map(|node| self.shared.pod_of(node));
+        let warning = "the pods also have IPv6 addresses, and network faults affect only IPv4: \
+                       traffic over IPv6 passes through every cut";
+        Vec::from_iter(pods.any(|pod| pod.has_ipv6_address()).then(|| warning.to_owned()))
     }
 
     /// Longer than a follower waits, so that a pod that never returns is not taken for a crash.
