@@ -34,3 +34,22 @@ fn a_dry_run_starts_nothing_through_any_command_or_file() {
         assert!(harness::testing::check(&format!("raft {flag}")).unwrap_err().contains(flag));
     }
 }
+
+#[test]
+fn a_dry_run_refuses_placeholders_and_settings_that_nest_too_deeply() {
+    let directory = tempfile::tempdir().unwrap();
+    let lists = |depth| "{nodes:".repeat(depth) + &"}".repeat(depth);
+    for (argument, settings, is_refused) in [
+        (lists(4), "", false),
+        (lists(5), "", true),
+        ("{vary:a}".to_owned(), "a = ['{vary:b}']\nb = [1]", false),
+        ("{vary:a}".to_owned(), "a = ['{vary:b}']\nb = ['{vary:c}']\nc = [1]", true),
+    ] {
+        let file = format!(
+            "[system]\nname = 'kv'\nstart = 'kv'\n[client]\nprogram = ['client', '{argument}']\n[vary]\n{settings}"
+        );
+        fs::write(directory.path().join("tribunal.toml"), file).unwrap();
+        let (code, text) = tribunal(directory.path(), &["run", "--dry-run"]);
+        assert_eq!((code != 0, text.contains("may be nested")), (is_refused, is_refused), "{text}");
+    }
+}

@@ -65,8 +65,10 @@ impl Staging {
 fn behind_a_jump_host_clients_never_reach_a_server_of_this_machine() {
     let Some(mut staging) = set_up() else { return };
     let config = staging.folder.path().join("config");
-    writeln!(fs::File::options().append(true).open(config).unwrap(), "Host a\n ProxyJump b")
-        .unwrap();
+    // The port of this forwarding is in use, so a connection that opened it would fail.
+    let host =
+        "Host a\n ProxyJump b\n ExitOnForwardFailure yes\n LocalForward 127.0.0.1:6379 localhost:1";
+    writeln!(fs::File::options().append(true).open(config).unwrap(), "{host}").unwrap();
     staging.start_redis("a", "0.0.0.0", 6379);
     staging.start_redis(CONTROLLER, "127.0.0.1", 6379);
     let words = format!("run redis.toml --on ssh:a --faults none --keep-data {SHORT}");

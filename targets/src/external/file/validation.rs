@@ -2,12 +2,13 @@
 
 use super::SystemFile;
 use crate::external::clients::ConfigError;
-use crate::external::description::{Command, Ready, Start};
+use crate::external::description::{Command, Ready, Start, without_password};
 use crate::external::roles::Role;
 use crate::external::seat::Seat;
 use crate::external::steps::{LeaderProbe, RequestLine, Step};
-use crate::external::template::escape_foreign_braces;
+use crate::external::template::{self, UnknownPlace, escape_foreign_braces};
 use crate::node_names::{self, NodeLabel};
+use serde_json::Value;
 use std::net::{Ipv4Addr, SocketAddr};
 
 /// Words of scenarios, which a role cannot be called.
@@ -32,6 +33,8 @@ impl<'a> Validation<'a> {
 
     pub(super) fn check(&self) -> Result<(), ConfigError> {
         let SystemFile { system, roles, cluster, leader, faults, .. } = self.file;
+        check_nesting(&serde_json::to_value(&self.file.client).unwrap_or_default())
+            .map_err(|error| error.within("[client]"))?;
         if roles.is_empty() {
             self.check_process(system)?;
         } else {
@@ -182,6 +185,18 @@ impl<'a> Validation<'a> {
             Some(name) => Err(ConfigError::UnknownName { kind: "node or role", name, known }),
             None => Ok(()),
         }
+    }
+}
+
+/// Applies the limits on placeholders to texts that a driver expands only once the nodes run.
+fn check_nesting(value: &Value) -> Result<(), ConfigError> {
+    match value {
+        Value::String(text) => template::fill(text, &[], &|_, _| Some(String::new()))
+            .map(drop)
+            .map_err(|error| UnknownPlace { text: without_password(text), ..error }.into()),
+        Value::Array(items) => items.iter().try_for_each(check_nesting),
+        Value::Object(members) => members.values().try_for_each(check_nesting),
+        _ => Ok(()),
     }
 }
 
