@@ -89,7 +89,8 @@ pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judg
         Verdict::Valid
     } else {
         let nodes = quoted(&Vec::from_iter(unreachable).join(", "), LINE_CHARS_MAX);
-        Verdict::Unknown { why: format!("contact was lost with the host of {nodes}") }
+        let advice = "check the host, and run `tribunal heal`";
+        Verdict::Unknown { why: format!("contact was lost with the host of {nodes} ({advice})") }
     };
     let claim = format!("the nodes of {target} do not crash");
     Judgement { checker: "crashes".to_owned(), claim, verdict, figures }

@@ -85,7 +85,8 @@ impl FinalState {
             format!("{} ({})", self.name(node), quoted(error, TEXT_CHARS_MAX))
         });
         let missing = missing.collect::<Vec<_>>().join(", ");
-        (!missing.is_empty()).then(|| format!("no final read succeeded on {missing}"))
+        (!missing.is_empty())
+            .then(|| format!("no final read succeeded on {missing}; {}", super::UNREAD_ADVICE))
     }
 
     fn name(&self, node: usize) -> String {

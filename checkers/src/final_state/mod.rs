@@ -254,9 +254,13 @@ impl FinalState {
         let acknowledged = || self.written().filter(|(_, key)| key.writes.acknowledged() > 0);
         let unread = acknowledged().filter(|(_, key)| key.observations().next().is_none()).count();
         let all = acknowledged().count();
-        (unread > 0).then(|| format!("no node answered a final read for {unread} of {all} keys"))
+        (unread > 0).then(|| {
+            format!("no node answered a final read for {unread} of {all} keys ({UNREAD_ADVICE})")
+        })
     }
 }
+
+const UNREAD_ADVICE: &str = "see the logs of the nodes, or increase --settle";
 
 /// ` of key 7`, or nothing.
 fn of_key(key: Key) -> String {
