@@ -138,12 +138,18 @@ fn flags_that_mean_nothing_are_refused_with_the_nearest_that_do() {
 #[test]
 fn semantics_decide_what_a_nil_and_a_failed_cas_say() {
     let folder = tempfile::tempdir().expect("a folder");
-    let read_nil = edn().replace(":ok, :f :read, :value 1", ":ok, :f :read, :value nil");
+    let read_nil = told(&[
+        ("write", "1", "ok", "1"),
+        ("read", "nil", "ok", "1"),
+        ("read", "nil", "ok", "nil"),
+    ]);
     write(folder.path(), "nil.edn", read_nil);
     let failed = "{:process 0, :type :invoke, :f :write, :value 1}\n\
                   {:process 0, :type :ok, :f :write, :value 1}\n\
                   {:process 1, :type :invoke, :f :cas, :value [1 2]}\n\
-                  {:process 1, :type :fail, :f :cas, :value [1 2]}\n";
+                  {:process 1, :type :fail, :f :cas, :value [1 2]}\n\
+                  {:process 1, :type :invoke, :f :read}\n\
+                  {:process 1, :type :ok, :f :read, :value 1}\n";
     write(folder.path(), "failed.edn", failed);
     let said = |file, flags: &[&str]| {
         let arguments: Vec<&str> = ["check", file].iter().chain(flags).copied().collect();
@@ -166,8 +172,9 @@ fn a_stream_is_judged_while_it_is_read() {
     let (code, text) = tribunal(folder.path(), &arguments);
     assert_eq!(code, 1, "{text}");
     assert!(text.contains("INVALID") && text.contains("detected at event"), "{text}");
-    let valid: String = jsonl().lines().take(4).map(|line| format!("{line}\n")).collect();
-    write(folder.path(), "b.jsonl", valid);
+    let writes: String = jsonl().lines().take(5).map(|line| format!("{line}\n")).collect();
+    let read = jsonl().lines().nth(5).expect("the read").replace("\"value\":1", "\"value\":2");
+    write(folder.path(), "b.jsonl", format!("{writes}{read}\n"));
     let arguments: Vec<&str> = ["check", "b.jsonl"].iter().chain(&strict).copied().collect();
     let (code, text) = tribunal(folder.path(), &arguments);
     assert_eq!(code, 0, "{text}");
@@ -244,16 +251,17 @@ fn a_lost_write_is_not_valid_where_the_file_says_that_nothing_was_found() {
     for flags in [&[][..], &["--stream"], &["--consistency", "read-your-writes"]] {
         assert_eq!(tribunal(folder.path(), &[&lost[..], flags].concat()).0, 1, "{flags:?}");
     }
-    assert_eq!(tribunal(folder.path(), &["check", "nil.jsonl", "--semantics", "jepsen"]).0, 0);
-    assert_eq!(tribunal(folder.path(), &["check", "unsaid.jsonl", "--stream"]).0, 0);
+    // The only read is unconstrained, so nothing observes the write.
+    assert_eq!(tribunal(folder.path(), &["check", "nil.jsonl", "--semantics", "jepsen"]).0, 2);
+    assert_eq!(tribunal(folder.path(), &["check", "unsaid.jsonl", "--stream"]).0, 2);
     for lenient in ["unsaid.jsonl", "nil.edn"] {
         let (code, text) = tribunal(folder.path(), &["check", lenient]);
-        assert_eq!(code, 0, "{text}");
+        assert_eq!(code, 2, "{text}");
         let last = text.trim_end().lines().last().unwrap_or_default();
         assert!(last.contains("1 of 1 reads returned nil"), "{text}");
         assert!(last.contains("--nil-read found") && last.contains("invalid: "), "{text}");
         let (_, text) = tribunal(folder.path(), &["check", lenient, "--nil-read", "unconstrained"]);
-        assert!(!text.contains("--nil-read found"), "{text}");
+        assert!(!text.contains("with --nil-read found"), "{text}");
     }
 }
 

@@ -57,8 +57,9 @@ fn a_stale_read_is_found_unless_the_write_really_had_an_error() {
 fn an_absent_key_is_legal_only_before_the_first_write() {
     let write = r#""Input":{"Op":"write","Value":1},"Output":{}"#;
     let absent = r#""Input":{"Op":"read"},"Output":{"Found":false,"Value":0}"#;
+    let present = r#""Input":{"Op":"read"},"Output":{"Found":true,"Value":1}"#;
     for flags in ["", "--stream"] {
-        assert_check(&intervals(&[absent, write]), flags, 0, &[]);
+        assert_check(&intervals(&[absent, write, present]), flags, 0, &[]);
         assert_check(&intervals(&[write, absent]), flags, 1, &[]);
     }
 }
