@@ -8,7 +8,8 @@ pub(crate) fn quoted(text: &str, chars_max: usize) -> String {
 /// Control characters, including those that change the direction of the text after them.
 pub(crate) fn is_control(character: char) -> bool {
     character.is_control()
-        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}')
+        || matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 fn plain(character: char) -> impl Iterator<Item = char> {

@@ -23,7 +23,7 @@ const LOG: &str = "checker.log";
 /// A checker that prints more is stopped.
 const OUTPUT_BYTES_MAX: u64 = 16 << 20;
 
-/// How long output may take to arrive after the checker has ended. A child of it may keep a pipe open.
+/// How long output may take to arrive after the checker ends. Its child may keep a pipe open.
 const DRAINED_WITHIN: Duration = Duration::from_secs(5);
 
 #[derive(Debug, thiserror::Error)]

@@ -12,7 +12,7 @@
 //!   client       invoke(op) -> outcome; remote_client, address_book, fresh_keys, tap
 //!   environment  the primitives that faults are built from; links; simulation; node_clock
 //!   events       what real nodes are seen to do, and the triggers that wait for it
-//!   secrets      masks the values of `{env:NAME}` in what a system says
+//!   secrets      masks the values of `{env:NAME}` in what a system says; masking_client
 //!   node_names   the names that a user gave to nodes; user_input: durations, mistyped names
 //!   seed         one seed per run, one named stream per component
 //!   sys          the allocator: large pages for long histories, a block cache for simulations
@@ -27,6 +27,7 @@ pub mod interfaces;
 pub mod kv_client;
 pub mod links;
 pub mod machine;
+pub(crate) mod masking_client;
 pub(crate) mod named;
 pub mod node;
 pub(crate) mod node_clock;

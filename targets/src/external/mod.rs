@@ -56,11 +56,12 @@ pub use workload::Workload;
 
 use crate::address_book::AddressBook;
 use crate::client::AnyClient;
+use crate::core::masking_client::MaskingClient;
 use crate::core::simulation::Simulation;
 use crate::interfaces::Interface;
 use crate::node::{NodeConfig, NodeError};
 use crate::remote_client::Language;
-use crate::secrets::{self, MaskingClient};
+use crate::secrets;
 use crate::system::{ClientSeat, Draw, Setup, SetupError, SimulationSpec, System};
 use clients::{ConfigError, Connection, StorableHeaders};
 use description::{Ready, Speaks};

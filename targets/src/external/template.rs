@@ -6,7 +6,7 @@
 /// Placeholders nest at most this deep.
 const DEPTH_MAX: usize = 4;
 
-/// The largest text, with the pattern of each list counted once for each of the most nodes of a run.
+/// The largest text, with the pattern of each list counted [`NODES_MAX`] times.
 const EXPANDED_BYTES_MAX: usize = 16 << 20;
 const NODES_MAX: usize = 9;
 

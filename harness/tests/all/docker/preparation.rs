@@ -59,11 +59,14 @@ fn an_image_is_removed_with_its_temporary_project_unless_the_file_names_it() {
     for (image, expected) in [(String::new(), ""), (format!(", image: {name}"), name.as_str())] {
         describe(directory.path(), "db", &format!("build: ., command: /absent{image}"));
         let (code, text) = tribunal(directory.path(), &["run", "--faults", "none"]);
-        let left =
-            docker(&["images", "--format={{.Repository}}", &format!("--filter=label={name}")]);
-        docker(&["rmi", &name]);
+        let filter = format!("--filter=label={name}");
+        let left = docker(&["images", "--format={{.Repository}}", &filter]).unwrap();
+        for id in docker(&["images", "-q", &filter]).unwrap().split_whitespace() {
+            docker(&["rmi", id]);
+        }
         // The image was built, and only the start of its container failed.
         assert!(code == 10 && text.contains("up --detach"), "{text}");
-        assert_eq!(left.unwrap().trim(), expected);
+        // Layers without a tag are the build cache.
+        assert_eq!(left.replace("<none>", "").trim(), expected);
     }
 }

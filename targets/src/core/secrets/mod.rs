@@ -10,10 +10,7 @@
 //! The secrets belong to the process, as the environment that they come from does. Output is masked
 //! before it is written, so a run that is killed leaves none on disk.
 
-mod client;
 mod pattern;
-
-pub(crate) use client::{MaskingClient, mask_outcome};
 
 use pattern::{Match, Pattern};
 use std::borrow::Cow;
@@ -66,7 +63,7 @@ pub fn copy_masked(mut from: impl io::Read, to: impl Write) -> io::Result<u64> {
 
 /// What is known about the end of a piece of output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
+pub(super) enum End {
     /// More will follow, so what may be the start of a secret is held back.
     Open,
     /// It may have been cut off within a secret.
@@ -110,7 +107,7 @@ impl Secrets {
         (!patterns.is_empty()).then_some(Self { values, patterns, starts })
     }
 
-    fn mask<'a>(&self, text: &'a str, end: End) -> Cow<'a, str> {
+    pub(super) fn mask<'a>(&self, text: &'a str, end: End) -> Cow<'a, str> {
         let mut masked = Vec::with_capacity(text.len());
         self.scan(text.as_bytes(), end, &mut 0, &mut masked);
         match masked == text.as_bytes() {

@@ -1,7 +1,7 @@
 //! Secrets in every encoding, split at every position.
 
-use super::client::mask_outcome;
 use super::{End, MaskingWriter, Secrets};
+use crate::core::masking_client::mask_outcome;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use checkers::history::{Datum, Outcome};

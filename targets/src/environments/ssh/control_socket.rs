@@ -1,5 +1,5 @@
-//! Adds a tunnel to a running `ssh`. `ClearAllForwardings` drops the user's forwardings, but also an
-//! `-L` on the same command line, so ours is requested through a private control socket.
+//! Adds a tunnel to a running `ssh`. `ClearAllForwardings` drops the user's forwardings, but also
+//! an `-L` on the same command line, so ours is requested through a private control socket.
 
 use super::transport::Tunnel;
 use std::io;

@@ -3,6 +3,7 @@
 use super::routing::{Route, Router};
 use super::services::Services;
 use super::words::{Words, unmatched};
+use crate::core::masking_client::mask_outcome;
 use crate::environments::servers::{Destination, LineProtocol, Lines};
 use crate::external::answer::{silence, unreadable};
 use crate::external::description::Start;
@@ -103,7 +104,7 @@ impl LineProtocol for Maelstrom {
             None => self.words.outcome(&op, &asked, body),
         };
         match secrets::registered() {
-            Some(secrets) => Some((client, secrets::mask_outcome(&secrets, op.f, outcome))),
+            Some(secrets) => Some((client, mask_outcome(&secrets, op.f, outcome))),
             None => Some((client, outcome)),
         }
     }

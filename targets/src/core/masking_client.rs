@@ -1,9 +1,9 @@
 //! Keeps secrets that a system echoes out of the history.
 
-use super::{End, Secrets, registered};
 use crate::client::{AnyClient, Client};
 use crate::interfaces::commands::RUN;
 use crate::links::NodeId;
+use crate::secrets::{End, Secrets, registered};
 use checkers::history::{Datum, Op, Outcome};
 use checkers::integrity::is_unreadable;
 use serde_json::Value;
