@@ -293,6 +293,10 @@ struct Claim {
     /// The same for people.
     words: String,
     follows: bool,
+    /// The rank with which it last claimed to lead, unless it has followed since.
+    last_rank: Option<i64>,
+    /// Whether it has ever claimed to lead while another node did so with the same rank.
+    was_tied: bool,
     /// Its place in the order of takeovers; 0 if it was never seen to follow.
     takeover: u64,
 }
@@ -305,6 +309,11 @@ impl Claims {
     fn record(&mut self, node: NodeId, answer: Answer) {
         let claim = &mut self.nodes[usize::from(node.0)];
         claim.answer = Some(answer);
+        claim.last_rank = match answer {
+            Answer::Leads { rank } => Some(rank),
+            Answer::Follows => None,
+            Answer::Silent => claim.last_rank,
+        };
         match answer {
             Answer::Leads { .. } if std::mem::take(&mut claim.follows) => {
                 self.takeovers += 1;
@@ -313,6 +322,12 @@ impl Claims {
             Answer::Follows => claim.follows = true,
             Answer::Leads { .. } | Answer::Silent => {}
         }
+        let is_same = |claim: &Claim| claim.answer == Some(answer);
+        if matches!(answer, Answer::Leads { .. })
+            && self.nodes.iter().filter(|it| is_same(it)).count() > 1
+        {
+            self.nodes.iter_mut().for_each(|claim| claim.was_tied |= is_same(claim));
+        }
     }
 
     fn leader(&self) -> Option<NodeId> {
@@ -320,10 +335,15 @@ impl Claims {
             Answer::Leads { rank } => Some(((rank, claim.takeover), node)),
             Answer::Follows | Answer::Silent => None,
         };
-        let mut claims: Vec<_> = (0..).map(NodeId).zip(&self.nodes).filter_map(weight).collect();
-        claims.sort_unstable();
-        let (best, node) = claims.pop()?;
-        claims.last().is_none_or(|(second, _)| *second < best).then_some(node)
+        let ((rank, takeover), node) =
+            (0..).map(NodeId).zip(&self.nodes).filter_map(weight).max()?;
+        // Where every node accepts writes, the last one that still answers is no leader.
+        let is_equal = |claim: &&Claim| {
+            (claim.last_rank, claim.takeover) == (Some(rank), takeover)
+                && (claim.answer != Some(Answer::Silent)
+                    || self.nodes[usize::from(node.0)].was_tied)
+        };
+        (self.nodes.iter().filter(is_equal).count() == 1).then_some(node)
     }
 
     /// What to announce after an answer of this node. The leader is confirmed with each of its
@@ -353,6 +373,7 @@ mod tests {
         for (node, answer, leader) in [
             (0, leads(0), Some(0)),
             (1, leads(0), None),
+            (1, Answer::Silent, None),
             (1, Answer::Follows, Some(0)),
             (1, leads(0), Some(1)),
             (0, leads(0), Some(1)),

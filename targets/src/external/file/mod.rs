@@ -96,9 +96,13 @@ impl SystemFile {
         let client_finds = self.driver().is_ok_and(|it| it.finds_leader(&self.client));
         // Behind a load balancer, a client does not know which node has answered. The pods of a
         // Service can be asked directly.
+        self.leader.is_some()
+            || client_finds && (self.runs_in_pods() || self.load_balancer().is_none())
+    }
+
+    fn runs_in_pods(&self) -> bool {
         let mut runs = self.roles.values().flat_map(|role| &role.runs).chain(&self.system.runs);
-        let are_pods = runs.any(|runs| PodSelector::parse(runs).is_some());
-        self.leader.is_some() || client_finds && (are_pods || self.load_balancer().is_none())
+        runs.any(|runs| PodSelector::parse(runs).is_some())
     }
 
     /// Whether it is a service that runs on hosts already.
@@ -254,6 +258,10 @@ impl SystemFile {
         if self.promise() == Some("eventual") {
             // Many tell each other only every few seconds. Maelstrom waits as long.
             flags.push(("settle", "10s"));
+        }
+        if self.runs_in_pods() {
+            // Operations pass through the API server, which faults and the whole cluster need too.
+            flags.push(("rate", "100"));
         }
         flags
     }

@@ -35,6 +35,7 @@ use std::io::{self, BufRead, BufReader};
 use std::net::Ipv4Addr;
 use std::os::fd::AsFd;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// `NFPROTO_IPV4`, `NF_INET_LOCAL_IN`, `NF_INET_LOCAL_OUT`, and a place before everybody else.
@@ -55,6 +56,9 @@ const PACKETS_MAX: u32 = 1 << 16;
 /// How long it may be before packets are looked after, while links are touched, and otherwise.
 const BUSY: Duration = Duration::from_micros(200);
 const IDLE: Duration = Duration::from_millis(50);
+
+/// In a pod, the helper's CPU time comes out of the workload's share.
+const BUSY_IN_POD: Duration = Duration::from_millis(1);
 
 /// What the process is told.
 #[derive(Debug, Serialize, Deserialize)]
@@ -166,7 +170,11 @@ pub fn serve() -> Result<(), String> {
     let mut input = BufReader::new(io::stdin());
     loop {
         packets.look_after();
-        let wait = if packets.is_busy() { BUSY } else { IDLE };
+        let wait = match packets.is_busy() {
+            true if packets.part.as_ref().is_some_and(|part| part.pod.is_some()) => BUSY_IN_POD,
+            true => BUSY,
+            false => IDLE,
+        };
         if input.buffer().is_empty() && !is_ready(wait) {
             continue;
         }
@@ -188,6 +196,12 @@ pub fn serve() -> Result<(), String> {
         };
         say(&answer);
     }
+}
+
+/// The TCP ports on which any container of this pod listens.
+fn ports_of_pod() -> Vec<u16> {
+    let listeners = sockets("self").into_iter().filter(|it| it.is_tcp && it.listens);
+    listeners.map(|socket| socket.local.port()).collect()
 }
 
 fn is_ready(wait: Duration) -> bool {
@@ -242,6 +256,9 @@ struct Packets {
     part: Option<Part>,
     /// Where the node listens. Other programs' packets are never touched.
     service_ports: BTreeSet<u16>,
+    /// Looks for new ports of a pod. The kernel walks the whole machine's connection table for
+    /// that, which must delay neither packets nor the nemesis.
+    port_scan: Option<JoinHandle<Vec<u16>>>,
     /// From everybody, by position, and to the clients; of a pod, then to every node.
     ways: Vec<Way>,
     /// Of a pod: each node's addresses.
@@ -270,6 +287,7 @@ impl Packets {
             queue,
             part: None,
             service_ports: BTreeSet::new(),
+            port_scan: None,
             ways,
             addresses: Vec::new(),
             flights,
@@ -287,6 +305,9 @@ impl Packets {
         }
         self.service_ports =
             part.ports.get(usize::from(part.node.0)).into_iter().flatten().copied().collect();
+        if part.pod.is_some() {
+            self.service_ports.extend(ports_of_pod());
+        }
         let make = |change: &mut Change<'_>, is_old: bool| {
             change.table();
             change.set(PEERS, 1, IPV4_ADDRESS, 4);
@@ -378,11 +399,11 @@ impl Packets {
         // A restart may have given it other ports. While it is down, the last ones stay.
         let are_listed = part.running.as_ref().is_some_and(|service| !service.ports.is_empty());
         if !are_listed && asked.iter().any(|link| !link.is_clear()) {
-            self.service_ports.extend(listening_ports(pids));
-        }
-        if part.pod.is_some() {
-            let listeners = sockets("self").into_iter().filter(|it| it.is_tcp && it.listens);
-            self.service_ports.extend(listeners.map(|socket| socket.local.port()));
+            if part.pod.is_none() {
+                self.service_ports.extend(listening_ports(pids));
+            } else if self.port_scan.is_none() {
+                self.port_scan = std::thread::Builder::new().spawn(ports_of_pod).ok();
+            }
         }
         let now_ns = now_ns();
         let mut flights = std::mem::take(&mut self.flights).into_vec();
@@ -415,6 +436,9 @@ impl Packets {
 
     /// Decides about what has come, and lets go what is due.
     fn look_after(&mut self) {
+        if let Some(scan) = self.port_scan.take_if(|scan| scan.is_finished()) {
+            self.service_ports.extend(scan.join().unwrap_or_default());
+        }
         while let Ok(message) = self.queue.recv() {
             self.take(message);
         }

@@ -28,6 +28,9 @@ const PROBE_WAIT_LEAST: Duration = Duration::from_millis(100);
 /// How often hosts are asked what has come.
 const ASK_EVERY: Duration = Duration::from_millis(5);
 
+/// The same for pods, where every question passes through the API server.
+const ASK_PODS_EVERY: Duration = Duration::from_millis(30);
+
 #[derive(Debug)]
 pub(crate) struct Network {
     /// A pod has none while it is being replaced.
@@ -224,7 +227,7 @@ impl Network {
             if arrived >= expected as usize || Instant::now() >= deadline {
                 break;
             }
-            std::thread::sleep(ASK_EVERY);
+            std::thread::sleep(if self.pods.is_some() { ASK_PODS_EVERY } else { ASK_EVERY });
         }
         self.count()?;
         let mut seen = Vec::new();
