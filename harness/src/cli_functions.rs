@@ -16,6 +16,10 @@ pub(crate) struct FunctionArgs {
 }
 
 impl FunctionArgs {
+    pub(crate) fn flags() -> Vec<clap::Arg> {
+        Self::augment_args(clap::Command::new("check")).get_arguments().cloned().collect()
+    }
+
     /// Each function with its new name, or nothing if it is ignored.
     pub(crate) fn rules(&self) -> Vec<(&str, Option<&str>)> {
         let mapped = self.map_function.iter().map(|(from, to)| (bare(from), Some(bare(to))));

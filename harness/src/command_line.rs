@@ -3,6 +3,7 @@
 
 use crate::backends::{BACKENDS, Selection, SelectionError};
 use crate::cli::{Cli, Command, On, StoreArgs};
+use crate::cli_functions::FunctionArgs;
 use crate::colour::Color;
 use crate::{checks, extra_options, scenario_option};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
@@ -64,6 +65,7 @@ pub(crate) struct Invocation {
     pub(crate) is_dry_run: bool,
     pub(crate) hunt: HuntFlags,
     pub(crate) replay: ReplayFlags,
+    pub(crate) functions: FunctionArgs,
 }
 
 /// The flags of `replay` that only simulated programs have.
@@ -96,6 +98,7 @@ impl Invocation {
         words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
     ) -> Result<Self, clap::Error> {
         let mut parser = parser();
+        let words = crate::jepsen_values::translate(words.into_iter().map(Into::into).collect());
         let matches = parser.try_get_matches_from_mut(words)?;
         let Cli { mut command, color } =
             Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut parser))?;
@@ -124,6 +127,10 @@ impl Invocation {
             (replay.until, replay.debug) =
                 (flags.get_one(UNTIL).copied(), flags.get_one(DEBUG).cloned());
         }
+        let functions = match &command {
+            Command::Check(_) => FunctionArgs::from_arg_matches(flags)?,
+            _ => FunctionArgs::default(),
+        };
         let is_given = |id: &&str| flags.value_source(id) == Some(ValueSource::CommandLine);
         let ids = flags.ids().map(clap::Id::as_str).filter(is_given);
         let ids: Vec<String> = ids.map(str::to_owned).collect();
@@ -139,6 +146,7 @@ impl Invocation {
             is_dry_run,
             hunt,
             replay,
+            functions,
         })
     }
 }
@@ -153,6 +161,7 @@ pub fn parser() -> clap::Command {
                 .arg(check_flag())
                 .args(scenario_flags())
                 .arg(Arg::new(RESOLVED).long(RESOLVED).action(ArgAction::SetTrue).hide(true)),
+            "check" => command.args(FunctionArgs::flags()),
             "hunt" => with_all_backends(with_hunt_flags(command)),
             "replay" => with_all_backends(command.args(replay_flags())),
             "schema" => command.mut_arg("of", |of| of.value_parser(schema_parser())),

@@ -50,6 +50,7 @@ pub mod history_file;
 pub mod hunt;
 mod inert;
 mod injected;
+mod jepsen_values;
 pub mod judge;
 mod leader_faults;
 mod log_excerpts;

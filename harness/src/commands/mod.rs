@@ -60,7 +60,7 @@ pub(crate) fn dispatch(invocation: Invocation) -> ExitCode {
         Command::Matrix(args) => conclude(matrix::matrix(&args, &or_default())),
         Command::Replay(args) => replay::replay(&args, environment, &replay),
         Command::Shrink(args) => conclude(shrink::shrink(&args, &given)),
-        Command::Check(args) => conclude(check::check(&args)),
+        Command::Check(args) => conclude(check::check(&args, &invocation.functions)),
         Command::Report(args) => conclude(report::report(&args)),
         Command::Compare(args) => conclude(compare::compare(&args)),
         Command::Export(args) => conclude(export::export(&args)),

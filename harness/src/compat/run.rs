@@ -91,6 +91,7 @@ pub fn execute(command: Command) -> ExitCode {
             commands::run_with(applied.map(|()| options), false)
         }
         (command, _) => commands::dispatch(Invocation {
+            functions: crate::cli_functions::FunctionArgs::default(),
             command,
             color: Color::Auto,
             environment,

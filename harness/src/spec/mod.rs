@@ -120,6 +120,7 @@ impl RunOptions {
         let system = environment.backend.complete_system(environment.argument(), system)?;
         environment.configure(system, &mut args)?;
         environment.refuse_foreign_flags(&args)?;
+        crate::jepsen_values::resolve_concurrency(&mut args)?;
         Ok(Self { system, environment, args })
     }
 }

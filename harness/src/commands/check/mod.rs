@@ -43,8 +43,7 @@ use rayon::prelude::*;
 use std::path::Path;
 
 /// Judges everything that was named, even when some of it cannot be read.
-pub(super) fn check(args: &CheckArgs) -> Result<Ending, Failure> {
-    let names = &FunctionArgs::default();
+pub(super) fn check(args: &CheckArgs, names: &FunctionArgs) -> Result<Ending, Failure> {
     let args = &input::with_model_of_runs(args);
     let question = question::question(args, Semantics::default())?;
     unused::refuse(args, &question)?;
