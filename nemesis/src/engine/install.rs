@@ -425,6 +425,9 @@ impl<E: Environment> Engine<E> {
     /// Looks again for effects that have not been seen yet.
     pub(super) fn look_for_effects(&mut self) {
         for index in 0..self.active.len() {
+            if self.defers_probes() {
+                return;
+            }
             // Probes would only wait in vain, and delay other faults.
             let Active { layer, looks, unseen, .. } = &self.active[index];
             if self.schedule.is_some()

@@ -581,8 +581,7 @@ impl<E: Environment> Engine<E> {
         };
         let mut seen = observe::observe(&mut self.environment, &focus);
         if let Some(schedule) = &mut self.schedule {
-            let figure = |name: &str| seen.seen[name].as_u64().unwrap_or(0);
-            schedule.speed.note_probes(figure("rounds") * figure("wait_ms"), looks, seen.confirmed);
+            schedule.speed.note_probes(looks, seen.confirmed);
         }
         if when == observe::When::Installed {
             self.require_service_packets(layer, &mut seen);

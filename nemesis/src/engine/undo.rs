@@ -215,7 +215,9 @@ impl<E: Environment> Engine<E> {
                 reasons.extend(self.set_machines_again(index));
                 let nodes = self.owned_by(id);
                 reasons.extend(self.bring_back(&nodes));
-                self.look_again(index);
+                if !self.defers_probes() || self.now_ms >= deadline_ms {
+                    self.look_again(index);
+                }
             }
             reasons.extend(self.add_again(index));
             let left = self.owned_by(id);

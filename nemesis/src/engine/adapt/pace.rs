@@ -10,7 +10,7 @@ use targets::environment::Environment;
 /// A shorter gap between two polls is only the polling interval.
 const BLOCKED_MS_MIN: u64 = 20;
 
-/// The most time that one poll spends on probes, beyond a first round for each fault.
+/// The most time for the probes of one fault at a time, unless a single round takes longer.
 const PROBING_MS_MAX: u64 = 1000;
 
 /// A fault that ends later than this says what delayed it.
@@ -31,7 +31,6 @@ pub(in crate::engine) struct Speed {
     activity: Option<String>,
     /// What the previous poll asked of it.
     previous_activity: Option<String>,
-    probing_ms: u64,
     /// How often the timeout of probes had to be doubled lately.
     pub(in crate::engine) doublings: u32,
 }
@@ -41,16 +40,11 @@ impl Speed {
         if gap_ms >= BLOCKED_MS_MIN {
             self.step_ms = (3 * self.step_ms + gap_ms.min(LATE_MS)) / 4;
         }
-        (self.previous_activity, self.probing_ms) = (self.activity.take(), 0);
-    }
-
-    pub(in crate::engine) fn has_acted(&self) -> bool {
-        self.activity.is_some()
+        self.previous_activity = self.activity.take();
     }
 
     /// `looks` is how often the same links were probed in vain before.
-    pub(in crate::engine) fn note_probes(&mut self, spent_ms: u64, looks: u32, is_confirmed: bool) {
-        self.probing_ms += spent_ms;
+    pub(in crate::engine) fn note_probes(&mut self, looks: u32, is_confirmed: bool) {
         self.activity.get_or_insert_with(|| "probes of the links".to_owned());
         self.doublings = match (is_confirmed, looks) {
             (false, _) => self.doublings,
@@ -84,9 +78,15 @@ impl<E: Environment> Engine<E> {
 
     /// How long probes may take without delaying the end of a fault.
     pub(in crate::engine) fn probing_budget(&self) -> Option<Duration> {
-        let spent_ms = self.schedule.as_ref()?.speed.probing_ms;
+        self.schedule.as_ref()?;
         let free_ms = self.until_next_stop_ms().min(PROBING_MS_MAX);
-        Some(Duration::from_millis(free_ms.saturating_sub(spent_ms)))
+        Some(Duration::from_millis(free_ms))
+    }
+
+    /// Whether repeated probes should wait for the next poll. Its reports get their time when a
+    /// poll returns, so it should not block twice.
+    pub(in crate::engine) fn defers_probes(&self) -> bool {
+        self.schedule.as_ref().is_some_and(|it| it.speed.activity.is_some())
     }
 
     fn until_next_stop_ms(&self) -> u64 {
@@ -97,7 +97,7 @@ impl<E: Environment> Engine<E> {
     /// The positions of the queued faults that may begin now, outstanding kinds first. Repetitions
     /// that no longer fit into the main phase are dropped.
     pub(super) fn due_faults(&self, schedule: &mut Schedule) -> Vec<usize> {
-        if schedule.speed.has_acted() || self.until_next_stop_ms() < schedule.speed.step_ms {
+        if schedule.speed.activity.is_some() || self.until_next_stop_ms() < schedule.speed.step_ms {
             return Vec::new();
         }
         let mut queue = std::mem::take(&mut schedule.queue);
@@ -111,7 +111,10 @@ impl<E: Environment> Engine<E> {
             .filter(|at| classes.insert(queue[*at].entry.class))
             .filter(|at| self.may_begin(schedule, &queue[*at]))
             .collect();
-        due.sort_by_key(|at| !schedule.is_outstanding(queue[*at].entry));
+        due.sort_by_key(|at| {
+            let entry = queue[*at].entry;
+            (!schedule.is_outstanding(entry), schedule.misses.get(schedule.kind(entry)))
+        });
         due
     }
 
