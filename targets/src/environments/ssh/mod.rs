@@ -23,6 +23,7 @@ mod pump;
 #[cfg(feature = "ssh")]
 mod session;
 mod settings;
+#[cfg(feature = "ssh")]
 mod transport;
 
 pub use deployment::supported;
