@@ -196,7 +196,7 @@ fn postgres_behind_a_transaction_pooler_keeps_its_isolation_level() {
         return;
     }
     let postgres = Descriptions::of("postgres");
-    let load = "--seed 1 --workload list-append --faults none --settle 100ms --op-timeout 5s";
+    let load = "--workload list-append --faults none --settle 100ms --op-timeout 5s";
     postgres.expect(0, "pgbouncer.toml", &format!("{load} --rate 300 --time 5s"));
     let file = fs::read_to_string(postgres.0.path().join("pgbouncer.toml")).unwrap();
     postgres.write("weak.toml", &file.replace("\"serializable\"", "\"read-committed\""));
@@ -234,11 +234,15 @@ fn postgres_is_serializable_and_its_weaker_levels_are_caught() {
         return;
     }
     let postgres = Descriptions::of("postgres");
-    let load = "--seed 1 --workload list-append --faults none --settle 100ms --op-timeout 5s";
+    let load = "--workload list-append --faults none --settle 100ms --op-timeout 5s";
     let text = postgres.expect(0, "serializable.toml", &format!("{load} --rate 300 --time 5s"));
     assert!(text.contains("claims a serializable"), "{text}");
     let flags = format!("{load} {UNTIL_VIOLATION}");
+    // This level deadlocks most often. Only the client's own timeout can detect that here.
+    postgres.edit("statements-as-snapshots.toml", "{data} {ip}", "{data} {ip} deadlock_timeout=1h");
     postgres.expect(1, "statements-as-snapshots.toml", &flags);
+    let log = fs::read_to_string(postgres.0.path().join("store/latest/nodes/n1/stderr.log"));
+    assert!(log.unwrap().contains("deadlock detected"));
     let text = postgres.expect(1, "snapshots-as-serializable.toml", &flags);
     assert!(text.contains("G2-item"), "write skew is all that snapshots allow: {text}");
 }
@@ -249,7 +253,7 @@ fn postgres_keeps_registers_across_crashes_and_the_total_of_accounts() {
         return;
     }
     let postgres = Descriptions::of("postgres");
-    let load = "--seed 1 --rate 200 --settle 100ms --op-timeout 5s";
+    let load = "--rate 200 --settle 100ms --op-timeout 5s";
     postgres.write("faults.txt", &("wait 2s; kill all; heal; ".repeat(2) + "wait 2s; end"));
     let crashes = "--scenario faults.txt --time 5m";
     postgres.expect(0, "registers.toml", &format!("{load} {crashes}"));

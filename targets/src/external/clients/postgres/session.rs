@@ -21,11 +21,16 @@ use crate::interfaces::{Reply, Request, Value};
 use tokio::task::JoinHandle;
 use tokio_postgres::{Client, NoTls};
 
-/// A small table is read from its beginning to its end unless that is forbidden. A serializable
-/// transaction has then read every row, and is refused for whatever anybody writes. Other servers
-/// with this protocol may not have these settings.
-const PLANNER_SETTINGS: [&str; 2] =
-    ["SET LOCAL enable_seqscan = off", "SET LOCAL enable_bitmapscan = off"];
+/// Set in every transaction, unless the server lacks a setting or the user may not change it.
+const TRANSACTION_SETTINGS: [&str; 3] = [
+    // A small table is read from its beginning to its end unless that is forbidden. A serializable
+    // transaction has then read every row, and is refused for whatever anybody writes.
+    "SET LOCAL enable_seqscan = off",
+    "SET LOCAL enable_bitmapscan = off",
+    // Transactions on few keys often deadlock, and all clients then queue behind them. With the
+    // default of one second, a few deadlocks in a row look like an outage.
+    "SET LOCAL deadlock_timeout = '50ms'",
+];
 
 fn statement(step: Micro) -> String {
     match step {
@@ -92,7 +97,7 @@ impl Session {
         if !needs_tables {
             return Ok(session);
         }
-        for setting in PLANNER_SETTINGS {
+        for setting in TRANSACTION_SETTINGS {
             let tried = session.client.batch_execute(&format!("BEGIN; {setting}; ROLLBACK")).await;
             match tried {
                 Ok(()) => session.begin = format!("{}; {setting}", session.begin),
