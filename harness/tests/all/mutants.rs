@@ -5,8 +5,8 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
 use crate::support::machine::require_python_servers;
-use crate::your_system::{said, tribunal};
-use serde_json::Value;
+use crate::your_system::tribunal;
+use serde_json::{Value, json};
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
@@ -156,20 +156,20 @@ fn expect_objection(mutant: [&str; 4], flags: &[&str], checker: &str) {
     let output = tribunal(directory.path(), &[&["run", "--json"], flags].concat());
     let result: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
     let judgements = result["judgements"].as_array().into_iter().flatten();
-    let objections = judgements.filter(|judgement| judgement["verdict"] != "valid");
-    let objections: Vec<&str> = objections.filter_map(|one| one["checker"].as_str()).collect();
+    let objections = Vec::from_iter(judgements.filter(|one| one["verdict"] != "valid"));
     let is_right = match checker {
         "" => output.status.success(),
-        _ => !output.status.success() && objections.contains(&checker),
+        _ => !output.status.success() && objections.iter().any(|one| one["checker"] == checker),
     };
-    assert!(is_right, "objections: {objections:?}\n{}", said(&output));
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(is_right, "objections: {}\n{result}\n{stderr}", json!(objections));
 }
 
 /// Losses in all directions mostly cancel out, and under faults some of the indeterminate transfers
 /// may really add up to the rest.
 #[test]
 fn transfers_that_are_lost_at_random_do_not_pass_without_indeterminate_ones() {
-    let flags = "--time 4s --rate 200 --faults none --op-timeout 20s --check converge-within=5s";
+    let flags = "--time 8s --rate 100 --faults none --op-timeout 20s --check converge-within=5s";
     let flags: Vec<&str> = flags.split(' ').collect();
     expect_objection(["loses", "program", "bank", "-"], &flags, "durability");
 }

@@ -30,7 +30,8 @@ fn lost_commits_fail_a_run_at_any_isolation_level_and_are_counted_in_its_bare_hi
         return;
     }
     let mutant = ["loses-late-writes", "program", "txn", "read-uncommitted"];
-    let (directory, code, text) = run(mutant, "[checks]\nconverge-within = '1s'\n", "");
+    // Client programs start within the run's time, which takes seconds on a busy machine.
+    let (directory, code, text) = run(mutant, "[checks]\nconverge-within = '1s'\n", "--time 12s");
     assert_eq!(code, 1, "{text}");
     assert!(text.contains("are missing from the final reads: "), "{text}");
     assert!(text.contains("acknowledged by n1 between"), "{text}");
@@ -84,9 +85,12 @@ fn an_outage_is_unknown_and_with_a_recovery_deadline_a_violation() {
         return;
     }
     let mutant = ["turns-read-only", "http", "set", "-"];
-    let (_, code, text) = run(mutant, "", "--time 6s");
+    // In virtual time, a slow machine cannot cause or hide an outage.
+    let on = if cfg!(target_arch = "x86_64") { "sim" } else { "local" };
+    let flags = format!("--on {on} --nodes 1 --clients 2 --rate 30 --time 6s");
+    let (_, code, text) = run(mutant, "", &flags);
     assert!(code == 2 && text.contains("longest outage"), "{text}");
-    let (_, code, text) = run(mutant, "", "--time 6s --check recover-within=1s");
+    let (_, code, text) = run(mutant, "", &format!("{flags} --check recover-within=1s"));
     assert!(code == 1 && text.contains("the recovery deadline is 1.000 s"), "{text}");
 }
 

@@ -204,7 +204,8 @@ fn a_broadcast_reaches_all_nodes_if_it_is_repeated() {
              start = {start:?}\n"
         );
         fs::write(folder.path().join("tribunal.toml"), system).unwrap();
-        let flags = ["run", "--time", "8s", "--rate", "50", "--seed", "3", "--faults", "partition"];
+        let steps = "wait 1s; isolate any; wait 3s; heal; wait 1s; end";
+        let flags = ["run", "--time", "5m", "--rate", "50", "--scenario", steps];
         let output = tribunal(folder.path(), &[&flags[..], &[deadline(wanted)]].concat());
         assert_eq!(output.status.code(), Some(wanted), "{how}: {}", said(&output));
     };

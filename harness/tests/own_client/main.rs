@@ -116,7 +116,7 @@ fn a_run_uses_the_driver_and_stores_no_secret() {
 }
 
 fn the_checker_sees_what_the_driver_reads() {
-    expect(described(2, &login(PASSWORD)).path(), "run", 1, "INVALID");
+    expect(described(2, &login(PASSWORD)).path(), "run --check converge-within=1s", 1, "INVALID");
 }
 
 fn the_driver_classifies_a_refused_login() {

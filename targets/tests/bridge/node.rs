@@ -16,7 +16,7 @@ pub(crate) struct Seen {
     pub(crate) heard: u32,
     /// Answers to those that were sent now.
     pub(crate) answered: u32,
-    /// The median time of the way there and of the way back.
+    /// The shortest time of the way there and of the way back: a busy machine adds to the others.
     pub(crate) there_us: u32,
     pub(crate) back_us: u32,
 }
@@ -68,11 +68,8 @@ pub(crate) fn ask(whom: &str, count: u32) -> io::Result<()> {
         std::thread::sleep(EVERY);
         take(&socket);
     }
-    let median = |times: &mut Vec<u32>| {
-        times.sort_unstable();
-        times.get(times.len() / 2).copied().unwrap_or_default()
-    };
-    println!("{} {} {}", there.len(), median(&mut there), median(&mut back));
+    let shortest = |times: &[u32]| times.iter().min().copied().unwrap_or_default();
+    println!("{} {} {}", there.len(), shortest(&there), shortest(&back));
     Ok(())
 }
 

@@ -1,7 +1,7 @@
 //! A folder made for Antithesis: its compose file is started, its test commands judge the system.
 
 use super::own::Image;
-use super::{docker, require_compose, require_docker, slow_clients};
+use super::{docker, require_compose, require_docker};
 use crate::support::machine::require_python;
 use crate::support::tribunal;
 use std::fs;
@@ -76,7 +76,6 @@ fn test_commands_made_for_antithesis_judge_a_system_under_faults() {
     if !require_docker() || !require_compose() || !require_python() {
         return;
     }
-    let _slow_clients = slow_clients();
     let image = Image::make("commands");
     let folder = tempfile::tempdir().expect("a folder");
     let run = |mode: &str| {
