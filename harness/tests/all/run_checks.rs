@@ -100,7 +100,7 @@ fn corrupt_packets_do_not_reach_the_clients_of_a_users_system() {
         return;
     }
     let directory = tempfile::tempdir().unwrap();
-    describe(directory.path(), ["correct", "http", "set", "-"]);
+    describe(directory.path(), ["sends-heartbeats", "http", "set", "-"]);
     let steps = "corrupt-all; corrupt-node on n1; corrupt-node on n2; corrupt-node on n3; \
                  wait 5s; end";
     let (code, text) =

@@ -10,6 +10,7 @@ import copy
 import itertools
 import json
 import os
+import socket
 import sys
 import threading
 import time
@@ -207,6 +208,17 @@ def speak_maelstrom():
         print(json.dumps({"src": message["dest"], "dest": message["src"], "body": reply}), flush=True)
 
 
+def send_heartbeats():
+    """No defect: a network fault counts only on links that the system uses."""
+    with socket.socket(type=socket.SOCK_DGRAM) as sender:
+        sender.bind(("", 8081))
+        for node in itertools.cycle(["n1", "n2", "n3"]):
+            sender.sendto(b"alive", (node, 8081))
+            time.sleep(0.01)
+
+
+if defect == "sends-heartbeats":
+    threading.Thread(target=send_heartbeats, daemon=True).start()
 if defect == "cannot-restart" and os.path.exists(f"{data}/started"):
     crash("the lock file exists")
 Path(f"{data}/started").touch()
