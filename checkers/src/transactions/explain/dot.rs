@@ -62,7 +62,7 @@ fn escaped(text: &str) -> String {
             '"' | '\\' => out.extend(['\\', character]),
             '\n' => out.push_str("\\n"),
             control if crate::words::is_control(control) => {
-                out.extend(control.escape_unicode().skip(1))
+                out.extend(control.escape_unicode().skip(1));
             }
             plain => out.push(plain),
         }

@@ -422,7 +422,7 @@ mod tests {
                 };
                 listener.incoming().take(2).map(answer).last().unwrap()
             });
-            let engine = Engine { socket, minor_version: std::sync::Arc::default() };
+            let engine = Engine { socket, timeout: None, minor_version: std::sync::Arc::default() };
             assert_eq!(engine.inspect_if_there("a").unwrap(), None::<Value>);
             assert!(server.join().unwrap().contains(used));
         }
