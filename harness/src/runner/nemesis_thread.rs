@@ -27,6 +27,9 @@ const DEATHS_QUOTED_MAX: u32 = 20;
 /// How long the last output of a dead node is given to reach its log.
 const LOG_DELAY: Duration = Duration::from_millis(50);
 
+/// An undo that takes longer than this is reported as late.
+const SLOW_UNDO: Duration = Duration::from_secs(2);
+
 /// What the driver wants.
 enum Order {
     /// The main phase begins.
@@ -154,7 +157,17 @@ fn follow<E: Environment>(
             continue;
         };
         engine.set_outage(signals.is_in_outage.load(Ordering::Relaxed));
-        for mut happened in engine.poll(start.elapsed()) {
+        let polled = Instant::now();
+        let reported = engine.poll(polled - start);
+        let blocked = polled.elapsed();
+        for mut happened in reported {
+            // The engine has no clock, so it cannot see that an undo itself has blocked.
+            if let Happened::Fault { step: engine::Step::Healed, seen, .. } = &mut happened
+                && blocked > SLOW_UNDO
+            {
+                seen["late_ms"] = (blocked.as_millis() as u64).into();
+                seen["waited_for"] = "the environment to undo it".into();
+            }
             // The leader of a user's system is confirmed several times a second.
             if let Happened::Leader { node, term } = happened
                 && leader.replace((node, term)) == Some((node, term))

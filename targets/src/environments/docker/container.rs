@@ -30,7 +30,7 @@ use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError, channel};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// What a node works on an input, roughly: raft at 3000 operations a second.
 const INPUT_US: i64 = 50;
@@ -40,6 +40,10 @@ const PERIOD_US: i64 = 100_000;
 const PERIOD_US_MAX: i64 = 1_000_000;
 /// How long the engine may take to report a death that was ordered.
 const DEATH_WAIT: Duration = Duration::from_secs(20);
+
+/// How long a pause waits for a command that is starting in its container, and how often it looks.
+const EXEC_STARTS_WITHIN: Duration = Duration::from_secs(3);
+const EXEC_POLL: Duration = Duration::from_millis(10);
 
 /// Why the disks and clocks of services are left alone.
 pub(crate) const PROJECT_OUTLIVES_RUN: &str = "the Compose project was already running, so the \
@@ -201,6 +205,17 @@ impl Container {
         let is = |name: &str| state[name].as_bool().unwrap_or(false);
         let pid = state["Pid"].as_i64().and_then(|pid| i32::try_from(pid).ok()).unwrap_or(0);
         State { runs: is("Running") && !is("Restarting"), stands: is("Paused"), pid }
+    }
+
+    /// Whether the engine is starting a command in it, such as a health check.
+    fn has_starting_exec(&self) -> bool {
+        let engine = self.engine.bounded();
+        let known = engine.inspect(&self.container).unwrap_or(Value::Null);
+        known["ExecIDs"].as_array().into_iter().flatten().filter_map(Value::as_str).any(|id| {
+            let exec =
+                engine.call("inspect a command", "GET", &format!("/exec/{id}/json"), &Value::Null);
+            exec.is_ok_and(|exec| exec["Running"] == true && exec["Pid"] == 0)
+        })
     }
 
     fn bury(&mut self, code: i64) -> String {
@@ -378,6 +393,12 @@ impl Place for Container {
     }
 
     fn pause(&mut self) -> Result<ProcessSeen, EnvironmentError> {
+        // If a pause freezes a health check as it starts, the engine does not resume the container
+        // until that check times out, by default after 30 s.
+        let deadline = Instant::now() + EXEC_STARTS_WITHIN;
+        while self.has_starting_exec() && Instant::now() < deadline {
+            std::thread::sleep(EXEC_POLL);
+        }
         self.act("pause", "pause")?;
         self.wanted = Wanted::Stand;
         Ok(ProcessSeen::Stopped { pid: self.pid })
