@@ -40,6 +40,9 @@ const ACKNOWLEDGED_MIN: u64 = 20;
 /// The most that is quoted of an error, in characters.
 const ERROR_CHARS_MAX: usize = 80;
 
+/// The error of an acquisition while another client has the lock.
+const LOCK_HELD: &str = "held";
+
 const ADVICE: &str = "see the logs of the nodes, or use a longer --fault-interval or --op-timeout";
 
 /// From and until, in nanoseconds since the run began.
@@ -212,6 +215,7 @@ impl Outage {
 #[derive(Default)]
 struct Class {
     name: &'static str,
+    /// Without those that found a lock held: under contention most do, on a healthy system too.
     attempts: u64,
     acknowledged: u64,
     last_ok_ns: u64,
@@ -269,8 +273,11 @@ impl Class {
     ) {
         let events = history.events();
         let (began_ns, now_ns) = (events[invoke].time_ns, events[complete].time_ns);
-        self.attempts += 1;
         let Event { kind, error, .. } = events[complete];
+        let is_contended = self.acknowledged > 0
+            && kind == EventType::Fail
+            && error.is_some_and(|it| history.text(it) == LOCK_HELD);
+        self.attempts += u64::from(!is_contended);
         let is_conflict =
             kind == EventType::Fail && error.is_some_and(|it| is_conflict(history.text(it)));
         if kind == EventType::Ok || is_conflict && self.acknowledged > 0 {
@@ -442,6 +449,23 @@ mod tests {
     fn almost_no_acknowledgements_leave_the_run_unknown() {
         let why = why(judge(&[1..29, 29..30], |ms| ms < 1000, None));
         assert!(why.contains("only 50 of 1500 writes"), "{why}");
+    }
+
+    #[test]
+    fn a_contended_lock_makes_progress_and_a_stuck_one_does_not() {
+        let verdict = |error: &str, granted_every_ms: u64| {
+            let mut run = Builder::default();
+            for ms in (0..30_000).step_by(2) {
+                run.at_ms(ms);
+                match ms % granted_every_ms {
+                    0 => run.ok("n1", "acquire", 0, "null", "1"),
+                    _ => run.refuse("n1", "acquire", error),
+                }
+            }
+            check("db", &run.history, &[], 0, None).verdict.word()
+        };
+        assert_eq!([verdict("held", 500), verdict("overloaded", 500)], ["valid", "unknown"]);
+        assert_eq!(verdict("held", 30_000), "unknown");
     }
 
     #[test]

@@ -8,6 +8,8 @@ pub(crate) struct Builder {
     pub(crate) history: History,
     now_ns: u64,
     process: u32,
+    /// The error of the next event.
+    error: Option<String>,
 }
 
 impl Builder {
@@ -39,6 +41,12 @@ impl Builder {
         self.event(EventType::Fail, node, f, key, argument);
     }
 
+    pub(crate) fn refuse(&mut self, node: &str, f: &str, error: &str) {
+        self.event(EventType::Invoke, node, f, 0, "null");
+        self.error = Some(error.to_owned());
+        self.event(EventType::Fail, node, f, 0, "null");
+    }
+
     /// An operation that stays indeterminate after a time-out of a second.
     pub(crate) fn time_out(&mut self, node: &str, f: &str, key: i64, argument: &str) {
         self.event(EventType::Invoke, node, f, key, argument);
@@ -56,7 +64,7 @@ impl Builder {
             f: symbols.intern(f),
             key: Some(symbols.intern_int(key)),
             node: Some(symbols.intern(node)),
-            error: None,
+            error: self.error.take().map(|error| symbols.intern(&error)),
             kind,
         };
         self.history.push(event);
