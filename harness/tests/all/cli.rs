@@ -122,7 +122,8 @@ fn a_bare_history_is_judged_and_a_violation_dominates_a_file_that_cannot_be_read
     let document: serde_json::Value = serde_json::from_str(&out).expect("one JSON document");
     assert_eq!(document[0]["verdict"], "invalid");
 
-    std::fs::write(folder.path().join("good.jsonl"), lines[..3].join("\n")).expect("a file");
+    let good = lines.join("\n").replace(r#""value":2"#, r#""value":1"#);
+    std::fs::write(folder.path().join("good.jsonl"), good).expect("a file");
     let (code, out, _) = said(folder.path(), &["check", "good.jsonl"]);
     assert_eq!(code, 0, "{out}");
 }

@@ -174,9 +174,9 @@ proptest! {
     fn no_request_is_executed_twice(seed: u64, steps in prop::collection::vec(step(), 1..60)) {
         let mut number = 1000;
         let numbered: Vec<Step> = steps.into_iter().map(|step| match step {
-            Step::Ask(client, node, "write" | "hold", _) => {
+            Step::Ask(client, node, f @ ("write" | "hold" | "say-around"), _) => {
                 number += 1;
-                Step::Ask(client, node, "write", number)
+                Step::Ask(client, node, if f == "hold" { "write" } else { f }, number)
             }
             other => other,
         }).collect();
