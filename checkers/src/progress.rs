@@ -215,8 +215,9 @@ impl Outage {
 #[derive(Default)]
 struct Class {
     name: &'static str,
-    /// Without those that found a lock held: under contention most do, on a healthy system too.
     attempts: u64,
+    /// The attempts that found a lock held: under contention most do, on a healthy system too.
+    contended: u64,
     acknowledged: u64,
     last_ok_ns: u64,
     outages: Vec<Outage>,
@@ -277,7 +278,8 @@ impl Class {
         let is_contended = self.acknowledged > 0
             && kind == EventType::Fail
             && error.is_some_and(|it| history.text(it) == LOCK_HELD);
-        self.attempts += u64::from(!is_contended);
+        self.attempts += 1;
+        self.contended += u64::from(is_contended);
         let is_conflict =
             kind == EventType::Fail && error.is_some_and(|it| is_conflict(history.text(it)));
         if kind == EventType::Ok || is_conflict && self.acknowledged > 0 {
@@ -322,12 +324,11 @@ impl Class {
             length(span(outage)) > LONG_OUTAGE_NS.max(main_ns / 2)
                 && timeline.fault_free_ns(span(outage)) >= SECOND_NS
         };
+        let answered = acknowledged + self.contended;
         let reason = if unexcused_ns > fault_free_ns / 2 {
             let (down, all) = (seconds(unexcused_ns), seconds(fault_free_ns));
             format!("no {name} succeeded for {down} of the {all} without faults")
-        } else if acknowledged * 100 < attempts
-            || acknowledged * 10 < attempts && down_ns > main_ns / 2
-        {
+        } else if answered * 100 < attempts || answered * 10 < attempts && down_ns > main_ns / 2 {
             format!("only {acknowledged} of {attempts} {name} succeeded")
         } else if longest.is_some_and(is_dominant) {
             format!("no {name} succeeded for most of the run")
