@@ -13,7 +13,7 @@
 //! | 64 | usage |
 //! | 70 | internal error |
 
-use crate::output::{self, tell};
+use crate::terminal::output::{self, tell};
 use checkers::verdict::Verdict;
 use std::process::ExitCode;
 

@@ -1,19 +1,9 @@
 //! The controller and the command line.
 //!
 //! ```text
-//!   cli        flags            request   what they ask for, checked
-//!   commands   one file each    exit      how they end
-//!   trial      from a request to a verdict and a report
-//!   cluster    a bundled target, started and serving
-//!   runner     a run            judge     from a history to a verdict
-//!                               watch     the same while it is recorded
-//!   claim      what can be held against a run
-//!   spec       the typed specification of a run          executor   runs many of them
-//!   hunt       many simulated runs                       real_hunt  the same on real nodes
-//!   backends   one for each value of `--on`              compat     released interfaces
-//!   system_file   somebody's own system, described by a file     greeting   does it answer?
-//!   store      a run's folder   screen    what a person reads on the terminal
-//!   output     standard output and standard error         shell   commands as they are printed
+//!   cli, suite --> config --> case --> run --> verdict      search    many cases, and shrinking
+//!                   settings   valid    |         |         commands  one module for each
+//!                                   backends    store       compat    released interfaces
 //! ```
 //!
 //! This is a library so that a program of yours can be `tribunal` with systems of your own
@@ -22,76 +12,36 @@
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 mod backends;
-mod build_id;
 pub mod case;
-mod checks;
-mod claim;
 pub mod cli;
-pub mod cli_check;
-mod cli_examples;
-mod cli_functions;
-pub mod cli_hunt;
-pub mod cli_services;
-pub mod cli_values;
-pub mod cluster;
-mod cluster_steps;
-pub mod colour;
-mod command_line;
 pub mod commands;
 mod compat;
-mod describe;
-mod executor;
+mod config;
 pub mod exit;
-pub mod export;
-mod extra_options;
-mod fault_coverage;
-pub mod greeting;
-pub mod history_file;
 pub mod hunt;
-mod inert;
-mod injected;
-mod jepsen_values;
-pub mod judge;
-mod leader_faults;
-mod log_excerpts;
-pub mod needs;
-mod node_logs;
-pub mod origin;
-pub mod output;
-pub mod panics;
-pub mod progress;
 mod real_hunt;
-mod recovery;
-mod report_page;
-pub mod request;
-mod run_checks;
-pub mod runner;
-mod scenario_option;
-pub mod screen;
-pub mod scripted;
-pub mod shard;
-pub mod shell;
-pub mod shrink;
-mod signals;
-mod spec;
+mod run;
+mod search;
 pub mod store;
-pub mod suggest;
 pub mod suite;
-pub mod system_file;
-mod system_schema;
-mod test_data;
-pub mod testing;
-mod toml_error;
-pub mod trial;
-pub mod watch;
+mod terminal;
+mod verdict;
 
-pub use backends::docker::antithesis;
 pub use backends::ssh::inventory;
 #[doc(hidden)]
-pub use command_line::parser;
-pub use compat::raft_options;
+pub use cli::invocation::parser;
+pub use cli::{check as cli_check, hunt as cli_hunt};
+pub use compat::{
+    antithesis, cli_values, cluster, greeting, judge, needs, raft_options, request, runner,
+    services as cli_services, shrink, system_file, testing, trial,
+};
+pub use run::panics;
+pub use search::shard;
+pub use store::{export, history_file, origin, scripted};
+pub use terminal::{colour, output, progress, screen, shell, suggest};
+pub use verdict::watch;
 
-use command_line::{Addition, Invocation};
+use cli::invocation::Invocation;
 use std::process::ExitCode;
 use targets::catalogue::{self, Target};
 use targets::environments::docker::gate;
@@ -134,13 +84,10 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         let served = targets::external::serve_clients().map_err(|error| error.to_string());
         return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(exit::Failure::SetUp));
     }
-    if let Some(addition) = Addition::parse(&words) {
-        return commands::dispatch_addition(&addition);
-    }
-    match Invocation::parse(words) {
+    match Invocation::parse_words(words) {
         Ok(invocation) => {
             invocation.color.choose();
-            commands::dispatch(invocation)
+            commands::dispatch(invocation.command, invocation.environment)
         }
         Err(error) => {
             // A closed pipe is the reader's choice, not our failure.

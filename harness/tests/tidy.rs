@@ -48,9 +48,9 @@ const PURE: &[&str] = &[
     "targets/src/core/node_clock.rs",
     "targets/src/core/protocol.rs",
     "targets/src/core/seed.rs",
-    "harness/src/runner/scheduler.rs",
-    "harness/src/runner/script.rs",
-    "harness/src/shrink/ddmin.rs",
+    "harness/src/run/runner/scheduler.rs",
+    "harness/src/run/runner/script.rs",
+    "harness/src/search/shrink/ddmin.rs",
 ];
 
 /// What pure code must not say, and what to say instead.

@@ -1,6 +1,6 @@
 //! `abort-unless`: the operator's own check that the environment is fit to go on.
 
-use crate::screen::harmless;
+use crate::terminal::screen::harmless;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};

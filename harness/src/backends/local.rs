@@ -4,12 +4,12 @@
 //! test, and the guardian, which waits for it.
 
 use super::{Backend, Launch, Preparation, Site};
-use crate::cli::Fabric;
+use crate::config::values::Fabric;
 use crate::exit::{Ending, Failure, conclude};
-use crate::output::tell;
-use crate::screen::{listing, say};
-use crate::shell;
 use crate::store::RunDir;
+use crate::terminal::output::tell;
+use crate::terminal::screen::{listing, say};
+use crate::terminal::shell;
 use nemesis::fault::Need;
 use nemesis::ledger::{self, Mode};
 use std::process::ExitCode;
@@ -36,14 +36,14 @@ impl Backend for Local {
     }
 
     fn prepare(&self, launch: &Launch<'_>) -> Result<Preparation, Failure> {
-        let Launch { args, run, tag, .. } = launch;
-        if args.fabric == Fabric::Loopback {
+        let Launch { spec, run, tag, .. } = launch;
+        if spec.fabric == Fabric::Loopback {
             return Ok(loopback("--fabric loopback was requested", tag).into());
         }
         match enclosure::enter() {
             Ok(Entered::Guardian(ended)) => Ok(Preparation::Delegated(guardian(run, ended))),
             Ok(Entered::Controller(enclosed)) => Ok(namespaces(enclosed, tag).into()),
-            Err(refused) if args.fabric == Fabric::Namespaces => {
+            Err(refused) if spec.fabric == Fabric::Namespaces => {
                 Err(Failure::SetUp(refused.to_string()))
             }
             Err(refused) => {

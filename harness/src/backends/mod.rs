@@ -10,7 +10,9 @@ pub(crate) mod guard;
 mod health;
 mod kubernetes;
 mod local;
+pub(crate) mod on;
 mod selection;
+pub(crate) mod signals;
 mod sim;
 pub(crate) mod ssh;
 #[cfg(test)]
@@ -19,10 +21,10 @@ pub(crate) mod toy;
 pub(crate) use faults::{requirements, supporting};
 pub(crate) use selection::{Selection, SelectionError};
 
-use crate::cli::RunArgs;
+use crate::config::CaseSpec;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
 use crate::store::RunDir;
-use crate::system_file::SystemUnderTest;
 use nemesis::fault::Need;
 use nemesis::ledger::Mode;
 use std::path::Path;
@@ -73,7 +75,8 @@ pub(crate) trait Backend: Sync {
     /// `doctor --suite`: what a run needs here, each with its state or with what is wrong.
     fn requirements(
         &self,
-        _request: &crate::request::Request,
+        _system: SystemUnderTest,
+        _spec: &CaseSpec,
     ) -> Vec<(String, Result<String, String>)> {
         Vec::new()
     }
@@ -89,7 +92,7 @@ pub(crate) trait Backend: Sync {
     }
 
     /// Whether these flags select it in place of the default backend.
-    fn is_implied_by(&self, _args: &RunArgs) -> bool {
+    fn is_implied_by(&self, _spec: &CaseSpec) -> bool {
         false
     }
 
@@ -128,7 +131,7 @@ pub(crate) trait Backend: Sync {
         &self,
         _argument: Option<&str>,
         system: SystemUnderTest,
-        _args: &mut RunArgs,
+        _spec: &mut CaseSpec,
     ) -> Result<(), Failure> {
         ssh::refuse_running_service(system)
     }
@@ -145,7 +148,7 @@ pub(crate) trait Backend: Sync {
     /// The same for services that the flags name. It refuses those that a run would refuse.
     fn preview_services(
         &self,
-        _services: &crate::cli::ServiceArgs,
+        _spec: &CaseSpec,
         _warnings: &mut reports::Warnings,
     ) -> Result<Option<String>, Failure> {
         Ok(None)
@@ -177,7 +180,7 @@ fn rebase_file(argument: &str, directory: &Path) -> String {
 pub(crate) struct Launch<'a> {
     pub(crate) argument: Option<&'a str>,
     pub(crate) system: SystemUnderTest,
-    pub(crate) args: &'a RunArgs,
+    pub(crate) spec: &'a CaseSpec,
     pub(crate) run: &'a RunDir,
     /// Marks everything that belongs to the run.
     pub(crate) tag: &'a str,

@@ -1,9 +1,10 @@
 //! A value of `--on`: a backend and its argument.
 
 use super::{BACKENDS, Backend, faults, local, sim};
-use crate::cli::RunArgs;
+use crate::config::CaseSpec;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::Failure;
-use crate::system_file::SystemUnderTest;
+use crate::terminal::suggest;
 use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
@@ -20,7 +21,10 @@ pub(crate) struct Selection {
 /// Why a text is no value of `--on`.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SelectionError {
-    #[error("unknown environment {0:?}")]
+    #[error(
+        "{}",
+        suggest::unknown("environment", .0, BACKENDS.iter().map(|it| it.name()), "docs/running.md")
+    )]
     Unknown(String),
     #[error("the environment {0} takes no argument after a colon")]
     UnexpectedArgument(&'static str),
@@ -52,8 +56,8 @@ impl Selection {
     }
 
     /// The backend that the flags imply, if this one is the default.
-    pub(crate) fn or_implied_by(self, args: &RunArgs) -> Self {
-        let implied = BACKENDS.iter().find(|backend| backend.is_implied_by(args));
+    pub(crate) fn or_implied_by(self, spec: &CaseSpec) -> Self {
+        let implied = BACKENDS.iter().find(|backend| backend.is_implied_by(spec));
         match implied {
             Some(backend) if self.backend.name() == Self::local().backend.name() => {
                 Self { backend: *backend, argument: None }
@@ -71,20 +75,20 @@ impl Selection {
     pub(crate) fn configure(
         &self,
         system: SystemUnderTest,
-        args: &mut RunArgs,
+        spec: &mut CaseSpec,
     ) -> Result<(), Failure> {
-        self.backend.configure(self.argument(), system, args)
+        self.backend.configure(self.argument(), system, spec)
     }
 
     /// Refuses flags of other environments, which would be ignored.
-    pub(crate) fn refuse_foreign_flags(&self, args: &RunArgs) -> Result<(), Failure> {
+    pub(crate) fn refuse_foreign_flags(&self, spec: &CaseSpec) -> Result<(), Failure> {
         let calm = Calm::default();
         let specific = [
-            ("link-delay", args.link_delay != calm.link_delay_us),
-            ("sync-delay", args.sync_delay != calm.sync_us),
-            ("fabric", args.fabric != crate::cli::Fabric::Auto),
-            ("keep-data", args.keep_data),
-            ("compose", args.services.compose.is_some()),
+            ("link-delay", spec.link_delay != calm.link_delay_us),
+            ("sync-delay", spec.sync_delay != calm.sync_us),
+            ("fabric", spec.fabric != crate::config::values::Fabric::Auto),
+            ("keep-data", spec.keep_data),
+            ("compose", spec.compose.is_some()),
         ];
         let is_foreign = |(flag, given): &(_, bool)| *given && !self.backend.flags().contains(flag);
         let Some((flag, _)) = specific.into_iter().find(is_foreign) else { return Ok(()) };

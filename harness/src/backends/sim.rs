@@ -1,10 +1,10 @@
 //! `--on sim`: deterministic simulation inside this process.
 
 use super::{Backend, Launch, Preparation, Site};
-use crate::cli::RunArgs;
+use crate::config::CaseSpec;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
-use crate::screen::say;
-use crate::system_file::SystemUnderTest;
+use crate::terminal::screen::say;
 use targets::environment::Capabilities;
 use targets::external::SystemConfig;
 
@@ -48,7 +48,7 @@ impl Backend for Simulator {
         &self,
         _: Option<&str>,
         system: SystemUnderTest,
-        _: &mut RunArgs,
+        _: &mut CaseSpec,
     ) -> Result<(), Failure> {
         let Some(why) = system.configuration.and_then(SystemConfig::why_not_simulated) else {
             return Ok(());

@@ -2,14 +2,16 @@
 
 use super::dispatch;
 use crate::backends::supporting;
-use crate::command_line::{Invocation, parser};
-use crate::spec::{RunOptions, RunSpec};
+use crate::case::{CaseDraft, TestCase};
+use crate::cli::invocation::{Invocation, parser};
+use crate::run::trial;
 use crate::store::RunDir;
-use crate::{suite, trial};
+use crate::suite;
 use std::process::ExitCode;
 
 fn tribunal(words: &str) -> ExitCode {
-    dispatch(Invocation::parse(["tribunal"].into_iter().chain(words.split(' '))).unwrap())
+    let parsed = Invocation::parse_words(["tribunal"].into_iter().chain(words.split(' '))).unwrap();
+    dispatch(parsed.command, parsed.environment)
 }
 
 #[test]
@@ -26,7 +28,7 @@ fn a_toy_backend_runs_a_test_and_its_record_names_it() {
         record.facts.environment_warning.as_deref(),
         Some("disk: no-floppy\nnot injected for that reason: power-all")
     );
-    assert_eq!(RunSpec::of_record(&record).unwrap().environment.to_string(), "toy:no-floppy");
+    assert_eq!(TestCase::of_record(&record).unwrap().environment.to_string(), "toy:no-floppy");
     assert!(record.facts.repeat_command.contains("--on toy:no-floppy"));
 
     assert_eq!(tribunal("doctor --on toy"), ExitCode::SUCCESS);
@@ -35,7 +37,7 @@ fn a_toy_backend_runs_a_test_and_its_record_names_it() {
 
 #[test]
 fn a_fault_that_a_toy_backend_lacks_is_refused_with_the_reason() {
-    let resolve = |words: &str| RunOptions::parse(words.split(' ')).unwrap().resolve();
+    let resolve = |words: &str| CaseDraft::parse(words.split(' ')).unwrap().resolve();
     let never = resolve("raft --on toy --faults clock").unwrap_err().to_string();
     assert!(never.contains("toys have no clocks\nit is supported with --on sim, "), "{never}");
 
@@ -43,7 +45,7 @@ fn a_fault_that_a_toy_backend_lacks_is_refused_with_the_reason() {
     let store = tempfile::tempdir().unwrap();
     let run = RunDir::create(store.path(), "toy").unwrap();
     let code = spec.launch(&run, |site| {
-        let refusal = trial::run_test(&spec, &run, site, false).unwrap_err();
+        let refusal = trial::run_test(&spec, &run, site).unwrap_err();
         assert!(refusal.to_string().contains("power-all is not available: disk: no-floppy"));
         Err(refusal)
     });

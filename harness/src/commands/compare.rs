@@ -3,9 +3,9 @@
 use super::stored::{self, StoredRun};
 use crate::cli::CompareArgs;
 use crate::exit::{Ending, Failure};
-use crate::judge::{Spend, judge_run};
-use crate::screen::{listing, say};
 use crate::store::{RunDir, write_whole};
+use crate::terminal::screen::{listing, say};
+use crate::verdict::judge::{Spend, judge_run};
 use reports::{Comparison, Side};
 use std::time::Duration;
 

@@ -3,8 +3,8 @@
 use crate::backends::Selection;
 use crate::cli::DoctorArgs;
 use crate::exit::{Ending, Failure};
-use crate::needs::{self, Finding};
-use crate::screen::{harmless, listing, say};
+use crate::run::needs::{self, Finding};
+use crate::terminal::screen::{harmless, listing, say};
 use std::path::Path;
 
 /// Tries everything. Ends with code 2 when something is missing.

@@ -1,20 +1,19 @@
 //! `tribunal run --dry-run`: the nodes and the faults of a run, which is not started.
 
+use crate::case::{TestCase, leader_faults};
 use crate::exit::{Ending, Failure};
-use crate::output::tell;
-use crate::screen::{self, listing, say};
-use crate::spec::RunSpec;
-use crate::{leader_faults, shell};
+use crate::terminal::output::tell;
+use crate::terminal::screen::{self, listing, say};
+use crate::terminal::shell;
 use targets::links::NodeId;
 
-pub(super) fn dry_run(mut spec: RunSpec, deny_warnings: bool) -> Result<Ending, Failure> {
+pub(super) fn dry_run(mut spec: TestCase) -> Result<Ending, Failure> {
     let words = spec.portable_words();
     let preview = spec.environment.backend.preview(spec.environment.argument(), spec.system)?;
-    let request = &mut spec.request;
+    let request = &mut spec;
     request.install_node_names();
     let mut warnings = leader_faults::leave_out(request)?;
-    let services =
-        spec.environment.backend.preview_services(&request.args.services, &mut warnings)?;
+    let services = request.environment.backend.preview_services(&request.spec, &mut warnings)?;
     let (roster, client_nodes) = (request.roster(), request.client_nodes());
     let yes_or_no = |is_so: bool| if is_so { "yes" } else { "no" }.to_owned();
     let row = |(node, label): (NodeId, &targets::node_names::NodeLabel)| {
@@ -24,8 +23,8 @@ pub(super) fn dry_run(mut spec: RunSpec, deny_warnings: bool) -> Result<Ending, 
     let nodes: Vec<_> = (0..).map(NodeId).zip(&roster.labels).map(row).collect();
     say(&listing(["node", "role", "clients", "faults"], &nodes));
     preview.iter().chain(&services).for_each(|text| say(&format!("\n{text}")));
-    let (plan, scenarios) = (request.plan(&request.faults)?, request.scenarios());
-    let (seed, seconds) = (request.seed.0, request.args.time.as_secs_f64());
+    let (plan, scenarios) = (request.draw_plan(&request.faults)?, request.scenarios());
+    let (seed, seconds) = (request.seed.0, request.spec.time.as_secs_f64());
     say(&format!("\nfaults for seed {seed}, over {seconds} s:"));
     for planned in &plan {
         say(&format!("  {planned}"));
@@ -41,7 +40,7 @@ pub(super) fn dry_run(mut spec: RunSpec, deny_warnings: bool) -> Result<Ending, 
         screen::warnings(&warnings),
         shell::command(&words)
     ));
-    if deny_warnings && !warnings.warnings.is_empty() {
+    if request.spec.deny_warnings && !warnings.warnings.is_empty() {
         tell("tribunal: the dry run has warnings, and --deny-warnings was given");
         return Ok(Ending::Unknown);
     }

@@ -2,10 +2,9 @@
 
 use crate::cli::ExportArgs;
 use crate::exit::{Ending, Failure};
-use crate::export;
-use crate::history_file::{self, ReadAs};
-use crate::output;
-use crate::store::RunDir;
+use crate::store::history_file::{self, ReadAs};
+use crate::store::{RunDir, export};
+use crate::terminal::output;
 use checkers::history::NilAnswer;
 use std::fs::File;
 use std::io::{BufWriter, ErrorKind, Write};

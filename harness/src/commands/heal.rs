@@ -7,9 +7,9 @@
 use crate::backends::BACKENDS;
 use crate::cli::{AgentArgs, HealArgs};
 use crate::exit::{Ending, Failure};
-use crate::output::tell;
-use crate::screen::{harmless, listing, say};
 use crate::store::RunDir;
+use crate::terminal::output::tell;
+use crate::terminal::screen::{harmless, listing, say};
 use nemesis::agent::{self, Ended};
 use nemesis::ledger::{self, Mode, Outcome, Replay};
 use nemesis::sweep::{self, Owner, Swept};

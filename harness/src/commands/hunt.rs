@@ -3,21 +3,18 @@
 use super::pins::pinned;
 use super::print_json;
 use crate::backends::Selection;
-use crate::case::Case;
-use crate::cli_hunt::HuntArgs;
-use crate::command_line::HuntFlags;
-use crate::executor;
+use crate::case::{self, random_seed};
+use crate::cli::hunt::HuntArgs;
+use crate::cli::hunt::HuntFlags;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
 use crate::hunt::journal::{self, Began, Journal, StoredFinding};
 use crate::hunt::screen::{self, Live};
-use crate::hunt::swarm;
-use crate::hunt::{EndReason, Finding, HuntNews, HuntResult, HuntSpec, hunt_system};
-use crate::output::tell;
-use crate::request::{self, random_seed};
-use crate::runner::interrupt::Interrupts;
-use crate::screen::say;
-use crate::system_file::SystemUnderTest;
-use crate::trial;
+use crate::hunt::{EndReason, Finding, HuntNews, HuntResult, HuntSpec, hunt_system, swarm};
+use crate::run::runner::interrupt::Interrupts;
+use crate::run::{executor, trial};
+use crate::terminal::output::tell;
+use crate::terminal::screen::say;
 use nemesis::plan::MIN_MAIN_PHASE_MS;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -101,7 +98,7 @@ pub(super) fn hunt(
             "tribunal: warning: only {} of {} cases have a verdict; increase --run-time, or choose other --faults",
             tally.valid, tally.cases
         ));
-        if flags.denies_warnings {
+        if flags.deny_warnings {
             return Ok(Ending::Unknown);
         }
     }
@@ -113,7 +110,7 @@ pub(super) fn refuse_programs(system: SystemUnderTest, command: &str) -> Result<
     if !system.target.system.is_a_program() {
         return Ok(());
     }
-    let file = crate::shell::quoted(system.argument);
+    let file = crate::terminal::shell::quoted(system.argument);
     Err(Failure::Usage(format!(
         "{file} describes an external program, and `tribunal {command}` simulates only bundled \
          systems\nfor one run on real processes: tribunal run {file}\nfor a search: tribunal hunt \
@@ -146,7 +143,7 @@ pub(super) fn panicked(finding: &Finding) -> Failure {
 /// What was asked, checked: nothing is started before every name and number is known to be good.
 fn spec(args: &HuntArgs, system: SystemUnderTest, build: &str) -> Result<HuntSpec, Failure> {
     let target = system.target;
-    let bug = args.bug.as_deref().map(|name| request::bug(target, name)).transpose()?;
+    let bug = args.bug.as_deref().map(|name| case::bug(target, name)).transpose()?;
     if args.time.is_some_and(|time| time.is_zero()) {
         return Err(Failure::Usage("--time 0s is too short for a hunt: use at least 1s".into()));
     }
@@ -195,7 +192,7 @@ fn check_pins(system: SystemUnderTest, spec: &HuntSpec) -> Result<(), Failure> {
     }
     (0..CHECKED_FIRST).try_for_each(|index| {
         let seed = swarm::case_seed(spec.base_seed, index);
-        Case::of(spec.run_of(system, seed)?.request).map(drop)
+        spec.run_of(system, seed).map(drop)
     })
 }
 
@@ -349,7 +346,7 @@ impl Hunter<'_> {
     }
 
     fn store_run(&self, finding: &Finding) -> Result<trial::simulated::StoredTrial, Failure> {
-        let case = Case::of(self.spec.run_of(self.system, finding.seed)?.request)?;
+        let case = self.spec.run_of(self.system, finding.seed)?;
         let folder = self.journal.folder().file_name().unwrap_or_default().to_string_lossy();
         let origin = format!("hunt {folder}, case {}", finding.index);
         // An impatient user still wants what was found: this takes moments.

@@ -2,8 +2,8 @@
 
 use crate::cli::{Asked, InitArgs};
 use crate::exit::{Ending, Failure};
-use crate::screen::say;
-use crate::shell;
+use crate::terminal::screen::say;
+use crate::terminal::shell;
 use std::io::{self, BufRead, IsTerminal, Write};
 use targets::external::SystemFile;
 

@@ -3,11 +3,11 @@
 use super::print_json;
 use crate::backends;
 use crate::cli::{ListArgs, Listing};
-use crate::describe;
 use crate::exit::{Ending, Failure};
-use crate::judge::CHECKERS;
-use crate::screen::{listing, listing_within, say};
 use crate::store::RunDir;
+use crate::terminal::screen::{listing, listing_within, say};
+use crate::verdict::describe;
+use crate::verdict::judge::CHECKERS;
 use checkers::consistency::Consistency;
 use checkers::transactions::lattice::{self, Model};
 use nemesis::catalogue::{Entry, FAULTS, GROUPS, Group};

@@ -1,6 +1,6 @@
 //! `tribunal manual`: the man pages, made of the command line.
 
-use crate::command_line;
+use crate::cli::invocation;
 use crate::exit::{Ending, Failure};
 use std::path::Path;
 
@@ -9,6 +9,6 @@ pub(super) fn manual(folder: &Path) -> Result<Ending, Failure> {
     let refused =
         |error| Failure::Usage(format!("{} cannot be written: {error}", folder.display()));
     std::fs::create_dir_all(folder).map_err(refused)?;
-    clap_mangen::generate_to(command_line::parser(), folder).map_err(refused)?;
+    clap_mangen::generate_to(invocation::parser(), folder).map_err(refused)?;
     Ok(Ending::Valid)
 }

@@ -6,25 +6,24 @@
 
 use super::print_json;
 use crate::backends::Selection;
-use crate::case::Case;
-use crate::cli::Progress;
-use crate::cli_hunt::MatrixArgs;
-use crate::executor::outcome::{CaseOutcome, Violation};
-use crate::executor::{self, ExecutionError, Output};
+use crate::case;
+use crate::case::{CaseDraft, TestCase};
+use crate::cli::hunt::MatrixArgs;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
 use crate::hunt::coverage::Coverage;
 use crate::hunt::matrix::{self, Caught, Hunted, MatrixRow, Smaller};
 use crate::hunt::screen::{Live, places_of};
 use crate::hunt::swarm::Pinned;
 use crate::hunt::{EndReason, HuntNews, HuntProgress, HuntSpec, Shard, hunt_system};
-use crate::output::tell;
-use crate::request;
-use crate::runner::interrupt::Interrupts;
-use crate::screen::say;
-use crate::shrink::{ShrinkBudget, shrink};
-use crate::spec::{RunOptions, RunSpec};
+use crate::run::executor::outcome::{CaseOutcome, Violation};
+use crate::run::executor::{self, ExecutionError, Output};
+use crate::run::runner::interrupt::Interrupts;
+use crate::search::shrink::{ShrinkBudget, shrink};
 use crate::store::write_whole;
-use crate::system_file::SystemUnderTest;
+use crate::terminal::Progress;
+use crate::terminal::output::tell;
+use crate::terminal::screen::say;
 use checkers::verdict::Verdict;
 use serde_json::json;
 use std::path::Path;
@@ -155,14 +154,15 @@ fn subjects(args: &MatrixArgs, environment: &Selection) -> Result<Vec<Subject>, 
         if environment.is_simulated() {
             super::hunt::refuse_programs(system, "matrix")?;
         }
-        RunOptions { environment: environment.clone(), ..RunOptions::new(system) }.configure()?;
+        let spec = crate::config::CaseSpec { on: environment.to_string(), ..Default::default() };
+        CaseDraft { system, spec }.configure()?;
         let target = system.target;
         let subject = |bug, variant| Subject { system, bug, variant };
         if args.bug.is_empty() {
             subjects.extend(target.bugs.iter().map(|bug| subject(Some(bug), None)));
         }
         for name in &args.bug {
-            subjects.push(subject(Some(request::bug(target, name)?), None));
+            subjects.push(subject(Some(case::bug(target, name)?), None));
         }
         if args.bug.is_empty() && args.correct != Some(0) {
             subjects.push(subject(None, None));
@@ -316,7 +316,7 @@ impl Maker<'_> {
         &mut self,
         subject @ Subject { system, bug, variant }: Subject,
         number: u64,
-    ) -> Result<Option<(Hunted, Option<RunSpec>)>, Failure> {
+    ) -> Result<Option<(Hunted, Option<TestCase>)>, Failure> {
         let target = system.target;
         let name = bug.map_or("(none)", |bug| bug.name);
         let correct = !subject.is_wrong();
@@ -379,11 +379,11 @@ impl Maker<'_> {
     }
 
     /// Makes a finding small; one that panicked stays as it is.
-    fn shrink(&self, run: RunSpec, checker: &str) -> Result<Option<Smaller>, Failure> {
+    fn shrink(&self, run: TestCase, checker: &str) -> Result<Option<Smaller>, Failure> {
         if checker == "panic" {
             return Ok(None);
         }
-        let case = Case::of(run.request)?;
+        let case = run;
         let time = self.args.shrink_budget.unwrap_or(SHRINK_BUDGET_DEFAULT);
         let shrunk = shrink(&case, checker, &ShrinkBudget::within(time), self.cancelled);
         if (self.cancelled)() {
@@ -414,10 +414,10 @@ impl Maker<'_> {
                 break;
             }
             let flags = [system.argument].into_iter().chain(given.split_whitespace());
-            let mut options = RunOptions::parse(flags)?;
-            options.environment = self.environment.clone();
-            options.args.bug = bug.map(|bug| bug.name.to_owned());
-            options.args.seed = Some(seed);
+            let mut options = CaseDraft::parse(flags)?;
+            options.spec.on = self.environment.to_string();
+            options.spec.bug = bug.map(|bug| bug.name.to_owned());
+            options.spec.seed = Some(seed);
             match self.run_once(&options.resolve()?)? {
                 Some(hunted) => hunts.push(hunted),
                 None => break,
@@ -427,8 +427,8 @@ impl Maker<'_> {
     }
 
     /// One run on real processes. Nothing if the user ended it.
-    fn run_once(&self, spec: &RunSpec) -> Result<Option<Hunted>, Failure> {
-        let seed = spec.request.seed.0;
+    fn run_once(&self, spec: &TestCase) -> Result<Option<Hunted>, Failure> {
+        let seed = spec.seed.0;
         let words = spec.portable_words().split_off(1);
         let lost = |why: &dyn std::fmt::Display| {
             Failure::ControlLost(format!("tribunal {}: {why}", words.join(" ")))

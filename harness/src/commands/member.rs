@@ -1,12 +1,11 @@
 //! `tribunal member`: one node of a bundled target, in a cluster that somebody sets up by hand: in
 //! a compose file, for example.
 
+use crate::case::{CaseDraft, TestCase};
 use crate::cli::MemberArgs;
-use crate::cli_services;
+use crate::config::system_file::SystemUnderTest;
+use crate::config::values::node_count;
 use crate::exit::{Ending, Failure};
-use crate::request::Request;
-use crate::spec::RunOptions;
-use crate::system_file::SystemUnderTest;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::Path;
 use targets::environments::cluster::NODE_PORT;
@@ -33,15 +32,16 @@ pub(super) fn member(args: &MemberArgs) -> Result<Ending, Failure> {
 }
 
 /// What a run of such a cluster would ask of its nodes.
-fn request(args: &MemberArgs) -> Result<Request, Failure> {
-    let mut options = RunOptions::new(SystemUnderTest::find(&args.target)?);
-    let nodes = cli_services::count(&args.nodes.len().to_string());
-    options.args.nodes = nodes.map_err(|why| Failure::Usage(format!("--nodes: {why}")))?;
-    options.args.faults = vec!["none".to_owned()];
-    options.args.workload = args.workload.clone().unwrap_or(options.args.workload);
-    options.args.bug.clone_from(&args.bug);
-    options.args.options.clone_from(&args.options);
-    Ok(options.resolve()?.request)
+fn request(args: &MemberArgs) -> Result<TestCase, Failure> {
+    let mut options =
+        CaseDraft { system: SystemUnderTest::find(&args.target)?, spec: Default::default() };
+    let nodes = node_count(&args.nodes.len().to_string());
+    options.spec.nodes = nodes.map_err(|why| Failure::Usage(format!("--nodes: {why}")))?;
+    options.spec.faults = vec!["none".to_owned()];
+    options.spec.workload = args.workload.clone().unwrap_or(options.spec.workload);
+    options.spec.bug.clone_from(&args.bug);
+    options.spec.options.clone_from(&args.options);
+    options.resolve()
 }
 
 /// Whether this is an address of this machine, or of this container.

@@ -3,7 +3,7 @@
 use super::suite::{self, artefacts};
 use crate::cli::MergeArgs;
 use crate::exit::{Ending, Failure};
-use crate::shard::Shard;
+use crate::search::shard::Shard;
 use crate::store::copy_tree;
 use reports::suite::{Outcome, SuiteFacts, SuiteResults, TestFacts};
 use std::collections::BTreeSet;

@@ -29,74 +29,70 @@ mod stored;
 mod suite;
 mod try_system;
 
-pub use crate::compat::run::execute;
+pub use crate::compat::commands::execute;
 pub(crate) use run::run_with;
 
 use crate::backends::Selection;
-use crate::cli::{Command, SchemaOf};
-use crate::command_line::{self, Addition, Invocation};
+use crate::cli::invocation::{self, Action, SchemaFile};
 use crate::exit::{Ending, Failure, conclude};
-use crate::screen::say;
-use crate::spec::RunOptions;
+use crate::terminal::screen::say;
 use std::process::ExitCode;
 use targets::environments;
 
 /// Does what was asked and says how it ended.
-pub(crate) fn dispatch(invocation: Invocation) -> ExitCode {
-    let Invocation { command, environment, given, deny_warnings, is_dry_run, hunt, replay, .. } =
-        invocation;
+pub(crate) fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
     let or_default = || environment.clone().unwrap_or_else(Selection::local);
     match command {
-        Command::Run(args) if is_dry_run => {
-            let spec = RunOptions::load(*args, or_default(), &given).and_then(RunOptions::resolve);
-            conclude(spec.and_then(|spec| dry_run::dry_run(spec, deny_warnings)))
+        Action::Run(flags) => run::run(*flags),
+        Action::Scenario { run, store } => conclude(scenario::scenario(&run, &store.store)),
+        Action::Schema { of: SchemaFile::System } => {
+            conclude(print_json(&crate::cli::system_schema::schema()))
         }
-        Command::Run(args) => run::run(*args, or_default(), &given, deny_warnings),
-        Command::Init(args) => conclude(init::init(&args)),
-        Command::Try(args) => try_system::try_system(&args, environment),
-        Command::Hunt(args) => conclude(hunt::hunt(&args, environment.as_ref(), &hunt)),
-        Command::Suite(args) => conclude(suite::suite(&args, deny_warnings)),
-        Command::Merge(args) => conclude(merge::merge(&args, deny_warnings)),
-        Command::Matrix(args) => conclude(matrix::matrix(&args, &or_default())),
-        Command::Replay(args) => replay::replay(&args, environment, &replay),
-        Command::Shrink(args) => conclude(shrink::shrink(&args, &given)),
-        Command::Check(args) => conclude(check::check(&args, &invocation.functions)),
-        Command::Report(args) => conclude(report::report(&args)),
-        Command::Compare(args) => conclude(compare::compare(&args)),
-        Command::Export(args) => conclude(export::export(&args)),
-        Command::Serve(args) => conclude(serve::serve(&args)),
-        Command::List(args) => conclude(list::list(&args)),
-        Command::Show(args) => conclude(show::show(&args)),
-        Command::Doctor(args) => conclude(doctor::doctor(&args, &or_default())),
-        Command::Inventory(args) => conclude(inventory::inventory(&args)),
-        Command::Heal(args) => conclude(heal::heal(&args)),
-        Command::Schema { of: SchemaOf::Suite } => conclude(print_json(&crate::suite::schema())),
-        Command::Manual { folder } => conclude(manual::manual(&folder)),
-        Command::Completions { shell } => {
-            let mut command = command_line::parser();
+        Action::Init(args) => conclude(init::init(&args)),
+        Action::Try(args) => try_system::try_system(&args, environment),
+        Action::Hunt { args, flags } => conclude(hunt::hunt(&args, environment.as_ref(), &flags)),
+        Action::Suite { args, deny_warnings } => conclude(suite::suite(&args, deny_warnings)),
+        Action::Merge { args, deny_warnings } => conclude(merge::merge(&args, deny_warnings)),
+        Action::Matrix(args) => conclude(matrix::matrix(&args, &or_default())),
+        Action::Replay { args, flags } => replay::replay(&args, environment, &flags),
+        Action::Shrink { args, has_budget } => conclude(shrink::shrink(&args, has_budget)),
+        Action::Check { args, functions } => conclude(check::check(&args, &functions)),
+        Action::Report(args) => conclude(report::report(&args)),
+        Action::Compare(args) => conclude(compare::compare(&args)),
+        Action::Export(args) => conclude(export::export(&args)),
+        Action::Serve(args) => conclude(serve::serve(&args)),
+        Action::List(args) => conclude(list::list(&args)),
+        Action::Show(args) => conclude(show::show(&args)),
+        Action::Doctor(args) => conclude(doctor::doctor(&args, &or_default())),
+        Action::Inventory(args) => conclude(inventory::inventory(&args)),
+        Action::Heal(args) => conclude(heal::heal(&args)),
+        Action::Schema { of: SchemaFile::Suite } => conclude(print_json(&crate::suite::schema())),
+        Action::Manual { folder } => conclude(manual::manual(&folder)),
+        Action::Completions { shell } => {
+            let mut command = invocation::parser();
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut command, "tribunal", &mut script);
-            crate::output::say_verbatim(&String::from_utf8_lossy(&script));
+            crate::terminal::output::say_verbatim(&String::from_utf8_lossy(&script));
             conclude(Ok(Ending::Valid))
         }
-        Command::Member(args) => conclude(member::member(&args)),
-        Command::Node { file } => node::node(&file),
-        Command::Host { keep: true, .. } => {
+        Action::Member(args) => conclude(member::member(&args)),
+        Action::Node { file } => node::node(&file),
+        Action::Host { keep: true, .. } => {
             environments::ssh::keep_service();
             ExitCode::SUCCESS
         }
-        Command::Host { links, packets, .. } => {
+        Action::Host { links, packets, .. } => {
             let served = match packets {
                 true => environments::ssh::serve_packets(),
                 false => environments::ssh::serve_host(links),
             };
             conclude(served.map(|()| Ending::Valid).map_err(Failure::SetUp))
         }
-        Command::Sandbox => loop {
+        Action::Sandbox => loop {
             // It holds a network namespace and is killed in the end.
             std::thread::park();
         },
-        Command::Attempt { piece } => {
+        Action::Attempt { piece } => {
             let tried = environments::docker::doctor::attempt_inside(&piece);
             match &tried {
                 Ok(works) => say(works),
@@ -104,21 +100,13 @@ pub(crate) fn dispatch(invocation: Invocation) -> ExitCode {
             }
             if tried.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
-        Command::Agent(args) => conclude(heal::agent(&args)),
+        Action::Agent(args) => conclude(heal::agent(&args)),
     }
-}
-
-/// The same for a command that was added after the last release.
-pub(crate) fn dispatch_addition(addition: &Addition) -> ExitCode {
-    conclude(match addition {
-        Addition::Scenario { run, store } => scenario::scenario(run, &store.store),
-        Addition::SystemSchema => print_json(&crate::system_schema::schema()),
-    })
 }
 
 /// Prints one JSON document.
 fn print_json(document: &serde_json::Value) -> Result<Ending, Failure> {
-    crate::output::say_json(document);
+    crate::terminal::output::say_json(document);
     Ok(Ending::Valid)
 }
 

@@ -1,7 +1,7 @@
 //! `tribunal node`: one node of a bundled target, as the controller starts it.
 
-use crate::output::tell;
-use crate::system_file::SystemUnderTest;
+use crate::config::system_file::SystemUnderTest;
+use crate::terminal::output::tell;
 use std::path::Path;
 use std::process::ExitCode;
 use targets::external;

@@ -1,6 +1,6 @@
 //! The flags that are the same in every case of a hunt, simulated or not.
 
-use crate::cli_hunt::PinArgs;
+use crate::cli::hunt::PinArgs;
 use crate::hunt::swarm::Pinned;
 
 pub(super) fn pinned(pins: &PinArgs) -> Pinned {

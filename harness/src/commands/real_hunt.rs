@@ -1,26 +1,29 @@
 //! `hunt`, `shrink` and `merge` for runs on real nodes and on simulated programs.
 
 use crate::backends::Selection;
-use crate::cli::{Command, MergeArgs, ShrinkArgs, StopOn};
-use crate::cli_hunt::HuntArgs;
-use crate::command_line::{Given, HuntFlags, Invocation};
+use crate::case::{CaseDraft, random_seed};
+use crate::cli::hunt::HuntArgs;
+use crate::cli::hunt::HuntFlags;
+use crate::cli::invocation::{Action, Invocation};
+use crate::cli::{MergeArgs, ShrinkArgs, StopOn};
+use crate::config::PartialSpec;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
-use crate::output::{say_json, tell};
-use crate::progress::Progress;
 use crate::real_hunt::attempt::{Observed, RUNS, Runner};
 use crate::real_hunt::draw::CaseTemplate;
 use crate::real_hunt::journal::{Finding, Journal, Subject, remove_run, store_of};
 use crate::real_hunt::minimize::minimize;
 use crate::real_hunt::profile::{DAMAGE_FAULTS, DEFAULT_FAULTS};
 use crate::real_hunt::{Hunt, HuntRequest};
-use crate::request::random_seed;
-use crate::runner::interrupt::Interrupts;
-use crate::screen::{harmless, say};
-use crate::shard::Shard;
-use crate::spec::{RunOptions, parse_run};
+use crate::run::needs;
+use crate::run::runner::interrupt::Interrupts;
+use crate::search::shard::Shard;
 use crate::store::{RunDir, copy_tree};
-use crate::system_file::SystemUnderTest;
-use crate::{extra_options, needs, run_checks, scenario_option, shell};
+use crate::terminal::output::{say_json, tell};
+use crate::terminal::progress::Progress;
+use crate::terminal::screen::{harmless, say};
+use crate::terminal::shell;
+use crate::verdict::run_checks;
 use nix::fcntl::{Flock, FlockArg};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -46,7 +49,7 @@ pub(super) fn hunt(
     let system = request.template.options.system;
     let spec = request.template.options.clone().resolve()?;
     needs::check_installed(system, &spec.environment)?;
-    spec.request.install_node_names();
+    spec.install_node_names();
     let description = system.configuration.map(SystemConfig::fingerprint);
     let subject = Subject {
         system: system.target.name.to_owned(),
@@ -94,7 +97,7 @@ pub(super) fn hunt(
     } else {
         say(&journal.text(&directory));
     }
-    let mut ending = ending_of(&journal, flags.denies_warnings);
+    let mut ending = ending_of(&journal, flags.deny_warnings || spec.spec.deny_warnings);
     if let Some((halt, why)) = halted {
         tell(&format!("tribunal: the hunt was stopped: {why}"));
         ending = ending.merge(*halt);
@@ -108,7 +111,7 @@ pub(super) fn hunt(
 
 /// A simulated run takes one core, and no load changes its result.
 fn simulated_parallelism(environment: &Selection) -> Option<usize> {
-    environment.is_simulated().then(|| crate::executor::parallelism(environment))
+    environment.is_simulated().then(|| crate::run::executor::parallelism(environment))
 }
 
 fn ending_of(journal: &Journal, denies_warnings: bool) -> Ending {
@@ -120,10 +123,10 @@ fn ending_of(journal: &Journal, denies_warnings: bool) -> Ending {
 }
 
 /// Validates the command line of a hunt, and gives what its cases have in common.
-pub(super) fn options_of(words: &[String]) -> Result<RunOptions, Failure> {
-    let parsed = Invocation::parse([&["tribunal".to_owned()], words].concat());
+pub(super) fn options_of(words: &[String]) -> Result<CaseDraft, Failure> {
+    let parsed = Invocation::parse_words([&["tribunal".to_owned()], words].concat());
     match parsed.map_err(|error| Failure::Usage(error.to_string()))? {
-        Invocation { command: Command::Hunt(args), environment, hunt, .. }
+        Invocation { command: Action::Hunt { args, flags: hunt }, environment, .. }
             if environment.as_ref().is_none_or(|it| !it.is_simulated())
                 || SystemUnderTest::find(&args.target)
                     .is_ok_and(|it| it.target.system.is_a_program()) =>
@@ -156,44 +159,38 @@ fn request(
     words: &[String],
     flags: &HuntFlags,
 ) -> Result<(HuntRequest, Option<u64>), Failure> {
-    let words = ["tribunal", "run"].into_iter().chain(words.iter().map(String::as_str));
-    let (run, environment, Given::Only(mut given)) = parse_run(words)? else {
-        return Err(Failure::Usage("--resolved is not supported in a hunt".to_owned()));
-    };
-    if scenario_option::get(&run).is_some() {
+    let mut given = PartialSpec::parse(words)?;
+    if given.scenario.is_some() {
         return Err(Failure::Usage(
             "a hunt generates its own scenarios: use `tribunal run`".to_owned(),
         ));
     }
-    let has_faults = given.iter().any(|id| id == "faults");
-    let faults = if has_faults { run.faults.clone() } else { vec![DEFAULT_FAULTS.to_owned()] };
-    let seed = args.seed.or(run.seed);
-    // The faults of the system's file are those of `run`.
-    given.push("faults".to_owned());
-    let mut options = RunOptions::load(run, environment, &Given::Only(given.clone()))?;
+    let faults = given.faults.get_or_insert_with(|| vec![DEFAULT_FAULTS.to_owned()]).clone();
+    let seed = args.seed.or(given.seed.flatten());
+    let mut options = CaseDraft::load(given.clone())?;
     let of_file = options.system.configuration.iter().flat_map(|it| it.description.test.keys());
-    let pinned: BTreeSet<String> = of_file.cloned().chain(given).collect();
+    let pinned: BTreeSet<String> =
+        of_file.cloned().chain(given.names().into_iter().map(String::from)).collect();
     let is_of_run =
         |name: &&String| *name != DEFAULT_FAULTS && !DAMAGE_FAULTS.contains(&name.as_str());
-    options.args.faults = faults.iter().filter(is_of_run).cloned().collect();
-    (options.args.seed, options.args.stop_on) = (None, Some(StopOn::Violation));
-    options.args.options.push(extra_options::EVENTS.to_owned());
+    options.spec.faults = faults.iter().filter(is_of_run).cloned().collect();
+    (options.spec.seed, options.spec.stop_on) = (None, Some(StopOn::Violation));
+    options.spec.events = true;
     if let Some(time) = args.pins.run_time {
-        options.args.time = time;
+        options.spec.time = time;
     }
     let spec = options.clone().resolve()?;
-    crate::case::Case::of(spec.request.clone())?;
-    options.args.faults = vec!["none".to_owned()];
+    options.spec.faults = vec!["none".to_owned()];
     // Final reads that are repeated until the nodes agree need no fixed wait before them.
-    let awaits_nodes = run_checks::requirements(&spec.request, &[], &spec.request.checks())
+    let awaits_nodes = run_checks::requirements(&spec, &[], &spec.checks())
         .is_some_and(|it| it.awaits_convergence && it.awaits_durability);
     let settle_after_steps =
-        if awaits_nodes && !pinned.contains("settle") { SHORT_SETTLE } else { options.args.settle };
+        if awaits_nodes && !pinned.contains("settle") { SHORT_SETTLE } else { options.spec.settle };
     let template =
         CaseTemplate { options, pinned, run_time: args.pins.run_time, settle_after_steps };
     let cases_max = args.seeds.map_or(u64::MAX, |cases| args.shard.share(cases));
     Ok((
-        HuntRequest { template, faults, cases_max, stops_on_violation: flags.stops_on_violation },
+        HuntRequest { template, faults, cases_max, stops_on_violation: flags.stop_on.is_some() },
         seed,
     ))
 }
@@ -264,7 +261,7 @@ pub(super) fn shrink(args: &ShrinkArgs, run: RunDir, budget: Duration) -> Result
     // Repetitions read the system's file, which may have moved.
     SystemUnderTest::find(spec.system.argument)?;
     needs::check_installed(spec.system, &spec.environment)?;
-    spec.request.install_node_names();
+    spec.install_node_names();
     // Its steps name nodes, which now have their names.
     original = Observed::read(original.run.clone())?;
     let directory = args.store.store.join("hunts").join(format!("shrink-{}", original.run.time()));
@@ -275,8 +272,7 @@ pub(super) fn shrink(args: &ShrinkArgs, run: RunDir, budget: Duration) -> Result
         Runner::new(directory.clone(), simulated_parallelism(&spec.environment), &cancelled);
     runner.repetitions_max = args.runs.unwrap_or(u64::MAX);
     // A run of an earlier release does not say whether its nodes are shared.
-    let may_be_shared =
-        spec.environment.argument().is_some() || spec.request.args.services.compose.is_some();
+    let may_be_shared = spec.environment.argument().is_some() || spec.spec.compose.is_some();
     if original.events.is_exclusive || may_be_shared && original.events.supported_faults.is_empty()
     {
         runner.share_nodes();

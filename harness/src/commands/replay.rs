@@ -5,20 +5,19 @@
 //! the machine.
 
 use crate::backends::Selection;
-use crate::case::Case;
+use crate::case;
+use crate::case::TestCase;
 use crate::cli::ReplayArgs;
-use crate::command_line::ReplayFlags;
+use crate::cli::invocation::ReplayFlags;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure, conclude};
 use crate::hunt::swarm;
-use crate::output::tell;
-use crate::request;
-use crate::runner::interrupt::Interrupts;
-use crate::screen::{self, say};
-use crate::spec::RunSpec;
+use crate::run::runner::interrupt::Interrupts;
+use crate::run::trial;
+use crate::run::trial::simulated::{Halt, StoredTrial, keep_until};
 use crate::store::{RunDir, RunRecord};
-use crate::system_file::SystemUnderTest;
-use crate::trial;
-use crate::trial::simulated::{Halt, StoredTrial, keep_until};
+use crate::terminal::output::tell;
+use crate::terminal::screen::{self, say};
 use std::fs;
 use std::io::Read;
 use std::process::ExitCode;
@@ -27,8 +26,7 @@ use targets::links::NodeId;
 
 /// What is to be played again.
 struct Original {
-    spec: RunSpec,
-    case: Case,
+    case: TestCase,
     /// In words.
     origin: String,
     /// The run that recorded it, if it is stored.
@@ -45,13 +43,13 @@ pub(super) fn replay(
         Ok(original) => original,
         Err(failure) => return conclude(Err(failure)),
     };
-    let is_simulated = original.spec.environment.is_simulated();
+    let is_simulated = original.case.environment.is_simulated();
     if is_simulated && args.rounds > 1 {
         let hint = "a simulated run is deterministic: use rounds with --on local";
         return conclude(Err(Failure::Usage(format!("--rounds: {hint}"))));
     }
-    original.spec.request.install_node_names();
-    let halt = match halt_of(flags, &original.spec) {
+    original.case.install_node_names();
+    let halt = match halt_of(flags, &original.case) {
         Ok(halt) => halt,
         Err(failure) => return conclude(Err(failure)),
     };
@@ -65,13 +63,13 @@ pub(super) fn replay(
     replay_real(args, &original)
 }
 
-fn halt_of(flags: &ReplayFlags, spec: &RunSpec) -> Result<Option<Halt>, Failure> {
+fn halt_of(flags: &ReplayFlags, spec: &TestCase) -> Result<Option<Halt>, Failure> {
     let Some(at) = flags.until else { return Ok(None) };
     if !spec.environment.is_simulated() || !spec.system.target.system.is_a_program() {
         let hint = "only your own programs in the simulator can be stopped; see also --trace";
         return Err(Failure::Usage(format!("--until: {hint}")));
     }
-    let names = spec.request.node_names();
+    let names = spec.node_names();
     let find = |name: &String| {
         let position = names.iter().position(|known| known == name);
         let unknown = || format!("--debug {name}: the nodes are {}", names.join(", "));
@@ -83,26 +81,25 @@ fn halt_of(flags: &ReplayFlags, spec: &RunSpec) -> Result<Option<Halt>, Failure>
 impl Original {
     /// With the store and the environment of the replay.
     fn moved(mut self, args: &ReplayArgs, environment: Option<Selection>) -> Result<Self, Failure> {
-        self.spec.request.args.store = args.store.clone();
-        self.spec.move_to(environment.unwrap_or_else(|| self.spec.environment.clone()))?;
-        self.case.request = self.spec.request.clone();
+        self.case.spec.store = args.store.store.clone();
+        self.case.move_to(environment.unwrap_or_else(|| self.case.environment.clone()))?;
         Ok(self)
     }
 }
 
 fn replay_real(args: &ReplayArgs, original: &Original) -> ExitCode {
     Interrupts::hold_back();
-    let Original { spec, case, origin, .. } = original;
-    let case = case.repeated(args.rounds);
+    let Original { case, origin, .. } = original;
+    let case = TestCase { origin: Some(origin.clone()), ..case.repeated(args.rounds) };
     say(
         "real processes: the schedule of operations and faults is replayed, but their interleaving \
          is not deterministic\n",
     );
-    let run = match spec.run_dir() {
+    let run = match case.run_dir() {
         Ok(run) => run,
         Err(failure) => return conclude(Err(failure)),
     };
-    spec.launch(&run, |site| trial::run_again(&case, origin, &run, &spec.environment, site))
+    case.launch(&run, |site| trial::run_test(&case, &run, site))
 }
 
 fn replay_simulated(
@@ -214,7 +211,7 @@ fn same_again(
     if let Some(why) = trial::programs::explain_difference(before, run) {
         return Ok(format!("{differs}; {why}"));
     }
-    let version = crate::build_id::VERSION;
+    let version = crate::store::build_id::VERSION;
     if old.facts.version != version {
         return Ok(format!("{differs}: it was recorded by version {}", old.facts.version));
     }
@@ -260,15 +257,14 @@ fn find(args: &ReplayArgs) -> Result<Original, Failure> {
         },
         None => RunDir::find(store, &args.run)?,
     };
-    let (record, spec) = stored(&run)?;
-    let case = Case::recorded(spec.request.clone(), &record);
+    let (record, case) = stored(&run)?;
     let origin = format!("replayed from {}", run.name());
-    Ok(Original { spec, case, origin, stored: Some((run, record)) })
+    Ok(Original { case, origin, stored: Some((run, record)) })
 }
 
 /// The record of a stored run, and its specification. Says so if it may differ from what was
 /// recorded.
-pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, RunSpec), Failure> {
+pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, TestCase), Failure> {
     let record = run.record()?;
     if record.arguments.is_empty() {
         return Err(Failure::Usage(format!(
@@ -287,13 +283,13 @@ pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, RunSpec), Failure> {
         )));
     }
     mention_other_build(run, &record);
-    let spec = RunSpec::of_record(&record)?;
+    let spec = TestCase::of_run(run, &record)?;
     Ok((record, spec))
 }
 
 /// Says so if another version or commit has recorded the run.
 pub(super) fn mention_other_build(run: &RunDir, record: &RunRecord) {
-    let version = crate::build_id::VERSION;
+    let version = crate::store::build_id::VERSION;
     if record.facts.version != version {
         tell(&format!(
             "tribunal: {} was recorded by version {}, this is version {version}: the replay may \
@@ -333,8 +329,7 @@ fn drawn(args: &ReplayArgs, seed: u64) -> Result<Original, Failure> {
                 .to_owned(),
         ));
     }
-    let bug = args.bug.as_deref().map(|name| request::bug(system.target, name)).transpose()?;
-    let spec = swarm::draw_run(system, bug, &swarm::Pinned::default(), seed)?;
-    let case = Case::of(spec.request.clone())?;
-    Ok(Original { spec, case, origin: format!("generated from seed {seed}"), stored: None })
+    let bug = args.bug.as_deref().map(|name| case::bug(system.target, name)).transpose()?;
+    let case = swarm::draw_run(system, bug, &swarm::Pinned::default(), seed)?;
+    Ok(Original { case, origin: format!("generated from seed {seed}"), stored: None })
 }

@@ -4,11 +4,11 @@ use super::check::Checked;
 use super::stored::{self, StoredRun};
 use crate::cli::{Cli, Command, ReportArgs};
 use crate::exit::{Ending, Failure};
-use crate::judge::{Spend, judge_run};
-use crate::report_page::Page;
-use crate::screen::say;
-use crate::shell;
 use crate::store::{self, RunDir};
+use crate::terminal::screen::say;
+use crate::terminal::shell;
+use crate::verdict::judge::{Spend, judge_run};
+use crate::verdict::report_page::Page;
 use checkers::history::trace::Trace;
 use clap::Parser;
 use reports::RunFacts;
@@ -75,7 +75,7 @@ fn of_a_file(args: &ReportArgs) -> Result<Ending, Failure> {
         clients: 0,
         main_phase_ms: 0,
         started_at: String::new(),
-        version: crate::build_id::VERSION.to_owned(),
+        version: store::build_id::VERSION.to_owned(),
         interrupted: false,
         history_damage: notes.into_iter().next(),
         repeat_command: String::new(),

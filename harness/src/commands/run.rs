@@ -3,61 +3,68 @@
 //! A backend may fork or start another controller, so whatever is wrong with the command line is
 //! found first.
 
-use super::run_all;
-use crate::backends::Selection;
+use super::{dry_run, run_all};
 use crate::backends::docker::antithesis::Project;
-use crate::cli::RunArgs;
-use crate::command_line::Given;
+use crate::case::{CaseDraft, TestCase};
+use crate::cli::invocation::RunFlags;
+use crate::config::CaseSpec;
 use crate::exit::{Failure, conclude};
-use crate::runner::interrupt::Interrupts;
-use crate::spec::{RunOptions, RunSpec};
+use crate::run::runner::interrupt::Interrupts;
+use crate::run::{needs, trial};
 use crate::store::RunDir;
-use crate::{needs, trial};
+use std::path::Path;
 use std::process::ExitCode;
 
 /// Runs the test of a command line.
-pub(super) fn run(
-    args: RunArgs,
-    environment: Selection,
-    given: &Given,
-    deny_warnings: bool,
+pub(super) fn run(flags: RunFlags) -> ExitCode {
+    let RunFlags { given, dry_run, case, script } = flags;
+    if dry_run {
+        let case = CaseDraft::load(given).and_then(CaseDraft::resolve_unplanned);
+        return conclude(case.and_then(dry_run::dry_run));
+    }
+    match case.map(|json| serde_json::from_str::<CaseSpec>(&json)) {
+        None => run_with(&given.clone().complete(), None, || CaseDraft::load(given)),
+        Some(Ok(spec)) => {
+            // If the process that has started this run is killed, the run heals and ends.
+            let _ = nix::sys::prctl::set_pdeathsig(nix::sys::signal::Signal::SIGTERM);
+            let load =
+                || Ok(CaseDraft { system: CaseDraft::system_of(&spec)?, spec: spec.clone() });
+            run_with(&spec, script.as_deref(), load)
+        }
+        Some(Err(error)) => conclude(Err(Failure::Usage(format!("--case: {error}")))),
+    }
+}
+
+/// Runs the case of `load`. An Antithesis project has to run before it can be loaded.
+pub(crate) fn run_with(
+    given: &CaseSpec,
+    script: Option<&Path>,
+    load: impl FnOnce() -> Result<CaseDraft, Failure>,
 ) -> ExitCode {
     Interrupts::hold_back();
-    if matches!(given, Given::All) {
-        // A suite or a hunt has started this run, which heals and ends if that is killed.
-        let _ = nix::sys::prctl::set_pdeathsig(nix::sys::signal::Signal::SIGTERM);
-    }
-    // Removed when this process has nothing more to say.
-    let _project = match Project::start_for(&args) {
-        Ok(project) => project,
-        Err(failure) => return conclude(Err(failure)),
-    };
-    run_with(RunOptions::load(args, environment, given), deny_warnings)
-}
-
-/// Runs the test, or reports why its options could not be loaded.
-pub(crate) fn run_with(options: Result<RunOptions, Failure>, deny_warnings: bool) -> ExitCode {
-    Interrupts::hold_back();
-    if let Ok(options) = &options
-        && options.args.workload == run_all::ALL
-    {
-        return conclude(run_all::run_all(options, deny_warnings));
-    }
-    match options.and_then(prepare) {
-        Ok((spec, run)) => {
-            spec.launch(&run, |site| trial::run_test(&spec, &run, site, deny_warnings))
+    let ended = Project::start_for(given).and_then(|_project| {
+        let draft = load()?;
+        if draft.spec.workload == run_all::ALL {
+            return Ok(conclude(run_all::run_all(&draft)));
         }
-        Err(failure) => conclude(Err(failure)),
-    }
+        let (case, run) = prepare(draft, script)?;
+        Ok(case.launch(&run, |site| trial::run_test(&case, &run, site)))
+    });
+    ended.unwrap_or_else(|failure| conclude(Err(failure)))
 }
 
-fn prepare(options: RunOptions) -> Result<(RunSpec, RunDir), Failure> {
-    let spec = options.resolve()?;
+fn prepare(draft: CaseDraft, script: Option<&Path>) -> Result<(TestCase, RunDir), Failure> {
+    let mut spec = draft.resolve_unplanned()?;
+    if let Some(path) = script {
+        let parsed = std::fs::read(path).and_then(|json| Ok(serde_json::from_slice(&json)?));
+        (spec.origin, spec.plan, spec.operations) =
+            parsed.map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
+    }
     needs::check_installed(spec.system, &spec.environment)?;
-    if let Some(claim) = spec.request.missing_claims(|_| true).first() {
+    if let Some(claim) = spec.missing_claims(|_| true).first() {
         return Err(Failure::Usage(format!(
             "--faults {claim} has no effect on a cluster of {} nodes: increase --nodes",
-            spec.request.args.nodes
+            spec.spec.nodes
         )));
     }
     let run = spec.run_dir()?;

@@ -1,25 +1,25 @@
 //! `tribunal run TARGET --workload all`: each workload that fits the target, one after the other.
 
-use crate::executor::{self, Output};
+use crate::case::CaseDraft;
 use crate::exit::{Ending, Failure};
-use crate::runner::interrupt::Interrupts;
-use crate::screen::{listing, say};
-use crate::spec::RunOptions;
+use crate::run::executor::{self, Output};
+use crate::run::runner::interrupt::Interrupts;
+use crate::terminal::screen::{listing, say};
 use workloads::catalogue::{Workload, that_fit};
 
 /// The workload that stands for every one.
 pub(super) const ALL: &str = "all";
 
 /// Makes one run for each workload, with the other options as they are.
-pub(super) fn run_all(options: &RunOptions, deny_warnings: bool) -> Result<Ending, Failure> {
-    if options.args.json {
+pub(super) fn run_all(options: &CaseDraft) -> Result<Ending, Failure> {
+    if options.spec.json {
         return Err(Failure::Usage(
             "--json describes a single run: choose one workload".to_owned(),
         ));
     }
     let with_workload = |workload: &Workload| {
         let mut options = options.clone();
-        workload.name.clone_into(&mut options.args.workload);
+        workload.name.clone_into(&mut options.spec.workload);
         options.resolve()
     };
     let specs = that_fit(options.system.target).into_iter().map(with_workload);
@@ -29,8 +29,8 @@ pub(super) fn run_all(options: &RunOptions, deny_warnings: bool) -> Result<Endin
     let mut rows = Vec::new();
     let mut ending = Ending::Valid;
     for spec in specs {
-        let workload = spec.request.workload.name;
-        let output = Output::Terminal { deny_warnings };
+        let workload = spec.workload.name;
+        let output = Output::Terminal;
         let execution = executor::execute(&spec, output, &|| interrupts.interrupted());
         let one = execution.map_err(|error| Failure::SetUp(format!("{workload}: {error}")))?.ending;
         let word = match one {

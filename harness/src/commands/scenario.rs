@@ -1,10 +1,11 @@
 //! `tribunal scenario`: the faults of a stored run as steps, to be edited and run again.
 
+use crate::case::TestCase;
 use crate::exit::{Ending, Failure};
-use crate::history_file::{self, ReadAs};
-use crate::spec::RunSpec;
 use crate::store::RunDir;
-use crate::{injected, output, scenario_option, shell};
+use crate::store::history_file::{self, ReadAs};
+use crate::terminal::{output, shell};
+use crate::verdict::injected;
 use std::path::Path;
 
 pub(super) fn scenario(name: &str, store: &Path) -> Result<Ending, Failure> {
@@ -13,10 +14,10 @@ pub(super) fn scenario(name: &str, store: &Path) -> Result<Ending, Failure> {
     if record.arguments.is_empty() {
         return Err(Failure::Usage(format!("{} has no recorded command line", run.name())));
     }
-    let mut spec = RunSpec::of_record(&record)?;
-    let request = &mut spec.request;
+    let mut spec = TestCase::of_run(&run, &record)?;
+    let request = &mut spec;
     request.install_node_names();
-    let written = scenario_option::get(&request.args).filter(|_| request.args.faults == ["none"]);
+    let written = request.spec.scenario.as_deref().filter(|_| request.spec.faults == ["none"]);
     let steps = match written {
         Some(steps) => steps.split(';').map(|step| step.trim().to_owned()).collect(),
         None => {
@@ -27,8 +28,8 @@ pub(super) fn scenario(name: &str, store: &Path) -> Result<Ending, Failure> {
     if steps.is_empty() {
         return Err(Failure::Nothing(format!("{} injected no fault", run.name())));
     }
-    request.args.faults = vec!["none".to_owned()];
-    scenario_option::set(&mut request.args, "faults.txt");
+    request.spec.faults = vec!["none".to_owned()];
+    request.spec.scenario = Some("faults.txt".to_owned());
     let command = shell::command(&spec.portable_words());
     output::say(&format!(
         "# The faults of {}. Save this as faults.txt, and run:\n# {command}\n{}",

@@ -4,12 +4,12 @@
 use super::print_json;
 use super::stored::{self, StoredRun};
 use crate::cli::ShowArgs;
-use crate::describe;
 use crate::exit::{Ending, Failure};
-use crate::judge::{CHECKERS, Spend, judge_run, with_article};
-use crate::screen::{self, say};
 use crate::store::RunDir;
-use crate::suggest;
+use crate::terminal::screen::{self, say};
+use crate::terminal::suggest;
+use crate::verdict::describe;
+use crate::verdict::judge::{CHECKERS, Spend, judge_run, with_article};
 use std::fmt::Write;
 use std::time::Duration;
 use targets::catalogue::{Target, all};

@@ -4,23 +4,22 @@
 
 use super::replay;
 use crate::backends::Selection;
-use crate::case::Case;
+use crate::case::TestCase;
 use crate::cli::ShrinkArgs;
-use crate::command_line::Given;
 use crate::exit::{Ending, Failure};
-use crate::progress::Progress;
-use crate::runner::interrupt::Interrupts;
-use crate::screen::{self, say};
-use crate::shell;
-use crate::shrink::{ShrinkBudget, Shrunk, Standing, shrink_observed};
+use crate::run::runner::interrupt::Interrupts;
+use crate::run::trial::simulated::{StoredTrial, keep, try_out};
+use crate::search::shrink::{ShrinkBudget, Shrunk, Standing, shrink_observed};
 use crate::store::{RunDir, RunRecord};
-use crate::trial::simulated::{StoredTrial, keep, try_out};
+use crate::terminal::progress::Progress;
+use crate::terminal::screen::{self, say};
+use crate::terminal::shell;
 use checkers::verdict::Verdict;
 use nemesis::plan::PlannedFault;
 use std::time::Instant;
 
 /// Shrinks.
-pub(super) fn shrink(args: &ShrinkArgs, given: &Given) -> Result<Ending, Failure> {
+pub(super) fn shrink(args: &ShrinkArgs, has_budget: bool) -> Result<Ending, Failure> {
     if args.budget.is_zero() {
         return Err(Failure::Usage("--budget 0s is too short: use at least 1s".into()));
     }
@@ -28,18 +27,16 @@ pub(super) fn shrink(args: &ShrinkArgs, given: &Given) -> Result<Ending, Failure
     let record = run.record()?;
     worth_it(&run, &record)?;
     if !record.facts.simulated || record.system.is_some() {
-        let is_given = matches!(given, Given::Only(ids) if ids.iter().any(|id| id == "budget"));
-        let budget = if is_given { args.budget } else { super::real_hunt::TIME_DEFAULT };
+        let budget = if has_budget { args.budget } else { super::real_hunt::TIME_DEFAULT };
         replay::mention_other_build(&run, &record);
         return super::real_hunt::shrink(args, run, budget);
     }
-    let (record, spec) = replay::stored(&run)?;
-    let mut case = Case::recorded(spec.request, &record);
-    case.request.args.store = args.store.clone();
+    let (record, mut case) = replay::stored(&run)?;
+    case.spec.store.clone_from(&args.store.store);
     let interrupts = Interrupts::listen()
         .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
     let cancelled = || interrupts.interrupted();
-    RunDir::can_be_made(&args.store.store, &case.request.name())?;
+    RunDir::can_be_made(&args.store.store, &case.name())?;
     let checker = match broken(&run, &record, &case, &cancelled) {
         Err(_) if interrupts.interrupted() => return Ok(Ending::Interrupted),
         other => other?,
@@ -85,7 +82,7 @@ fn worth_it(run: &RunDir, record: &RunRecord) -> Result<(), Failure> {
 fn broken(
     run: &RunDir,
     record: &RunRecord,
-    case: &Case,
+    case: &TestCase,
     cancelled: &dyn Fn() -> bool,
 ) -> Result<String, Failure> {
     let Some((_, sentence)) = try_out(case, cancelled)? else {
@@ -97,7 +94,7 @@ fn broken(
         return Ok(judgement.checker);
     }
     let (name, made) = (run.name(), &record.facts.version);
-    let version = crate::build_id::VERSION;
+    let version = crate::store::build_id::VERSION;
     if record.verdict.is_none() {
         return Err(Failure::Nothing(format!(
             "nothing to shrink: {name} was never checked, and its replay violates no claim"
@@ -115,7 +112,7 @@ fn broken(
 /// What was before and what is left, and where to go from here.
 fn closing(shrunk: &Shrunk, kept: &StoredTrial) -> String {
     let StoredTrial { run, record, simulated, sentence, report, failures, .. } = kept;
-    let args = &shrunk.case.request.args;
+    let args = &shrunk.case.spec;
     let before = &shrunk.before;
     let row = |what: &str, before: String, after: String| [what.to_owned(), before, after];
     let seconds = |ns: u64| format!("{:.1} s", ns as f64 / 1e9);
@@ -128,7 +125,7 @@ fn closing(shrunk: &Shrunk, kept: &StoredTrial) -> String {
     ];
     let table = screen::listing(["", "before", "after"], &rows);
     let name = run.name();
-    let place = shell::store(&args.store.store);
+    let place = shell::store(&args.store);
     let mut next = vec![
         ("report", report.clone()),
         ("replay", format!("tribunal replay {name} --trace{place}")),

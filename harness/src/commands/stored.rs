@@ -1,7 +1,7 @@
 //! A stored run as the commands read it: its record, and its history as far as the file is whole.
 
 use crate::exit::Failure;
-use crate::history_file::{self, ReadAs};
+use crate::store::history_file::{self, ReadAs};
 use crate::store::{RunDir, RunRecord};
 use checkers::history::History;
 

@@ -7,21 +7,21 @@ use attempt::TriedCase;
 pub mod attempt {
     //! One case of a hunt: from its words to what came of it.
 
-    pub use crate::executor::outcome::{CaseOutcome, TriedCase, Violation};
+    pub use crate::run::executor::outcome::{CaseOutcome, TriedCase, Violation};
     // Former names, for programs that were written with them.
     #[doc(no_inline)]
     pub use self::{CaseOutcome as Outcome, TriedCase as Tried};
 
     use crate::case::{Case, from_words};
-    use crate::executor::in_process;
     use crate::exit::Failure;
+    use crate::run::executor::in_process;
 
     /// Tries a case. Nothing comes back if `stop` ended it early.
     pub fn attempt(
         words: &[String],
         stop: &dyn Fn() -> bool,
     ) -> Result<Option<TriedCase>, Failure> {
-        in_process::simulate(&Case::of(from_words(words)?)?, stop)
+        in_process::simulate(&Case::of(from_words(words)?)?.to_case(), stop)
     }
 }
 

@@ -1,13 +1,15 @@
 //! The released functions that find a user's system by name, in a registry of this process. The
 //! program itself passes a [`SystemUnderTest`] instead, and never reads the registry.
 
-use crate::backends::docker::{self, antithesis};
-use crate::backends::ssh;
-use crate::cli::{Command, RunArgs};
-use crate::command_line::{Given, Invocation};
+pub use crate::config::system_file::FILE_NAME;
+
+use super::cli::RunArgs;
+use crate::backends::{docker, ssh};
+use crate::case::{CaseDraft, settings_of};
+use crate::cli::invocation::{Action, Invocation};
+use crate::config::system_file::{SystemUnderTest, is_path, load};
+use crate::config::{CaseSpec, PartialSpec};
 use crate::exit::Failure;
-use crate::spec::RunOptions;
-use crate::system_file::{SystemUnderTest, is_path, load};
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use targets::catalogue::{self, Target};
@@ -62,12 +64,7 @@ pub fn read(path: &Path) -> Result<Configuration, Failure> {
     released(path, &load(path)?)
 }
 
-/// The description of the system in a folder that was made for Antithesis.
-pub fn describe(given: &Path) -> Result<Configuration, Failure> {
-    released(given, &antithesis::load(given)?)
-}
-
-fn released(path: &Path, config: &SystemConfig) -> Result<Configuration, Failure> {
+pub(super) fn released(path: &Path, config: &SystemConfig) -> Result<Configuration, Failure> {
     Configuration::try_from(config)
         .map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))
 }
@@ -95,23 +92,40 @@ pub fn running(name: &str) -> Option<Running> {
 /// The same run with what its description says of it, where the command line says nothing.
 pub fn with_its_flags(args: RunArgs) -> Result<RunArgs, Failure> {
     let system = match args.antithesis {
-        true => remember(RunOptions::system_of(&args)?),
+        true => remember(CaseDraft::system_of(&args.clone().into_spec())?),
         false => match find(&args.target) {
             Ok(system) => system,
             // It is refused later, with everything else that is wrong.
             Err(_) => return Ok(args),
         },
     };
-    let mut options = RunOptions { system, environment: args.selection(), args };
-    options.apply_description(&given_to_this_process())?;
-    options.args.select(&options.environment);
-    Ok(options.args)
+    Ok(RunArgs::from_spec(merge_with_file(system, args.into_spec())?.spec))
 }
 
 /// Released types do not say which flags were given; the arguments of this process may.
-pub(super) fn given_to_this_process() -> Given {
-    match Invocation::parse(std::env::args_os()) {
-        Ok(Invocation { command: Command::Run(_), given, .. }) => given,
-        _ => Given::All,
+pub(super) fn merge_with_file(
+    system: SystemUnderTest,
+    spec: CaseSpec,
+) -> Result<CaseDraft, Failure> {
+    let Ok(Action::Run(flags)) = Invocation::parse_words(std::env::args_os()).map(|it| it.command)
+    else {
+        return Ok(CaseDraft { system, spec });
+    };
+    let (given, mut of_file) = (flags.given.names(), settings_of(system)?.names());
+    of_file.retain(|name| !["options", "checks", "vary"].contains(name));
+    of_file.extend((spec.scenario.is_some() || of_file.contains(&"scenario")).then_some("faults"));
+    let is_given = |name: &str| given.contains(&name) || !of_file.contains(&name);
+    CaseDraft::merge(system, PartialSpec::select(spec, is_given))
+}
+
+/// The flags that say which nodes there are.
+pub fn nodes(system: &Start, folder: &Path) -> Vec<(String, Vec<String>)> {
+    let flag = |name: &str, value: String| (name.to_owned(), vec![value]);
+    match &system.compose {
+        None => vec![flag("nodes", system.nodes.to_string())],
+        Some(file) => vec![
+            flag("compose", folder.join(file).to_string_lossy().into_owned()),
+            flag("nodes", system.services.join(",")),
+        ],
     }
 }

@@ -1,15 +1,17 @@
 //! The released description of a prepared environment, whose successor is [`Site`], and the
 //! functions that take it.
 
+// Former names, for programs that were written with them.
+#[doc(no_inline)]
+pub use self::{Environment as Place, EnvironmentKind as Kind};
+
+use super::case::Case;
+use super::request::Request;
 use crate::backends::Site;
-use crate::case::Case;
-use crate::cluster::{self, Cluster};
+use crate::case::TestCase;
 use crate::exit::{Ending, Failure};
-use crate::request::Request;
-use crate::spec::RunSpec;
+use crate::run::trial;
 use crate::store::RunDir;
-use crate::system_file::SystemUnderTest;
-use crate::trial;
 use targets::local::Fabric;
 
 /// Where a trial takes place: on this machine, or in a simulated world.
@@ -56,10 +58,7 @@ impl Environment {
 
 /// Holds a trial of what was asked, in this process.
 pub fn hold(request: Request, run: &RunDir, environment: Environment) -> Result<Ending, Failure> {
-    // Only backends read the description, and the environment is prepared already.
-    let system = SystemUnderTest::bundled(request.target);
-    let spec = RunSpec { system, environment: request.args.selection(), request };
-    trial::run_test(&spec, run, &environment.into_site(), false)
+    trial::run_test(&request.to_case(), run, &environment.into_site())
 }
 
 /// Holds the trial of a case that comes from elsewhere, which `origin` says in words.
@@ -70,29 +69,36 @@ pub fn hold_again(
     environment: &Environment,
 ) -> Result<Ending, Failure> {
     let site = environment.clone().into_site();
-    trial::run_again(case, origin, run, &case.request.args.selection(), &site)
+    trial::run_test(&TestCase { origin: Some(origin.to_owned()), ..case.to_case() }, run, &site)
 }
 
-/// Builds the cluster, starts every node, and waits until all serve and one leads.
-pub fn start(
-    request: &Request,
-    run: &RunDir,
-    fabric: Fabric,
-    tag: &str,
-) -> Result<Cluster, Failure> {
-    start_unless(request, run, fabric, tag, &|| false)
-}
+pub mod simulated {
+    //! Simulated runs.
 
-/// The same, but does not wait any longer once the user has seen enough: a run that is interrupted
-/// now has nothing to lose.
-pub fn start_unless(
-    request: &Request,
-    run: &RunDir,
-    fabric: Fabric,
-    tag: &str,
-    interrupted: &dyn Fn() -> bool,
-) -> Result<Cluster, Failure> {
-    let needs = |need| request.faults.iter().any(|entry| entry.needs.contains(&need));
-    cluster::start_with(request, run, &*fabric.deployment(), tag, &needs, interrupted)
-        .map(|(cluster, _)| cluster)
+    pub use crate::run::trial::simulated::{StoredTrial, StoredTrial as Kept};
+
+    use super::{Case, Failure, trial};
+    use crate::run::runner::interrupt::Interrupts;
+    use crate::run::runner::simulated::Simulated;
+    use crate::verdict::judge::HistoryVerdict;
+    use std::path::Path;
+
+    /// Simulates and checks a case in memory. Returns nothing if `stop` ended it early.
+    pub fn try_out(
+        case: &Case,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Option<(Simulated, HistoryVerdict)>, Failure> {
+        trial::simulated::try_out(&case.to_case(), stop)
+    }
+
+    /// Simulates and checks a case, and stores it as a run. `origin` says where it comes from.
+    pub fn keep(
+        case: &Case,
+        store_dir: &Path,
+        origin: &str,
+        traced: bool,
+        interrupts: Option<&Interrupts>,
+    ) -> Result<StoredTrial, Failure> {
+        trial::simulated::keep(&case.to_case(), store_dir, origin, traced, interrupts)
+    }
 }

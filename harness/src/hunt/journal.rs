@@ -21,7 +21,7 @@
 #[doc(no_inline)]
 pub use self::StoredFinding as Kept;
 
-pub use crate::build_id::build;
+pub use crate::store::build_id::build;
 
 use super::{FINDINGS_MAX, Finding, HuntProgress, HuntSpec};
 use crate::exit::Failure;

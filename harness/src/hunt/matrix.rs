@@ -13,8 +13,8 @@ pub use self::MatrixRow as Row;
 
 use super::screen::span;
 use crate::exit::Ending;
-use crate::screen::listing;
-use crate::shell::quoted;
+use crate::terminal::screen::listing;
+use crate::terminal::shell::quoted;
 use serde::Serialize;
 use std::fmt::Write;
 

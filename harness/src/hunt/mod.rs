@@ -1,7 +1,7 @@
 //! Hunting: many random cases on all cores, until something is found or a budget is spent.
 //!
 //! ```text
-//!   base seed, index --case_seed--> RunSpec --executor--> Tried --in order--> Tally, findings
+//!   base seed, index --case_seed--> TestCase --executor--> Tried --in order--> Tally, findings
 //!                     swarm                 workers              collector
 //! ```
 //!
@@ -25,13 +25,13 @@ pub mod tally;
 pub use self::{EndReason as Why, HuntNews as News, HuntProgress as Reach, HuntResult as Ended};
 
 pub use crate::compat::hunt::{Attempt, attempt, hunt};
-pub use crate::shard::Shard;
+pub use crate::search::shard::Shard;
 
-use crate::executor::outcome::{CaseOutcome, TriedCase};
-use crate::executor::{self, Output};
+use crate::case::TestCase;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::Failure;
-use crate::spec::RunSpec;
-use crate::system_file::SystemUnderTest;
+use crate::run::executor::outcome::{CaseOutcome, TriedCase};
+use crate::run::executor::{self, Output};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -140,7 +140,7 @@ pub struct HuntResult {
 
 impl HuntSpec {
     /// The run that a case's seed stands for.
-    pub(crate) fn run_of(&self, system: SystemUnderTest, seed: u64) -> Result<RunSpec, Failure> {
+    pub(crate) fn run_of(&self, system: SystemUnderTest, seed: u64) -> Result<TestCase, Failure> {
         swarm::draw_run(system, self.bug, &self.pinned, seed)
     }
 }

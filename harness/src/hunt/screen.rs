@@ -3,10 +3,10 @@
 use super::journal::StoredFinding;
 use super::tally::Tally;
 use super::{EndReason, Finding, HuntProgress, HuntResult, HuntSpec};
-use crate::cli;
-use crate::output::tell;
-use crate::screen::{harmless, listing};
-use crate::shell::{self, quoted};
+use crate::terminal;
+use crate::terminal::output::tell;
+use crate::terminal::screen::{harmless, listing};
+use crate::terminal::shell::{self, quoted};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use nemesis::catalogue::{self, Class};
 use serde_json::{Value, json};
@@ -38,16 +38,16 @@ pub struct Live {
 
 impl Live {
     /// A line of the kind that was asked for, from here on.
-    pub fn new(asked: cli::Progress, from: &HuntProgress) -> Self {
+    pub fn new(asked: terminal::Progress, from: &HuntProgress) -> Self {
         let terminal = std::io::stderr().is_terminal();
-        let bar = (asked == cli::Progress::Auto && terminal).then(|| {
+        let bar = (asked == terminal::Progress::Auto && terminal).then(|| {
             let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
             let style = ProgressStyle::with_template("{spinner} {msg}");
             bar.set_style(style.expect("the template is well-formed"));
             bar
         });
         let every = match asked {
-            cli::Progress::Plain => Some(PLAIN_EVERY),
+            terminal::Progress::Plain => Some(PLAIN_EVERY),
             _ => bar.as_ref().map(|_| LIVE_EVERY),
         };
         Self {

@@ -18,10 +18,10 @@
 //! Pure: the same seed and pins give the same words on every machine; no floating point.
 
 use crate::backends::Selection;
-use crate::cli::RunArgs;
+use crate::case::{CaseDraft, TestCase};
+use crate::config::CaseSpec;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::Failure;
-use crate::spec::{RunOptions, RunSpec};
-use crate::system_file::SystemUnderTest;
 use nemesis::catalogue::{Class, Entry, FAULTS};
 use nemesis::plan::expand;
 use std::time::Duration;
@@ -109,9 +109,13 @@ pub(crate) fn draw_run(
     bug: Option<&PlantedBug>,
     pinned: &Pinned,
     case_seed: u64,
-) -> Result<RunSpec, Failure> {
+) -> Result<TestCase, Failure> {
     let args = draw(system.target, bug, pinned, case_seed);
-    RunOptions { system, environment: Selection::simulator(), args }.resolve()
+    CaseDraft {
+        system,
+        spec: crate::config::PartialSpec::from(args).with_typed_options()?.complete(),
+    }
+    .resolve()
 }
 
 /// Whether the workload of a hunt has this option. An unknown workload is refused later.
@@ -126,11 +130,11 @@ pub(crate) fn draw(
     bug: Option<&PlantedBug>,
     pinned: &Pinned,
     case_seed: u64,
-) -> RunArgs {
+) -> CaseSpec {
     let pinned = &pinned.with_settings_of(target, bug);
     let knobs = Knobs { seed: Seed(case_seed), target, pinned };
     let options = knobs.options();
-    let mut args = RunArgs::defaults(target.name);
+    let mut args = CaseSpec { on: Selection::simulator().to_string(), ..CaseSpec::default() };
     args.seed = Some(case_seed);
     args.bug = bug.map(|bug| bug.name.to_owned());
     args.workload = pinned.workload.clone().unwrap_or(args.workload);

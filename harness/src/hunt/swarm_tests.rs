@@ -1,9 +1,9 @@
 //! Tests of the swarm: every case can be run, what is pinned stays pinned, everything comes up.
 
 use super::{Pinned, case_seed, draw_run, words};
-use crate::case::{Case, from_words};
-use crate::request::Request;
-use crate::system_file::SystemUnderTest;
+use crate::case::TestCase;
+use crate::case::from_words;
+use crate::config::system_file::SystemUnderTest;
 use nemesis::catalogue::FAULTS;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,10 +14,10 @@ fn raft() -> &'static Target {
     target("raft").expect("it is bundled")
 }
 
-fn request(pinned: &Pinned, seed: u64) -> Request {
+fn request(pinned: &Pinned, seed: u64) -> TestCase {
     let words = words(raft(), None, pinned, seed);
     let drawn = draw_run(SystemUnderTest::bundled(raft()), None, pinned, seed);
-    let drawn = drawn.unwrap_or_else(|error| panic!("{}: {error}", words.join(" "))).request;
+    let drawn = drawn.unwrap_or_else(|error| panic!("{}: {error}", words.join(" ")));
     assert_eq!(from_words(&words).unwrap().words(), drawn.words(), "the journal stores this run");
     drawn
 }
@@ -35,9 +35,9 @@ fn every_case_can_be_run_and_every_fault_comes_up() {
         assert!(!lease || request.faults.iter().all(|fault| fault.bounded_clocks()));
         seen.extend(request.faults.iter().map(|fault| fault.name));
         calm += usize::from(request.faults.is_empty());
-        time_ms += request.args.time.as_millis() as u64;
-        *nodes.entry(request.args.nodes).or_insert(0) += 1;
-        Case::of(request).expect("its faults can be planned");
+        time_ms += request.spec.time.as_millis() as u64;
+        *nodes.entry(request.spec.nodes).or_insert(0) += 1;
+        request.planned().expect("its faults can be planned");
     }
     let survived = FAULTS.iter().filter(|entry| !entry.only_by_name);
     let all: BTreeSet<&str> = survived.map(|entry| entry.name).collect();
@@ -61,15 +61,15 @@ fn what_is_pinned_stays_and_changes_nothing_else() {
     for index in 0..200 {
         let seed = case_seed(1, index);
         let (free, held) = (request(&Pinned::default(), seed), request(&pinned, seed));
-        assert_eq!((held.args.nodes, held.args.clients, held.args.rate), (4, 3, Some(77)));
+        assert_eq!((held.spec.nodes, held.spec.clients, held.spec.rate), (4, 3, Some(77)));
         assert!(held.faults.iter().all(|fault| fault.name.starts_with("kill")));
         assert_eq!(held.config["log"]["snapshot_every_entries"], 9);
         assert!(held.options.contains(&("reads", "lease".to_owned())));
-        assert_eq!(held.args.time, Duration::from_secs(12));
-        assert_eq!(held.args.mix, free.args.mix);
-        assert_eq!(held.args.op_timeout, free.args.op_timeout);
-        assert_eq!(held.args.link_delay, free.args.link_delay);
-        let election = |request: &Request| request.config["log"]["election_timeout_ms"].as_u64();
+        assert_eq!(held.spec.time, Duration::from_secs(12));
+        assert_eq!(held.spec.mix, free.spec.mix);
+        assert_eq!(held.spec.op_timeout, free.spec.op_timeout);
+        assert_eq!(held.spec.link_delay, free.spec.link_delay);
+        let election = |request: &TestCase| request.config["log"]["election_timeout_ms"].as_u64();
         assert!(election(&held).is_some() && election(&held) == election(&free));
     }
 }
@@ -79,7 +79,7 @@ fn faults_that_need_many_nodes_are_pinned_only_to_clusters_that_have_them() {
     let faults = Some(vec!["partition-ring".to_owned()]);
     let pinned = Pinned { faults, ..Pinned::default() };
     for index in 0..500 {
-        assert!(request(&pinned, case_seed(2, index)).args.nodes >= 3);
+        assert!(request(&pinned, case_seed(2, index)).spec.nodes >= 3);
     }
 }
 

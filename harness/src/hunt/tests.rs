@@ -3,7 +3,7 @@
 use super::attempt::{CaseOutcome, TriedCase, Violation};
 use super::swarm::{Pinned, case_seed};
 use super::{EndReason, HuntNews, HuntProgress, HuntResult, HuntSpec, Shard, hunt};
-use crate::panics::Panicked;
+use crate::run::panics::Panicked;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

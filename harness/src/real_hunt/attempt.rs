@@ -3,15 +3,15 @@
 use super::capacity::Capacity;
 use super::recipe::Recipe;
 use super::symptom::Symptom;
-use crate::executor::outcome::{CaseOutcome, TriedCase, outcome};
-use crate::executor::{self, ExecutionError, Output};
+use crate::case::TestCase;
 use crate::exit::{Ending, Failure};
-use crate::history_file::{self, ReadAs};
-use crate::injected::{TimedStep, timed_steps};
-use crate::screen::harmless_sentence;
-use crate::spec::RunSpec;
+use crate::run::executor::outcome::{CaseOutcome, TriedCase, outcome};
+use crate::run::executor::{self, ExecutionError, Output};
+use crate::run::trial::events::{self, EventsFile};
 use crate::store::RunDir;
-use crate::trial::events::{self, EventsFile};
+use crate::store::history_file::{self, ReadAs};
+use crate::terminal::screen::harmless_sentence;
+use crate::verdict::injected::{TimedStep, timed_steps};
 use checkers::history::notes::{FaultStep, Note, Phase};
 use checkers::history::{EventType, History, Process};
 use checkers::verdict::Verdict;
@@ -46,7 +46,7 @@ pub(crate) struct Runner<'a> {
 #[derive(Debug)]
 pub(crate) struct Observed {
     pub(crate) run: RunDir,
-    pub(crate) spec: RunSpec,
+    pub(crate) spec: TestCase,
     pub(crate) tried: TriedCase,
     /// With a sentence of the evidence.
     pub(crate) violation: Option<(Symptom, String)>,
@@ -131,7 +131,7 @@ impl<'a> Runner<'a> {
     /// Executes a repetition; the caller has a slot.
     pub(crate) fn repeat(
         &self,
-        spec: &RunSpec,
+        spec: &TestCase,
         stop: &dyn Fn() -> bool,
     ) -> Result<Observed, AttemptError> {
         let count = |number| (number < self.repetitions_max).then_some(number + 1);
@@ -140,20 +140,20 @@ impl<'a> Runner<'a> {
             self.halt(Ending::Invalid, String::new());
             return Err(AttemptError::Interrupted);
         };
-        self.run(spec, &format!("repeat-{}-{number}", spec.request.seed.0), stop)
+        self.run(spec, &format!("repeat-{}-{number}", spec.seed.0), stop)
     }
 
     /// Executes a repetition even after the deadline.
-    pub(super) fn repeat_to_the_end(&self, spec: &RunSpec) -> Result<Observed, AttemptError> {
+    pub(super) fn repeat_to_the_end(&self, spec: &TestCase) -> Result<Observed, AttemptError> {
         let number = self.repetitions.fetch_add(1, Ordering::Relaxed);
-        let name = format!("repeat-{}-{number}", spec.request.seed.0);
+        let name = format!("repeat-{}-{number}", spec.seed.0);
         self.run_in(spec, self.directory.join(RUNS).join(name), &|| self.is_aborted())
     }
 
     /// Executes a run in the directory of this name; the caller has a slot.
     pub(crate) fn run(
         &self,
-        spec: &RunSpec,
+        spec: &TestCase,
         name: &str,
         stop: &dyn Fn() -> bool,
     ) -> Result<Observed, AttemptError> {
@@ -165,7 +165,7 @@ impl<'a> Runner<'a> {
 
     fn run_in(
         &self,
-        spec: &RunSpec,
+        spec: &TestCase,
         store: PathBuf,
         stop: &dyn Fn() -> bool,
     ) -> Result<Observed, AttemptError> {
@@ -202,7 +202,10 @@ impl<'a> Runner<'a> {
         match &observed {
             // Nobody knows in what state it has left them, and `tribunal heal` needs the run.
             Err(AttemptError::Failed(why)) if self.has_shared_nodes() => {
-                self.halt(Ending::Unknown, format!("{why}\nsee {}", crate::shell::path(&store)));
+                self.halt(
+                    Ending::Unknown,
+                    format!("{why}\nsee {}", crate::terminal::shell::path(&store)),
+                );
             }
             Err(_) => drop(std::fs::remove_dir_all(&store)),
             Ok(_) => {}
@@ -214,9 +217,9 @@ impl<'a> Runner<'a> {
     /// breached a limit. Says whether it has.
     fn protect_service(&self, run: &RunDir, ending: Ending) -> bool {
         self.share_nodes();
-        let path = crate::shell::path(run.path());
-        let warnings = crate::trial::warnings::read(run).warnings;
-        let breach = warnings.iter().find(|it| it.starts_with(crate::trial::STOPPED_EARLY));
+        let path = crate::terminal::shell::path(run.path());
+        let warnings = crate::run::trial::warnings::read(run).warnings;
+        let breach = warnings.iter().find(|it| it.starts_with(crate::run::trial::STOPPED_EARLY));
         match breach {
             _ if ending == Ending::FaultsRemain => {
                 self.halt(ending, format!("faults may remain; run: tribunal heal {path}"));
@@ -240,13 +243,13 @@ impl Observed {
     /// Reads a run that has a verdict.
     pub(crate) fn read(run: RunDir) -> Result<Self, Failure> {
         let record = run.record()?;
-        let spec = RunSpec::of_record(&record)?;
+        let spec = TestCase::of_record(&record)?;
         let judgements = run.judgements().ok_or_else(|| {
             Failure::Nothing(format!("{} has no verdict: tribunal check {0}", run.name()))
         })?;
         let history = history_file::load(&run.history()?, ReadAs::default())?.reading.history;
         let mut observed = Self {
-            steps: timed_steps(&history, &record.plan, &spec.request.node_names()),
+            steps: timed_steps(&history, &record.plan, &spec.node_names()),
             events: events::read(&run),
             run,
             spec,
@@ -278,7 +281,7 @@ impl Observed {
         if !observed.tried.faults.is_empty()
             && let Some(vacuity) = judgements.iter_mut().find(|it| it.checker == "vacuity")
         {
-            *vacuity = crate::judge::workload_vacuity(&observed.spec.request, &history);
+            *vacuity = crate::verdict::judge::workload_vacuity(&observed.spec, &history);
         }
         observed.has_not_recovered = judgements.iter().any(|it| {
             it.checker == checkers::recovery::CHECKER
@@ -297,7 +300,7 @@ impl Observed {
             let time_ms = event.time_ns.saturating_sub(main_ns) / 1_000_000;
             let is_ok = event.process != Process::NEMESIS && event.kind == EventType::Ok;
             self.tried.acknowledged += u64::from(is_ok);
-            let is_read = self.spec.request.workload.looks.contains(&history.text(event.f));
+            let is_read = self.spec.workload.looks.contains(&history.text(event.f));
             if let Some(since_ms) = healed_ms[usize::from(is_read)].take_if(|_| is_ok) {
                 self.longest_recovery_ms =
                     self.longest_recovery_ms.max(time_ms.saturating_sub(since_ms));
@@ -332,8 +335,8 @@ impl Observed {
 
     /// Whether a replay has confirmed its violation.
     pub(super) fn replays(&self) -> bool {
-        let notes = crate::trial::warnings::read(&self.run).notes;
-        notes.iter().any(|note| note == crate::trial::programs::REPEATABLE)
+        let notes = crate::run::trial::warnings::read(&self.run).notes;
+        notes.iter().any(|note| note == crate::run::trial::programs::REPEATABLE)
     }
 
     /// The same faults as a scenario.
@@ -362,11 +365,11 @@ impl Observed {
 }
 
 /// Whether the run that is under way in this store is in an outage that no fault explains.
-fn is_stalled(spec: &RunSpec, store: &Path) -> bool {
+fn is_stalled(spec: &TestCase, store: &Path) -> bool {
     let outages = || {
         let file = RunDir::all(store).pop()?.history().ok()?;
         let history = history_file::load(&file, ReadAs::default()).ok()?.reading.history;
-        Some(crate::recovery::expectation(&spec.request, &history)?.outages(&history))
+        Some(crate::verdict::recovery::expectation(spec, &history)?.outages(&history))
     };
     outages().iter().flatten().any(|outage| outage.fault_free_time() >= STALLED_AFTER)
 }

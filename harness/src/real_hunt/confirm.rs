@@ -2,9 +2,9 @@
 //! is a finding only if a repetition with a longer wait fails too.
 
 use super::attempt::{Observed, Runner};
-use crate::checks;
-use crate::recovery::{CONFIRMED_AFTER, SUSPECTED_AFTER};
-use crate::spec::RunOptions;
+use crate::case::CaseDraft;
+use crate::config::checks;
+use crate::verdict::recovery::{CONFIRMED_AFTER, SUSPECTED_AFTER};
 use std::time::Duration;
 
 /// Real faults hit another moment each time.
@@ -20,12 +20,12 @@ pub(super) enum Confirmation {
 
 /// Repeats the faults that the case has injected, and the case as it was drawn, in turn.
 pub(super) fn confirm(runner: &Runner<'_>, case: &Observed) -> Confirmation {
-    let deadline = format!("{}recover-within={}s", checks::PREFIX, CONFIRMED_AFTER.as_secs());
+    let deadline = checks::CheckSetting::RecoverWithin(CONFIRMED_AFTER);
     let mut recipe = case.recipe();
-    let mut drawn = RunOptions { args: case.spec.request.args.clone(), ..recipe.options.clone() };
-    if case.spec.request.checks().recover_within.is_none() {
-        recipe.options.args.options.push(deadline.clone());
-        drawn.args.options.push(deadline);
+    let mut drawn = CaseDraft { spec: case.spec.spec.clone(), ..recipe.options.clone() };
+    if case.spec.checks().recover_within.is_none() {
+        recipe.options.spec.checks.push(deadline.clone());
+        drawn.spec.checks.push(deadline);
     }
     let specs = (0..REPETITIONS).filter_map(|number| match number % 2 {
         0 => recipe.spec().ok(),

@@ -1,6 +1,6 @@
 //! The events that a hunt has seen, and how often each action was tried at them. Pure.
 
-use crate::injected::TimedStep;
+use crate::verdict::injected::TimedStep;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use targets::events::{Event, EventCount};

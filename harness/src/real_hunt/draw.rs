@@ -8,10 +8,9 @@
 use super::coverage::{Coverage, EventStats, LONG_OUTAGE_MS};
 use super::profile::{DAMAGE_FAULTS, Profile};
 use super::symptom::Cause;
+use crate::case::{CaseDraft, TestCase};
 use crate::exit::Failure;
 use crate::hunt::swarm::{self, Pinned, weighted};
-use crate::spec::{RunOptions, RunSpec};
-use crate::{extra_options, scenario_option};
 use nemesis::catalogue::{self, Class};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -38,7 +37,7 @@ const SPARE_MS: u64 = 120_000;
 /// What all cases have in common.
 #[derive(Clone, Debug)]
 pub(crate) struct CaseTemplate {
-    pub(crate) options: RunOptions,
+    pub(crate) options: CaseDraft,
     /// The flags that the user or the system's file has set, by their long names.
     pub(crate) pinned: BTreeSet<String>,
     pub(crate) run_time: Option<Duration>,
@@ -48,9 +47,9 @@ pub(crate) struct CaseTemplate {
 
 impl CaseTemplate {
     /// The run with these steps under a moderate load.
-    pub(crate) fn with_steps(&self, steps: &str) -> Result<RunSpec, Failure> {
+    pub(crate) fn with_steps(&self, steps: &str) -> Result<TestCase, Failure> {
         let mut options = self.options.clone();
-        options.args.rate = options.args.rate.or(Some(self.scaled(200)));
+        options.spec.rate = options.spec.rate.or(Some(self.scaled(200)));
         self.set_steps(&mut options, steps, SPARE_MS);
         options.resolve()
     }
@@ -62,11 +61,11 @@ impl CaseTemplate {
         profile: &Profile,
         coverage: &mut Coverage,
         known: &[Cause],
-    ) -> Result<RunSpec, Failure> {
+    ) -> Result<TestCase, Failure> {
         let mut options = self.draw_load(seed);
         let mut stream = seed.stream("faults");
         let avoided = if stream.below(10) == 0 { &[] } else { known };
-        let names = options.clone().resolve()?.request.roster();
+        let names = options.clone().resolve()?.roster();
         let damaged = stream.pick(&names.candidates).map(ToString::to_string).unwrap_or_default();
         let mut draw = Draw { stream, profile, coverage, avoided, damaged };
         let length_ms = self.run_time.map(|time| time.as_millis() as u64);
@@ -88,13 +87,17 @@ impl CaseTemplate {
 
     /// A simulation skips only idle time, so it tries more faults under a lighter load.
     fn scaled(&self, rate: u32) -> u32 {
-        if self.options.environment.is_simulated() { rate / SIMULATED_RATE_DIVISOR } else { rate }
+        if self.options.environment().is_ok_and(|it| it.is_simulated()) {
+            rate / SIMULATED_RATE_DIVISOR
+        } else {
+            rate
+        }
     }
 
-    fn draw_load(&self, seed: Seed) -> RunOptions {
+    fn draw_load(&self, seed: Seed) -> CaseDraft {
         let (mut options, mut stream) = (self.options.clone(), seed.stream("load"));
         let is_free = |flag: &str| !self.pinned.contains(flag);
-        let (system, args) = (options.system, &mut options.args);
+        let (system, args) = (options.system, &mut options.spec);
         args.seed = Some(seed.0);
         if is_free("rate") {
             args.rate = Some(self.scaled(stream.spread(100, 800) as u32));
@@ -102,15 +105,14 @@ impl CaseTemplate {
         if is_free("clients") {
             args.clients = stream.between(3, 10) as u32;
         }
-        let given = extra_options::settings(args);
         for (name, values) in system.configuration.iter().flat_map(|it| it.description.settings()) {
-            let value = stream.pick(&values).filter(|_| !given.contains_key(&name));
-            args.options
-                .extend(value.map(|it| format!("{}{name}={it}", extra_options::VARY_PREFIX)));
+            if let Some(value) = stream.pick(&values) {
+                args.vary.entry(name).or_insert_with(|| value.clone());
+            }
         }
         if system.configuration.is_none() {
             let pinned = Pinned { options: args.options.clone(), ..Pinned::default() };
-            let bug = args.bug.as_ref().and_then(|it| crate::request::bug(system.target, it).ok());
+            let bug = args.bug.as_ref().and_then(|it| crate::case::bug(system.target, it).ok());
             args.options = swarm::draw(system.target, bug, &pinned, seed.0).options;
             args.nodes =
                 if is_free("nodes") { [3, 3, 5][stream.below(3) as usize] } else { args.nodes };
@@ -120,27 +122,27 @@ impl CaseTemplate {
         let workloads = that_fit(system.target);
         let workload =
             stream.pick(&workloads).filter(|_| is_free("workload") && stream.below(3) == 0);
-        other.args.workload = workload.map_or(other.args.workload.clone(), |it| it.name.to_owned());
+        other.spec.workload = workload.map_or(other.spec.workload.clone(), |it| it.name.to_owned());
         options = if other.clone().resolve().is_ok() { other } else { options };
         // Few keys make clients contend; among many, a lost write is seldom overwritten.
         let mut spread = options.clone();
-        spread.args.keys = Some(stream.spread(8, 64) as u32);
+        spread.spec.keys = Some(stream.spread(8, 64) as u32);
         let has_many_keys = is_free("keys") && stream.below(2) == 0;
         if has_many_keys && spread.clone().resolve().is_ok() { spread } else { options }
     }
 
-    fn raise_load(&self, options: &mut RunOptions) {
+    fn raise_load(&self, options: &mut CaseDraft) {
         if !self.pinned.contains("rate") {
-            options.args.rate = Some(self.scaled(HEAVY_RATE));
+            options.spec.rate = Some(self.scaled(HEAVY_RATE));
         }
         if !self.pinned.contains("clients") {
-            options.args.clients = HEAVY_CLIENTS;
+            options.spec.clients = HEAVY_CLIENTS;
         }
     }
 
-    fn set_steps(&self, options: &mut RunOptions, steps: &str, time_ms: u64) {
-        let args = &mut options.args;
-        scenario_option::set(args, steps);
+    fn set_steps(&self, options: &mut CaseDraft, steps: &str, time_ms: u64) {
+        let args = &mut options.spec;
+        args.scenario = Some(steps.to_owned());
         args.time = Duration::from_millis(time_ms);
         args.settle = self.settle_after_steps;
     }
@@ -185,11 +187,11 @@ impl Draw<'_> {
     }
 
     /// Swarm testing: a few classes at a time, since faults hide each other.
-    fn plan(&mut self, options: &mut RunOptions, length_ms: Option<u64>) {
+    fn plan(&mut self, options: &mut CaseDraft, length_ms: Option<u64>) {
         let mut classes = BTreeMap::<&str, (u64, Vec<&str>)>::new();
         for name in self.profile.faults.iter().filter(|it| !DAMAGE_FAULTS.contains(&it.as_str())) {
             let entry = catalogue::fault(name);
-            let victims = options.system.configuration.map_or(options.args.nodes, |_| u8::MAX);
+            let victims = options.system.configuration.map_or(options.spec.nodes, |_| u8::MAX);
             if self.is_avoided(&cause(name, None)) || entry.is_some_and(|it| it.min_nodes > victims)
             {
                 continue;
@@ -222,7 +224,7 @@ impl Draw<'_> {
             0
         });
         let interval_ms = startup_ms + self.stream.spread(failover_ms, 2 * failover_ms + 1000);
-        let args = &mut options.args;
+        let args = &mut options.spec;
         args.faults = if faults.is_empty() { vec!["none".to_owned()] } else { faults };
         args.fault_length = Some(Duration::from_millis(fault_ms));
         args.fault_interval = Some(Duration::from_millis(interval_ms));
@@ -387,9 +389,7 @@ impl Draw<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::{
-        BTreeSet, CaseTemplate, Cause, Coverage, Profile, RunOptions, Seed, scenario_option,
-    };
+    use super::{BTreeSet, CaseDraft, CaseTemplate, Cause, Coverage, Profile, Seed};
     use serde_json::json;
 
     /// The scenarios of 200 cases of a system with a million appends and one rename.
@@ -415,7 +415,7 @@ mod tests {
             failover_ms: 500,
             ..Profile::default()
         };
-        let options = RunOptions::parse(["raft", "--faults", "none"]).unwrap();
+        let options = CaseDraft::parse(["raft", "--faults", "none"]).unwrap();
         let template = CaseTemplate {
             options,
             pinned: BTreeSet::new(),
@@ -424,9 +424,7 @@ mod tests {
         };
         let cases =
             (0..200).map(|seed| template.draw(Seed(seed), &profile, &mut coverage, known).unwrap());
-        cases
-            .filter_map(|spec| scenario_option::get(&spec.request.args).map(String::from))
-            .collect()
+        cases.filter_map(|spec| spec.spec.scenario).collect()
     }
 
     #[test]

@@ -14,7 +14,7 @@ use super::recipe::Recipe;
 use super::symptom::{Cause, Symptom};
 use crate::exit::Failure;
 use crate::hunt::tally::Tally;
-use crate::shard::Shard;
+use crate::search::shard::Shard;
 use crate::store::write_whole;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -13,10 +13,9 @@ use super::attempt::{AttemptError, Observed, Runner};
 use super::capacity::Purpose;
 use super::recipe::Recipe;
 use super::symptom::{Cause, Symptom};
-use crate::checks;
-use crate::cli::RunArgs;
-use crate::injected::TimedStep;
-use crate::shrink::ddmin;
+use crate::config::{CaseSpec, checks};
+use crate::search::shrink::ddmin;
+use crate::verdict::injected::TimedStep;
 use nemesis::engine::FiredTrigger;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -40,7 +39,7 @@ const SHORT_HOLD_MS: u64 = 10;
 const LONG_HOLD_MS: u64 = 100;
 
 /// How long a candidate waits for writes that no node has.
-const QUICK_DEADLINE: &str = "converge-within=5s";
+const QUICK_DEADLINE: std::time::Duration = std::time::Duration::from_secs(5);
 
 const ROUNDS_MAX: usize = 3;
 
@@ -119,8 +118,9 @@ impl Search<'_> {
                             && first_failed.load(Ordering::Relaxed) < position
                 };
                 let mut recipe = recipe.clone();
-                let deadline = is_quick.then(|| format!("{}{QUICK_DEADLINE}", checks::PREFIX));
-                recipe.options.args.options.extend(deadline);
+                let deadline =
+                    is_quick.then_some(checks::CheckSetting::ConvergeWithin(QUICK_DEADLINE));
+                recipe.options.spec.checks.extend(deadline);
                 let Ok(spec) = recipe.spec() else { continue };
                 let Some(slot) = runner.capacity.acquire(Purpose::Repetition, &stop) else { break };
                 threads.push(scope.spawn(move || {
@@ -261,16 +261,16 @@ impl Search<'_> {
     /// Lowers the load of a simulated run, which needs no rate of reproduction: it replays.
     fn lighten(&mut self) {
         self.adopt_first(&[Recipe { ends_at_once: true, ..self.best.clone() }], 1);
-        let with = |best: &Recipe, change: &dyn Fn(&mut RunArgs)| {
+        let with = |best: &Recipe, change: &dyn Fn(&mut CaseSpec)| {
             let mut recipe = best.clone();
-            change(&mut recipe.options.args);
+            change(&mut recipe.options.spec);
             recipe
         };
-        let rate = self.best.options.args.rate.filter(|rate| *rate > 0).unwrap_or(u32::MAX);
+        let rate = self.best.options.spec.rate.filter(|rate| *rate > 0).unwrap_or(u32::MAX);
         let rates = LIGHT_RATES.into_iter().filter(|light| *light < rate);
         let slower = rates.map(|rate| with(&self.best, &|args| args.rate = Some(rate)));
         self.adopt_first(&Vec::from_iter(slower), 2);
-        let fewer = (1..self.best.options.args.clients.min(4))
+        let fewer = (1..self.best.options.spec.clients.min(4))
             .map(|clients| with(&self.best, &|args| args.clients = clients));
         self.adopt_first(&Vec::from_iter(fewer), 1);
     }
@@ -278,8 +278,8 @@ impl Search<'_> {
     /// In groups, from the smallest to those that are most likely to fail.
     fn variants(&self) -> [Vec<Recipe>; 3] {
         let mut few_clients = self.best.clone();
-        few_clients.options.args.clients = 2;
-        let few_clients = (self.best.options.args.clients > 2).then_some(few_clients);
+        few_clients.options.spec.clients = 2;
+        let few_clients = (self.best.options.spec.clients > 2).then_some(few_clients);
         let at_once = |recipe| Recipe { ends_at_once: true, ..recipe };
         let mut stronger: Vec<Recipe> =
             [self.best.clone()].into_iter().chain(self.aimed()).map(at_once).collect();

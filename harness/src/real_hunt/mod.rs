@@ -20,10 +20,10 @@ mod recipe;
 pub(crate) mod summary;
 mod symptom;
 
-use crate::executor::outcome::{CaseOutcome, TriedCase};
+use crate::case::TestCase;
 use crate::exit::{Ending, Failure};
 use crate::hunt::swarm::case_seed;
-use crate::spec::RunSpec;
+use crate::run::executor::outcome::{CaseOutcome, TriedCase};
 use crate::store::RunDir;
 use attempt::{AttemptError, Observed, RUNS, Runner};
 use capacity::Purpose;
@@ -172,8 +172,7 @@ impl<'a> Hunt<'a> {
             calm = longer;
         }
         let (has_leader, first_write_ms) = (!calm.elections_ms.is_empty(), calm.first_write_ms);
-        let profile =
-            Profile::new(&calm.spec.request, &self.request.faults, &calm.events, has_leader);
+        let profile = Profile::new(&calm.spec, &self.request.faults, &calm.events, has_leader);
         self.record(calm);
         let mut profile = profile?;
         profile.warm_up_ms += first_write_ms.unwrap_or(0);
@@ -211,7 +210,7 @@ impl<'a> Hunt<'a> {
         let Some(_slot) = self.runner.capacity.acquire(Purpose::Case, &stop) else {
             return Ok(None);
         };
-        match self.runner.run(&spec, &format!("{name}-{}", spec.request.seed.0), &|| false) {
+        match self.runner.run(&spec, &format!("{name}-{}", spec.seed.0), &|| false) {
             Ok(observed) => Ok(Some(observed)),
             Err(AttemptError::Interrupted) => Ok(None),
             Err(AttemptError::Failed(why)) => Err(Failure::SetUp(why)),
@@ -235,7 +234,7 @@ impl<'a> Hunt<'a> {
         });
     }
 
-    fn draw_case(&self, profile: &Profile) -> Result<(u64, RunSpec), Failure> {
+    fn draw_case(&self, profile: &Profile) -> Result<(u64, TestCase), Failure> {
         let mut journal = self.journal();
         let index = journal.subject.shard.index(journal.position);
         let (seed, known) = (Seed(case_seed(journal.seed, index)), journal.known_causes());
@@ -246,7 +245,7 @@ impl<'a> Hunt<'a> {
         Ok((index, spec))
     }
 
-    fn try_case(&self, index: u64, spec: &RunSpec, needs_faults: bool) {
+    fn try_case(&self, index: u64, spec: &TestCase, needs_faults: bool) {
         match self.runner.run(spec, &format!("case-{index}"), &|| false) {
             Ok(mut observed) => {
                 self.failures_in_a_row.store(0, Ordering::Relaxed);

@@ -1,9 +1,9 @@
 //! What calibration finds out about a system, and the faults that follow from it. Pure.
 
 use super::symptom::Cause;
+use crate::case::TestCase;
 use crate::exit::Failure;
-use crate::request::Request;
-use crate::trial::events::EventsFile;
+use crate::run::trial::events::EventsFile;
 use nemesis::catalogue::{self, Class, Entry, FAULTS};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -44,7 +44,7 @@ pub(crate) struct Profile {
 impl Profile {
     /// From a run without faults. `asked` are the values of `--faults`.
     pub(crate) fn new(
-        request: &Request,
+        request: &TestCase,
         asked: &[String],
         seen: &EventsFile,
         has_leader: bool,
@@ -96,7 +96,7 @@ impl Profile {
             } else if entries.is_empty() {
                 names.push(name);
             }
-            if names.is_empty() && !request.args.allow_missing_faults {
+            if names.is_empty() && !request.spec.allow_missing_faults {
                 return Err(Failure::SetUp(format!(
                     "--faults {name}: not supported by this environment, its grants, or a cluster \
                      of {victims} nodes\nsee: tribunal list faults, tribunal doctor"

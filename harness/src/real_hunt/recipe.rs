@@ -1,10 +1,9 @@
 //! A failing run as a scenario that can be made smaller, or more likely to fail. Pure.
 
+use crate::case::{CaseDraft, TestCase};
 use crate::cli::StopOn;
 use crate::exit::Failure;
-use crate::injected::{TimedStep, seconds};
-use crate::scenario_option;
-use crate::spec::{RunOptions, RunSpec};
+use crate::verdict::injected::{TimedStep, seconds};
 use std::time::Duration;
 
 /// In a compact scenario, the longest wait before a fault. Clients also go on so long at the end.
@@ -18,7 +17,7 @@ const RATE_MAX: u32 = 3000;
 #[derive(Clone, Debug)]
 pub(crate) struct Recipe {
     /// The run without its faults.
-    pub(crate) options: RunOptions,
+    pub(crate) options: CaseDraft,
     pub(crate) steps: Vec<TimedStep>,
     /// How often the steps are taken.
     pub(crate) rounds: usize,
@@ -33,13 +32,12 @@ pub(crate) struct Recipe {
 }
 
 impl Recipe {
-    pub(crate) fn new(spec: &RunSpec, steps: &[TimedStep], main_ms: u64) -> Self {
-        let mut args = spec.request.args.clone();
+    pub(crate) fn new(spec: &TestCase, steps: &[TimedStep], main_ms: u64) -> Self {
+        let mut args = spec.spec.clone();
         (args.seed, args.fault_interval, args.fault_length) = (None, None, None);
         args.faults = vec!["none".to_owned()];
         args.stop_on = Some(StopOn::Violation);
-        let options =
-            RunOptions { system: spec.system, environment: spec.environment.clone(), args };
+        let options = CaseDraft { system: spec.system, spec: args };
         Self {
             options,
             steps: steps.to_vec(),
@@ -52,7 +50,7 @@ impl Recipe {
     }
 
     pub(crate) fn is_simulated(&self) -> bool {
-        self.options.environment.is_simulated()
+        self.options.environment().is_ok_and(|it| it.is_simulated())
     }
 
     pub(crate) fn faults(&self) -> usize {
@@ -61,7 +59,7 @@ impl Recipe {
 
     /// The same with longer faults under more load.
     pub(crate) fn stronger(mut self) -> Self {
-        let args = &mut self.options.args;
+        let args = &mut self.options.spec;
         args.clients = args.clients.max(10);
         args.rate = args.rate.map(|rate| rate.max(RATE_MAX.min(rate.saturating_mul(3))));
         for step in &mut self.steps {
@@ -122,10 +120,10 @@ impl Recipe {
     }
 
     /// A run of it, with a new seed.
-    pub(crate) fn spec(&self) -> Result<RunSpec, Failure> {
+    pub(crate) fn spec(&self) -> Result<TestCase, Failure> {
         let (mut options, script) = (self.options.clone(), self.script());
-        options.args.time = Duration::from_secs((script.longest_ms + SPARE_MS).div_ceil(1000));
-        scenario_option::set(&mut options.args, &script.lines.join("\n"));
+        options.spec.time = Duration::from_secs((script.longest_ms + SPARE_MS).div_ceil(1000));
+        options.spec.scenario = Some(script.lines.join("\n"));
         options.resolve()
     }
 
@@ -161,7 +159,7 @@ impl Script {
 
 #[cfg(test)]
 mod tests {
-    use super::{Recipe, RunOptions, TimedStep};
+    use super::{CaseDraft, Recipe, TimedStep};
 
     #[test]
     fn a_compact_scenario_keeps_overlaps_and_shortens_the_rest() {
@@ -177,7 +175,7 @@ mod tests {
             step("kill n2", 6000, 500),
             step("kill n3", 20_000, 200),
         ];
-        let spec = RunOptions::parse(["raft"]).unwrap().resolve().unwrap();
+        let spec = CaseDraft::parse(["raft"]).unwrap().resolve().unwrap();
         let recipe = Recipe { is_compact: true, ..Recipe::new(&spec, &steps, 30_000) };
         assert_eq!(
             recipe.lines().join("; "),

@@ -2,9 +2,9 @@
 
 use super::journal::{Finding, Journal};
 use crate::exit::{Ending, Failure};
-use crate::screen::{harmless, harmless_sentence};
-use crate::shell;
 use crate::store::write_whole;
+use crate::terminal::screen::{harmless, harmless_sentence};
+use crate::terminal::shell;
 use reports::hunt::{EventRow, FindingRow, HuntPage, ReasonRow};
 use serde_json::{Value, json};
 use std::path::Path;
@@ -71,7 +71,7 @@ impl Finding {
             self.standing(),
             steps.join("\n    "),
             harmless_sentence(&directory.join(&self.run).join("report.html").display().to_string()),
-            crate::inert::without_controls(&self.command_in(directory))
+            crate::terminal::inert::without_controls(&self.command_in(directory))
         )
     }
 }

@@ -1,6 +1,6 @@
 //! How a run has failed, and which kinds of faults it had: what findings are grouped by. Pure.
 
-use crate::injected::TimedStep;
+use crate::verdict::injected::TimedStep;
 use checkers::verdict::{Evidence, Judgement, Verdict};
 use serde::{Deserialize, Serialize};
 use targets::events::{Event, mask_line};

@@ -4,7 +4,7 @@
 use super::keys::{Key, Keys, Takes, VERDICTS};
 use super::mistake::BadSuite;
 use super::{RUNS_MAX, Test};
-use crate::suggest;
+use crate::terminal::suggest;
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -86,7 +86,7 @@ impl Source<'_> {
                 .collect(),
             (Takes::Value, DeValue::Array(items)) => {
                 let items: Result<Vec<_>, _> = items.iter().map(|item| self.scalar(item)).collect();
-                let separator = if name == crate::scenario_option::FLAG { "; " } else { "," };
+                let separator = if name == "scenario" { "; " } else { "," };
                 Ok(vec![format!("--{name}={}", items?.join(separator))])
             }
             (Takes::Value, _) => Ok(vec![format!("--{name}={}", self.scalar(item)?)]),
@@ -119,7 +119,7 @@ impl Draft {
         let (axes, plain): (Vec<_>, Vec<_>) =
             table.iter().partition(|(key, _)| key.get_ref() == "matrix");
         // A scenario takes the place of the faults of earlier tables.
-        if table.iter().any(|(key, _)| key.get_ref() == crate::scenario_option::FLAG) {
+        if table.iter().any(|(key, _)| key.get_ref() == "scenario") {
             self.flags.retain(|(flag, _)| flag != "faults");
             self.matrix.retain(|(axis, _)| axis != "faults");
         }

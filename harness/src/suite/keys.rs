@@ -1,21 +1,13 @@
 //! The keys of a test in one table, of which the reader and the schema for editors are made.
 
-use crate::command_line;
+use crate::backends::on::with_all_backends;
+use crate::config::PartialSpec;
 
 /// The verdicts that can be expected.
 pub(super) const VERDICTS: [&str; 3] = ["valid", "invalid", "unknown"];
 
 /// Flags that the suite gives by itself.
-const TAKEN: [&str; 8] = [
-    "store",
-    "progress",
-    "help",
-    "seed",
-    "json",
-    "color",
-    command_line::DENY_WARNINGS,
-    command_line::DRY_RUN,
-];
+const TAKEN: [&str; 4] = ["store", "progress", "seed", "json"];
 
 /// The keys that are no flags.
 const OWN: [(&str, Takes, &str); 8] = [
@@ -26,7 +18,7 @@ const OWN: [(&str, Takes, &str); 8] = [
         "The system under test: a bundled system (tribunal list targets) or a system file",
     ),
     ("expect", Takes::Verdict, "The expected verdict"),
-    ("hunt", Takes::Value, "Hunt on real nodes for this duration instead of doing one run"),
+    ("hunt", Takes::Value, "Hunt for this duration instead of doing one run"),
     (
         "may-fail",
         Takes::Truth,
@@ -83,8 +75,7 @@ impl Keys {
             about: about.to_owned(),
             choices: Vec::new(),
         });
-        let command = command_line::parser();
-        let run = command.find_subcommand("run").expect("there is such a command");
+        let run = with_all_backends(PartialSpec::parser());
         let flags = run.get_arguments().filter(|flag| !flag.is_hide_set()).filter_map(|flag| {
             let name = flag.get_long().filter(|name| !TAKEN.contains(name))?;
             let takes_value = flag.get_action().takes_values();

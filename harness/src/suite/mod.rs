@@ -27,7 +27,7 @@ mod schema;
 pub use mistake::BadSuite;
 pub use schema::schema;
 
-use crate::suggest;
+use crate::terminal::suggest;
 use draft::{Draft, Item, Source};
 use keys::Keys;
 use std::collections::BTreeSet;

@@ -10,12 +10,10 @@
 //! A second Compose file then tells its services where to write their assertions.
 
 pub use super::project::Project;
-pub use crate::compat::system_file::describe;
 
-use crate::cli::RunArgs;
+use crate::config::{CaseSpec, system_file};
 use crate::exit::Failure;
-use crate::output::tell;
-use crate::system_file;
+use crate::terminal::output::tell;
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -124,17 +122,17 @@ pub(crate) fn load(given: &Path) -> Result<SystemConfig, Failure> {
 impl Project {
     /// Starts the project of `run --antithesis`, unless this process is the controller that was
     /// started for it.
-    pub(crate) fn start_for(args: &RunArgs) -> Result<Option<Self>, Failure> {
-        if !args.antithesis || Prepared::for_us().is_some() {
+    pub(crate) fn start_for(spec: &CaseSpec) -> Result<Option<Self>, Failure> {
+        if !spec.antithesis || Prepared::for_us().is_some() {
             return Ok(None);
         }
-        if args.target == system_file::FILE_NAME {
+        if spec.target == system_file::FILE_NAME {
             return Err(Failure::Usage(
                 "specify a directory: tribunal run --antithesis DIR".to_owned(),
             ));
         }
         // The engine has to be able to mount the store in any case.
-        Self::start_unless_running(&file(Path::new(&args.target))?, &args.store.store, &[], false)
+        Self::start_unless_running(&file(Path::new(&spec.target))?, &spec.store, &[], false)
     }
 
     /// Starts the project of this folder, unless it runs already.

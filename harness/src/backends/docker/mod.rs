@@ -1,7 +1,7 @@
 //! `--on docker`: what happens in the process that the user started, and how the controller finds
 //! itself in its container. See [`targets::environments::docker`].
 
-pub mod antithesis;
+pub(crate) mod antithesis;
 mod compose_config;
 mod overlay;
 mod owner;
@@ -10,13 +10,13 @@ mod project;
 mod requirements;
 
 use super::{Backend, Launch, LeftOver, Preparation, Site};
-use crate::cli::{RunArgs, ServiceArgs};
+use crate::config::CaseSpec;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure, conclude};
-use crate::output::tell;
-use crate::screen::{harmless, listing, say};
-use crate::shell;
 use crate::store::RunDir;
-use crate::system_file::SystemUnderTest;
+use crate::terminal::output::tell;
+use crate::terminal::screen::{harmless, listing, say};
+use crate::terminal::shell;
 use nemesis::ledger::Mode;
 use nemesis::sweep;
 use nix::sys::signal::{SigSet, Signal, kill};
@@ -70,18 +70,19 @@ impl Backend for Docker {
 
     fn requirements(
         &self,
-        request: &crate::request::Request,
+        system: SystemUnderTest,
+        spec: &CaseSpec,
     ) -> Vec<(String, Result<String, String>)> {
-        requirements::requirements(request)
+        requirements::requirements(system, spec)
     }
 
     fn preview_services(
         &self,
-        services: &ServiceArgs,
+        spec: &CaseSpec,
         warnings: &mut reports::Warnings,
     ) -> Result<Option<String>, Failure> {
-        let Some(file) = &services.compose else { return Ok(None) };
-        preview::of_project(file, &services.names, warnings)
+        let Some(file) = &spec.compose else { return Ok(None) };
+        preview::of_project(file, &spec.services, warnings)
     }
 
     fn uses_images(&self) -> bool {
@@ -92,8 +93,8 @@ impl Backend for Docker {
         &["compose", "keep-data"]
     }
 
-    fn is_implied_by(&self, args: &RunArgs) -> bool {
-        args.services.compose.is_some()
+    fn is_implied_by(&self, spec: &CaseSpec) -> bool {
+        spec.compose.is_some()
     }
 
     fn inherited_run(&self) -> Option<RunDir> {
@@ -196,14 +197,14 @@ fn give_away(path: &Path, owner: (u32, u32)) {
 }
 
 fn outside(launch: &Launch<'_>) -> ExitCode {
-    let Launch { args, run, system, needs_disks, .. } = launch;
+    let Launch { spec, run, system, needs_disks, .. } = launch;
     // Removed after the controller, which is in its network.
     let mut _project = None;
     let ended = errand(launch).and_then(|mut errand| {
         let engine = Engine::find().map_err(|error| set_up(&error))?;
         sweep_left_overs(&engine);
-        if let ServiceArgs { compose: Some(file), names, .. } = &args.services {
-            _project = Project::start_unless_running(file, &args.store.store, names, *needs_disks)?;
+        if let CaseSpec { compose: Some(file), services: names, .. } = spec {
+            _project = Project::start_unless_running(file, &spec.store, names, *needs_disks)?;
             let found = compose::find(&engine, file, names).map_err(|error| no_services(&error));
             let mut services = found?;
             services.port = system.port();
@@ -263,7 +264,7 @@ fn no_services(error: &ComposeError) -> Failure {
 }
 
 fn errand(launch: &Launch<'_>) -> Result<Errand, Failure> {
-    let Launch { args, run, system, tag, .. } = *launch;
+    let Launch { spec, run, system, tag, .. } = *launch;
     let absolute = |path: &Path| {
         let whole = std::fs::canonicalize(path);
         whole.map_err(|error| Failure::SetUp(format!("{}: {error}", path.display())))
@@ -276,12 +277,12 @@ fn errand(launch: &Launch<'_>) -> Result<Errand, Failure> {
     let mut words = words.map_err(|word| {
         Failure::Usage(format!("{}: the argument is not valid UTF-8", word.to_string_lossy()))
     })?;
-    // The controller does not see the file of a scenario, and the last flag counts.
+    // The controller does not see the file of a scenario.
     if words.first().is_some_and(|command| command == "run") {
-        words.extend(crate::scenario_option::get(args).map(|text| format!("--scenario={text}")));
+        words = spec.child_arguments()?;
     }
     let owner = (getuid().as_raw(), getgid().as_raw());
-    let (nodes, services, tag) = (args.nodes, None, owner::tag(tag));
+    let (nodes, services, tag) = (spec.nodes, None, owner::tag(tag));
     let own = container_needs(system)?;
     Ok(Errand { nodes, services, own, tag, run, store, owner, words })
 }

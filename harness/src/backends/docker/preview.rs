@@ -2,7 +2,7 @@
 
 use super::{compose_config, no_services, project};
 use crate::exit::Failure;
-use crate::screen::{harmless, harmless_sentence};
+use crate::terminal::screen::{harmless, harmless_sentence};
 use reports::Warnings;
 use std::path::Path;
 use std::process::Command;

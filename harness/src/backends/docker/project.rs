@@ -11,8 +11,9 @@ use super::compose_config::{ProjectError, service_of};
 use super::overlay::Overlay;
 use super::owner;
 use crate::exit::Failure;
-use crate::output::tell;
-use crate::{cluster, shell};
+use crate::store::log_excerpts::log_end;
+use crate::terminal::output::tell;
+use crate::terminal::shell;
 use nemesis::sweep;
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -165,7 +166,7 @@ impl Project {
         };
         if !status.success() {
             let (compose, file) = (self.compose.join(" "), shell::path(&self.file));
-            let why = cluster::log_end(&errors).unwrap_or_default();
+            let why = log_end(&errors).unwrap_or_default();
             return Err(failed(format!(
                 "command failed: {compose} -f {file} {}\n{why}",
                 what.join(" ")
@@ -196,7 +197,7 @@ impl Drop for Project {
 
 /// Waits a moment, unless the user wants the run to end.
 fn pause() -> Result<(), Failure> {
-    match crate::signals::is_pending_within(ASK_EVERY) {
+    match crate::backends::signals::is_pending_within(ASK_EVERY) {
         true => Err(failed("interrupted while the Compose project was starting")),
         false => Ok(()),
     }

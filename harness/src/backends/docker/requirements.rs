@@ -1,19 +1,23 @@
 //! What a run needs of Docker, for `tribunal doctor --suite`.
 
 use super::project;
-use crate::request::Request;
-use crate::shell;
+use crate::config::CaseSpec;
+use crate::config::system_file::SystemUnderTest;
+use crate::terminal::shell;
 use targets::environments::docker::compose;
 use targets::environments::docker::engine::Engine;
 
 /// The images and the Compose project of a run, each with its state or with what is wrong.
-pub(super) fn requirements(request: &Request) -> Vec<(String, Result<String, String>)> {
+pub(super) fn requirements(
+    system: SystemUnderTest,
+    spec: &CaseSpec,
+) -> Vec<(String, Result<String, String>)> {
     let engine = match Engine::find() {
         Ok(engine) => engine,
         Err(error) => return vec![("Docker".to_owned(), Err(error.to_string()))],
     };
     let mut images = Vec::new();
-    if let Some(file) = request.description().map(|config| config.description) {
+    if let Some(file) = system.configuration.map(|config| &config.description) {
         images.extend(file.system.image.clone());
         images.extend(
             file.roles
@@ -30,7 +34,7 @@ pub(super) fn requirements(request: &Request) -> Vec<(String, Result<String, Str
         };
         (format!("image {name}"), state)
     };
-    let project = request.args.services.compose.as_ref().map(|file| {
+    let project = spec.compose.as_ref().map(|file| {
         let state = match compose::running(&engine, file) {
             Ok(running) if !running.is_empty() => Ok("running".to_owned()),
             _ if !file.is_file() => Err("no such file".to_owned()),

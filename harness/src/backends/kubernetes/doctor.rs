@@ -2,7 +2,7 @@
 
 use super::cluster_file::ClusterFile;
 use crate::exit::{Ending, Failure};
-use crate::screen::{harmless_sentence, listing, say};
+use crate::terminal::screen::{harmless_sentence, listing, say};
 use targets::environments::kubernetes::{Access, KubernetesError, Right, check_admission, role};
 
 /// Stands for the agent's image where only admission is tried.

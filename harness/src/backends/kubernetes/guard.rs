@@ -5,8 +5,8 @@ use super::holder;
 use crate::backends::guard::{Finding, Guard, unhealthy_after_run};
 use crate::backends::health::HealthCheck;
 use crate::exit::Failure;
-use crate::screen::harmless_sentence;
 use crate::store::RunDir;
+use crate::terminal::screen::harmless_sentence;
 use nemesis::catalogue::{Class, Entry};
 use nemesis::ledger::Mode;
 use nemesis::scenario::Roster;
@@ -62,7 +62,7 @@ impl NamespaceGuard {
         };
         match left {
             Ok(()) => forget(run),
-            Err(error) => crate::output::tell(&format!(
+            Err(error) => crate::terminal::output::tell(&format!(
                 "tribunal: cannot clean up {}: {}\nto try again: tribunal heal",
                 self.file.kubectl,
                 harmless_sentence(&error.reason())

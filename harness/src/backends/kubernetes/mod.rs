@@ -7,12 +7,12 @@ mod roles;
 
 use super::guard::{Finding, require_healthy};
 use super::{Backend, Launch, Preparation, Site};
-use crate::cli::RunArgs;
+use crate::config::CaseSpec;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
-use crate::output::tell;
-use crate::screen::harmless_sentence;
 use crate::store::RunDir;
-use crate::system_file::SystemUnderTest;
+use crate::terminal::output::tell;
+use crate::terminal::screen::harmless_sentence;
 use cluster_file::{Allowed, ClusterFile};
 use guard::{NamespaceGuard, Pods};
 use nemesis::ledger::Mode;
@@ -45,7 +45,7 @@ impl Backend for Kubernetes {
         let file = ClusterFile::find(launch.argument)?;
         require_healthy(file.health.as_ref())?;
         guard::remember(launch.run, &file.kubectl)?;
-        if !launch.args.json {
+        if !launch.spec.json {
             tell(&format!(
                 "preparing the pods in {}",
                 harmless_sentence(&file.kubectl.to_string())
@@ -53,13 +53,13 @@ impl Backend for Kubernetes {
         }
         let pods = match launch.system.configuration {
             Some(config) => attach(&file, config, launch).map(|it| Pods::Existing(it.into())),
-            None => deploy(&file, launch.args.nodes).map(Pods::Bundled),
+            None => deploy(&file, launch.spec.nodes).map(Pods::Bundled),
         }?;
         let (deployment, warning): (Arc<dyn Deployment>, _) = match &pods {
             Pods::Existing(workload) => (workload.clone(), workload.warnings().join("\n")),
             Pods::Bundled(pods) => (Arc::new(pods.hosts()), String::new()),
         };
-        let name = format!("k8s ({} pods in {})", launch.args.nodes, file.kubectl);
+        let name = format!("k8s ({} pods in {})", launch.spec.nodes, file.kubectl);
         let (guard, run) = (Arc::new(NamespaceGuard { file, pods }), launch.run.clone());
         let site = Box::new(Site {
             warning: Some(warning).filter(|it| !it.is_empty()),
@@ -101,16 +101,16 @@ impl Backend for Kubernetes {
         &self,
         argument: Option<&str>,
         system: SystemUnderTest,
-        args: &mut RunArgs,
+        spec: &mut CaseSpec,
     ) -> Result<(), Failure> {
         let file = ClusterFile::find(argument)?;
         let Some(config) = system.configuration else {
-            args.services.check()?;
+            spec.check_services()?;
             return file.agent_image.map(drop).ok_or_else(no_image);
         };
         let pods = roles::select(&file, config)?;
-        args.nodes = pods.len() as u8;
-        args.services.names = pods.into_iter().map(|pod| pod.name).collect();
+        spec.nodes = pods.len() as u8;
+        spec.services = pods.into_iter().map(|pod| pod.name).collect();
         Ok(())
     }
 
@@ -154,13 +154,13 @@ fn attach(
     launch: &Launch<'_>,
 ) -> Result<Workload, Failure> {
     let (pods, description) = (roles::select(file, config)?, &config.description);
-    if !pods.iter().map(|pod| &pod.name).eq(&launch.args.services.names) {
+    if !pods.iter().map(|pod| &pod.name).eq(&launch.spec.services) {
         return Err(Failure::SetUp("the pods have changed since the run was planned".to_owned()));
     }
-    let mut spec = WorkloadSpec::new(holder(), Seed(launch.args.seed.unwrap_or_default()));
+    let mut spec = WorkloadSpec::new(holder(), Seed(launch.spec.seed.unwrap_or_default()));
     let port = config.client_port().unwrap_or(NODE_PORT);
     spec.service = description.load_balancer().map(|name| (name, port));
-    let topology = description.topology(launch.args.nodes);
+    let topology = description.topology(launch.spec.nodes);
     let mut ready_ports = config.ready_ports(&topology);
     if spec.service.is_some()
         && description.system.ready.as_ref().is_none_or(|_| config.port() == Some(port))

@@ -2,8 +2,8 @@
 
 use super::cluster_file::ClusterFile;
 use super::set_up_failure;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::Failure;
-use crate::system_file::SystemUnderTest;
 use targets::environments::cluster::NODE_PORT;
 use targets::environments::kubernetes::{PodSelector, SelectedPod, SelectionOptions};
 use targets::external::{SystemConfig, Topology};

@@ -5,9 +5,9 @@ use super::inventory::Inventory;
 use super::running_service;
 use crate::backends::guard::{Guard, require_healthy};
 use crate::backends::{Launch, Site};
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::Failure;
-use crate::screen::{harmless, harmless_sentence};
-use crate::system_file::SystemUnderTest;
+use crate::terminal::screen::{harmless, harmless_sentence};
 use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs};
 use std::sync::Arc;
 use std::time::Duration;
@@ -172,7 +172,7 @@ fn examine(host: &mut Host, running: &Running, is_balanced: bool) -> Result<Surv
     }
     let (name, address) = (&host.name, SocketAddr::from((host.address, host.port)));
     if let Some(notice) = dependents_notice(host, &survey) {
-        crate::output::tell(&format!("tribunal: {name}: {notice}"));
+        crate::terminal::output::tell(&format!("tribunal: {name}: {notice}"));
     }
     if survey.is_paused {
         return Err(format!(

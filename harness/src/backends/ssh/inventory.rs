@@ -168,8 +168,8 @@ impl Inventory {
     /// Paths begin at `directory`.
     fn read(text: &str, directory: &Path) -> Result<Self, String> {
         let text = text.trim_start_matches('\u{feff}');
-        let file: File =
-            toml::from_str(text).map_err(|error| crate::toml_error::describe(text, &error))?;
+        let file: File = toml::from_str(text)
+            .map_err(|error| crate::config::toml_error::describe(text, &error))?;
         let hosts = match (&file.ansible, file.hosts.is_empty()) {
             (None, _) => file.hosts.iter().map(|name| (name.clone(), Vec::new())).collect(),
             (Some(ansible), true) => {

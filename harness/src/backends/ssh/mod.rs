@@ -9,11 +9,11 @@ mod recovery;
 
 use super::guard::Finding;
 use super::{Backend, Launch, Preparation};
-use crate::cli::{InventoryArgs, RunArgs};
+use crate::config::CaseSpec;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
-use crate::screen::{harmless, harmless_sentence, listing, say};
 use crate::store::RunDir;
-use crate::system_file::SystemUnderTest;
+use crate::terminal::screen::{harmless, harmless_sentence, listing, say};
 use connect::{connect, reach};
 use inventory::Inventory;
 use nemesis::ledger::Mode;
@@ -47,7 +47,7 @@ impl Backend for Ssh {
     fn diagnose(&self, argument: Option<&str>) -> Result<Ending, Failure> {
         let hint = "to check hosts: tribunal inventory HOST,HOST,...";
         let hosts = argument.ok_or_else(|| Failure::Usage(hint.to_owned()))?;
-        inventory(&InventoryArgs { hosts: hosts.to_owned(), dry_run: false }, None)
+        inventory(hosts, false, None)
     }
 
     fn preview(
@@ -78,13 +78,13 @@ impl Backend for Ssh {
         &self,
         argument: Option<&str>,
         system: SystemUnderTest,
-        args: &mut RunArgs,
+        spec: &mut CaseSpec,
     ) -> Result<(), Failure> {
         if running_service(system).is_some_and(|it| is_in_pods(&it)) {
             refuse_running_service(system)?;
         }
         // Each host is a node.
-        args.nodes = Inventory::find(argument.unwrap_or_default())?.hosts.len() as u8;
+        spec.nodes = Inventory::find(argument.unwrap_or_default())?.hosts.len() as u8;
         Ok(())
     }
 }
@@ -116,17 +116,18 @@ pub(super) fn refuse_running_service(system: SystemUnderTest) -> Result<(), Fail
 
 /// Says of every host whether a run could take place there. Ends with code 2 if not.
 pub(crate) fn inventory(
-    args: &InventoryArgs,
+    hosts: &str,
+    is_dry_run: bool,
     system: Option<SystemUnderTest>,
 ) -> Result<Ending, Failure> {
     let inventory = match system {
-        Some(system) => connect::assigned(&args.hosts, system)?,
-        None => Inventory::find(&args.hosts)?,
+        Some(system) => connect::assigned(hosts, system)?,
+        None => Inventory::find(hosts)?,
     };
     for text in preview::installation(&inventory.hosts, &inventory.settings) {
         say(&text);
     }
-    if args.dry_run {
+    if is_dry_run {
         let steps = inventory.hosts.iter().zip(&inventory.settings).map(|(wanted, settings)| {
             let mut steps = hosts::steps(wanted);
             if let Some((agent, _)) = &settings.agent {

@@ -2,9 +2,9 @@
 
 use super::connect::{assigned, dependents_notice, reach_all};
 use super::running_service;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::Failure;
-use crate::screen::harmless_sentence;
-use crate::system_file::SystemUnderTest;
+use crate::terminal::screen::harmless_sentence;
 use std::collections::BTreeSet;
 use targets::environments::ssh::{
     self as hosts, Grants, HostSettings, POLICY_FLAG, Policy, Wanted,

@@ -1,7 +1,7 @@
 //! What there is to say of one input of `tribunal check`: plain data, whoever judged it. Only
 //! `print` turns it into text and JSON.
 
-use crate::judge::HistoryVerdict;
+use crate::verdict::judge::HistoryVerdict;
 use checkers::history::import::Format;
 use checkers::verdict::Verdict;
 use std::path::PathBuf;

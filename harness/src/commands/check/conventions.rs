@@ -1,11 +1,11 @@
 //! Translates the conventions of other tools into those of the checkers, with a note on each.
 
 use super::{functions, keys};
-use crate::cli_check::CheckArgs;
-use crate::cli_functions::FunctionArgs;
+use crate::cli::check::CheckArgs;
+use crate::cli::functions::FunctionArgs;
 use crate::exit::Failure;
-use crate::history_file::Loaded;
-use crate::judge::Question;
+use crate::store::history_file::Loaded;
+use crate::verdict::judge::Question;
 use checkers::history::jsonl::Reading;
 use checkers::invariants::Invariant;
 use checkers::linearizable::Object;

@@ -5,7 +5,7 @@
 //!   DIR/[history/]G-single-item-1.svg     as a ladder; or all of them in anomalies.dot
 //! ```
 
-use crate::cli_check::{CheckArgs, PlotFormat};
+use crate::cli::check::{CheckArgs, PlotFormat};
 use crate::exit::Failure;
 use checkers::transactions::explain;
 use checkers::verdict::{AnomalyEvidence, Evidence, Verdict};

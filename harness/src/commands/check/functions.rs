@@ -1,8 +1,8 @@
 //! Gives a history's functions the names of its model: by the user's flags, and by usual synonyms.
 
-use crate::cli_functions::FunctionArgs;
-use crate::judge::Question;
-use crate::screen::harmless;
+use crate::cli::functions::FunctionArgs;
+use crate::terminal::screen::harmless;
+use crate::verdict::judge::Question;
 use checkers::history::{Event, EventType, History, Process};
 
 const FINAL_READS: &[&str] = &["read-final", "final-read", "read_final", "final_read"];

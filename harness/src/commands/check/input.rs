@@ -2,13 +2,13 @@
 
 use super::answer::Answer;
 use super::{conventions, invariants, lost_writes, objects, question, store_text, transactions};
-use crate::cli_check::CheckArgs;
-use crate::cli_functions::FunctionArgs;
+use crate::cli::check::CheckArgs;
+use crate::cli::functions::FunctionArgs;
 use crate::commands::stored::{self, StoredRun};
 use crate::exit::Failure;
-use crate::history_file::{self, STANDARD_INPUT};
-use crate::judge::{Question, judge_run};
 use crate::store::RunDir;
+use crate::store::history_file::{self, STANDARD_INPUT};
+use crate::verdict::judge::{Question, judge_run};
 use checkers::linearizable::Semantics;
 use checkers::verdict::Verdict;
 use std::path::Path;

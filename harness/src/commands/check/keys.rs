@@ -1,7 +1,7 @@
 //! Keys that stand in the values: found without `--independent`, and said.
 
-use crate::cli_check::CheckArgs;
-use crate::judge::Question;
+use crate::cli::check::CheckArgs;
+use crate::verdict::judge::Question;
 use checkers::history::History;
 use checkers::history::import::Format;
 use checkers::invariants::Invariant;

@@ -1,7 +1,7 @@
 //! The count of lost writes beside the verdict on a bare history. The verdict stays that of the
 //! consistency model: a file does not say whether its system was given time to converge.
 
-use crate::judge::{HistoryVerdict, Question};
+use crate::verdict::judge::{HistoryVerdict, Question};
 use checkers::final_state::{DataModel, FinalState, Requirements};
 use checkers::history::History;
 use checkers::invariants::Invariant;

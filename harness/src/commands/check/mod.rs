@@ -30,11 +30,11 @@ mod unused;
 
 pub(super) use question::known_models;
 
-use crate::cli_check::CheckArgs;
-use crate::cli_functions::FunctionArgs;
+use crate::cli::check::CheckArgs;
+use crate::cli::functions::FunctionArgs;
 use crate::exit::{Ending, Failure};
-use crate::history_file;
-use crate::output::tell;
+use crate::store::history_file;
+use crate::terminal::output::tell;
 use answer::Answer;
 use checkers::history::History;
 use checkers::linearizable::Semantics;

@@ -2,7 +2,7 @@
 //! operations began.
 
 use crate::exit::Failure;
-use crate::judge::{ObjectQuestion, Promise, TxnQuestion};
+use crate::verdict::judge::{ObjectQuestion, Promise, TxnQuestion};
 use checkers::history::import::Remark;
 use checkers::invariants::Invariant;
 use checkers::transactions::lattice::Model;

@@ -4,8 +4,8 @@
 //! nil from nothing: `"value":null` found nil. Whoever gets a `valid` by the lenient reading is told
 //! what the strict one says.
 
-use crate::cli_check::CheckArgs;
-use crate::judge::{ObjectQuestion, Promise, Spend, judge_object};
+use crate::cli::check::CheckArgs;
+use crate::verdict::judge::{ObjectQuestion, Promise, Spend, judge_object};
 use checkers::history::{Datum, Event, EventType, History, NilAnswer, Symbols, Value};
 use checkers::invariants::Invariant;
 use checkers::linearizable::semantics::NilRead;

@@ -3,11 +3,11 @@
 use super::answer::{Answer, doubt};
 use super::conventions::{Reads, adopt_completed_values};
 use super::{needs, nil_reads, print, question};
-use crate::cli_check::CheckArgs;
+use crate::cli::check::CheckArgs;
 use crate::exit::Failure;
-use crate::history_file::Loaded;
-use crate::judge::{ObjectQuestion, judge_object, linearize};
-use crate::screen::harmless;
+use crate::store::history_file::Loaded;
+use crate::terminal::screen::harmless;
+use crate::verdict::judge::{ObjectQuestion, judge_object, linearize};
 use checkers::history::import::Format;
 use checkers::history::jsonl::Reading;
 use checkers::history::{History, NilAnswer};

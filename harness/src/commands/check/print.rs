@@ -1,11 +1,11 @@
 //! Answers as text on the screen and as JSON.
 
 use super::answer::{Answer, KeyOrder};
-use crate::cli_check::CheckArgs;
+use crate::cli::check::CheckArgs;
 use crate::commands::print_json;
 use crate::exit::Failure;
-use crate::judge::HistoryVerdict;
-use crate::screen::{self, harmless, harmless_sentence, say};
+use crate::terminal::screen::{self, harmless, harmless_sentence, say};
+use crate::verdict::judge::HistoryVerdict;
 use checkers::history::{History, Value, pairing};
 use checkers::linearizable::order::Linearization;
 use checkers::verdict::{Evidence, Verdict};

@@ -1,13 +1,13 @@
 //! From flags to what is asked of a history.
 
-use crate::cli_check::{
+use crate::cli::check::{
     CheckArgs, ElleArgs, FailedCasName, FormatName, NilReadName, OpenName, SemanticsName,
 };
 use crate::exit::Failure;
-use crate::history_file::ReadAs;
-use crate::history_file::memory::available_bytes;
-use crate::judge::{ObjectQuestion, Promise, Question, Spend, TxnQuestion};
-use crate::suggest;
+use crate::store::history_file::ReadAs;
+use crate::store::history_file::memory::available_bytes;
+use crate::terminal::suggest;
+use crate::verdict::judge::{ObjectQuestion, Promise, Question, Spend, TxnQuestion};
 use checkers::consistency::Consistency;
 use checkers::history::import::{Format, ImportOptions};
 use checkers::history::{Datum, Event};

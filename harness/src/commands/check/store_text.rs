@@ -3,7 +3,7 @@
 //! Some versions write an operation with extra keys to the EDN file as it was invoked: the
 //! completion repeats the request, or even has the type `invoke`. The text file is intact.
 
-use crate::history_file::{self, ReadAs};
+use crate::store::history_file::{self, ReadAs};
 use checkers::history::{Event, EventType, History, pairing};
 use std::path::{Path, PathBuf};
 

@@ -3,10 +3,10 @@
 use super::answer::Answer;
 use super::conventions::Reads;
 use super::{needs, nil_reads, question};
-use crate::cli_check::CheckArgs;
+use crate::cli::check::CheckArgs;
 use crate::exit::Failure;
-use crate::history_file;
-use crate::judge::{HistoryVerdict, ObjectQuestion};
+use crate::store::history_file;
+use crate::verdict::judge::{HistoryVerdict, ObjectQuestion};
 use checkers::history::absent::is_absent_read;
 use checkers::history::activity::Activity;
 use checkers::history::completed::CompletionWatch;

@@ -5,10 +5,10 @@
 
 use super::answer::{Answer, doubt};
 use super::{drawings, lost_writes, needs, question};
-use crate::cli_check::CheckArgs;
+use crate::cli::check::CheckArgs;
 use crate::exit::Failure;
-use crate::history_file::{self, Loaded, ReadAs};
-use crate::judge::{TxnQuestion, judge_transactions};
+use crate::store::history_file::{self, Loaded, ReadAs};
+use crate::verdict::judge::{TxnQuestion, judge_transactions};
 use checkers::final_state::count_lost_in_table;
 use checkers::history::import::Format;
 use checkers::transactions::collect;

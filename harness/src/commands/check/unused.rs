@@ -1,8 +1,8 @@
 //! Options that the question does not use: refused, with what does use them.
 
-use crate::cli_check::{CheckArgs, ElleArgs};
+use crate::cli::check::{CheckArgs, ElleArgs};
 use crate::exit::Failure;
-use crate::judge::Question;
+use crate::verdict::judge::Question;
 use checkers::invariants::Invariant;
 use checkers::transactions::Kind;
 

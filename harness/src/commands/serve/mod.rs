@@ -12,8 +12,8 @@ mod request;
 
 use crate::cli::ServeArgs;
 use crate::exit::{Ending, Failure};
-use crate::runner::interrupt::Interrupts;
-use crate::screen::say;
+use crate::run::runner::interrupt::Interrupts;
+use crate::terminal::screen::say;
 use answer::Answer;
 use std::fs;
 use std::io::{ErrorKind, Read, Write};

@@ -2,8 +2,8 @@
 
 use super::github;
 use crate::exit::{Ending, Failure};
-use crate::screen::{harmless_sentence, say};
 use crate::store::write_whole;
+use crate::terminal::screen::{harmless_sentence, say};
 use reports::suite::{Outcome, STYLE, SuiteFacts, SuiteResults};
 use std::fs::{self, OpenOptions};
 use std::io::Write;

@@ -1,11 +1,11 @@
 //! One run of a test, and what the suite reports of it.
 
-use crate::executor::outcome::CaseOutcome;
-use crate::executor::{self, Execution, ExecutionError, Output};
+use crate::case::CaseDraft;
 use crate::exit::Ending;
-use crate::shell;
-use crate::spec::RunOptions;
-use crate::trial::warnings;
+use crate::run::executor::outcome::CaseOutcome;
+use crate::run::executor::{self, Execution, ExecutionError, Output};
+use crate::run::trial::warnings;
+use crate::terminal::shell;
 use reports::Warnings;
 use std::fs;
 use std::path::Path;
@@ -30,7 +30,7 @@ pub(super) struct Attempt {
 }
 
 /// Executes the run of a test, with a new seed unless it has one.
-pub(super) fn attempt(options: &RunOptions, store: &Path, cancelled: &dyn Fn() -> bool) -> Attempt {
+pub(super) fn attempt(options: &CaseDraft, store: &Path, cancelled: &dyn Fn() -> bool) -> Attempt {
     let spec = match options.clone().resolve() {
         Ok(spec) => spec,
         Err(failure) => {

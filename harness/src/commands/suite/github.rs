@@ -1,7 +1,7 @@
 //! GitHub's runner, which obeys lines of standard output that look like its commands.
 
-use crate::inert;
-use crate::output::say_verbatim;
+use crate::terminal::inert;
+use crate::terminal::output::say_verbatim;
 use reports::suite::SuiteResults;
 use std::fs::File;
 use std::io::Read;

@@ -1,12 +1,12 @@
 //! A test that is a hunt on real nodes.
 
 use super::attempt::{Attempt, LOG, without_verdict};
-use crate::executor::{self, ExecutionError};
 use crate::exit::Ending;
 use crate::real_hunt::journal::Journal;
 use crate::real_hunt::summary::PAGE;
-use crate::shell;
+use crate::run::executor::{self, ExecutionError};
 use crate::suite::Test;
+use crate::terminal::shell;
 use reports::Warnings;
 use std::path::Path;
 
@@ -17,7 +17,7 @@ pub(super) fn words(test: &Test, store: &Path) -> Option<Vec<String>> {
     let flags = flags.iter().filter(|word| !word.starts_with("--hunt=")).cloned();
     let (mut environment, flags): (Vec<String>, Vec<String>) =
         flags.partition(|it| it.starts_with("--on="));
-    if environment.is_empty() && !crate::system_file::is_path(target) {
+    if environment.is_empty() && !crate::config::system_file::is_path(target) {
         environment.push("--on=local".to_owned());
     }
     let own = [

@@ -13,16 +13,16 @@ mod github;
 mod hunt;
 mod selection;
 
+use crate::case::CaseDraft;
 use crate::cli::SuiteArgs;
-use crate::colour::{Tone, paint};
-use crate::executor;
 use crate::exit::{Ending, Failure};
-use crate::origin;
-use crate::runner::interrupt::Interrupts;
-use crate::screen::{harmless, harmless_sentence, say};
-use crate::shell;
-use crate::spec::RunOptions;
+use crate::run::executor;
+use crate::run::runner::interrupt::Interrupts;
+use crate::store::origin;
 use crate::suite::Test;
+use crate::terminal::colour::{Tone, paint};
+use crate::terminal::screen::{harmless, harmless_sentence, say};
+use crate::terminal::shell;
 use reports::Warnings;
 use reports::suite::{Outcome, SuiteFacts, SuiteResults, TestFacts};
 use selection::Selection;
@@ -70,7 +70,7 @@ pub(super) fn suite(args: &SuiteArgs, deny_warnings: bool) -> Result<Ending, Fai
         started_at: started_at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
         tests: found,
         seconds: began.elapsed().as_secs_f64(),
-        version: crate::build_id::VERSION.to_owned(),
+        version: crate::store::build_id::VERSION.to_owned(),
         origin: origin::known(),
         earlier: Vec::new(),
     };
@@ -94,7 +94,7 @@ struct Suite<'a> {
     args: &'a SuiteArgs,
     deny_warnings: bool,
     tests: &'a [Test],
-    options: &'a BTreeMap<String, RunOptions>,
+    options: &'a BTreeMap<String, CaseDraft>,
     interrupts: &'a Interrupts,
     /// After a failure, where one is enough.
     gives_up: AtomicBool,
@@ -106,7 +106,8 @@ impl Suite<'_> {
         // Those that can run side by side come first.
         let mut queues: BTreeMap<Reverse<usize>, Vec<usize>> = BTreeMap::new();
         for (at, test) in self.tests.iter().enumerate() {
-            let threads = executor::parallelism(&self.options[&test.name].environment);
+            let environment = self.options[&test.name].environment();
+            let threads = environment.map_or(1, |it| executor::parallelism(&it));
             queues.entry(Reverse(threads)).or_default().push(at);
         }
         for (Reverse(threads), queue) in queues {
@@ -180,7 +181,7 @@ impl Suite<'_> {
             ..facts
         };
         facts.why = facts.reason();
-        if self.deny_warnings {
+        if self.deny_warnings || self.options[&test.name].spec.deny_warnings {
             facts.deny(&attempt.warnings);
         }
         (facts, attempt.warnings)

@@ -1,10 +1,10 @@
 //! Which tests a suite is asked for: all of the file, a filter's, a shard's, or those that failed.
 
 use super::artefacts;
+use crate::case::CaseDraft;
 use crate::cli::SuiteArgs;
 use crate::exit::Failure;
-use crate::shard::Shard;
-use crate::spec::RunOptions;
+use crate::search::shard::Shard;
 use crate::suite::filter::Filter;
 use crate::suite::{self, Test};
 use reports::Warnings;
@@ -16,7 +16,7 @@ use std::fs;
 pub(super) struct Selection {
     pub(super) tests: Vec<Test>,
     /// The run of each test, by its name.
-    pub(super) options: BTreeMap<String, RunOptions>,
+    pub(super) options: BTreeMap<String, CaseDraft>,
     pub(super) kept: Vec<TestFacts>,
     /// The warnings of the earlier suite, by the number of the test.
     pub(super) warnings: BTreeMap<usize, Warnings>,
@@ -91,12 +91,12 @@ fn failed(mut tests: Vec<Test>, last: SuiteFacts) -> Result<(Vec<Test>, Vec<Test
 }
 
 /// The options of a test, if its run would accept them: nothing starts before all tests are good.
-fn options_of(test: &Test) -> Result<RunOptions, Failure> {
+fn options_of(test: &Test) -> Result<CaseDraft, Failure> {
     if let Some(words) = super::hunt::words(test, "store".as_ref()) {
         return super::super::real_hunt::options_of(&words);
     }
-    let options = RunOptions::parse(test.words.iter().map(String::as_str))?;
-    if options.args.workload == super::super::run_all::ALL {
+    let options = CaseDraft::parse(test.words.iter().map(String::as_str))?;
+    if options.spec.workload == super::super::run_all::ALL {
         return Err(Failure::Usage(
             "a run has exactly one workload: use a matrix for several".to_owned(),
         ));

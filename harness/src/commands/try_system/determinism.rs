@@ -1,30 +1,28 @@
 //! `tribunal try --on sim`: whether two simulated runs of a user's system are the same.
 
 use crate::backends::Selection;
-use crate::case::Case;
+use crate::case::CaseDraft;
+use crate::case::settings_of;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
-use crate::runner::interrupt::Interrupts;
-use crate::screen::say;
-use crate::spec::RunOptions;
-use crate::system_file::SystemUnderTest;
-use crate::trial::programs::{first_difference, play};
+use crate::run::runner::interrupt::Interrupts;
+use crate::run::trial::programs::{first_difference, play};
+use crate::terminal::screen::say;
 use checkers::history::EventType;
 use std::time::{Duration, Instant};
 
 const RUN_TIME: Duration = Duration::from_secs(10);
 
 pub(super) fn compare_two_runs(system: SystemUnderTest) -> Result<Ending, Failure> {
-    let mut options = RunOptions::new(system);
-    options.apply_flags(|_| true)?;
-    options.environment = Selection::simulator();
-    options.args.time = RUN_TIME;
-    let mut request = options.resolve()?.request;
+    let mut spec = settings_of(system)?.complete();
+    (spec.on, spec.time, spec.scenario) = (Selection::simulator().to_string(), RUN_TIME, None);
+    let mut request = CaseDraft { system, spec }.resolve_unplanned()?;
     request.faults.retain(|fault| !fault.needs_leader());
     request.install_node_names();
-    let case = Case::of(request)?;
+    let case = request.planned()?;
     let interrupts = Interrupts::listen()
         .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
-    let (request, began) = (&case.request, Instant::now());
+    let (request, began) = (&case, Instant::now());
     say(&format!("simulating {} twice, with seed {}", request.target.name, request.seed.0));
     let stop = || interrupts.interrupted();
     let (Some(one), Some(other)) = (play(&case, None, &stop)?, play(&case, None, &stop)?) else {

@@ -1,7 +1,7 @@
 //! What a try has found wrong: each cause once, with the nodes that show it.
 
-use crate::cluster::log_end;
-use crate::screen::harmless_sentence;
+use crate::store::log_excerpts::log_end;
+use crate::terminal::screen::harmless_sentence;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use targets::links::NodeId;

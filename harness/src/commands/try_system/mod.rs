@@ -6,17 +6,19 @@ mod findings;
 mod talk;
 
 use crate::backends::{Nodes, Selection, Site};
+use crate::case::settings_of;
+use crate::case::{CaseDraft, TestCase};
 use crate::cli::TryArgs;
-use crate::cluster::{self, Cluster};
-use crate::cluster_steps::ClusterSteps;
+use crate::config::PartialSpec;
+use crate::config::system_file::{self, SystemUnderTest};
 use crate::exit::{Ending, Failure, conclude};
-use crate::needs;
-use crate::request::Request;
-use crate::runner::interrupt::Interrupts;
-use crate::screen::say;
-use crate::spec::{RunOptions, RunSpec};
+use crate::run::cluster::{self, Cluster};
+use crate::run::cluster_steps::ClusterSteps;
+use crate::run::needs;
+use crate::run::runner::interrupt::Interrupts;
 use crate::store::RunDir;
-use crate::system_file::{self, SystemUnderTest};
+use crate::store::log_excerpts::log_end;
+use crate::terminal::screen::say;
 use std::cell::Cell;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -27,7 +29,6 @@ use talk::Talk;
 use targets::environment::{Environment as _, NodeEvent, NodeNews};
 use targets::environments::cluster::{ClientsNetwork, Deployment, RealCluster};
 use targets::external::SystemFile;
-use targets::external::user_workload::OPERATIONS_OPTION;
 use targets::links::NodeId;
 
 /// When somebody who waits is told why. By then the log of a node says what it listens on.
@@ -60,7 +61,7 @@ pub(super) fn try_system(args: &TryArgs, environment: Option<Selection>) -> Exit
 
 /// What is tried.
 struct Tried {
-    spec: RunSpec,
+    spec: TestCase,
     run: RunDir,
     /// How the file says that it is asked.
     asks: SystemFile,
@@ -74,36 +75,40 @@ fn prepare(args: &TryArgs, environment: Option<Selection>) -> Result<Tried, Fail
     }
     let asks = config.description.clone();
     let system = SystemUnderTest::described(&file, config)?;
-    let mut options = RunOptions::new(system);
-    options.args.faults = vec!["none".to_owned()];
-    options.args.store.store = std::env::temp_dir().join("tribunal-try");
-    options.args.op_timeout = OP_TIMEOUT;
-    options.apply_flags(|id| ["nodes", "compose", "op_timeout", "on"].contains(&id))?;
-    // They belong to the workload of the description, and this is no run of it.
-    options.args.options.retain(|option| option.starts_with(OPERATIONS_OPTION));
-    options.environment = environment.unwrap_or(options.environment);
-    let spec = options.resolve()?;
+    // The other settings belong to the workload of the description, and this is no run of it.
+    let PartialSpec { nodes, services, compose, op_timeout, on, .. } = settings_of(system)?;
+    let given = PartialSpec {
+        nodes,
+        services,
+        compose,
+        on: environment.map(|it| it.to_string()).or(on),
+        op_timeout: op_timeout.or(Some(OP_TIMEOUT)),
+        faults: Some(vec!["none".to_owned()]),
+        store: Some(std::env::temp_dir().join("tribunal-try")),
+        ..PartialSpec::default()
+    };
+    let spec = CaseDraft { system, spec: given.complete() }.resolve()?;
     needs::check_installed(spec.system, &spec.environment)?;
     Ok(Tried { run: spec.run_dir()?, spec, asks })
 }
 
 fn talk(tried: &Tried, site: &Site) -> Result<Ending, Failure> {
-    let Tried { spec: RunSpec { request, .. }, run, asks } = tried;
+    let Tried { spec: request, run, asks } = tried;
     let Nodes::Real { deployment, tag } = &site.nodes else {
         return Err(Failure::Internal("`tribunal try` requires real processes".to_owned()));
     };
-    say(&format!("starting {} nodes of {}", request.args.nodes, request.target.name));
+    say(&format!("starting {} nodes of {}", request.spec.nodes, request.target.name));
     let begun = Instant::now();
     let explained = Cell::new(false);
     let explain = || {
         if begun.elapsed() > WAITS_IN_SILENCE && !explained.replace(true) {
             explain_wait(request, run);
         }
-        crate::signals::is_pending_within(Duration::ZERO)
+        crate::backends::signals::is_pending_within(Duration::ZERO)
     };
     let (Cluster { mut environment, addresses, network, .. }, steps) =
         cluster::start_with(request, run, &**deployment, tag, &|_| false, &explain)?;
-    if crate::signals::is_pending_within(Duration::ZERO) {
+    if crate::backends::signals::is_pending_within(Duration::ZERO) {
         return Ok(Ending::Interrupted);
     }
     say(&format!("all nodes are ready after {:.1} s", begun.elapsed().as_secs_f64()));
@@ -149,16 +154,16 @@ fn examine(
         // Teardown steps may need it.
         let _ = environment.start(victim);
     }
-    let file = crate::shell::quoted(&request.args.target);
+    let file = crate::terminal::shell::quoted(&request.spec.target);
     say(&format!("\nthe responses match the system file. To test it: tribunal run {file}"));
     Ok(Ending::Valid)
 }
 
 /// What is known of nodes that are not ready yet.
-fn explain_wait(request: &Request, run: &RunDir) {
+fn explain_wait(request: &TestCase, run: &RunDir) {
     say("the nodes are not ready yet; waiting up to one minute in total");
-    for node in (0..request.args.nodes).map(NodeId) {
-        if let Some(end) = cluster::log_end(&cluster::log_of(run, node)) {
+    for node in (0..request.spec.nodes).map(NodeId) {
+        if let Some(end) = log_end(&cluster::log_of(run, node)) {
             say(&format!("{node}: {end}"));
         }
     }
@@ -166,7 +171,7 @@ fn explain_wait(request: &Request, run: &RunDir) {
 
 /// Where clients are, and what they need to know.
 struct Clients<'a> {
-    request: &'a Request,
+    request: &'a TestCase,
     asks: &'a SystemFile,
     deployment: &'a dyn Deployment,
     addresses: Arc<[SocketAddr]>,

@@ -2,12 +2,11 @@
 //! something that shows it.
 
 use super::findings::Findings;
-use crate::cluster;
+use crate::case::TestCase;
 use crate::exit::Failure;
-use crate::greeting;
-use crate::request::Request;
-use crate::screen::{harmless, harmless_sentence, say};
+use crate::run::{cluster, greeting};
 use crate::store::RunDir;
+use crate::terminal::screen::{harmless, harmless_sentence, say};
 use checkers::history::{Datum, Op, Outcome};
 use checkers::integrity::is_unreadable;
 use std::collections::VecDeque;
@@ -115,14 +114,14 @@ pub(super) struct Talk<'a> {
 
 impl<'a> Talk<'a> {
     pub(super) fn begin(
-        request: &Request,
+        request: &TestCase,
         asks: &'a SystemFile,
         deployment: &dyn Deployment,
         addresses: &Arc<[SocketAddr]>,
         run: &'a RunDir,
     ) -> Result<Self, Failure> {
         let (interface, tap) = (request.workload.interface, Tap::default());
-        let timeout = request.args.op_timeout;
+        let timeout = request.spec.op_timeout;
         let options = ClientOptions { op_timeout: timeout, ..Default::default() };
         let log = run.file("clients.log");
         let seat = ClientSeat { interface, addresses, options, log: &log, tap: Some(&tap) };

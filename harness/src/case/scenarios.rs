@@ -1,0 +1,120 @@
+//! The scenarios of a run: the one of `--scenario`, and the schedules of faults with targets.
+
+use super::TestCase;
+use crate::config::CaseSpec;
+use crate::config::toml_error::Location;
+use crate::exit::Failure;
+use nemesis::fault::Need;
+use nemesis::scenario::{Roster, Scenario, schedule};
+use std::io::Read;
+use std::path::Path;
+use targets::environment::Capabilities;
+
+const FILE_BYTES_MAX: u64 = 100 << 10;
+
+impl TestCase {
+    /// Validation has refused bad ones.
+    pub(crate) fn scenarios(&self) -> Vec<Scenario> {
+        self.parse_scenarios().unwrap_or_default()
+    }
+
+    fn parse_scenarios(&self) -> Result<Vec<Scenario>, Failure> {
+        let (roster, time_ms) = (self.roster(), self.spec.time.as_millis() as u64);
+        let scheduled =
+            schedule(&self.spec.faults, &roster, time_ms, self.plan_options(), self.seed);
+        let mut scenarios = scheduled.map_err(Failure::Usage)?;
+        let written = self.spec.scenario.as_deref().map(|text| parse("--scenario", text, &roster));
+        scenarios.extend(written.transpose()?);
+        Ok(scenarios)
+    }
+
+    /// Refuses scenarios that this run cannot follow.
+    pub(super) fn check_scenarios(&self, supported: &Capabilities) -> Result<(), Failure> {
+        let scenarios = self.parse_scenarios()?;
+        if self.is_simulated()
+            && !self.target.system.is_a_program()
+            && (self.watches_events() || scenarios.iter().any(Scenario::has_end))
+        {
+            return Err(Failure::Usage(
+                "events and `end` need real nodes for a bundled system: use --on local".into(),
+            ));
+        }
+        for scenario in scenarios {
+            let refusal = if let Some(why) = scenario.missing(supported) {
+                format!("a fault is not supported in this environment: {why}")
+            } else if let Some(step) =
+                scenario.step_that_needs_leader().filter(|_| !self.finds_leader())
+            {
+                let name = self.target.name;
+                format!(
+                    "`{step}` needs the leader of {name}, which is not known\nsee [leader] in docs/system-file.md"
+                )
+            } else if u128::from(scenario.shortest_ms()) >= self.spec.time.as_millis() {
+                format!(
+                    "the scenario takes at least {} s: increase --time",
+                    scenario.shortest_ms() as f64 / 1e3
+                )
+            } else {
+                continue;
+            };
+            return Err(Failure::Usage(refusal));
+        }
+        Ok(())
+    }
+
+    /// Whether a fault of the run may need this primitive.
+    pub(crate) fn needs(&self, need: Need) -> bool {
+        self.faults.iter().any(|entry| entry.needs.contains(&need))
+            || self.scenarios().iter().any(|scenario| scenario.needs(need))
+            || need == Need::Disk && self.spec.events
+    }
+
+    /// Whether the events of the nodes are recorded, or a step waits for one.
+    pub(crate) fn watches_events(&self) -> bool {
+        self.spec.events || self.scenarios().iter().any(Scenario::has_events)
+    }
+}
+
+/// Replaces the value of `--scenario` by its steps on one line, which is how a run stores them.
+pub(super) fn inline(spec: &mut CaseSpec, roster: &Roster) -> Result<(), Failure> {
+    let scenario = match spec.scenario.as_deref() {
+        None => return Ok(()),
+        Some(path) if is_path(path) => parse(path, &read(path)?, roster)?,
+        Some(text) => parse("--scenario", text, roster)?,
+    };
+    // The last semicolon keeps a single word from being taken for a file.
+    let end = if scenario.lines().concat().contains(' ') { "" } else { ";" };
+    spec.scenario = Some(scenario.lines().join("; ") + end);
+    Ok(())
+}
+
+fn parse(origin: &str, text: &str, roster: &Roster) -> Result<Scenario, Failure> {
+    Scenario::parse(text, roster).map_err(|error| {
+        let Location { line, column, excerpt, .. } = Location::of(text, error.span.clone());
+        let message = crate::config::toml_error::shorten(&error.message);
+        Failure::Usage(format!(
+            "{origin}: line {line}, column {column}\n{excerpt}\n{message}\nsee docs/scenarios.md"
+        ))
+    })
+}
+
+/// Whether a value names a file. A step of one word has neither a dot nor a slash.
+pub(super) fn is_path(value: &str) -> bool {
+    Path::new(value).is_file() || value.contains(['.', '/']) && !value.contains(char::is_whitespace)
+}
+
+/// The text of a scenario's file. It becomes an argument of other processes, which limits its size.
+fn read(path: &str) -> Result<String, Failure> {
+    let mut text = String::new();
+    let read = std::fs::File::open(path)
+        .and_then(|it| it.take(FILE_BYTES_MAX + 1).read_to_string(&mut text));
+    match read {
+        Ok(bytes) if bytes as u64 > FILE_BYTES_MAX => {
+            Err(Failure::Usage(format!("--scenario {path} is larger than 100 KiB")))
+        }
+        Ok(_) => Ok(text.trim_start_matches('\u{feff}').to_owned()),
+        Err(error) => {
+            Err(Failure::Usage(format!("--scenario {path} cannot be read as UTF-8 text: {error}")))
+        }
+    }
+}

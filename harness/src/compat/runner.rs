@@ -1,0 +1,77 @@
+//! The phases of a run, from a cluster that serves to a recorded history.
+
+pub use crate::run::runner::{
+    Recorded, driver, interrupt, nemesis_thread, recorder, scheduler, script,
+};
+
+use super::case::Case;
+use super::request::Request;
+use crate::case::{ScriptedOp, TestCase};
+use crate::exit::Failure;
+use crate::run::runner::RealRun;
+use crate::terminal::progress::Progress;
+use interrupt::Interrupts;
+use nemesis_thread::NemesisThread;
+use recorder::Recorder;
+use scheduler::Scheduler;
+use targets::client::Client;
+use tokio::sync::mpsc::UnboundedReceiver;
+
+/// What the driver thread needs.
+#[derive(Debug)]
+pub struct Conductor<'a, C> {
+    /// What decides the run.
+    pub case: &'a Case,
+    /// Who does what next.
+    pub scheduler: Scheduler,
+    /// One client a thread.
+    pub clients: Vec<C>,
+    /// Where events go.
+    pub recorder: Recorder,
+    /// What the nemesis has to say.
+    pub reports: UnboundedReceiver<driver::NemesisReport>,
+    /// Where the nemesis takes its orders.
+    pub nemesis: &'a NemesisThread,
+    /// What the user wants.
+    pub interrupts: &'a Interrupts,
+    /// Where the user watches.
+    pub progress: Progress,
+}
+
+impl<C: Client> Conductor<'_, C> {
+    /// Carries out the whole run on the calling thread, whose network the clients use.
+    pub fn conduct(self) -> Result<Recorded, Failure> {
+        let Self { scheduler, clients, recorder, reports, nemesis, interrupts, progress, .. } =
+            self;
+        let case = &self.case.to_case();
+        RealRun { case, scheduler, clients, recorder, reports, nemesis, interrupts, progress }
+            .conduct_on(driver::RunClock::start())
+    }
+}
+
+impl Scheduler {
+    /// The scheduler of the script if there is one, or else of the workload's generator.
+    pub fn of(request: &Request, operations: Option<&[ScriptedOp]>) -> Result<Self, Failure> {
+        TestCase { operations: operations.map(<[_]>::to_vec), ..request.to_case() }.scheduler()
+    }
+}
+
+pub mod simulated {
+    //! The same phases in virtual time.
+
+    pub use crate::run::runner::simulated::Simulated;
+
+    use super::{Case, Failure, Progress, Recorder};
+
+    /// Plays a case on the calling thread. `stop` is asked now and then and ends the run early;
+    /// `trace_ns` is the window that a trace is kept of.
+    pub fn play(
+        case: &Case,
+        recorder: Recorder,
+        trace_ns: Option<(u64, u64)>,
+        stop: &dyn Fn() -> bool,
+        progress: &mut Progress,
+    ) -> Result<Simulated, Failure> {
+        crate::run::runner::simulated::play(&case.to_case(), recorder, trace_ns, stop, progress)
+    }
+}

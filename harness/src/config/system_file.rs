@@ -1,0 +1,207 @@
+//! Systems of somebody's own, as files that describe them: `tribunal run ./tribunal.toml`.
+//!
+//! ```text
+//!   tribunal.toml --read, checked--> SystemConfig --> Target      as if it were a bundled one
+//!   run.json ------------------------^                             a stored run needs no file
+//! ```
+
+use crate::config::claim;
+use crate::config::toml_error::Location;
+use crate::exit::Failure;
+use crate::terminal::suggest;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use targets::catalogue::{self, Target};
+use targets::external::clients::ConfigError;
+use targets::external::description::Start;
+use targets::external::{ExternalSystem, SystemConfig, SystemFile};
+
+/// What a description is called where nothing else is said.
+pub const FILE_NAME: &str = "tribunal.toml";
+
+/// A system under test: a bundled one, or a user's with its description. Descriptions are leaked,
+/// because a [`Target`] lives for ever and a process reads few of them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SystemUnderTest {
+    /// What stands for it on a command line: a bundled system's name, or a path. The target's own
+    /// name does not identify it, since a description may choose any name.
+    pub(crate) argument: &'static str,
+    pub(crate) target: &'static Target,
+    pub(crate) configuration: Option<&'static SystemConfig>,
+}
+
+impl SystemUnderTest {
+    pub(crate) fn bundled(target: &'static Target) -> Self {
+        Self { argument: target.name, target, configuration: None }
+    }
+
+    /// The bundled system of this name, or the description at this path.
+    pub(crate) fn find(argument: &str) -> Result<Self, Failure> {
+        if let Some(target) = catalogue::target(argument) {
+            return Ok(Self::bundled(target));
+        }
+        if is_path(argument) {
+            return Self::described(argument, load(Path::new(argument))?);
+        }
+        let known = catalogue::all().map(|target| target.name);
+        Err(Failure::Usage(suggest::unknown("target", argument, known, "tribunal list targets")))
+    }
+
+    /// As [`Self::find`], but refuses a name that is both. A search that finds nothing in the
+    /// bundled system would pass for a result about the user's.
+    pub(crate) fn find_unambiguous(argument: &str) -> Result<Self, Failure> {
+        if catalogue::target(argument).is_some() && load(Path::new(argument)).is_ok() {
+            return Err(Failure::Usage(format!(
+                "{argument} is both a bundled system and a system file in this directory\nfor your \
+                 system, use ./{argument}; for the bundled one, run from another directory"
+            )));
+        }
+        Self::find(argument)
+    }
+
+    /// The system of a description, unless that breaks a rule.
+    pub(crate) fn described(argument: &str, configuration: SystemConfig) -> Result<Self, Failure> {
+        made_of(argument, configuration)
+    }
+
+    /// The same system with the settings that `--set vary.NAME=VALUE` gives.
+    pub(crate) fn with_settings(self, chosen: &BTreeMap<String, String>) -> Result<Self, Failure> {
+        let known = self.configuration.map(|it| it.description.settings()).unwrap_or_default();
+        if let Some(name) = chosen.keys().find(|name| !known.contains_key(*name)) {
+            let known = known.keys().map(String::as_str);
+            let list = "[vary] in docs/system-file.md";
+            return Err(Failure::Usage(suggest::unknown("[vary] setting", name, known, list)));
+        }
+        match self.configuration.filter(|_| !chosen.is_empty()) {
+            Some(config) => Self::described(self.argument, config.with_settings(chosen)),
+            None => Ok(self),
+        }
+    }
+
+    /// How a user's system starts.
+    pub(crate) fn start(self) -> Option<&'static Start> {
+        Some(&self.configuration?.description.system)
+    }
+
+    /// The port that shows whether a node serves, if the description names one.
+    pub(crate) fn port(self) -> Option<u16> {
+        self.configuration?.port()
+    }
+}
+
+/// Whether the argument is meant as the path of a description.
+pub(crate) fn is_path(argument: &str) -> bool {
+    argument.contains('/') || argument.ends_with(".toml") || Path::new(argument).exists()
+}
+
+/// Reads a description, or the one in a folder.
+pub(crate) fn load(path: &Path) -> Result<SystemConfig, Failure> {
+    let file = file_of(path);
+    let shown = file.display();
+    let text = std::fs::read_to_string(&file).map_err(|error| {
+        Failure::Usage(format!(
+            "{shown} cannot be read: {error}\nto create one: tribunal init\nfor a bundled system: \
+             tribunal list targets\nfor an Antithesis test directory: tribunal run --antithesis DIR"
+        ))
+    })?;
+    let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
+    let description: SystemFile = toml::from_str(text).map_err(|error| {
+        Failure::Usage(format!(
+            "{shown}: {}\nsee docs/system-file.md",
+            crate::config::toml_error::describe(text, &error)
+        ))
+    })?;
+    let folder = std::path::absolute(&file).map_err(|e| Failure::Usage(format!("{shown}: {e}")))?;
+    let folder = folder.parent().unwrap_or(Path::new("/")).to_owned();
+    let mut config = SystemConfig::new(folder, description);
+    config.read_files().map_err(|error| refusal(path, &error))?;
+    Ok(config)
+}
+
+fn refusal(path: &Path, error: &ConfigError) -> Failure {
+    let template = match error {
+        ConfigError::Placeholder(unknown) => {
+            Some(file_of(path).with_file_name(&unknown.text)).filter(|it| it.is_file())
+        }
+        _ => None,
+    };
+    let (file, subject) = (template.as_deref().unwrap_or(path), error.subject());
+    let place = subject.map(|subject| excerpt(file, &subject)).unwrap_or_default();
+    let message = crate::config::toml_error::shorten(&error.to_string());
+    Failure::Usage(format!("{}: {place}{message}\nsee docs/system-file.md", file.display()))
+}
+
+fn file_of(path: &Path) -> PathBuf {
+    if path.is_dir() { path.join(FILE_NAME) } else { path.to_owned() }
+}
+
+/// The first line of a file in which this word stands outside of a comment, with a mark below the
+/// word; empty if there is none.
+pub(crate) fn excerpt(path: &Path, word: &str) -> String {
+    let text = std::fs::read_to_string(file_of(path)).unwrap_or_default();
+    let is_of_word = |c: char| c.is_alphanumeric() || "-_".contains(c);
+    let is_it = |at: &usize| {
+        let before = text[..*at].rsplit('\n').next().unwrap_or_default();
+        let is_whole = (word.starts_with('{') || !before.ends_with(is_of_word))
+            && !text[at + word.len()..].starts_with(is_of_word);
+        is_whole && !before.trim_start().starts_with('#')
+    };
+    let found = text.match_indices(word).map(|(at, _)| at).find(is_it);
+    found.map(|at| Location::of(&text, at..at + word.len())).map_or_else(String::new, |it| {
+        format!("line {}, column {}\n{}\n", it.line, it.column, it.excerpt)
+    })
+}
+
+fn made_of(name: &str, configuration: SystemConfig) -> Result<SystemUnderTest, Failure> {
+    let refuse = |why: String| Failure::Usage(format!("{name}: {why}\nsee docs/system-file.md"));
+    let description = &configuration.description;
+    configuration.check().map_err(|error| refusal(Path::new(name), &error))?;
+    let interface = description.interface().map_err(|error| refuse(error.to_string()))?;
+    let promise = claim::known(interface, description.promise()).map_err(refuse)?;
+    let argument = String::leak(name.to_owned());
+    let name: &'static str = String::leak(description.system.name.clone());
+    let system: &'static ExternalSystem = Box::leak(Box::new(ExternalSystem::new(configuration)));
+    let target = Target {
+        name,
+        about: "a user-defined system",
+        claims: Box::leak(Box::new([(interface, promise)])),
+        options: &[],
+        bugs: &[],
+        places: &[],
+        breaks_claim: None,
+        elects: false,
+        system,
+    };
+    let target = Box::leak(Box::new(target));
+    Ok(SystemUnderTest { argument, target, configuration: Some(system.config()) })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::compat::system_file::provide;
+    use serde_json::json;
+    use targets::catalogue::Interface;
+    use targets::own::Configuration;
+
+    fn configuration(client: &serde_json::Value) -> Configuration {
+        let system = json!({"name": "mykv", "start": "./kv --id={id}"});
+        let description = json!({"system": system, "client": client});
+        Configuration {
+            folder: "/".into(),
+            description: serde_json::from_value(description).expect("it is one"),
+        }
+    }
+
+    #[test]
+    fn what_a_system_is_asked_says_which_workloads_fit() {
+        let request = |send: &str| json!({"send": send, "ok": [200]});
+        let client = json!({"http": "http://{ip}:80", "read": request("GET /{key}"),
+                            "write": request("PUT /{key}")});
+        let target = provide("one.toml", configuration(&client)).expect("it is described");
+        assert_eq!((target.name, target.claims), ("mykv", &[(Interface::Kv, "linearizable")][..]));
+        let client = json!({"http": "http://{ip}:80", "read": request("GET /{kye}"),
+                            "write": request("PUT /")});
+        let said = provide("two.toml", configuration(&client)).unwrap_err().to_string();
+        assert!(said.contains("[client.read]") && said.contains("{kye}"), "{said}");
+    }
+}

@@ -1,0 +1,253 @@
+//! A bundled target's cluster: built, started, and serving.
+
+use crate::case::TestCase;
+use crate::exit::Failure;
+use crate::run::cluster_steps::ClusterSteps;
+use crate::store::RunDir;
+use crate::store::log_excerpts::log_end;
+use nemesis::fault::Need;
+use nemesis::scenario::Scenario;
+use nemesis::sweep;
+use nix::sys::statvfs::statvfs;
+use std::fs;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use targets::catalogue::Interface;
+use targets::client::AnyClient;
+use targets::environment::{Environment, NodeEvent, NodeNews};
+use targets::environments::cluster::{
+    ClientsNetwork, ClusterSpec, Deployment, NodeFile, NodeSpec, RealCluster,
+};
+use targets::external::{CONFIG_DIRECTORY, TopologyNode};
+use targets::fresh_keys::FreshKeys;
+use targets::links::NodeId;
+use targets::node::NodeConfig;
+use targets::protocol::Note;
+use targets::threads;
+
+/// How long the nodes may take until all of them serve and, where they elect, one leads: a fraction
+/// of a second, and much longer on a busy machine.
+const SERVING_WITHIN: Duration = Duration::from_secs(60);
+
+/// A cluster that serves and has a leader.
+#[derive(Debug)]
+pub struct Cluster {
+    /// Where its nodes live.
+    pub environment: RealCluster,
+    /// Where its nodes serve.
+    pub addresses: Arc<[SocketAddr]>,
+    /// Where its clients live.
+    pub network: ClientsNetwork,
+    /// What nodes said before the run began.
+    pub news: Vec<NodeNews>,
+}
+
+/// Builds the cluster, starts every node, waits until all serve and one leads, and sets a user's
+/// system up, unless the run is `interrupted`. Nodes get disks that can fail and clocks that can
+/// skew only if a fault `needs` them.
+pub(crate) fn start_with(
+    request: &TestCase,
+    run: &RunDir,
+    deployment: &dyn Deployment,
+    tag: &str,
+    needs: &dyn Fn(Need) -> bool,
+    interrupted: &dyn Fn() -> bool,
+) -> Result<(Cluster, Option<ClusterSteps>), Failure> {
+    check_support(request, deployment)?;
+    let program = std::env::current_exe().map_err(|error| {
+        Failure::SetUp(format!("cannot determine the path of this executable: {error}"))
+    })?;
+    let (nodes, file) = (request.spec.nodes, node_file(request));
+    let mut spec = ClusterSpec::new(nodes, folder(run)?, program, file, request.seed);
+    spec.args = vec!["node".into()];
+    spec.node_specs = node_specs(request);
+    spec.environment = vec![(sweep::RUN_TAG.into(), tag.into())];
+    let mut environment =
+        deployment.build(spec).map_err(|error| Failure::SetUp(error.to_string()))?;
+    let capabilities = deployment.capabilities();
+    if needs(Need::Clock) && capabilities.clock.is_ok() {
+        environment.follow_clocks();
+    }
+    if needs(Need::Disk) && capabilities.disk.is_ok() {
+        environment.add_disks().map_err(|error| Failure::SetUp(error.to_string()))?;
+    }
+    if request.watches_events() {
+        environment.watch_events(&run.file("nodes"));
+    }
+    environment.ask_for_members(request.target.system);
+    if let Some(beside) = request.target.system.beside(environment.address_book()) {
+        let network = environment.clients_network();
+        threads::spawn("beside", move || network.enter().map(|()| beside()));
+    }
+    let steps = ClusterSteps::new(request, run, &environment);
+    let all: Vec<NodeId> = (0..request.spec.nodes).map(NodeId).collect();
+    for started in environment.start_together(&all) {
+        started.map_err(|error| Failure::SetUp(error.to_string()))?;
+    }
+    let elects = request.target.elects && deployment.announces_leader();
+    let news = await_cluster(&mut environment, elects, request, run, interrupted)?;
+    steps.iter().try_for_each(|steps| steps.set_up(request, run, interrupted))?;
+    let addresses = environment.addresses().into();
+    let network = environment.clients_network();
+    Ok((Cluster { environment, addresses, network, news }, steps))
+}
+
+/// Refuses steps that the environment cannot take, before anything starts.
+fn check_support(request: &TestCase, deployment: &dyn Deployment) -> Result<(), Failure> {
+    let (scenarios, capabilities) = (request.scenarios(), deployment.capabilities());
+    let has_commands = request.description().is_some_and(|it| it.description.has_commands());
+    let refusal = if !deployment.runs_commands()
+        && (has_commands || scenarios.iter().any(Scenario::stops_gracefully))
+    {
+        "this environment does not support commands on nodes and graceful stops".to_owned()
+    } else if let Some(why) =
+        deployment.lacks_deletion().filter(|_| scenarios.iter().any(Scenario::deletes))
+    {
+        format!("cannot delete pods: {why}")
+    } else if !deployment.upgrades_nodes() && scenarios.iter().any(Scenario::upgrades) {
+        "only nodes that have `start` or `image` can be upgraded".to_owned()
+    } else if let Some(why) = scenarios.iter().find_map(|scenario| scenario.missing(&capabilities))
+    {
+        format!("a fault is not supported in this environment: {why}")
+    } else {
+        return Ok(());
+    };
+    Err(Failure::SetUp(refusal))
+}
+
+fn node_specs(request: &TestCase) -> Vec<NodeSpec> {
+    let Some(config) = request.description() else { return Vec::new() };
+    let (file, topology) = (&config.description, config.description.topology(request.spec.nodes));
+    let spec = |(node, ready_port): (&TopologyNode, u16)| {
+        let mut spec = NodeSpec::default();
+        spec.image = file.image_of(&node.role, false);
+        spec.upgraded_image = file.image_of(&node.role, true);
+        spec.ready_port = ready_port;
+        spec
+    };
+    topology.nodes().iter().zip(config.ready_ports(&topology)).map(spec).collect()
+}
+
+/// Clients who find nothing that a former run has left. Only services that were there before, and
+/// outlive a run, can hold such a thing.
+pub(crate) fn on_fresh_keys(
+    clients: Vec<AnyClient>,
+    interface: Interface,
+    deployment: &dyn Deployment,
+) -> Vec<AnyClient> {
+    if !deployment.outlives_run() {
+        return clients;
+    }
+    let first = *crate::run::test_data::FIRST_KEY;
+    let fresh = |client| Box::new(FreshKeys::new(client, interface, first)) as AnyClient;
+    clients.into_iter().map(fresh).collect()
+}
+
+/// Removes what the nodes wrote to their disks, unless it shall be kept.
+pub(crate) fn remove_data(request: &TestCase, run: &RunDir) {
+    if request.spec.keep_data {
+        return;
+    }
+    for node in (0..request.spec.nodes).map(NodeId) {
+        // A folder that stays is a nuisance, and no reason to lose the verdict.
+        for directory in ["data", CONFIG_DIRECTORY] {
+            let _ = fs::remove_dir_all(run.file("nodes").join(node.to_string()).join(directory));
+        }
+    }
+}
+
+/// The run's folder for nodes, which are started in folders of their own.
+fn folder(run: &RunDir) -> Result<PathBuf, Failure> {
+    std::path::absolute(run.path())
+        .map_err(|error| Failure::SetUp(format!("{}: {error}", run.path().display())))
+}
+
+/// Says what stands in a node's file.
+fn node_file(request: &TestCase) -> NodeFile {
+    let options = request.config.clone();
+    let seed = request.seed;
+    let protocol = match request.target.system.is_a_program() {
+        true => targets::external::PROTOCOL.to_owned(),
+        false => request.target.name.to_owned(),
+    };
+    Box::new(move |me, addresses| {
+        let config = NodeConfig {
+            me,
+            nodes: addresses.to_vec(),
+            // A node is started in its own folder. JSON could not hold every path to there.
+            data_dir: "data".into(),
+            seed,
+            protocol: protocol.clone(),
+            options: options.clone(),
+        };
+        serde_json::to_vec_pretty(&config).expect("a configuration holds nothing but data")
+    })
+}
+
+/// Waits until every node serves and, where they elect somebody, one of them leads, so that a run
+/// begins with a cluster that works.
+fn await_cluster(
+    environment: &mut RealCluster,
+    elects: bool,
+    request: &TestCase,
+    run: &RunDir,
+    interrupted: &dyn Fn() -> bool,
+) -> Result<Vec<NodeNews>, Failure> {
+    let deadline = Instant::now() + SERVING_WITHIN;
+    let mut serving = vec![false; usize::from(environment.nodes())];
+    let mut heard = Vec::new();
+    let mut leading = !elects;
+    while !(leading && serving.iter().all(|serves| *serves) || interrupted()) {
+        for news in environment.news() {
+            match &news.what {
+                NodeEvent::Serving => serving[usize::from(news.node.0)] = true,
+                NodeEvent::Note(Note::Leading { .. }) => leading = true,
+                NodeEvent::Note(_) | NodeEvent::Members { .. } => {}
+                NodeEvent::Died { how } => return Err(did_not_start(run, news.node, how)),
+            }
+            heard.push(news);
+        }
+        if Instant::now() > deadline {
+            let silent = serving.iter().position(|serves| !serves);
+            let what = if silent.is_some() { "it is not ready" } else { "there is no leader" };
+            let mut how = format!("{what} after {SERVING_WITHIN:?}");
+            if let Some((node, spec)) =
+                silent.and_then(|at| Some((at, node_specs(request).into_iter().nth(at)?)))
+            {
+                let address = SocketAddr::new(environment.addresses()[node].ip(), spec.ready_port);
+                how += &format!(
+                    "\nthe readiness check used {address}: set `ready` to use another port; a role \
+                     with clients = false needs no port"
+                );
+            }
+            return Err(did_not_start(run, NodeId(silent.unwrap_or_default() as u8), &how));
+        }
+        std::thread::sleep(Duration::from_millis(2));
+    }
+    Ok(heard)
+}
+
+fn did_not_start(run: &RunDir, node: NodeId, how: &str) -> Failure {
+    // A log that cannot be written says nothing.
+    let is_full = statvfs(run.path()).is_ok_and(|disk| disk.blocks_available() == 0);
+    let why = match is_full {
+        true => Some(format!(
+            "no space left at {}: free some space, or choose another directory with --store DIR",
+            run.path().display()
+        )),
+        false => log_end(&log_of(run, node)),
+    };
+    let hint = match how.ends_with("exit code 0") {
+        true => ", which suggests that it daemonized: a node must stay in the foreground",
+        false => "",
+    };
+    let why = why.map(|why| format!("\n{why}")).unwrap_or_default();
+    Failure::SetUp(format!("node {node} did not start: {how}{hint}{why}"))
+}
+
+/// Where a node's complaints go.
+pub(crate) fn log_of(run: &RunDir, node: NodeId) -> PathBuf {
+    run.file("nodes").join(node.to_string()).join("stderr.log")
+}

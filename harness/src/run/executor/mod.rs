@@ -1,0 +1,102 @@
+//! Executes a [`TestCase`] for commands that make many runs: `suite`, `matrix`, `hunt` and
+//! `run --workload all`.
+//!
+//! The first executor of [`EXECUTORS`] that supports a run gets it.
+
+mod child_process;
+pub(crate) mod in_process;
+pub(crate) mod outcome;
+
+pub(crate) use child_process::execute_words;
+
+use crate::backends::Selection;
+use crate::case::TestCase;
+use crate::exit::{Ending, Failure};
+use crate::store::RunDir;
+use outcome::TriedCase;
+use std::path::{Path, PathBuf};
+
+/// Every executor, the cheapest first. The last one supports everything.
+const EXECUTORS: &[&dyn Executor] = &[&in_process::InProcess, &child_process::ChildProcess];
+
+/// One way to execute runs.
+trait Executor: Sync {
+    fn supports(&self, spec: &TestCase, output: Output<'_>) -> bool;
+
+    /// Executes the run until it ends or `stop` returns true.
+    fn execute(
+        &self,
+        spec: &TestCase,
+        output: Output<'_>,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Execution, ExecutionError>;
+}
+
+/// What the caller wants of a run besides its outcome.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Output<'a> {
+    /// Nothing: the run need not be stored.
+    Outcome,
+    /// The run in a store that no other run uses meanwhile, and what it prints in a file there.
+    Logged { store: &'a Path, log: &'static str },
+    /// The run in the store of its specification, and what it prints on this terminal.
+    Terminal,
+}
+
+/// A run that came to an ending.
+#[derive(Debug)]
+pub(crate) struct Execution {
+    pub(crate) ending: Ending,
+    /// Nothing if the run was not checked, or its verdict was not captured.
+    pub(crate) tried: Option<TriedCase>,
+    /// Where it is stored, with [`Output::Logged`].
+    pub(crate) run: Option<RunDir>,
+    /// The last lines that it printed, with [`Output::Logged`].
+    pub(crate) last_lines: Vec<String>,
+}
+
+/// Why a run came to no ending.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ExecutionError {
+    #[error(transparent)]
+    Refused(#[from] Failure),
+    #[error("{}: {error}", path.display())]
+    Log { path: PathBuf, error: std::io::Error },
+    #[error("the run cannot be started: {0}")]
+    Spawn(std::io::Error),
+    #[error(
+        "the run ended with {}{}",
+        code.map_or("a signal".to_owned(), |code| format!("exit code {code}")),
+        last_lines.iter().map(|line| format!("\n  {line}")).collect::<String>()
+    )]
+    Exited { code: Option<i32>, last_lines: Vec<String> },
+}
+
+impl From<ExecutionError> for Failure {
+    fn from(error: ExecutionError) -> Self {
+        match error {
+            ExecutionError::Refused(failure) => failure,
+            ExecutionError::Exited { .. } => Self::ControlLost(error.to_string()),
+            ExecutionError::Log { .. } | ExecutionError::Spawn(_) => Self::SetUp(error.to_string()),
+        }
+    }
+}
+
+/// Executes a run until it ends or `stop` returns true.
+pub(crate) fn execute(
+    spec: &TestCase,
+    output: Output<'_>,
+    stop: &dyn Fn() -> bool,
+) -> Result<Execution, ExecutionError> {
+    let executor = EXECUTORS.iter().find(|executor| executor.supports(spec, output));
+    executor.expect("a child process supports every run").execute(spec, output, stop)
+}
+
+/// How many runs can go on at once in an environment. Real nodes that compete for CPUs miss their
+/// time-outs, and hosts take part in one run at a time.
+pub(crate) fn parallelism(environment: &Selection) -> usize {
+    match environment.is_simulated() {
+        true => std::thread::available_parallelism().map_or(1, usize::from),
+        false => 1,
+    }
+}

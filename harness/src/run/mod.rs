@@ -1,0 +1,11 @@
+//! Runs a case: starts the cluster, drives clients and faults, and stores the result.
+
+pub(crate) mod cluster;
+pub(crate) mod cluster_steps;
+pub(crate) mod executor;
+pub(crate) mod greeting;
+pub(crate) mod needs;
+pub mod panics;
+pub(crate) mod runner;
+pub(crate) mod test_data;
+pub(crate) mod trial;

@@ -1,0 +1,184 @@
+//! A run: from a cluster that serves to a recorded history.
+//!
+//! ```text
+//!   phase        clients                       faults
+//!   preparation  what has to be there, if any  none
+//!   main         the workload's generator      the plan, as drawn from the seed
+//!   heal         idle, or waiting to recover   every fault undone, and seen to be
+//!   settle       idle, or waiting to converge  none
+//!   final-reads  every key on every node       none
+//!   done
+//! ```
+//!
+//! Two threads share the work: the *driver* asks clients and records, the *nemesis* acts on the
+//! environment. They talk through channels, and only the driver writes to the history. When the
+//! user ends a run early, or a violation does (`--stop-on violation`), the main phase ends, the
+//! faults are undone, and there are no final reads.
+
+pub mod driver;
+mod every_node;
+pub mod interrupt;
+pub mod nemesis_thread;
+mod outage_watch;
+pub mod recorder;
+mod recovery_wait;
+mod round;
+pub mod scheduler;
+pub mod script;
+mod servers;
+pub(crate) mod simulated;
+
+use crate::case::TestCase;
+use crate::exit::Failure;
+use crate::terminal::progress::Progress;
+use checkers::history::History;
+use checkers::history::notes::{Note, Phase};
+use checkers::linearizable::Violation;
+use driver::{Driver, RunClock};
+use every_node::EveryNode;
+use interrupt::Interrupts;
+use nemesis_thread::NemesisThread;
+use outage_watch::OutageWatch;
+use recorder::Recorder;
+use recovery_wait::RecoveryWait;
+use scheduler::Scheduler;
+use std::io;
+use std::time::Duration;
+use targets::client::Client;
+use tokio::sync::mpsc::UnboundedReceiver;
+
+/// How much longer the main phase may last for kinds of faults that have not had their turn.
+const OVERTIME_MAX: Duration = Duration::from_secs(30);
+
+/// What a run leaves for the checkers.
+#[derive(Debug)]
+pub struct Recorded {
+    /// Everything that happened.
+    pub history: History,
+    /// Whether the history's file is complete.
+    pub file: io::Result<()>,
+    /// Whether every key was read once more.
+    pub final_reads: bool,
+    /// Whether the user ended the run early.
+    pub interrupted: bool,
+    /// Whether every fault is undone.
+    pub healed: bool,
+    /// What ended the run early, if that was asked for (`--stop-on violation`).
+    pub violation: Option<Violation>,
+}
+
+/// What the driver thread needs.
+#[derive(Debug)]
+pub(crate) struct RealRun<'a, C> {
+    pub(crate) case: &'a TestCase,
+    pub(crate) scheduler: Scheduler,
+    pub(crate) clients: Vec<C>,
+    pub(crate) recorder: Recorder,
+    pub(crate) reports: UnboundedReceiver<driver::NemesisReport>,
+    pub(crate) nemesis: &'a NemesisThread,
+    pub(crate) interrupts: &'a Interrupts,
+    pub(crate) progress: Progress,
+}
+
+impl<C: Client> RealRun<'_, C> {
+    /// Carries out the whole run on the calling thread, whose network the clients use.
+    pub(crate) fn conduct_on(self, clock: RunClock) -> Result<Recorded, Failure> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.map_err(|error| {
+            Failure::SetUp(format!("cannot create the driver's event loop: {error}"))
+        })?;
+        Ok(runtime.block_on(self.phases(clock)))
+    }
+
+    async fn phases(self, clock: RunClock) -> Recorded {
+        let Self { case, mut scheduler, clients, recorder, reports, nemesis, interrupts, .. } =
+            self;
+        let mut progress = self.progress;
+        let stop = interrupts.stop();
+        let mut driver = Driver::new(clock, clients, recorder, reports, stop);
+        let args = &case.spec;
+        let length = Some(args.time);
+
+        if scheduler.is_prepared() {
+            progress.phase("preparation", clock.now_ns());
+            let observe =
+                |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
+            driver.run(&mut scheduler, observe).await;
+            scheduler.begin_main();
+        }
+        driver.note(&Note::Phase(Phase::Main));
+        progress.phase("main", clock.now_ns());
+        nemesis.start();
+        let mut outages = OutageWatch::default();
+        let mut observe = |recorder: &Recorder, now_ns| {
+            nemesis.set_outage(outages.observe(recorder.counts(), now_ns));
+            progress.tick(now_ns, length, recorder.counts());
+        };
+        driver.run_until(&mut scheduler, &mut observe, || nemesis.is_ended()).await;
+        if nemesis.needs_more_time() && scheduler.extend_main(0, OVERTIME_MAX) {
+            driver.run_until(&mut scheduler, observe, || !nemesis.needs_more_time()).await;
+        }
+
+        if let Some(end_ms) = case.script_ends_ms().filter(|_| !driver.is_over()) {
+            let left =
+                Duration::from_millis(end_ms).saturating_sub(Duration::from_nanos(clock.now_ns()));
+            driver.wait_for(rest(left, interrupts)).await;
+        }
+
+        // An interrupted run says where it was interrupted by the phase that it did not get to.
+        if !interrupts.interrupted() {
+            driver.note(&Note::Phase(Phase::Heal));
+        }
+        progress.phase("heal", clock.now_ns());
+        let healed = driver.wait_for(nemesis.heal()).await;
+        let wait = RecoveryWait::after_heal(case, driver.history());
+        let observe = |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
+        driver.await_recovery(wait, &mut scheduler, observe).await;
+
+        // After a violation nothing that comes would change the verdict.
+        let over = driver.is_over();
+        let mut complete = false;
+        let mut rounds = EveryNode::new(case);
+        if !interrupts.interrupted() && !over {
+            driver.note(&Note::Phase(Phase::Settle));
+            progress.phase("settle", clock.now_ns());
+            driver.wait_for(rest(args.settle, interrupts)).await;
+            if rounds.waits_while_settling() {
+                let observe =
+                    |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
+                driver.read_every_node(&mut rounds, &mut scheduler, false, observe).await;
+            }
+        }
+        if !interrupts.interrupted() && !over {
+            driver.note(&Note::Phase(Phase::FinalReads));
+            progress.phase("final reads", clock.now_ns());
+            scheduler.begin_final_reads();
+            let mut observe =
+                |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
+            driver.run(&mut scheduler, &mut observe).await;
+            driver.read_every_node(&mut rounds, &mut scheduler, true, &mut observe).await;
+            let wait = RecoveryWait::after_final_reads(case, driver.history());
+            driver.await_recovery(wait, &mut scheduler, observe).await;
+            complete = !interrupts.interrupted();
+        }
+        // Without this note the history itself says that its run was cut short.
+        if complete {
+            driver.note(&Note::Phase(Phase::Done));
+        }
+        progress.finish();
+        let mut recorder = driver.finish();
+        let violation = recorder.take_violation();
+        let (history, file) = recorder.finish();
+        let interrupted = interrupts.interrupted();
+        Recorded { history, file, final_reads: complete, interrupted, healed, violation }
+    }
+}
+
+/// Waits, unless the user wants the run to end.
+async fn rest(length: Duration, interrupts: &Interrupts) {
+    let mut stop = interrupts.stop();
+    tokio::select! {
+        () = tokio::time::sleep(length) => {}
+        _ = stop.wait_for(|stop| *stop) => {}
+    }
+}

@@ -1,0 +1,259 @@
+//! The nemesis thread: follows the plan on the real clock, and reports to the driver.
+//!
+//! Primitives of an environment block for a few milliseconds (a probe round, a wait for a death),
+//! which must not delay clients: so they run here. Orders come in through a channel, reports go out
+//! through another; the history stays the driver's.
+
+use super::driver::NemesisReport;
+use super::interrupt::Interrupts;
+use crate::verdict::node_logs;
+use checkers::history::notes::{FaultNote, FaultStep, Note};
+use nemesis::engine::{self, Engine, Happened};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+use targets::environment::Environment;
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::sync::oneshot;
+
+/// The plan and the nodes are looked at this often.
+const POLL: Duration = Duration::from_millis(3);
+
+/// So many deaths get lines of their node's log: a node that cannot start dies ten times a second.
+const DEATHS_QUOTED_MAX: u32 = 20;
+
+/// How long the last output of a dead node is given to reach its log.
+const LOG_DELAY: Duration = Duration::from_millis(50);
+
+/// An undo that takes longer than this is reported as late.
+const SLOW_UNDO: Duration = Duration::from_secs(2);
+
+/// What the driver wants.
+enum Order {
+    /// The main phase begins.
+    Start(Instant),
+    /// Undo everything and say whether that worked.
+    Heal(oneshot::Sender<bool>),
+}
+
+/// What the driver and the nemesis tell each other all the time.
+#[derive(Debug, Default)]
+struct Signals {
+    is_ended: AtomicBool,
+    needs_more_time: AtomicBool,
+    is_in_outage: AtomicBool,
+}
+
+/// The driver's end of the nemesis thread.
+#[derive(Debug)]
+pub struct NemesisThread {
+    orders: mpsc::Sender<Order>,
+    thread: JoinHandle<Box<dyn Environment>>,
+    signals: Arc<Signals>,
+}
+
+impl NemesisThread {
+    /// Starts the thread. Nothing goes wrong before [`NemesisThread::start`].
+    pub fn spawn<E: Environment + 'static>(
+        engine: Engine<E>,
+        reports: UnboundedSender<NemesisReport>,
+    ) -> std::io::Result<Self> {
+        Self::spawn_with_logs(engine, reports, None, None)
+    }
+
+    /// As [`Self::spawn`]; a death is reported with the end of the node's log in this directory,
+    /// and a breach of the engine's limits aborts the run.
+    pub(crate) fn spawn_with_logs<E: Environment + 'static>(
+        engine: Engine<E>,
+        reports: UnboundedSender<NemesisReport>,
+        logs: Option<PathBuf>,
+        interrupts: Option<Interrupts>,
+    ) -> std::io::Result<Self> {
+        let (orders, inbox) = mpsc::channel();
+        let signals = Arc::new(Signals::default());
+        let shared = Arc::clone(&signals);
+        let thread = std::thread::Builder::new().name("nemesis".into()).spawn(
+            move || -> Box<dyn Environment> {
+                Box::new(follow(
+                    engine,
+                    &inbox,
+                    &reports,
+                    logs.as_deref(),
+                    interrupts.as_ref(),
+                    &shared,
+                ))
+            },
+        )?;
+        Ok(Self { orders, thread, signals })
+    }
+
+    /// Whether a scenario has ended the main phase.
+    pub(super) fn is_ended(&self) -> bool {
+        self.signals.is_ended.load(Ordering::Relaxed)
+    }
+
+    /// See [`Engine::needs_more_time`].
+    pub(super) fn needs_more_time(&self) -> bool {
+        self.signals.needs_more_time.load(Ordering::Relaxed) && !self.is_ended()
+    }
+
+    /// See [`Engine::set_outage`].
+    pub(super) fn set_outage(&self, is_in_outage: bool) {
+        self.signals.is_in_outage.store(is_in_outage, Ordering::Relaxed);
+    }
+
+    /// The main phase begins now.
+    pub fn start(&self) {
+        // A thread that is gone has panicked; joining it says so.
+        let _ = self.orders.send(Order::Start(Instant::now()));
+    }
+
+    /// Undoes every fault; true if nothing of them can be left behind.
+    pub async fn heal(&self) -> bool {
+        let (answer, healed) = oneshot::channel();
+        let _ = self.orders.send(Order::Heal(answer));
+        healed.await.unwrap_or(false)
+    }
+
+    /// Ends the thread and gives the environment back, or nothing if the thread panicked.
+    pub fn join(self) -> Option<Box<dyn Environment>> {
+        drop(self.orders);
+        self.thread.join().ok()
+    }
+}
+
+/// A heal that is going on.
+struct Heal {
+    answer: oneshot::Sender<bool>,
+    failed: bool,
+}
+
+fn follow<E: Environment>(
+    mut engine: Engine<E>,
+    orders: &mpsc::Receiver<Order>,
+    reports: &UnboundedSender<NemesisReport>,
+    logs: Option<&Path>,
+    interrupts: Option<&Interrupts>,
+    signals: &Signals,
+) -> E {
+    let (mut deaths, mut leader) = (0, None);
+    let mut main_start: Option<Instant> = None;
+    let mut heal: Option<Heal> = None;
+    loop {
+        match orders.recv_timeout(POLL) {
+            Ok(Order::Start(at)) => main_start = Some(at),
+            Ok(Order::Heal(answer)) => {
+                main_start.get_or_insert_with(Instant::now);
+                engine.begin_heal();
+                heal = Some(Heal { answer, failed: false });
+            }
+            Err(mpsc::RecvTimeoutError::Timeout) => {}
+            Err(mpsc::RecvTimeoutError::Disconnected) => return engine.into_environment(),
+        }
+        // After the main phase too: nodes go on having news.
+        let Some(start) = main_start else {
+            continue;
+        };
+        engine.set_outage(signals.is_in_outage.load(Ordering::Relaxed));
+        let polled = Instant::now();
+        let reported = engine.poll(polled - start);
+        let blocked = polled.elapsed();
+        for mut happened in reported {
+            // The engine has no clock, so it cannot see that an undo itself has blocked.
+            if let Happened::Fault { step: engine::Step::Healed, seen, .. } = &mut happened
+                && blocked > SLOW_UNDO
+            {
+                seen["late_ms"] = (blocked.as_millis() as u64).into();
+                seen["waited_for"] = "the environment to undo it".into();
+            }
+            // The leader of a user's system is confirmed several times a second.
+            if let Happened::Leader { node, term } = happened
+                && leader.replace((node, term)) == Some((node, term))
+            {
+                continue;
+            }
+            if let (Happened::Died { node, how }, Some(logs)) = (&mut happened, logs)
+                && deaths < DEATHS_QUOTED_MAX
+            {
+                deaths += 1;
+                std::thread::sleep(LOG_DELAY);
+                how.extend(node_logs::last_lines(logs, *node).iter().flat_map(|line| ["\n", line]));
+            }
+            if let Some(heal) = &mut heal {
+                heal.failed |= may_remain(&happened);
+            }
+            // Without a driver there is nobody to tell, and the thread is about to end.
+            let _ = reports.send(translate(happened));
+        }
+        signals.needs_more_time.store(engine.needs_more_time(), Ordering::Relaxed);
+        signals.is_ended.store(engine.is_ended(), Ordering::Relaxed);
+        if let (Some(interrupts), Some(why)) = (interrupts, engine.breach()) {
+            interrupts.abort(&why);
+        }
+        if engine.is_healed()
+            && let Some(Heal { answer, failed }) = heal.take()
+        {
+            let _ = answer.send(!failed);
+        }
+    }
+}
+
+/// Whether something of a fault may be left behind. Links are not: what they do ends with whoever
+/// does it, and the ledger knows of those that would outlive the run. On a machine that is busy
+/// enough nobody sees in time that a link is healed.
+fn may_remain(what: &Happened) -> bool {
+    let Happened::Fault { step: engine::Step::HealFailed, seen, .. } = what else { return false };
+    let all_serve = seen["not_serving"].as_array().is_some_and(Vec::is_empty);
+    !all_serve || seen["links"].is_null()
+}
+
+/// What the nemesis saw, as the history says it.
+pub fn translate(happened: Happened) -> NemesisReport {
+    match happened {
+        Happened::Fault { id, name, step, text, seen } => {
+            let step = match step {
+                engine::Step::Asked => FaultStep::Asked,
+                engine::Step::Installed => FaultStep::Installed,
+                engine::Step::Skipped => FaultStep::Skipped,
+                engine::Step::Indeterminate => FaultStep::Indeterminate,
+                engine::Step::Healed => FaultStep::Healed,
+                engine::Step::HealFailed => FaultStep::HealFailed,
+            };
+            let note = Note::Fault(FaultNote { id, fault: name, step, text, seen });
+            NemesisReport { note, leader: None }
+        }
+        Happened::Leader { node, term } => NemesisReport {
+            note: Note::Leader { node: node.to_string(), term },
+            leader: Some(node),
+        },
+        Happened::Died { node, how } => {
+            NemesisReport { note: Note::Died { node: node.to_string(), how }, leader: None }
+        }
+        Happened::Reached { node, place } => {
+            NemesisReport { note: Note::Reached { node: node.to_string(), place }, leader: None }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::may_remain;
+    use nemesis::engine::{Happened, Step};
+    use serde_json::{Value, json};
+
+    fn ended(step: Step, seen: Value) -> Happened {
+        Happened::Fault { id: 1, name: "slow-node".into(), step, text: String::new(), seen }
+    }
+
+    #[test]
+    fn only_what_outlives_the_run_may_remain() {
+        let links = json!({ "silent_links": 3 });
+        let of = |links: &Value, nodes: &[&str]| json!({ "links": links, "not_serving": nodes });
+        assert!(!may_remain(&ended(Step::HealFailed, of(&links, &[]))));
+        assert!(may_remain(&ended(Step::HealFailed, of(&links, &["n2"]))));
+        assert!(may_remain(&ended(Step::HealFailed, of(&Value::Null, &[]))));
+        assert!(!may_remain(&ended(Step::Healed, of(&Value::Null, &[]))));
+    }
+}

@@ -1,0 +1,275 @@
+//! The scheduler: which thread does what, under which process number, on which node. Pure.
+//!
+//! ```text
+//!   generator          +-----------+   Step::Invoke{thread, process, node, op}
+//!   and node choice -->| Scheduler |-----------------------------------------> driver
+//!   or a script        +-----------+ <----------------------------------------
+//!                                       complete(thread, outcome)
+//! ```
+//!
+//! What is done comes from the workload's generator, or is written down in a script: the driver
+//! cannot tell. A script is not limited in time by itself; its main part is done when all of it was
+//! done.
+//!
+//! It holds no clock and does no I/O: a driver tells it the time and carries its steps out. The
+//! driver of this crate is [`super::driver`]; a simulator steps the same scheduler in virtual time.
+//!
+//! A thread runs one operation at a time. When nobody knows what became of an operation (`info`),
+//! its process never acts again: the thread goes on as process + number of threads, as in Jepsen.
+
+// The former name, for programs that were written with it.
+#[doc(no_inline)]
+pub use self::NextStep as Step;
+
+use super::round::{Round, RoundStep};
+use super::script::{Cue, Script};
+use crate::case::TestCase;
+use crate::exit::Failure;
+use checkers::history::{Op, Outcome, Process};
+use targets::links::NodeId;
+use workloads::catalogue::Phases;
+use workloads::choice::NodeChoice;
+use workloads::generator::{Context, Generator, Next, ThreadId, Update};
+
+/// What the driver has to do next.
+#[derive(Debug, PartialEq, Eq)]
+pub enum NextStep {
+    /// Let this thread do this now.
+    Invoke {
+        /// Which thread.
+        thread: ThreadId,
+        /// The process number that it acts under.
+        process: Process,
+        /// The node to ask.
+        node: NodeId,
+        /// What to do.
+        op: Op,
+    },
+    /// Nothing now: come back when something completes, or at this time if one is given.
+    Wait {
+        /// Nanoseconds since the run began.
+        until_ns: Option<u64>,
+    },
+    /// The generator is exhausted and every thread is idle.
+    Done,
+}
+
+/// What says what is done.
+#[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a run has one")]
+enum Source {
+    Generated { phases: Phases, choice: NodeChoice },
+    Scripted(Script),
+}
+
+impl TestCase {
+    /// Who does what next.
+    pub(crate) fn scheduler(&self) -> Result<Scheduler, Failure> {
+        let (clients, nodes) = (self.spec.clients, self.spec.nodes);
+        let Some(operations) = &self.operations else {
+            return Ok(Scheduler::new(self.phases()?, self.choice()?, clients));
+        };
+        let script = Script::new(operations, self.workload.functions, clients, nodes);
+        let script = script.map_err(|error| Failure::Usage(error.to_string()))?;
+        Ok(Scheduler::scripted(script, clients))
+    }
+}
+
+/// Threads, the processes that they act under, and what says what they do.
+#[derive(Debug)]
+pub struct Scheduler {
+    source: Source,
+    /// Reads of every node, which take the source's place while they last.
+    round: Option<Round>,
+    threads: Vec<ThreadId>,
+    free: Vec<ThreadId>,
+    /// By thread: the number of the process that it acts under.
+    processes: Vec<u32>,
+    stopped: bool,
+    /// Nothing begins before this time.
+    resume_ns: u64,
+}
+
+impl Scheduler {
+    /// Every thread idle, at the start of the main phase of a workload.
+    pub fn new(phases: Phases, choice: NodeChoice, threads: u32) -> Self {
+        Self::with(Source::Generated { phases, choice }, threads)
+    }
+
+    /// Every thread idle, at the start of a script.
+    pub fn scripted(script: Script, threads: u32) -> Self {
+        Self::with(Source::Scripted(script), threads)
+    }
+
+    fn with(source: Source, threads: u32) -> Self {
+        let threads: Vec<ThreadId> = (0..threads).collect();
+        let processes = threads.clone();
+        Self {
+            source,
+            round: None,
+            free: threads.clone(),
+            threads,
+            processes,
+            stopped: false,
+            resume_ns: 0,
+        }
+    }
+
+    /// Whether something is to be done before faults may come. A script has no such part.
+    pub fn is_prepared(&self) -> bool {
+        matches!(&self.source, Source::Generated { phases, .. } if phases.are_prepared())
+    }
+
+    /// The preparation is over: go on with the main phase.
+    pub fn begin_main(&mut self) {
+        if let Source::Generated { phases, .. } = &mut self.source {
+            phases.begin_main();
+        }
+    }
+
+    /// Lets the workload go on from this time, and says whether it can. A script cannot.
+    pub(super) fn extend_main(&mut self, from_ns: u64, length: std::time::Duration) -> bool {
+        let Source::Generated { phases, .. } = &mut self.source else { return false };
+        self.resume_ns = from_ns;
+        phases.extend_main(length)
+    }
+
+    /// The main phase is over: go on with the final reads.
+    pub fn begin_final_reads(&mut self) {
+        assert!(self.idle(), "a phase ends with every thread idle");
+        match &mut self.source {
+            Source::Generated { phases, .. } => phases.begin_final_reads(),
+            Source::Scripted(script) => script.begin_final_reads(),
+        }
+    }
+
+    /// What to do at this time.
+    pub fn next(&mut self, now_ns: u64) -> NextStep {
+        if self.stopped {
+            return self.done();
+        }
+        if now_ns < self.resume_ns {
+            return NextStep::Wait { until_ns: Some(self.resume_ns) };
+        }
+        if let Some(round) = &mut self.round {
+            return match round.next(now_ns, &self.free) {
+                RoundStep::Read { thread, node, op, is_new_session } => {
+                    if is_new_session {
+                        self.processes[thread as usize] += self.threads.len() as u32;
+                    }
+                    self.invoke(thread, node, op)
+                }
+                RoundStep::WaitUntil(at_ns) => NextStep::Wait { until_ns: Some(at_ns) },
+                RoundStep::Idle => self.done(),
+            };
+        }
+        match &mut self.source {
+            Source::Generated { phases, .. } => {
+                let context = Context { now_ns, free: &self.free, threads: &self.threads };
+                match phases.next(&context) {
+                    Next::Op { thread, op } => self.generated(now_ns, thread, op),
+                    Next::WaitUntil { at_ns } => NextStep::Wait { until_ns: Some(at_ns) },
+                    Next::Pending => self.pending(),
+                    Next::Done => self.done(),
+                }
+            }
+            Source::Scripted(script) => match script.next(now_ns, &self.free) {
+                Cue::Op(thread, node, op) => self.invoke(thread, node, op),
+                Cue::WaitUntil(at_ns) => NextStep::Wait { until_ns: Some(at_ns) },
+                Cue::Pending => self.pending(),
+                Cue::Done => self.done(),
+            },
+        }
+    }
+
+    /// A thread is back: gives the process under which it acted.
+    pub fn complete(
+        &mut self,
+        now_ns: u64,
+        thread: ThreadId,
+        op: &Op,
+        outcome: &Outcome,
+    ) -> Process {
+        let process = self.process(thread);
+        let Err(place) = self.free.binary_search(&thread) else {
+            panic!("thread {thread} completed an operation that it had not begun")
+        };
+        self.free.insert(place, thread);
+        if matches!(outcome, Outcome::Info(_)) {
+            self.processes[thread as usize] += self.threads.len() as u32;
+        }
+        if let Some(round) = &mut self.round {
+            round.complete(now_ns, thread, op, outcome);
+        } else if let Source::Generated { phases, choice } = &mut self.source {
+            choice.completed(thread);
+            let context = Context { now_ns, free: &self.free, threads: &self.threads };
+            phases.update(&context, &Update::Completed { thread, op, outcome });
+        }
+        process
+    }
+
+    /// Begin nothing more; what is under way may complete.
+    pub fn stop(&mut self) {
+        self.stopped = true;
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        self.stopped
+    }
+
+    /// Begins a round of reads, or returns to the source; says whether there is a round.
+    pub(super) fn set_round(&mut self, round: Option<Round>) -> bool {
+        assert!(self.idle(), "a round begins and ends with every thread idle");
+        self.round = round;
+        self.round.is_some()
+    }
+
+    /// Tells the node choice who is believed to lead. A script has made its choice.
+    pub fn set_leader(&mut self, leader: Option<NodeId>) {
+        if let Source::Generated { choice, .. } = &mut self.source {
+            choice.set_leader(leader);
+        }
+    }
+
+    /// Whether no operation is under way.
+    pub fn idle(&self) -> bool {
+        self.free.len() == self.threads.len()
+    }
+
+    fn pending(&self) -> NextStep {
+        assert!(!self.idle(), "a generator that waits for nothing would wait for ever");
+        NextStep::Wait { until_ns: None }
+    }
+
+    /// What to do when nothing more is begun.
+    pub(super) fn done(&self) -> NextStep {
+        if self.idle() { NextStep::Done } else { NextStep::Wait { until_ns: None } }
+    }
+
+    fn generated(&mut self, now_ns: u64, thread: ThreadId, op: Op) -> NextStep {
+        self.take(thread);
+        let Source::Generated { phases, choice } = &mut self.source else {
+            unreachable!("a generator has chosen this operation")
+        };
+        let context = Context { now_ns, free: &self.free, threads: &self.threads };
+        phases.update(&context, &Update::Invoked { thread, op: &op });
+        let node = choice.choose_for(thread, self.processes[thread as usize], &op);
+        NextStep::Invoke { thread, process: self.process(thread), node, op }
+    }
+
+    fn invoke(&mut self, thread: ThreadId, node: NodeId, op: Op) -> NextStep {
+        self.take(thread);
+        NextStep::Invoke { thread, process: self.process(thread), node, op }
+    }
+
+    fn take(&mut self, thread: ThreadId) {
+        let Ok(place) = self.free.binary_search(&thread) else {
+            panic!("thread {thread} was chosen, which is not free")
+        };
+        self.free.remove(place);
+    }
+
+    fn process(&self, thread: ThreadId) -> Process {
+        Process::client(self.processes[thread as usize])
+    }
+}

@@ -1,0 +1,201 @@
+//! A trial on real processes of this machine.
+
+use super::late_notes;
+use crate::backends::Site;
+use crate::backends::guard::Guard;
+use crate::case::TestCase;
+use crate::exit::Failure;
+use crate::run::cluster::{self, Cluster};
+use crate::run::cluster_steps::ClusterSteps;
+use crate::run::greeting;
+use crate::run::runner::driver::RunClock;
+use crate::run::runner::interrupt::Interrupts;
+use crate::run::runner::nemesis_thread::NemesisThread;
+use crate::run::runner::recorder::Recorder;
+use crate::run::runner::{RealRun, Recorded};
+use crate::run::test_data::FIRST_KEY;
+use crate::store::RunDir;
+use crate::terminal::progress::Progress;
+use crate::verdict::node_logs::PatternSearch;
+use crate::verdict::report_page::StoredContext;
+use crate::verdict::watch::Watch;
+use checkers::history::notes::{Note, text_note};
+use nemesis::engine::{Adaptation, Engine, EngineOptions};
+use nemesis::fault::Need;
+use nemesis::ledger::{self, Ledger, Mode};
+use std::time::Duration;
+use targets::environment::Environment;
+use targets::environments::cluster::Deployment;
+use targets::remote_client::ClientOptions;
+use targets::system::ClientSeat;
+
+/// How long an undone fault may take to be seen undone, and a node to serve again. On an idle
+/// machine both take milliseconds; on a busy one a shorter wait would call what is healed broken.
+const HEALED_WITHIN: Duration = Duration::from_secs(20);
+
+/// Brings the cluster up, carries the run out, and takes the cluster down again. Also gives the
+/// warnings about its teardown.
+pub(super) fn take_place(
+    case: &TestCase,
+    run: &RunDir,
+    site: &Site,
+    deployment: &dyn Deployment,
+    tag: &str,
+    interrupts: &Interrupts,
+) -> Result<(Recorded, Vec<String>), Failure> {
+    let (request, guard) = (case, site.guard.as_deref());
+    let history = super::create_history(run)?;
+    let ledger = Ledger::open(&run.file("faults.jsonl"))
+        .map_err(|error| Failure::SetUp(error.to_string()))?;
+    let scenarios = request.scenarios();
+    let needs = |need: Need| {
+        case.plan.iter().any(|planned| planned.does.needs().contains(&need))
+            || scenarios.iter().any(|scenario| scenario.needs(need))
+            || need == Need::Disk && request.spec.events
+    };
+    let interrupted = || interrupts.interrupted();
+    let assertions = super::assertions::start(request, run)?;
+    let patterns = request.checks().log_patterns;
+    let search = PatternSearch::start(run.file("nodes"), request.spec.nodes, patterns);
+    let started = cluster::start_with(request, run, deployment, tag, &needs, &interrupted);
+    // Configuration files may hold secrets.
+    let (Cluster { environment, addresses, network, news }, steps) =
+        started.inspect_err(|_| cluster::remove_data(request, run))?;
+    let events = environment.events();
+    let balanced = guard.and_then(Guard::balanced_addresses);
+    let book = balanced.clone().map_or_else(|| environment.address_book(), Into::into);
+    let is_balanced = balanced.is_some();
+    let addresses = balanced.unwrap_or(addresses);
+    let stream = request.seed.stream("nemesis engine");
+    let serving_deadline = HEALED_WITHIN + deployment.restart_delay();
+    let options = EngineOptions { serving_deadline, ..EngineOptions::default() };
+    let mut engine = Engine::new(environment, case.plan.clone(), ledger, stream, options)
+        .map_err(|error| Failure::SetUp(error.to_string()))?;
+    let mut roster = request.roster();
+    guard.iter().for_each(|guard| guard.limit(&mut roster));
+    engine.follow(scenarios, roster, steps.as_ref().map(ClusterSteps::command_runner));
+    engine.hear(news);
+    // The times of scripted operations fit the plan as it is.
+    if case.operations.is_none() {
+        engine.adapt(adaptation(case, site));
+    }
+
+    let (sender, reports) = tokio::sync::mpsc::unbounded_channel();
+    let nemesis = NemesisThread::spawn_with_logs(
+        engine,
+        sender,
+        Some(run.file("nodes")),
+        Some(interrupts.clone()),
+    )
+    .map_err(|error| Failure::SetUp(format!("the nemesis thread cannot start: {error}")))?;
+    let options = ClientOptions { op_timeout: request.spec.op_timeout, ..Default::default() };
+    let log = run.file("clients.log");
+    let seat = ClientSeat {
+        interface: request.workload.interface,
+        addresses: &addresses,
+        options,
+        log: &log,
+        tap: None,
+    };
+    let clients = request.target.system.followers(&seat, &book, request.spec.clients);
+    let clients =
+        cluster::on_fresh_keys(clients.map_err(Failure::SetUp)?, seat.interface, deployment);
+    let conductor = RealRun {
+        case,
+        scheduler: case.scheduler()?,
+        clients,
+        recorder: Recorder::new(history, request.spec.nodes)
+            .watched(Watch::with_crashes(request, &case.plan)),
+        reports,
+        nemesis: &nemesis,
+        interrupts,
+        progress: Progress::new(request.spec.progress),
+    };
+    // The driver has a thread of its own because it lives in the clients' network namespace.
+    let aborted = interrupts.clone();
+    let health = guard.and_then(|guard| guard.watch_health(move |why| aborted.abort(why)));
+    let recorded = std::thread::scope(|scope| {
+        let driver = std::thread::Builder::new().name("driver".into()).spawn_scoped(scope, || {
+            network.enter().map_err(|error| Failure::SetUp(error.to_string()))?;
+            if request.target.system.is_a_program() {
+                greeting::greet(request, &addresses, &log)?;
+            }
+            steps.iter().try_for_each(|steps| steps.await_leader(&interrupted).map(drop))?;
+            let (clock, origin_unix_us) =
+                (RunClock::start(), jiff::Timestamp::now().as_microsecond());
+            let first_key = if deployment.outlives_run() { *FIRST_KEY } else { 0 };
+            // Without it, the report only lacks the times of log lines.
+            let _ = StoredContext { origin_unix_us, first_key }.write(run);
+            conductor.conduct_on(clock)
+        });
+        let driver = driver
+            .map_err(|error| Failure::SetUp(format!("the driver thread cannot start: {error}")))?;
+        driver.join().unwrap_or_else(|_| Err(Failure::Internal("the driver panicked".into())))
+    });
+    drop(health);
+    let environment: Option<Box<dyn Environment>> = nemesis.join();
+    let mut warnings = steps.map(|steps| steps.tear_down()).unwrap_or_default();
+    let written = super::events::write(run, case, site, events.map(|hub| hub.counts()));
+    warnings.extend(written.err().map(|failure| failure.to_string()));
+    let mut recorded = match recorded {
+        Ok(recorded) => recorded,
+        Err(failure) => {
+            drop(environment);
+            cluster::remove_data(request, run);
+            return Err(failure);
+        }
+    };
+    super::assertions::record(assertions, run, &mut recorded);
+    drop(environment);
+    record_log_matches(search, run, &mut recorded);
+    if operations_name_their_node(case, deployment, is_balanced) {
+        let refutations = checkers::still_answering::refutations(&recorded.history);
+        let notes: Vec<Note> = refutations.into_iter().map(Note::Fault).collect();
+        late_notes::append(run, &mut recorded, &notes, Note::to_event);
+    }
+    super::user_checker::record(request, run, &mut recorded, &|| interrupts.impatient());
+    let left = ledger::replay(&run.file("faults.jsonl"), Mode::Check);
+    recorded.healed &= left.is_ok_and(|replay| !replay.leaves_faults());
+    cluster::remove_data(request, run);
+    Ok((recorded, warnings))
+}
+
+fn adaptation(case: &TestCase, site: &Site) -> Adaptation {
+    let (args, mut adaptation) = (&case.spec, Adaptation::default());
+    adaptation.offered.clone_from(&case.faults);
+    adaptation.offered.retain(|entry| site.why_not(entry).is_none());
+    adaptation.requested.clone_from(&args.faults);
+    adaptation.main_phase_ms = args.time.as_millis() as u64;
+    adaptation.has_fixed_rhythm = args.fault_interval.or(args.fault_length).is_some();
+    adaptation
+}
+
+/// Whether an operation cannot succeed without the node that the history names. A load balancer,
+/// a client program or the client of a bundled system may turn to another one.
+fn operations_name_their_node(
+    case: &TestCase,
+    deployment: &dyn Deployment,
+    is_balanced: bool,
+) -> bool {
+    let request = case;
+    let Some(driver) = request.description().and_then(|it| it.description.driver().ok()) else {
+        return false;
+    };
+    let is_alone = request.spec.nodes == 1 && deployment.unlisted_services().is_empty();
+    !is_balanced
+        && !workloads::catalogue::runs_test_commands(request.workload)
+        && (is_alone || !driver.starts_processes())
+}
+
+/// Adds the log lines that match the user's patterns to the history, once the logs are complete.
+pub(super) fn record_log_matches(search: PatternSearch, run: &RunDir, recorded: &mut Recorded) {
+    match search.finish() {
+        Ok(notes) => late_notes::append(run, recorded, &notes, |(f, node, text), ns, symbols| {
+            text_note(f, Some((node, text)), ns, symbols)
+        }),
+        Err(error) => {
+            let why = format!("the logs of the nodes could not be searched: {error}");
+            recorded.file = Err(std::io::Error::other(why));
+        }
+    }
+}

@@ -1,0 +1,298 @@
+//! Where a run fell short of what was requested: dropped and shortened faults above all.
+//!
+//! What the user can change and what costs requested coverage is a warning; the rest is a note.
+//! Both are stored in `warnings.json`, from which a suite takes them.
+
+use super::{assertions, by_reason, planned_names};
+use crate::backends::{Nodes, Site};
+use crate::case::{TestCase, last_value};
+use crate::exit::Failure;
+use crate::run::runner::Recorded;
+use crate::store::RunDir;
+use crate::verdict::fault_coverage::FaultCoverage;
+use checkers::history::notes::{FaultNote, FaultStep, Note};
+use nemesis::catalogue::{Entry, fault};
+use nemesis::fault::Need;
+use nemesis::plan::{longest_mean_ms, main_phase_for_ms};
+use reports::Warnings;
+use std::collections::{BTreeMap, BTreeSet};
+use targets::environment::SUPERVISOR_RESTART;
+
+const FILE: &str = "warnings.json";
+
+/// What is known before the run. `dropped` are requested faults that the site may not support.
+pub(super) fn of_site(case: &TestCase, site: &Site, dropped: &[&'static Entry]) -> Warnings {
+    let mut found = Warnings::default();
+    let dropped = by_reason(dropped.iter().copied(), site).into_iter().map(|(reason, names)| {
+        format!("{reason}\nnot injected for that reason: {}", names.join(", "))
+    });
+    let dropped: Vec<String> = dropped.collect();
+    match dropped.is_empty() {
+        true => found.notes.extend(site.warning.clone()),
+        false => found.warnings.extend(site.warning.iter().cloned().chain(dropped)),
+    }
+    found.notes.extend(nothing_to_partition(case));
+    found.warnings.extend(beyond_clock_bounds(case));
+    found.warnings.extend(true_deadlines(case, site));
+    found.warnings.extend(unlisted_services(case, site));
+    if let Nodes::Real { deployment, .. } = &site.nodes {
+        if case.scenarios().iter().any(nemesis::scenario::Scenario::deletes) {
+            found.warnings.extend(deployment.deletion_warnings());
+        }
+        if case.needs(Need::Links) {
+            found.warnings.extend(deployment.link_warnings());
+        }
+    }
+    found.warnings.extend(assertions::warning(case));
+    found
+}
+
+/// A protocol whose default fault is a partition has no default fault on one node.
+fn nothing_to_partition(case: &TestCase) -> Option<String> {
+    let (request, text) = (case, "one node cannot be partitioned, so there are no faults");
+    let has_no_faults = request.faults.is_empty() && request.scenarios().is_empty();
+    let flags = request
+        .description()
+        .filter(|_| request.spec.nodes == 1 && has_no_faults)?
+        .description
+        .flags();
+    flags.contains(&("faults", "partition")).then(|| text.to_owned())
+}
+
+/// Adds the faults that `--faults` names and that the plan has no window for.
+pub(super) fn add_unplanned(found: &mut Warnings, case: &TestCase, offered: &[&Entry]) {
+    let (planned, mut names) = (planned_names(case), case.spec.faults.clone());
+    names.retain(|name| offered.iter().any(|it| it.name == name) && !planned.contains(name));
+    if !names.is_empty() {
+        found.warnings.push(format!(
+            "the run is too short for {}: faults of one class take turns, so increase --time",
+            names.join(", ")
+        ));
+    }
+}
+
+/// Faults that go beyond what the system relies on.
+fn beyond_clock_bounds(case: &TestCase) -> Option<String> {
+    let request = case;
+    let option = |name: &str| last_value(&request.options, name);
+    let mut beyond = planned_names(case);
+    beyond.retain(|name| fault(name).is_some_and(|entry| !entry.bounded_clocks()));
+    let (system, interface) = (request.target.system, request.workload.interface);
+    let relies = !beyond.is_empty() && system.interface_relies_on_clocks(interface, &option);
+    relies.then(|| {
+        format!(
+            "{} assumes that clocks do not jump, and {} breaks that assumption: a violation may \
+             not be a bug",
+            request.target.name,
+            beyond.join(", ")
+        )
+    })
+}
+
+/// Services that every node still reaches during a partition, so that it may cause no failover.
+fn unlisted_services(case: &TestCase, site: &Site) -> Option<String> {
+    let Nodes::Real { deployment, .. } = &site.nodes else { return None };
+    // The other services of an Antithesis project are its clients.
+    if !case.needs(Need::Links) || case.spec.antithesis {
+        return None;
+    }
+    let services = Some(deployment.unlisted_services().join(", ")).filter(|it| !it.is_empty())?;
+    Some(format!(
+        "partitions do not affect these running services: {services}\nif they coordinate the \
+         nodes, a partition causes no failover; add them as [roles.NAME] with clients = false, and \
+         also faults = false to exclude them on purpose"
+    ))
+}
+
+/// Clock faults where a program's absolute deadlines keep to the true clock.
+fn true_deadlines(case: &TestCase, site: &Site) -> Option<String> {
+    let Nodes::Real { deployment, .. } = &site.nodes else { return None };
+    let skews = case.plan.iter().any(|planned| planned.does.needs().contains(&Need::Clock));
+    let text = "in this environment, waits until an absolute time (Python's sleep, timed waits on \
+                condition variables) follow the true clock, so they end early or late on a node \
+                with a clock fault; use --on local, or --faults without clock faults";
+    let is_program = case.target.system.is_a_program();
+    (skews && is_program && !deployment.translates_deadlines()).then(|| text.to_owned())
+}
+
+fn requested_length_ms(case: &TestCase) -> Option<u64> {
+    case.spec.fault_length.map(|length| length.as_millis() as u64)
+}
+
+fn seconds(ms: u64) -> String {
+    format!("{:.1} s", ms as f64 / 1e3)
+}
+
+/// Adds planned faults that are shorter than `--fault-length`. Lengths are spread around it by
+/// design, which is only a note: a warning that depends on the seed would make CI flaky.
+pub(super) fn add_planned_lengths(found: &mut Warnings, case: &TestCase) {
+    let Some(requested_ms) = requested_length_ms(case) else { return };
+    let lengths = || case.plan.iter().map(|planned| planned.stop_ms - planned.start_ms);
+    let Some((shortest, longest)) = lengths().min().zip(lengths().max()) else { return };
+    let lasts = match shortest == longest {
+        true => seconds(shortest),
+        false => format!("{} to {}", seconds(shortest), seconds(longest)),
+    };
+    let (requested, time_ms) = (seconds(requested_ms), case.spec.time.as_millis() as u64);
+    if requested_ms > longest_mean_ms(time_ms) && shortest < requested_ms {
+        found.warnings.push(format!(
+            "faults are shortened to {lasts}: a --fault-length of {requested} needs --time {}s or \
+             more",
+            main_phase_for_ms(requested_ms).div_ceil(1000)
+        ));
+    } else if shortest < requested_ms {
+        found.notes.push(format!("--fault-length is a mean of {requested}: faults last {lasts}"));
+    }
+}
+
+/// What only the history shows.
+pub(super) fn of_history(case: &TestCase, recorded: &Recorded) -> Warnings {
+    let history = &recorded.history;
+    let (mut installed_ns, mut lasted_ms) = (BTreeMap::new(), BTreeMap::new());
+    let (mut missed, mut deaths, mut begun) = (Vec::new(), 0, BTreeSet::new());
+    let mut restarts = 0;
+    let (mut replaced, mut answering, mut latest) = (0, BTreeSet::new(), None);
+    let mut left_out = BTreeMap::<String, Vec<String>>::new();
+    for event in history.events() {
+        match Note::from_event(history, event) {
+            Some(Note::Fault(note)) if note.was_left_out() => {
+                left_out.entry(note.text).or_default().push(note.fault);
+            }
+            Some(Note::Fault(note))
+                if note.is_refuted() && note.seen["system_packets"].is_null() =>
+            {
+                answering.insert(crate::terminal::screen::harmless(&note.text));
+            }
+            Some(Note::Fault(note)) if note.missed_leader() => missed.push(note.fault),
+            Some(Note::Fault(note)) if note.step == FaultStep::Installed => {
+                installed_ns.insert(note.id, event.time_ns);
+            }
+            Some(Note::Fault(note)) if note.step == FaultStep::Healed => {
+                latest = latest.max(overrun(&note));
+                let since_ns = installed_ns.get(&note.id);
+                lasted_ms.extend(since_ns.map(|ns| (note.id, (event.time_ns - ns) / 1_000_000)));
+            }
+            Some(Note::Fault(note)) if note.step == FaultStep::Asked => {
+                let original = note.seen["replaces"].as_u64().and_then(|id| id.try_into().ok());
+                replaced += usize::from(original.is_some());
+                begun.insert(original.unwrap_or(note.id));
+            }
+            Some(Note::Died { .. }) => deaths += 1,
+            Some(Note::Reached { place, .. }) if place == SUPERVISOR_RESTART => restarts += 1,
+            _ => {}
+        }
+    }
+    let mut found = Warnings::default();
+    // A run that was stopped early cuts its faults short, and says so itself.
+    if !recorded.interrupted && recorded.violation.is_none() {
+        found.warnings.extend(cut_short(case, &lasted_ms).map(|text| match restarts {
+            0 => text,
+            _ => "kills were much shorter than --fault-length, because of a supervisor".to_owned(),
+        }));
+        found.notes.extend(dropped_faults(case, &begun));
+        let coverage = FaultCoverage::of(&case.spec.faults, &case.plan, history);
+        found.warnings.extend(coverage.warnings);
+    }
+    found.warnings.extend(answering);
+    found.notes.extend(latest.map(|(_, text)| text));
+    if replaced > 0 {
+        found.notes.push(format!("random faults that were retargeted or replaced: {replaced}"));
+    }
+    if restarts > 0 {
+        found
+            .notes
+            .push(format!("nodes that a supervisor restarted, which ends a kill: {restarts}"));
+    }
+    for (why, mut names) in left_out {
+        let count = names.len();
+        names.sort_unstable();
+        names.dedup();
+        found.notes.push(format!("faults skipped because {why}: {count} ({})", names.join(", ")));
+    }
+    if !missed.is_empty() {
+        let names: BTreeSet<&str> = missed.iter().map(String::as_str).collect();
+        found.notes.push(format!(
+            "leader faults that hit a random node because no leader was known, and do not count as \
+             observed: {} ({})",
+            missed.len(),
+            Vec::from_iter(names).join(", ")
+        ));
+    }
+    // Whether a death fails the run is for the checks to decide.
+    if deaths > 0 {
+        found
+            .notes
+            .push(format!("nodes that crashed or were lost without an injected fault: {deaths}"));
+    }
+    found
+}
+
+/// How late a fault has ended, with a sentence about it.
+fn overrun(healed: &FaultNote) -> Option<(u64, String)> {
+    let (late_ms, cause) = (healed.seen["late_ms"].as_u64()?, healed.seen["waited_for"].as_str()?);
+    let (id, name, late) = (healed.id, &healed.fault, seconds(late_ms));
+    Some((late_ms, format!("fault {id} ({name}) ended {late} late, after a wait for {cause}")))
+}
+
+/// The planned faults that the run ended before.
+fn dropped_faults(case: &TestCase, begun: &BTreeSet<u32>) -> Option<String> {
+    let dropped = || case.plan.iter().filter(|planned| !begun.contains(&planned.id));
+    let names: BTreeSet<&str> = dropped().map(|planned| planned.fault.as_str()).collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "{} of {} planned faults were not injected, because the cluster needed a slower pace: \
+             {}",
+            dropped().count(),
+            case.plan.len(),
+            Vec::from_iter(names).join(", ")
+        )
+    })
+}
+
+/// Faults that began so late that they lasted less than half of their window and of
+/// `--fault-length`.
+fn cut_short(case: &TestCase, lasted_ms: &BTreeMap<u32, u64>) -> Option<String> {
+    let requested_ms = requested_length_ms(case)?;
+    let short = case.plan.iter().filter_map(|planned| {
+        let wanted_ms = requested_ms.min(planned.stop_ms - planned.start_ms);
+        let lasted_ms = *lasted_ms.get(&planned.id)?;
+        (lasted_ms < wanted_ms / 2).then_some((lasted_ms, &planned.fault))
+    });
+    let (count, (shortest_ms, name)) = (short.clone().count(), short.min()?);
+    Some(format!(
+        "faults that began late and were shortened to less than half of --fault-length: {count} \
+         (the shortest, {name}, to {}); use fewer kinds of faults or a longer --fault-interval",
+        seconds(shortest_ms)
+    ))
+}
+
+/// Stores them in the run's directory, if there are any.
+pub(super) fn write(run: &RunDir, warnings: &Warnings) -> Result<(), Failure> {
+    if warnings.is_empty() {
+        return Ok(());
+    }
+    let json = serde_json::to_vec_pretty(warnings);
+    run.write(FILE, &json.map_err(|error| Failure::Internal(format!("{FILE}: {error}")))?)
+}
+
+/// Those of a stored run.
+pub(crate) fn read(run: &RunDir) -> Warnings {
+    let stored = std::fs::read(run.file(FILE)).ok();
+    stored.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::cut_short;
+    use crate::case::CaseDraft;
+
+    #[test]
+    fn a_fault_that_lost_most_of_its_window_is_a_warning() {
+        let words = "raft --on sim --faults pause-one --time 30s --fault-length 4s --seed 1";
+        let spec = CaseDraft::parse(words.split(' ')).unwrap().resolve().unwrap();
+        let case = spec;
+        assert_eq!(cut_short(&case, &[(1, 2000), (2, 4000)].into()), None);
+        let warning = cut_short(&case, &[(1, 400), (2, 4000)].into()).unwrap();
+        assert!(warning.contains(": 1 (the shortest, pause-one, to 0.4 s)"), "{warning}");
+    }
+}

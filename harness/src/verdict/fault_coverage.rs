@@ -1,0 +1,225 @@
+//! Whether the faults of a run took effect, so that a pass means something. Pure.
+//!
+//! | requested as | has to take effect | if the cluster has nothing for it |
+//! |---|---|---|
+//! | a step of a scenario | every time | `unknown` |
+//! | a fault or a class in `--faults` | once | `unknown` |
+//! | a class of `mixed` or `all` | once | a warning, if another fault took effect |
+
+use crate::case::stands_for;
+use crate::terminal::screen::harmless;
+use checkers::history::History;
+use checkers::history::notes::{FaultNote, FaultStep, Note};
+use nemesis::catalogue::{self, Class, Entry};
+use nemesis::plan::PlannedFault;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// So many causes are explained, each with so many kinds of faults.
+const CAUSES_MAX: usize = 3;
+const KINDS_MAX: usize = 6;
+
+/// What became of the faults of a run.
+#[derive(Debug, Default)]
+pub(crate) struct FaultCoverage {
+    pub(crate) requested: usize,
+    pub(crate) observed: usize,
+    /// Why the run cannot pass, one sentence for each cause.
+    pub(crate) reasons: Vec<String>,
+    /// The default classes that could not apply.
+    pub(crate) warnings: Vec<String>,
+}
+
+/// Why a fault had no effect. Among several attempts of a kind, the greatest cause counts.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    OutOfTime,
+    Skipped(String),
+    NoLeader,
+    MissedLeader,
+    LeftOut(String),
+    Unconfirmed(String),
+    NoClientTraffic,
+    NoTraffic,
+    KeptAnswering(String),
+}
+
+impl Cause {
+    /// Of a note that reports no effect.
+    fn of(note: &FaultNote) -> Self {
+        let entry = catalogue::fault(&note.fault);
+        let is_script = |entry: &Entry| entry.needs_leader() && !entry.aims_at_leader();
+        if note.seen["system_packets"]["all"] == 0 {
+            match entry.map(|entry| entry.class) {
+                Some(Class::Answers | Class::Clients) => Self::NoClientTraffic,
+                _ => Self::NoTraffic,
+            }
+        } else if note.is_refuted() {
+            Self::KeptAnswering(harmless(&note.text))
+        } else if note.missed_leader() {
+            Self::MissedLeader
+        } else if note.was_left_out() {
+            Self::LeftOut(harmless(&note.text))
+        } else if note.step != FaultStep::Skipped {
+            let text = note.seen["contradictions"][0].as_str().unwrap_or(&note.text);
+            Self::Unconfirmed(crate::terminal::screen::harmless_sentence(text))
+        } else if entry.is_some_and(is_script) {
+            Self::NoLeader
+        } else {
+            Self::Skipped(crate::terminal::screen::harmless_sentence(&note.text))
+        }
+    }
+
+    /// Whether the cluster has nothing for the fault, as opposed to an injection that failed.
+    fn cannot_apply(&self) -> bool {
+        !matches!(
+            self,
+            Self::OutOfTime | Self::Skipped(_) | Self::Unconfirmed(_) | Self::KeptAnswering(_)
+        )
+    }
+
+    /// The sentence about these kinds of faults, with the next step.
+    fn explain(&self, kinds: &[String]) -> String {
+        let mut names = kinds[..kinds.len().min(KINDS_MAX)].join(", ");
+        if kinds.len() > KINDS_MAX {
+            names += &format!(" and {} more", kinds.len() - KINDS_MAX);
+        }
+        let was = if kinds.len() == 1 { "was" } else { "were" };
+        let leaderless = "use faults that need no leader, such as kill-one";
+        let (what, advice) = match self {
+            Self::OutOfTime => (
+                "did not begin before the run ended".to_owned(),
+                "increase --time, or request fewer faults",
+            ),
+            Self::NoLeader => ("found no leader with enough followers".to_owned(), leaderless),
+            Self::MissedLeader => {
+                ("only hit random nodes, because no leader was known".to_owned(), leaderless)
+            }
+            Self::Skipped(why) | Self::LeftOut(why) => {
+                (format!("{was} skipped: {why}"), "change that, or request other faults")
+            }
+            Self::Unconfirmed(why) => (
+                format!("{was} never observed to take effect: {why}"),
+                "see the faults in the report, and run `tribunal doctor`",
+            ),
+            Self::NoClientTraffic => (
+                "had no effect, because no client used these links".to_owned(),
+                "choose nodes that Tribunal's clients connect to, or a partition between nodes",
+            ),
+            Self::NoTraffic => (
+                "had no effect, because no packet of the system used these links: the nodes do not \
+                 talk to each other"
+                    .to_owned(),
+                "add what they talk to, such as their database, as a role with `clients = false`, \
+                 or check which network they use",
+            ),
+            Self::KeptAnswering(why) => (
+                format!("had no effect: {why}"),
+                "make sure that the node is the process or container that serves the clients",
+            ),
+        };
+        format!("{names} {what} ({advice})")
+    }
+}
+
+/// One injection, planned or not.
+struct Injection {
+    name: String,
+    origin: Origin,
+    /// Nothing if it took effect.
+    cause: Option<Cause>,
+}
+
+enum Origin {
+    Plan,
+    /// A random fault with a target, or a command, with the text of its step.
+    Schedule(String),
+    Scenario,
+}
+
+/// What has to take effect once.
+struct Kind {
+    is_default: bool,
+    cause: Option<Cause>,
+}
+
+impl FaultCoverage {
+    /// `requested` are the values of `--faults`.
+    pub(crate) fn of(requested: &[String], plan: &[PlannedFault], history: &History) -> Self {
+        let mut coverage = Self::default();
+        let injections = coverage.read(plan, history);
+        coverage.observed = injections.values().filter(|it| it.cause.is_none()).count();
+        let kinds = kinds(requested, injections);
+        let has_effect = kinds.values().any(|kind| kind.cause.is_none());
+        let mut groups = BTreeMap::<(bool, Cause), Vec<String>>::new();
+        for (name, Kind { is_default, cause }) in kinds {
+            let Some(cause) = cause else { continue };
+            let is_warning = is_default && has_effect && cause.cannot_apply();
+            groups.entry((is_warning, cause)).or_default().push(name);
+        }
+        for ((is_warning, cause), names) in groups {
+            let list = if is_warning { &mut coverage.warnings } else { &mut coverage.reasons };
+            list.push(cause.explain(&names));
+        }
+        if coverage.reasons.len() > CAUSES_MAX {
+            coverage.reasons.truncate(CAUSES_MAX);
+            coverage.reasons.push("the report lists more faults without effect".to_owned());
+        }
+        coverage
+    }
+
+    fn read(&mut self, plan: &[PlannedFault], history: &History) -> BTreeMap<u32, Injection> {
+        let pending = |name: &str, origin| Injection {
+            name: name.to_owned(),
+            origin,
+            cause: Some(Cause::OutOfTime),
+        };
+        let mut injections: BTreeMap<u32, Injection> =
+            plan.iter().map(|it| (it.id, pending(&it.fault, Origin::Plan))).collect();
+        for event in history.events() {
+            let Some(Note::Fault(note)) = Note::from_event(history, event) else { continue };
+            let injection = injections.entry(note.id).or_insert_with(|| {
+                let origin = match note.seen["schedule"].as_str() {
+                    Some(step) => Origin::Schedule(harmless(step)),
+                    None if note.seen["replaces"].is_u64() => Origin::Plan,
+                    None => Origin::Scenario,
+                };
+                pending(&note.fault, origin)
+            });
+            match note.step {
+                FaultStep::Asked => self.requested += 1,
+                FaultStep::Installed => injection.cause = None,
+                FaultStep::Skipped | FaultStep::Indeterminate => {
+                    injection.cause = Some(Cause::of(&note));
+                }
+                FaultStep::Healed | FaultStep::HealFailed => {}
+            }
+        }
+        injections
+    }
+}
+
+fn kinds(requested: &[String], injections: BTreeMap<u32, Injection>) -> BTreeMap<String, Kind> {
+    let (mut kinds, mut effective) = (BTreeMap::<String, Kind>::new(), BTreeSet::new());
+    for (id, Injection { name, origin, cause }) in injections {
+        let entry = catalogue::fault(&name).filter(|_| matches!(origin, Origin::Plan));
+        // A kill that has missed the leader is still a kill.
+        if matches!(cause, None | Some(Cause::MissedLeader)) {
+            effective.extend(entry.map(|entry| entry.class.name()));
+        }
+        let (label, is_default) = match (origin, entry) {
+            (Origin::Scenario, _) => (format!("fault {id} ({})", harmless(&name)), false),
+            (Origin::Schedule(step), _) => (step, false),
+            (Origin::Plan, Some(entry)) if !requested.contains(&name) => {
+                let mut groups = requested.iter().filter(|it| *it != "mixed" && *it != "all");
+                (entry.class.name().to_owned(), !groups.any(|group| stands_for(group, entry)))
+            }
+            (Origin::Plan, _) => (name, false),
+        };
+        let kind = kinds.entry(label).or_insert(Kind { is_default, cause: Some(Cause::OutOfTime) });
+        kind.cause = kind.cause.take().zip(cause).map(|(one, other)| one.max(other));
+    }
+    for class in effective {
+        kinds.entry(class.to_owned()).and_modify(|kind| kind.cause = None);
+    }
+    kinds
+}

@@ -1,0 +1,62 @@
+//! Which runs have to serve again after their faults, and how soon. Pure.
+
+use crate::case::TestCase;
+use checkers::history::History;
+use checkers::history::notes::{FaultStep, Note};
+use checkers::recovery::{CHECKER, Expectation};
+use std::time::Duration;
+use targets::catalogue::Interface;
+
+/// After this, a run on real nodes is `unknown`.
+pub(crate) const SUSPECTED_AFTER: Duration = Duration::from_secs(30);
+
+/// After this, a simulated run or a hunt's repetition is invalid. It leaves room for several
+/// leases or failure detectors of 30 s.
+pub(crate) const CONFIRMED_AFTER: Duration = Duration::from_secs(90);
+
+/// After these faults a correct system may refuse service until an operator repairs it.
+const UNSURVIVABLE: [&str; 9] = [
+    "corrupt-all",
+    "corrupt-node",
+    "disk-corrupt",
+    "disk-errors",
+    "disk-full",
+    "disk-lies",
+    "flip-bit",
+    "truncate",
+    "wipe",
+];
+
+/// What is expected of the run with this history; nothing if it need not recover.
+pub(crate) fn expectation(request: &TestCase, history: &History) -> Option<Expectation> {
+    let (workload, is_simulated) = (request.workload, request.is_simulated());
+    // The liveness check holds a simulated bundled system to a much shorter deadline.
+    if is_simulated && !request.target.system.is_a_program()
+        || workloads::catalogue::runs_test_commands(workload)
+    {
+        return None;
+    }
+    let checks = request.checks();
+    if !checks.enforces(CHECKER) || has_unsurvivable_fault(request, history) {
+        return None;
+    }
+    let mut expected = Expectation::default();
+    (expected.reads, expected.nodes) = (workload.looks, request.client_nodes().into());
+    expected.accepts_refusals = matches!(workload.interface, Interface::Lock | Interface::Commands);
+    expected.is_binding = is_simulated || checks.recover_within.is_some();
+    let by_default = if is_simulated { CONFIRMED_AFTER } else { SUSPECTED_AFTER };
+    expected.deadline = checks.recover_within.unwrap_or(by_default);
+    Some(expected)
+}
+
+fn has_unsurvivable_fault(request: &TestCase, history: &History) -> bool {
+    let file = request.description().map(|config| config.description.clone());
+    let is_never_undone = |name: &str| {
+        file.as_ref().is_some_and(|file| file.faults.contains_key(name) && !file.has_undo(name))
+    };
+    history.events().iter().any(|event| {
+        matches!(Note::from_event(history, event), Some(Note::Fault(note))
+            if matches!(note.step, FaultStep::Installed | FaultStep::Indeterminate)
+                && (UNSURVIVABLE.contains(&note.fault.as_str()) || is_never_undone(&note.fault)))
+    })
+}

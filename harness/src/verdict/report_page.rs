@@ -1,0 +1,107 @@
+//! Writes the report of a stored run, with what its directory holds beside the history.
+
+use crate::case::TestCase;
+use crate::exit::Failure;
+use crate::store::{self, RunDir, RunRecord, log_excerpts};
+use crate::terminal::shell;
+use crate::verdict::run_checks;
+use checkers::final_state::FinalState;
+use checkers::history::History;
+use checkers::history::trace::Trace;
+use checkers::verdict::{Judgement, Verdict};
+use reports::{Limits, RunContext, RunFacts};
+use serde::{Deserialize, Serialize};
+use std::path::Path;
+
+const CONTEXT_FILE: &str = "context.json";
+
+/// What relates the history of a run on real nodes to the world outside it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct StoredContext {
+    /// The history's time 0, in microseconds since the Unix epoch.
+    pub(crate) origin_unix_us: i64,
+    /// The number that the history's key 0 has in the system under test.
+    pub(crate) first_key: i64,
+}
+
+impl StoredContext {
+    /// It is not synced, because the run's clock is running already.
+    pub(crate) fn write(&self, run: &RunDir) -> std::io::Result<()> {
+        let text = serde_json::to_vec(self).expect("integers can be serialized");
+        std::fs::write(run.file(CONTEXT_FILE), text)
+    }
+
+    /// Simulated runs have none, and neither have those of earlier versions.
+    fn read(run: &RunDir) -> Option<Self> {
+        serde_json::from_slice(&std::fs::read(run.file(CONTEXT_FILE)).ok()?).ok()
+    }
+}
+
+/// What a report is made from.
+pub(crate) struct Page<'a> {
+    pub(crate) run: &'a RunDir,
+    pub(crate) record: &'a RunRecord,
+    pub(crate) history: &'a History,
+    pub(crate) judgements: &'a [Judgement],
+    pub(crate) trace: Option<&'a Trace>,
+}
+
+impl Page<'_> {
+    /// Writes the report to `path`. In the run's directory it also gets its style sheet.
+    pub(crate) fn write(&self, path: &Path) -> Result<(), Failure> {
+        let Self { run, record, history, judgements, trace } = *self;
+        let mut context = self.context();
+        context.is_in_run_directory = path.parent() == Some(run.path());
+        // The report is read wherever the artifact was unpacked.
+        let in_place = |command: &str| command.replace(&shell::path(run.path()), ".");
+        let facts = RunFacts {
+            check_command: "tribunal check .".to_owned(),
+            repeat_command: in_place(&record.facts.repeat_command),
+            ..record.facts.clone()
+        };
+        let limits = Limits::default();
+        let page =
+            reports::html_with_context(&facts, history, judgements, trace, &context, &limits)
+                .map_err(|error| Failure::Internal(format!("cannot render the report: {error}")))?;
+        store::write_whole(path, page.as_bytes())?;
+        if context.is_in_run_directory {
+            run.write(reports::STYLESHEET_NAME, reports::STYLE.as_bytes())?;
+        }
+        Ok(())
+    }
+
+    fn context(&self) -> RunContext {
+        let mut context = RunContext::default();
+        // This also registers the secrets that are masked in the excerpts.
+        if let Ok(request) = TestCase::of_run(self.run, self.record) {
+            context.nodes = request.node_names();
+            context.key_pattern = key_pattern(&request);
+            context.lost_writes = self.lost_writes(&request);
+        }
+        let stored = StoredContext::read(self.run);
+        context.first_key = stored.as_ref().map_or(0, |stored| stored.first_key);
+        let origin_us = stored.map(|stored| stored.origin_unix_us);
+        context.logs = log_excerpts::read(self.run, origin_us, self.history, self.judgements);
+        context
+    }
+
+    fn lost_writes(&self, request: &TestCase) -> Vec<usize> {
+        let has_losses = self.judgements.iter().any(|judgement| {
+            judgement.checker == "durability"
+                && matches!(judgement.verdict, Verdict::Invalid { .. })
+        });
+        if !has_losses {
+            return Vec::new();
+        }
+        let plan =
+            [&self.record.plan[..], &crate::verdict::injected::unplanned(self.history)].concat();
+        let requirements = run_checks::requirements(request, &plan, &request.checks());
+        let state = requirements.map(|requirements| FinalState::of(self.history, requirements));
+        state.map(|state| state.lost_write_events()).unwrap_or_default()
+    }
+}
+
+fn key_pattern(request: &TestCase) -> Option<String> {
+    let file = request.description()?.description;
+    file.driver().ok()?.key_pattern(&file.client, request.workload.interface)
+}

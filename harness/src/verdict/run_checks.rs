@@ -1,0 +1,130 @@
+//! The checks that every run gets besides its consistency model: what each needs to know of the
+//! run, and what becomes of its finding when it is relaxed.
+
+use crate::case::TestCase;
+use crate::config::checks::Checks;
+use crate::store::scripted::ScriptedOp;
+use checkers::crashes::{self, DiskFault};
+use checkers::final_state::{DataModel, FinalState, Requirements, WriteOrder};
+use checkers::history::History;
+use checkers::verdict::{Judgement, Verdict};
+use checkers::{integrity, progress};
+use nemesis::fault::Fault;
+use nemesis::plan::PlannedFault;
+use workloads::read_back;
+
+/// The consistency models under which no read may be stale.
+const CURRENT_READS: [&str; 3] = ["linearizable", "strict-serializable", "strong-serializable"];
+
+/// The consistency models of registers that promise one order of all writes.
+const TOTAL_ORDER: [&str; 3] = ["linearizable", "sequential", "convergence"];
+
+/// What a run without a rate is expected to attempt.
+const UNLIMITED_RATE_PER_S: u32 = 1000;
+
+/// A judgement for each check that applies to the run's workload.
+pub(crate) fn judge(
+    request: &TestCase,
+    plan: &[PlannedFault],
+    script: Option<&[ScriptedOp]>,
+    checks: &Checks,
+    history: &History,
+) -> Vec<Judgement> {
+    let (target, workload) = (request.target.name, request.workload);
+    let plan = &[plan, &crate::verdict::injected::unplanned(history)].concat();
+    let mut judgements = Vec::new();
+    if let Some(requirements) = requirements(request, plan, checks) {
+        let state = FinalState::of(history, requirements);
+        judgements.extend([state.durability(target, history), state.convergence(target, history)]);
+    }
+    judgements.push(crashes::check(target, history, &disk_faults(plan, &request.node_names())));
+    // Test commands return no values, and run for as long as they like.
+    if !workloads::catalogue::runs_test_commands(workload) {
+        let recovery_ms = checks.recover_within.map(|time| time.as_millis() as u64);
+        judgements.push(integrity::check(history));
+        let planned = script.map_or_else(|| planned_operations(request), |ops| ops.len() as u64);
+        let is_custom = workloads::user_operations::are_used_by(workload);
+        let check = if is_custom { progress::check_with_conflicts } else { progress::check };
+        judgements.push(check(target, history, workload.looks, planned, recovery_ms));
+    }
+    let recovery = crate::verdict::recovery::expectation(request, history);
+    judgements.extend(recovery.map(|expected| expected.check(target, history)));
+    for judgement in judgements.iter_mut().filter(|one| !checks.enforces(&one.checker)) {
+        relax(judgement);
+    }
+    judgements
+}
+
+/// Under a model that only promises convergence, withdraws the violations that a backlog explains.
+pub(crate) fn excuse_backlog(
+    judgements: &mut [Judgement],
+    request: &TestCase,
+    plan: &[PlannedFault],
+    checks: &Checks,
+    history: &History,
+) {
+    if [workloads::eventual::EVENTUAL, "convergence"].contains(&request.claim)
+        && judgements.iter().any(|one| matches!(one.verdict, Verdict::Invalid { .. }))
+        && let Some(requirements) = requirements(request, plan, checks)
+    {
+        let state = FinalState::of(history, requirements);
+        judgements.iter_mut().for_each(|judgement| state.excuse_backlog(judgement));
+    }
+}
+
+/// What the final state of a run must be like; nothing if its workload has none to read back.
+pub(crate) fn requirements(
+    request: &TestCase,
+    plan: &[PlannedFault],
+    checks: &Checks,
+) -> Option<Requirements> {
+    let model = read_back::data_model(request.workload.interface)?;
+    let skews_clocks = |planned: &PlannedFault| {
+        matches!(planned.does, Fault::Clocks { .. } | Fault::WallClocks { .. })
+    };
+    let mut requirements = Requirements::new(model);
+    requirements.write_order = match model {
+        DataModel::Register if TOTAL_ORDER.contains(&request.claim) => WriteOrder::RealTime,
+        DataModel::Register if plan.iter().any(skews_clocks) => WriteOrder::Arbitrary,
+        DataModel::Register => WriteOrder::PerNode,
+        _ => WriteOrder::RealTime,
+    };
+    requirements.reads_are_current = CURRENT_READS.contains(&request.claim);
+    requirements.deadline_ms = checks.converge_within.as_millis() as u64;
+    requirements.timeout_ms = request.spec.op_timeout.as_millis() as u64 * 9 / 10;
+    requirements.nodes = request.node_names();
+    requirements.nodes.truncate(request.client_nodes().into());
+    requirements.awaits_durability = checks.enforces("durability");
+    requirements.awaits_convergence = checks.enforces("convergence");
+    Some(requirements)
+}
+
+fn planned_operations(request: &TestCase) -> u64 {
+    let rate_per_s = request.settings().rate_per_s.unwrap_or(UNLIMITED_RATE_PER_S);
+    u64::from(rate_per_s) * request.spec.time.as_millis() as u64 / 1000
+}
+
+pub(crate) fn disk_faults(plan: &[PlannedFault], names: &[String]) -> Vec<DiskFault> {
+    let mut faults = Vec::new();
+    for planned in plan {
+        let (nodes, destroys_data) = match &planned.does {
+            Fault::Wipe { on } => (on, true),
+            Fault::Disks { on, disk, .. } => (on, disk.lies || disk.corrupt_ppm > 0),
+            _ => continue,
+        };
+        let fault = if destroys_data { DiskFault::lasting } else { DiskFault::transient };
+        let names = nodes.iter().filter_map(|node| names.get(usize::from(node.0)));
+        faults.extend(names.map(|name| fault(planned.id, name.clone())));
+    }
+    faults
+}
+
+/// Keeps the finding as a figure, and lets the row pass.
+fn relax(judgement: &mut Judgement) {
+    let finding = match std::mem::replace(&mut judgement.verdict, Verdict::Valid) {
+        Verdict::Valid => "nothing found".to_owned(),
+        Verdict::Unknown { why } => why,
+        Verdict::Invalid { evidence } => evidence.sentence().to_owned(),
+    };
+    judgement.figures = vec![("(not enforced)".to_owned(), finding)];
+}

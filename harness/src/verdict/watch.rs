@@ -1,0 +1,169 @@
+//! Who looks on while a run is recorded, so that the run can end with its first violation.
+//!
+//! ```text
+//!   event --> live     each event as it comes                  linearizable objects
+//!         |-> again    the history so far, whenever it has     what is asked of it besides, if a
+//!         |            grown by half                           violation stays one whatever comes
+//!         '-> crashes  each death of a real node
+//! ```
+//!
+//! Judging again costs as much as judging twice more in the end. A simulated run waits for it, so
+//! that the run is the same again from its seed. Clients of real nodes do not wait: a copy of the
+//! history is judged beside the run.
+//!
+//! Whatever is not found in this way is found when the run is over: the whole history is judged
+//! then, its final reads included.
+
+use crate::case::TestCase;
+use crate::config::values::StopOn;
+use crate::verdict::{injected, run_checks};
+use checkers::budget::Budget;
+use checkers::consistency::Consistency;
+use checkers::crashes;
+use checkers::history::notes::Note;
+use checkers::history::{Event, EventType, History};
+use checkers::linearizable::{Live, Violation};
+use checkers::verdict::{Evidence, Verdict};
+use nemesis::plan::PlannedFault;
+use std::thread::{self, JoinHandle};
+use workloads::eventual::EVENTUAL;
+use workloads::question::Question;
+
+/// What looking on may cost.
+const BYTES_MAX: u64 = 256 << 20;
+
+/// A history of fewer events is not judged before its end.
+const EVENTS_MIN: usize = 500;
+
+/// Who looks on.
+#[derive(Debug)]
+pub struct Watch {
+    live: Vec<Live>,
+    again: Option<Again>,
+    crashes: Option<Crashes>,
+}
+
+/// Tells a crash from a death that a disk fault explains.
+#[derive(Debug)]
+struct Crashes {
+    plan: Vec<PlannedFault>,
+    nodes: Vec<String>,
+}
+
+/// Questions that are asked again and again.
+#[derive(Debug)]
+struct Again {
+    asked: Asked,
+    /// How many events there are when they are asked next.
+    due: usize,
+    /// Whether the run goes on meanwhile.
+    beside: bool,
+    running: Option<JoinHandle<Option<Violation>>>,
+}
+
+/// What is asked, and which consistency model was claimed.
+#[derive(Clone, Debug)]
+struct Asked {
+    questions: Vec<Question>,
+    model: &'static str,
+}
+
+impl From<Live> for Watch {
+    fn from(live: Live) -> Self {
+        Self { live: vec![live], again: None, crashes: None }
+    }
+}
+
+impl Watch {
+    /// Who looks on at this run; nobody if it is to go on to its end.
+    pub(crate) fn for_case(request: &TestCase) -> Option<Self> {
+        let StopOn::Violation = request.spec.stop_on?;
+        // What is illegal in real time may be legal under a weaker promise.
+        if Consistency::from_name(request.claim).is_some() || request.claim == EVENTUAL {
+            return None;
+        }
+        let questions = (request.workload.questions)(&request.settings());
+        let live = questions.iter().filter_map(|question| question.watch(BYTES_MAX)).collect();
+        let is_asked_again =
+            |question: &Question| question.watch(0).is_none() && question.holds_of_the_whole();
+        let questions: Vec<Question> = questions.into_iter().filter(is_asked_again).collect();
+        let again = (!questions.is_empty()).then(|| Again {
+            asked: Asked { questions, model: request.claim },
+            due: EVENTS_MIN,
+            beside: !request.is_simulated(),
+            running: None,
+        });
+        Some(Self { live, again, crashes: None })
+    }
+
+    /// The same for a run on real nodes, which a crash ends as well.
+    pub(crate) fn with_crashes(request: &TestCase, plan: &[PlannedFault]) -> Option<Self> {
+        request.spec.stop_on?;
+        let crashes = Crashes { plan: plan.to_vec(), nodes: request.node_names() };
+        let crashes = request.checks().enforces("crashes").then_some(crashes);
+        let (live, again) =
+            Self::for_case(request).map(|it| (it.live, it.again)).unwrap_or_default();
+        Some(Self { live, again, crashes })
+    }
+
+    /// Takes the last event of the history. A violation is given once.
+    pub fn event(&mut self, index: usize, event: &Event, history: &History) -> Option<Violation> {
+        let found =
+            self.live.iter_mut().find_map(|live| live.event(index, event, &history.symbols));
+        let found = found.or_else(|| self.crashes.as_ref()?.event(index, event, history));
+        found.or_else(|| self.again.as_mut()?.event(event, history))
+    }
+}
+
+impl Crashes {
+    fn event(&self, index: usize, event: &Event, history: &History) -> Option<Violation> {
+        let Note::Died { .. } = Note::from_event(history, event)? else { return None };
+        let plan = [&self.plan[..], &injected::unplanned(history)].concat();
+        let disk_faults = run_checks::disk_faults(&plan, &self.nodes);
+        let Verdict::Invalid { evidence } = crashes::check("", history, &disk_faults).verdict
+        else {
+            return None;
+        };
+        // Its other findings, such as a node that is not ready yet, may still be revoked.
+        let is_this_death = evidence.ops().iter().any(|op| op.invoke_index == index);
+        is_this_death.then(|| Violation {
+            index,
+            key: None,
+            sentence: evidence.sentence().to_owned(),
+        })
+    }
+}
+
+impl Again {
+    fn event(&mut self, event: &Event, history: &History) -> Option<Violation> {
+        if let Some(running) = self.running.take_if(|running| running.is_finished()) {
+            return running.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        }
+        let events = history.events().len();
+        if event.kind != EventType::Ok || events < self.due || self.running.is_some() {
+            return None;
+        }
+        self.due = events + events / 2;
+        if !self.beside {
+            return self.asked.judge(history);
+        }
+        let (asked, history) = (self.asked.clone(), history.clone());
+        self.running = Some(thread::spawn(move || asked.judge(&history)));
+        None
+    }
+}
+
+impl Asked {
+    fn judge(&self, history: &History) -> Option<Violation> {
+        self.questions.iter().find_map(|question| {
+            let judgement = question.judge("", self.model, history, &Budget::default());
+            let Verdict::Invalid { evidence } = judgement.verdict else { return None };
+            let key = match &*evidence {
+                Evidence::Order(evidence) => evidence.key.clone(),
+                Evidence::Silence(_) | Evidence::Anomalies(_) => None,
+            };
+            let index = history.events().len() - 1;
+            Some(Violation { index, key, sentence: evidence.sentence().to_owned() })
+        })
+    }
+}
