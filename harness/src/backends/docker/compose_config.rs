@@ -75,8 +75,7 @@ pub(super) fn check(config: &Yaml, nodes: &[String]) -> Result<(), ProjectError>
         return Err(ProjectError::NoSharedNetwork(nodes.join(", ")));
     }
     let is_started = |service: &&String| {
-        definition(service)["profiles"].is_badvalue()
-            || containers.iter().any(|it| it.0 == *service)
+        is_enabled(config, service, "") || containers.iter().any(|it| it.0 == *service)
     };
     let mounts =
         services.iter().filter(is_started).filter_map(|it| definition(it)["volumes"].as_vec());
@@ -87,6 +86,13 @@ pub(super) fn check(config: &Yaml, nodes: &[String]) -> Result<(), ProjectError>
         Some(volume) => Err(ProjectError::ForeignVolume(volume.to_owned())),
         None => Ok(()),
     }
+}
+
+/// Whether Compose starts a service unasked, given the active profiles with commas between them.
+pub(super) fn is_enabled(config: &Yaml, service: &str, active: &str) -> bool {
+    let is_active = |profile: &Yaml| active.split(',').any(|it| profile.as_str() == Some(it));
+    let profiles = config["services"][service]["profiles"].as_vec();
+    profiles.is_none_or(|profiles| profiles.is_empty() || profiles.iter().any(is_active))
 }
 
 fn keys(map: &Yaml) -> Vec<String> {

@@ -7,7 +7,7 @@
 //!
 //! The Compose file is never parsed: what the engine says of the containers is what counts.
 
-use super::compose_config::{ProjectError, service_of};
+use super::compose_config::{ProjectError, is_enabled, service_of};
 use super::overlay::Overlay;
 use super::owner;
 use crate::exit::Failure;
@@ -22,6 +22,7 @@ use std::time::{Duration, Instant};
 use targets::environments::docker::compose::{self, ComposeError};
 use targets::environments::docker::engine::Engine;
 use targets::environments::docker::project;
+use yaml_rust2::YamlLoader;
 
 /// How long health checks may take until they have said something.
 const HEALTHY_WITHIN: Duration = Duration::from_secs(120);
@@ -87,6 +88,13 @@ impl Project {
         if let Ok(profiles) = self.list(&["config", "--profiles"])
             && !profiles.is_empty()
         {
+            // Compose 1 lists the services of inactive profiles too.
+            if self.compose(&["version", "--short"])?.starts_with("1.") {
+                let config =
+                    YamlLoader::load_from_str(&self.compose(&["config"])?).map_err(failed)?;
+                let active = self.active_profiles();
+                wanted.retain(|service| config.iter().all(|it| is_enabled(it, service, &active)));
+            }
             let flags = profiles.iter().flat_map(|profile| ["--profile", profile]);
             all = self.list(&flags.chain(["config", "--services"]).collect::<Vec<_>>())?;
         }
@@ -117,6 +125,16 @@ impl Project {
         }
         self.overlay.write().map_err(failed)?;
         self.compose(&["up", "--detach"].into_iter().chain(wanted).collect::<Vec<_>>()).map(drop)
+    }
+
+    /// `COMPOSE_PROFILES`, from the environment or the project's `.env`.
+    fn active_profiles(&self) -> String {
+        std::env::var("COMPOSE_PROFILES").unwrap_or_else(|_| {
+            let file =
+                std::fs::read_to_string(self.file.with_file_name(".env")).unwrap_or_default();
+            let value = file.lines().rev().find_map(|line| line.strip_prefix("COMPOSE_PROFILES="));
+            value.unwrap_or_default().trim_matches(['"', '\'', ' ']).to_owned()
+        })
     }
 
     fn await_health(&self) -> Result<(), Failure> {

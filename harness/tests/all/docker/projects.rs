@@ -16,13 +16,14 @@ use std::time::{Duration, Instant};
 
 const SERVER: &str = include_str!("../../own/kv.py");
 
-/// A server with a named volume, and a service that no file names.
+/// A server with a named volume, a service that no file names, and one that must not be started.
 fn describe(directory: &Path, image: &Image, server: &str) {
     let Image { name, python } = image;
     let compose = format!(
         "services:\n  db:\n    image: {name}\n    volumes: ['.:/app:ro', 'data:/data']\n    \
          command: {python} /app/kv.py correct 1 0.0.0.0:8080 /data db:8080\n  \
-         metrics:\n    image: {name}\n    command: {python} -m http.server\nvolumes: {{ data: {{}} }}\n"
+         metrics:\n    image: {name}\n    command: {python} -m http.server\n  \
+         debug: {{ image: {name}, command: /absent, profiles: [debug] }}\nvolumes: {{ data: {{}} }}\n"
     );
     fs::write(directory.join("compose.yml"), compose).unwrap();
     fs::write(directory.join("kv.py"), server).unwrap();
@@ -58,7 +59,7 @@ fn a_named_volume_loses_what_was_not_synced_when_the_power_fails() {
 }
 
 #[test]
-fn a_partition_cuts_every_network_that_the_services_share() {
+fn a_partition_cuts_every_shared_network_and_counts_if_one_of_them_is_used() {
     if !(require_docker() && require_compose() && require_python()) {
         return;
     }
@@ -93,6 +94,16 @@ fn a_partition_cuts_every_network_that_the_services_share() {
     let log = fs::read_to_string(directory.path().join("store/latest/commands.log")).expect(&text);
     let reached: Vec<&str> = log.lines().filter(|line| line.starts_with('[')).collect();
     assert_eq!(reached, ["[True, True]", "[False, False]"], "{log}\n{text}");
+    // Either network may be the one that the switch carries.
+    for (peer, observed) in [("right-one", 2), ("right-two", 2), ("localhost", 1)] {
+        let probe = format!(
+            "import socket\ns = socket.socket()\ns.settimeout(1)\ns.connect_ex(('{peer}', 8080))"
+        );
+        fs::write(directory.path().join("probe.py"), probe).unwrap();
+        let run = ["run", "--scenario", "isolate left; probe; heal; end", "--time=5m", "--rate=10"];
+        let (_, text) = tribunal(directory.path(), &run);
+        assert!(text.contains(&format!("2 requested, {observed} observed")), "{peer}: {text}");
+    }
 }
 
 #[test]

@@ -205,9 +205,7 @@ impl Network for BridgedNetwork {
     }
 
     fn link_traffic(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
-        let is_between_nodes = from != Endpoint::Clients && to != Endpoint::Clients;
-        let may_bypass_switch = is_between_nodes && self.others.are_used();
-        self.switched.link_traffic(from, to).filter(|_| !may_bypass_switch)
+        Some(self.switched.link_traffic(from, to)? + u64::from(self.others.cuts_traffic(from, to)))
     }
 
     fn clients_namespace(&self) -> Option<Arc<OwnedFd>> {
@@ -228,7 +226,7 @@ impl Network for BridgedNetwork {
         self.switched.prober.set(usize::from(node.0), Some(socket));
         self.switched.switch.learn(self.bridge.directory()).map_err(|error| error.to_string())?;
         let others = self.bridge.other_addresses(node).map_err(|error| error.to_string())?;
-        self.others.set_addresses(node, others).map_err(|error| error.to_string())?;
+        self.others.set_member(node, Some(others)).map_err(|error| error.to_string())?;
         Ok(Some(address))
     }
 
@@ -236,7 +234,7 @@ impl Network for BridgedNetwork {
         self.bridge.lose(node);
         self.switched.prober.set(usize::from(node.0), None);
         // A switch that does not obey says so when links are set.
-        let _ = self.others.set_addresses(node, std::collections::BTreeMap::new());
+        let _ = self.others.set_member(node, None);
         let _ = self.switched.switch.learn(self.bridge.directory());
     }
 

@@ -25,7 +25,7 @@ use crate::environments::linux::switch::Directory;
 use crate::links::NodeId;
 use crate::threads;
 use serde_json::Value;
-use std::collections::BTreeMap;
+
 use std::fs::File;
 use std::io::{self, BufRead};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
@@ -129,18 +129,19 @@ impl Bridge {
         Ok((probe, port))
     }
 
-    /// The addresses of a node in its other networks, by their ids.
+    /// Where a node is in its other networks.
     pub(crate) fn other_addresses(
         &self,
         node: NodeId,
-    ) -> Result<BTreeMap<String, Ipv4Addr>, EngineError> {
+    ) -> Result<other_networks::Member, EngineError> {
         let known = self.engine.inspect(&self.services.nodes[usize::from(node.0)])?;
         let networks = known["NetworkSettings"]["Networks"].as_object().into_iter().flatten();
         let address = |(_, network): (&String, &Value)| {
             let id = network["NetworkID"].as_str().filter(|id| *id != self.services.network)?;
             Some((id.to_owned(), network["IPAddress"].as_str()?.parse().ok()?))
         };
-        Ok(networks.filter_map(address).collect())
+        let pid = known["State"]["Pid"].as_i64().unwrap_or_default();
+        Ok(other_networks::Member { pid, addresses: networks.filter_map(address).collect() })
     }
 
     /// A node is away: its address is nobody's, or soon somebody else's.
