@@ -234,51 +234,21 @@ fn members_change_and_clocks_are_set_while_real_processes_serve() {
 #[test]
 fn without_namespaces_runs_fall_back_to_loopback_and_say_so_loudly() {
     let folder = tempfile::tempdir().expect("a folder");
-    let arguments = [
-        "run",
-        "raft",
-        "--fabric",
-        "loopback",
-        "--rate=100",
-        "--time=4s",
-        "--faults",
-        "mixed",
-        "--seed",
-        "3",
-    ];
-    let (code, out) = run(folder.path(), &arguments);
+    let with_faults = |faults| {
+        let command = format!("run raft --fabric loopback --rate=100 --time=4s --faults {faults}");
+        run(folder.path(), &words(&command))
+    };
+    let (code, out) = with_faults("mixed --seed 3");
     assert_eq!(code, 0, "{out}");
     assert!(out.contains("WARNING: only kill and pause faults are available"), "{out}");
     assert!(out.contains("not injected for that reason: partition-halves"), "{out}");
-    let (code, out) = run(
-        folder.path(),
-        &[
-            "run",
-            "raft",
-            "--fabric",
-            "loopback",
-            "--rate=100",
-            "--time=4s",
-            "--faults",
-            "partition",
-        ],
-    );
+    let (code, out) = with_faults("partition");
     assert_eq!(code, 3, "nothing that was asked for can be had: {out}");
     // A class that is named is a claim, and half of what was claimed is not enough.
-    let claims = [
-        "run",
-        "raft",
-        "--fabric",
-        "loopback",
-        "--rate=100",
-        "--time=4s",
-        "--faults",
-        "partition,kill",
-    ];
-    let (code, out) = run(folder.path(), &claims);
+    let (code, out) = with_faults("partition,kill");
     assert_eq!(code, 10, "{out}");
     assert!(out.contains("--faults partition is not available"), "{out}");
-    let (code, out) = run(folder.path(), &[&claims[..], &["--allow-missing-faults"]].concat());
+    let (code, out) = with_faults("partition,kill --allow-missing-faults");
     assert_eq!(code, 0, "{out}");
     assert!(out.contains("not injected for that reason: partition-halves"), "{out}");
 }
