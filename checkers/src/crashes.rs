@@ -5,6 +5,7 @@
 
 use crate::history::notes::{FaultStep, Note};
 use crate::history::{Datum, Event, EventType, History, Process};
+use crate::reason::Reason;
 use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
 use std::collections::{BTreeMap, BTreeSet};
@@ -71,7 +72,12 @@ pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judg
         scan.note(history, index as usize);
     }
     scan.add_nodes_that_stayed_down(history);
-    let Scan { findings, expected, unreachable, unsearched, .. } = scan;
+    let Scan { findings, expected, unreachable, unsearched, has_failed_restart, .. } = scan;
+    let reason = match unsearched {
+        Some(_) => Reason::LogIncomplete,
+        None if has_failed_restart => Reason::RestartFailed,
+        None => Reason::ContactLost,
+    };
     let figures = vec![
         ("crashes".to_owned(), findings.len().to_string()),
         ("stops under disk faults".to_owned(), expected.to_string()),
@@ -93,7 +99,7 @@ pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judg
         Verdict::Unknown { why: format!("contact was lost with the host of {nodes} ({advice})") }
     };
     let claim = format!("the nodes of {target} do not crash");
-    Judgement { checker: "crashes".to_owned(), claim, verdict, figures }
+    Judgement { checker: "crashes".to_owned(), claim, verdict, figures }.with_reason(reason)
 }
 
 #[derive(Default)]
@@ -109,6 +115,7 @@ struct Scan<'a> {
     expected: usize,
     unreachable: BTreeSet<String>,
     unsearched: Option<String>,
+    has_failed_restart: bool,
 }
 
 impl Scan<'_> {
@@ -131,7 +138,8 @@ impl Scan<'_> {
                 FaultStep::HealFailed => {
                     let nodes = note.seen["not_serving"].as_array().into_iter().flatten();
                     let nodes = nodes.filter_map(|node| Some(node.as_str()?.to_owned()));
-                    if note.text.contains(RESTART_FAILED) {
+                    if Reason::of_uncoded(&note.text) == Reason::RestartFailed {
+                        self.has_failed_restart = true;
                         self.unreachable.extend(nodes);
                     } else {
                         self.unhealed.insert(note.id, (index, nodes.collect()));
@@ -155,11 +163,12 @@ impl Scan<'_> {
     }
 
     fn death(&mut self, index: usize, time_ns: u64, node: String, how: &str) {
-        if how.starts_with(CONTACT_LOST) || self.unreachable.contains(&node) {
+        let reason = Reason::of_uncoded(how);
+        if reason == Reason::ContactLost || self.unreachable.contains(&node) {
             self.unreachable.insert(node);
         } else if self.excuse_death(&node, time_ns) {
             self.expected += 1;
-        } else if !how.starts_with(KILLED_AGAIN) && !how.starts_with(KILLED_BY_PROBE) {
+        } else if reason != Reason::SupervisorRestart {
             let mut lines = how.lines().map(|line| quoted(line, LINE_CHARS_MAX));
             let what =
                 format!("died at {}: {}", seconds(time_ns), lines.next().unwrap_or_default());

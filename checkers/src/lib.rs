@@ -24,6 +24,7 @@ pub mod liveness;
 mod nearly_sorted;
 pub mod progress;
 pub mod provenance;
+pub mod reason;
 pub mod recovery;
 pub mod stats;
 pub mod still_answering;

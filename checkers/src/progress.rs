@@ -14,6 +14,7 @@
 use crate::history::notes::{FaultStep, Note, Phase};
 use crate::history::{Event, EventType, History, Value};
 use crate::invariants::evidence_at;
+use crate::reason::Reason;
 use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
 use std::collections::BTreeSet;
@@ -91,9 +92,15 @@ fn check_with(
         let longest = class.outages.iter().map(|outage| outage.span).max_by_key(|s| length(*s));
         let text = longest.map_or_else(
             || "none".to_owned(),
-            |span| format!("{} from {}", seconds(length(span)), seconds(span.0)),
+            |span| {
+                format!(
+                    "{:.1} s, starting at {:.1} s",
+                    length(span) as f64 / 1e9,
+                    span.0 as f64 / 1e9
+                )
+            },
         );
-        figures.push((format!("longest outage of {}", class.name), text));
+        figures.push((format!("longest {} outage", class.name.trim_end_matches('s')), text));
     }
     figures.push(("fault-free time".to_owned(), seconds(timeline.fault_free_ns(timeline.main))));
     let bound_ns = recovery_ms.map(|ms| ms.saturating_mul(1_000_000));
@@ -119,6 +126,7 @@ fn check_with(
         None => format!("{target} keeps serving reads and writes"),
     };
     Judgement { checker: "progress".to_owned(), claim, verdict, figures }
+        .with_reason(Reason::TooFewOperations)
 }
 
 /// Whether the argument of a transaction has a step that writes.
@@ -338,7 +346,7 @@ impl Class {
         let detail = longest.map(|outage| {
             let (from, lasted) = (seconds(outage.span.0), seconds(length(outage.span)));
             format!(
-                "; longest outage: {lasted} from {from}, with \"{}\"",
+                "; longest outage: {lasted}, starting at {from}, with \"{}\"",
                 outage.last_error(history)
             )
         });

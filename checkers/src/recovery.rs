@@ -6,12 +6,15 @@
 //!                        '------- stalled -------'
 //! ```
 //!
-//! Reads and writes are judged separately, since a system may stay read-only.
+//! Reads and writes are judged separately, since a system may stay read-only. A single node that
+//! does not rejoin shows in the final reads.
 
+use crate::final_state::FinalState;
 use crate::history::notes::{Note, Phase};
 use crate::history::{EventType, History, Process, Symbol};
 use crate::invariants::evidence_at;
 use crate::progress::{Timeline, has_write_step};
+use crate::reason::Reason;
 use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
 use std::collections::BTreeSet;
@@ -24,6 +27,11 @@ pub const CHECKER: &str = "recovery";
 const FAILURES_MIN: u64 = 20;
 
 const ERROR_CHARS_MAX: usize = 80;
+
+const MAY_BE_SLOW: &str =
+    "it may only be slow: to wait longer and then fail, use --check recover-within=90s";
+const MAY_HAVE_LOST_SETUP: &str = "with durability = false, a crash may have erased its schema: create that at every start, or \
+     require recovery with --check recover-within=90s";
 
 /// What a system is expected to do after its faults.
 #[derive(Clone, Debug, Default)]
@@ -39,6 +47,8 @@ pub struct Expectation {
     pub deadline: Duration,
     /// Whether a missed deadline is a violation. Otherwise the machine may be slow.
     pub is_binding: bool,
+    /// Whether a crash may by design have erased what was set up once, such as a schema.
+    pub may_have_lost_setup: bool,
 }
 
 /// Reads or writes that have succeeded before, and fail at the end of the history.
@@ -140,39 +150,69 @@ impl Expectation {
         None
     }
 
-    /// Judges whether the system served again in time.
-    pub fn check(&self, target: &str, history: &History) -> Judgement {
+    /// Judges whether the system served again in time; with a final state, also each node.
+    pub fn check(&self, target: &str, history: &History, state: Option<&FinalState>) -> Judgement {
         let outages = self.outages(history).into_iter();
         let missed = outages.filter(|outage| outage.exceeds(self.deadline));
-        let verdict = missed.map(|outage| self.verdict(target, history, &outage));
-        Judgement {
+        let of_system = missed.map(|outage| self.judge_outage(target, history, &outage));
+        let of_node = state.and_then(|state| self.judge_absent_node(history, state));
+        let reason =
+            if self.may_have_lost_setup { Reason::SetupMayBeLost } else { Reason::NotRecovered };
+        let judgement = Judgement {
             checker: CHECKER.to_owned(),
             claim: format!("{target} serves again after its faults are healed"),
-            verdict: verdict.fold(Verdict::Valid, Verdict::merge),
+            verdict: of_system.chain(of_node).fold(Verdict::Valid, Verdict::merge),
             figures: vec![("s allowed".to_owned(), self.deadline.as_secs().to_string())],
-        }
+        };
+        judgement.with_reason(reason)
     }
 
-    fn verdict(&self, target: &str, history: &History, outage: &Outage) -> Verdict {
-        let error = outage.last_error.map_or("no response", |error| history.text(error));
+    fn judge_outage(&self, target: &str, history: &History, outage: &Outage) -> Verdict {
         let sentence = format!(
-            "{target} served {} before, but none succeeded for {} after all faults were healed; \
-             the last error is \"{}\"",
+            "{target} served {} before, but none succeeded for {} after all faults were healed; {}",
             if outage.is_of_reads { "reads" } else { "writes" },
             seconds(outage.stalled_ns.unwrap_or(0)),
-            quoted(error, ERROR_CHARS_MAX)
+            describe_error(history, outage.last_error)
         );
-        let advice = if outage.nodes.len() < self.nodes {
-            "the clients did not try every node: use --ask random"
-        } else if !self.is_binding {
-            "it may only be slow: to wait longer and then fail, use --check recover-within=90s"
-        } else {
-            let ops = evidence_at(history, outage.attempts.into_iter().flatten().collect());
-            let evidence = Evidence::Order(OrderEvidence::of(None, ops, sentence));
-            return Verdict::Invalid { evidence: Box::new(evidence) };
-        };
-        Verdict::Unknown { why: format!("{sentence} ({advice})") }
+        let doubt = (outage.nodes.len() < self.nodes)
+            .then_some("the clients did not try every node: use --ask random");
+        self.verdict(history, sentence, outage.attempts.into_iter().flatten().collect(), doubt)
     }
+
+    fn judge_absent_node(&self, history: &History, state: &FinalState) -> Option<Verdict> {
+        let node = state.absent_node().filter(|_| Timeline::of(history).healed_ns.is_some())?;
+        let sentence = format!(
+            "{} answered no read for {} after all faults were healed, while other nodes did; {}",
+            quoted(node.name, ERROR_CHARS_MAX),
+            seconds(node.silent_ns),
+            describe_error(history, node.last_error)
+        );
+        let doubt = match node.has_dropped_out {
+            true => (Duration::from_nanos(node.silent_ns) < self.deadline).then_some(MAY_BE_SLOW),
+            false => Some("if it is a standby that blocks reads, use --check convergence=false"),
+        };
+        Some(self.verdict(history, sentence, node.attempts.into(), doubt))
+    }
+
+    fn verdict(
+        &self,
+        history: &History,
+        sentence: String,
+        attempts: Vec<usize>,
+        doubt: Option<&str>,
+    ) -> Verdict {
+        let doubt = self.may_have_lost_setup.then_some(MAY_HAVE_LOST_SETUP).or(doubt);
+        if let Some(advice) = doubt.or((!self.is_binding).then_some(MAY_BE_SLOW)) {
+            return Verdict::Unknown { why: format!("{sentence} ({advice})") };
+        }
+        let evidence = OrderEvidence::of(None, evidence_at(history, attempts), sentence);
+        Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
+    }
+}
+
+fn describe_error(history: &History, error: Option<Symbol>) -> String {
+    let error = error.map_or("no response", |error| history.text(error));
+    format!("the last error is \"{}\"", quoted(error, ERROR_CHARS_MAX))
 }
 
 #[cfg(test)]
@@ -203,7 +243,7 @@ mod tests {
                 false => run.ok("n1", "write", 0, "1", "1"),
             }
         }
-        expected.check("db", &run.history).verdict.word()
+        expected.check("db", &run.history, None).verdict.word()
     }
 
     #[test]

@@ -6,8 +6,10 @@
 
 use crate::history::notes::{FaultNote, FaultStep, Note};
 use crate::history::{EventType, History};
+use crate::reason::Reason;
 use serde_json::json;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 const MS: u64 = 1_000_000;
 
@@ -32,33 +34,69 @@ enum Response {
     Unclear,
 }
 
-/// A note for each such fault that withdraws its confirmation. It is only meaningful if every
-/// operation goes to the node that the history names, and not through a load balancer.
-pub fn refutations(history: &History) -> Vec<FaultNote> {
+/// What a node did when it was contacted directly, right after a fault stopped it.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Probe {
+    /// Operations cannot succeed without the node that they name, so they are the probe.
+    Unnecessary,
+    /// It answered, so long after the fault was installed.
+    Answered(Duration),
+    /// The same, but a proxy or a supervisor's new process may have answered in its place. It counts
+    /// only if no client has noticed the fault.
+    SeemedAlive(Duration),
+    /// It did not answer.
+    Silent,
+}
+
+/// The nodes that an `installed` note shows as stopped, each with whether it is only paused.
+pub fn victims(installed: &FaultNote) -> impl Iterator<Item = (&str, bool)> {
+    let nodes = installed.seen.as_object().into_iter().flatten();
+    nodes.filter_map(|(node, seen)| match seen["seen"].as_str()? {
+        "gone" => Some((node.as_str(), false)),
+        "stopped" => Some((node.as_str(), true)),
+        _ => None,
+    })
+}
+
+/// A note for each such fault that withdraws its confirmation. `probe` is given a fault's id and
+/// one of its nodes.
+pub fn refutations(history: &History, probe: &dyn Fn(u32, &str) -> Probe) -> Vec<FaultNote> {
     let windows = windows(history);
-    let mut by_victim = BTreeMap::<(&str, &str), Vec<(&Window, Response)>>::new();
-    for window in windows.values() {
-        for (node, seen) in window.installed.seen.as_object().into_iter().flatten() {
-            let state = match seen["seen"].as_str() {
-                Some("gone") => "killed",
-                Some("stopped") => "paused",
-                _ => continue,
+    let mut by_victim = BTreeMap::<(&str, &str), Vec<(&Window, (bool, Response))>>::new();
+    for (id, window) in &windows {
+        let length_ns = window.until_ns.saturating_sub(window.from_ns);
+        let half = Duration::from_nanos(length_ns / 2);
+        for (node, is_paused) in victims(&window.installed) {
+            let state = if is_paused { "paused" } else { "killed" };
+            let probe = probe(*id, node);
+            let response = match probe {
+                Probe::Unnecessary => response(history, Some(node), window),
+                Probe::Silent => Response::Silent,
+                _ if length_ns < LENGTH_NS_MIN => Response::Unclear,
+                Probe::Answered(after) if after <= half => Response::Answered,
+                Probe::SeemedAlive(after) if after <= half => response(history, None, window),
+                Probe::Answered(_) | Probe::SeemedAlive(_) => Response::Unclear,
             };
-            let response = response(history, node, window);
-            by_victim.entry((node, state)).or_default().push((window, response));
+            let is_probed = !matches!(probe, Probe::Unnecessary);
+            by_victim.entry((node, state)).or_default().push((window, (is_probed, response)));
         }
     }
     let mut notes = BTreeMap::new();
     for ((node, state), faults) in by_victim {
         let count = |wanted| faults.iter().filter(|(_, response)| *response == wanted).count();
-        if count(Response::Answered) <= count(Response::Silent) {
+        // A closed port does not outweigh operations that succeed without the node.
+        let has_answered = |is_probed| {
+            count((is_probed, Response::Answered)) > count((is_probed, Response::Silent))
+        };
+        if !has_answered(true) && !has_answered(false) {
             continue;
         }
         for (Window { installed, .. }, _) in faults {
             let note = FaultNote {
                 step: FaultStep::Indeterminate,
                 text: format!("{node} kept answering while it was {state}"),
-                seen: json!({ "refuted": true }),
+                seen: json!({ "refuted": true, "reason": Reason::KeptAnswering }),
                 ..installed.clone()
             };
             notes.insert(note.id, note);
@@ -93,11 +131,13 @@ fn windows(history: &History) -> BTreeMap<u32, Window> {
     windows
 }
 
-fn response(history: &History, node: &str, window: &Window) -> Response {
+/// What the clients of one node saw, or those of all nodes.
+fn response(history: &History, node: Option<&str>, window: &Window) -> Response {
     let length_ns = window.until_ns.saturating_sub(window.from_ns);
-    let Some(node) = history.symbols.get(node).filter(|_| length_ns >= LENGTH_NS_MIN) else {
+    if length_ns < LENGTH_NS_MIN {
         return Response::Unclear;
-    };
+    }
+    let node = node.map(|node| history.symbols.get(node));
     let (events, operations) = (history.events(), history.operations());
     let position = |ns| operations.partition_point(|op| events[op.invoke_index()].time_ns < ns);
     let half_ns = window.from_ns + length_ns / 2;
@@ -105,7 +145,8 @@ fn response(history: &History, node: &str, window: &Window) -> Response {
     let (mut attempts, mut answers, mut was_disturbed) = (0, 0, false);
     for operation in &operations[recent] {
         let invoke = &events[operation.invoke_index()];
-        let Some(complete) = operation.complete_index().filter(|_| invoke.node == Some(node))
+        let Some(complete) =
+            operation.complete_index().filter(|_| node.is_none_or(|it| invoke.node == it))
         else {
             continue;
         };
@@ -131,12 +172,12 @@ fn response(history: &History, node: &str, window: &Window) -> Response {
 
 #[cfg(test)]
 mod tests {
-    use super::{FaultNote, FaultStep, Note, json, refutations};
+    use super::{Duration, FaultNote, FaultStep, Note, Probe, json, refutations};
     use crate::test_history::Builder;
     use std::ops::Range;
 
     /// The refutations of a kill of n1 from 1 s to 3 s, whose reads fail during `down_ms`.
-    fn refuted(down_ms: Range<u64>) -> Vec<String> {
+    fn refuted(down_ms: Range<u64>, probe: Probe) -> Vec<String> {
         let mut run = Builder::default();
         for ms in (0..4000).step_by(50) {
             run.at_ms(ms);
@@ -153,18 +194,32 @@ mod tests {
                 false => run.ok("n1", "read", 0, "null", "1"),
             }
         }
-        refutations(&run.history).into_iter().map(|note| note.text).collect()
+        refutations(&run.history, &|_, _| probe).into_iter().map(|note| note.text).collect()
     }
 
     #[test]
     fn a_node_that_keeps_answering_was_not_killed() {
-        assert_eq!(refuted(0..0), ["n1 kept answering while it was killed"]);
+        assert_eq!(refuted(0..0, Probe::Unnecessary), ["n1 kept answering while it was killed"]);
+    }
+
+    #[test]
+    fn where_another_node_may_answer_a_timely_probe_decides() {
+        let (soon, late) = (Duration::from_millis(50), Duration::from_millis(1900));
+        for (down_ms, probe, refutations) in [
+            (0..0, Probe::Silent, 0),
+            (0..0, Probe::Answered(late), 0),
+            (900..1000, Probe::Answered(soon), 1),
+            (0..0, Probe::SeemedAlive(soon), 1),
+            (900..1000, Probe::SeemedAlive(soon), 0),
+        ] {
+            assert_eq!(refuted(down_ms, probe).len(), refutations, "{probe:?}");
+        }
     }
 
     #[test]
     fn a_kill_counts_even_if_it_is_reported_late_or_the_node_returns_at_once() {
         for down_ms in [1000..3000, 1000..1100, 500..600] {
-            assert_eq!(refuted(down_ms), [""; 0]);
+            assert_eq!(refuted(down_ms, Probe::Unnecessary), [""; 0]);
         }
     }
 }

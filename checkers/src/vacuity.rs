@@ -11,6 +11,7 @@
 
 use crate::history::notes::{FaultNote, FaultStep, Note, Phase};
 use crate::history::{EventType, History, Symbol};
+use crate::reason::Reason;
 use crate::stats::{self, Counts, Stats};
 use crate::verdict::{Judgement, Verdict};
 use crate::words;
@@ -48,10 +49,13 @@ pub fn check_looks(history: &History, expected: &Expected<'_>, looks: &[&str]) -
     let (faults, mut reasons) =
         (faults(history), workload_reasons(history, &stats, expected, looks));
     if faults.len() < expected.faults_planned {
-        reasons.push(format!(
-            "{} of {} planned faults were never asked for",
-            expected.faults_planned - faults.len(),
-            expected.faults_planned
+        reasons.push((
+            Reason::OutOfTime,
+            format!(
+                "{} of {} planned faults were never asked for",
+                expected.faults_planned - faults.len(),
+                expected.faults_planned
+            ),
         ));
     }
     unseen_faults(&faults, &mut reasons);
@@ -66,12 +70,12 @@ pub fn check_with_faults(
     expected: &Expected<'_>,
     looks: &[&str],
     counts: (usize, usize),
-    of_faults: Vec<String>,
+    of_faults: Vec<(Reason, String)>,
 ) -> Judgement {
     let stats = stats::stats(history);
     let mut reasons = workload_reasons(history, &stats, expected, looks);
     if stats::interrupted(history).is_none() {
-        if let Some(last) = reasons.last_mut() {
+        if let Some((_, last)) = reasons.last_mut() {
             last.push_str(WORKLOAD_ADVICE);
         }
         reasons.extend(of_faults);
@@ -84,18 +88,22 @@ fn workload_reasons(
     stats: &Stats,
     expected: &Expected<'_>,
     looks: &[&str],
-) -> Vec<String> {
+) -> Vec<(Reason, String)> {
     let mut reasons = Vec::new();
-    reasons.extend(stats::interrupted(history));
+    reasons.extend(stats::interrupted(history).map(|why| (Reason::IncompleteRun, why)));
     main_phase(stats, expected, &mut reasons);
     if expected.final_reads {
-        reasons.extend(final_reads(stats));
-        reasons.extend(keys_not_read(history, looks));
+        let unread = final_reads(stats).into_iter().chain(keys_not_read(history, looks));
+        reasons.extend(unread.map(|why| (Reason::FinalReadsMissing, why)));
     }
     reasons
 }
 
-fn judgement(stats: &Stats, (requested, seen): (usize, usize), reasons: &[String]) -> Judgement {
+fn judgement(
+    stats: &Stats,
+    (requested, seen): (usize, usize),
+    reasons: &[(Reason, String)],
+) -> Judgement {
     let figures = [
         ("acknowledged in the main phase", sum_ok(stats.phase(Phase::Main))),
         ("acknowledged final reads", sum_ok(stats.phase(Phase::FinalReads))),
@@ -105,14 +113,16 @@ fn judgement(stats: &Stats, (requested, seen): (usize, usize), reasons: &[String
     let verdict = if reasons.is_empty() {
         Verdict::Valid
     } else {
-        Verdict::Unknown { why: format!("vacuous: {}", reasons.join("; ")) }
+        let texts: Vec<&str> = reasons.iter().map(|(_, text)| text.as_str()).collect();
+        Verdict::Unknown { why: format!("vacuous: {}", texts.join("; ")) }
     };
-    Judgement {
+    let judgement = Judgement {
         checker: "vacuity".to_owned(),
         claim: "the run exercised its workload and faults".to_owned(),
         verdict,
         figures: figures.map(|(name, figure)| (name.to_owned(), figure.to_string())).to_vec(),
-    }
+    };
+    reasons.iter().map(|(reason, _)| *reason).fold(judgement, Judgement::with_reason)
 }
 
 /// What is said of a bare history in which nobody got an answer that anything could contradict.
@@ -134,18 +144,20 @@ fn sum_ok(functions: &[Counts]) -> u64 {
     functions.iter().map(|counts| counts.ok).sum()
 }
 
-fn main_phase(stats: &Stats, expected: &Expected<'_>, reasons: &mut Vec<String>) {
+fn main_phase(stats: &Stats, expected: &Expected<'_>, reasons: &mut Vec<(Reason, String)>) {
     let main = stats.phase(Phase::Main);
     if sum_ok(main) == 0 {
-        reasons.push("nothing was acknowledged during the main phase".to_owned());
+        let why = "nothing was acknowledged during the main phase".to_owned();
+        reasons.push((Reason::TooFewOperations, why));
         return;
     }
     for f in expected.functions {
         let counts = main.iter().find(|counts| counts.f == *f).cloned().unwrap_or_default();
         let Counts { ok: 0, fail, info, .. } = counts else { continue };
-        reasons.push(format!(
+        let why = format!(
             "no {f} was acknowledged during the main phase ({fail} failed, {info} indeterminate)"
-        ));
+        );
+        reasons.push((Reason::TooFewOperations, why));
     }
 }
 
@@ -207,7 +219,7 @@ fn faults(history: &History) -> BTreeMap<u32, Fault> {
     faults
 }
 
-fn unseen_faults(faults: &BTreeMap<u32, Fault>, reasons: &mut Vec<String>) {
+fn unseen_faults(faults: &BTreeMap<u32, Fault>, reasons: &mut Vec<(Reason, String)>) {
     let mut unseen: Vec<&Fault> = faults.values().filter(|f| f.skipped || !f.installed).collect();
     // Other faults cause elections, during which a leader fault finds no leader. It is not counted
     // as observed, but the run has tested something.
@@ -223,9 +235,11 @@ fn unseen_faults(faults: &BTreeMap<u32, Fault>, reasons: &mut Vec<String>) {
         let FaultNote { id, fault: name, text, .. } = &fault.note;
         let text = words::quoted(text, TEXT_CHARS_MAX);
         let what = if fault.skipped { "was skipped" } else { "was never observed to take effect" };
-        reasons.push(format!("fault {id} ({name}) {what}: {text}"));
+        let reason = fault.note.reason().unwrap_or(Reason::Unconfirmed);
+        reasons.push((reason, format!("fault {id} ({name}) {what}: {text}")));
     }
     if let Some(more) = unseen.len().checked_sub(FAULTS_NAMED_MAX).filter(|more| *more > 0) {
-        reasons.push(format!("and {more} more faults that were skipped or never observed"));
+        let why = format!("and {more} more faults that were skipped or never observed");
+        reasons.push((Reason::Unconfirmed, why));
     }
 }

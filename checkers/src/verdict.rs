@@ -8,6 +8,7 @@
 //! checker, run, suite, exit code and report alike: a found violation is never hidden by something
 //! that could not be decided.
 
+use crate::reason::Reason;
 use serde::{Deserialize, Serialize};
 
 /// What a checker decided.
@@ -54,7 +55,7 @@ impl Verdict {
 }
 
 /// A checker's name, the claim it judged, what it decided, and the figures worth keeping.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Judgement {
     /// The checker: `linearizable`, `vacuity`, ...
     pub checker: String,
@@ -67,7 +68,70 @@ pub struct Judgement {
     pub figures: Vec<(String, String)>,
 }
 
+/// The released [`Judgement`] cannot have another field, so its reasons are figures of this name.
+const REASON_FIGURE: &str = "reason";
+
+impl Serialize for Judgement {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(Serialize)]
+        struct WithReasons<'a> {
+            checker: &'a str,
+            claim: &'a str,
+            #[serde(flatten)]
+            verdict: &'a Verdict,
+            #[serde(skip_serializing_if = "Vec::is_empty")]
+            reasons: Vec<Reason>,
+            figures: &'a [(String, String)],
+        }
+        let Self { checker, claim, verdict, figures } = self;
+        WithReasons { checker, claim, verdict, reasons: self.reasons(), figures }
+            .serialize(serializer)
+    }
+}
+
+/// The judgement that decides a run: the first of the greatest verdict, except that a system that
+/// did not recover is why other checks are undecided.
+pub fn decisive(judgements: &[Judgement]) -> Option<&Judgement> {
+    judgements.iter().rev().max_by_key(|it| {
+        let is_cause = it.has_reason(Reason::NotRecovered) || it.has_reason(Reason::SetupMayBeLost);
+        (it.verdict.rank(), is_cause)
+    })
+}
+
+/// Why the merged verdict is unknown, the decisive reason first; empty if it is not unknown.
+pub fn unknown_reasons(judgements: &[Judgement]) -> Vec<Reason> {
+    let mut reasons = decisive(judgements).map(Judgement::reasons).unwrap_or_default();
+    for reason in judgements.iter().flat_map(Judgement::reasons) {
+        if !reasons.is_empty() && !reasons.contains(&reason) {
+            reasons.push(reason);
+        }
+    }
+    reasons
+}
+
 impl Judgement {
+    /// Why it is unknown: at least one reason, and none for any other verdict.
+    pub fn reasons(&self) -> Vec<Reason> {
+        let Verdict::Unknown { .. } = self.verdict else { return Vec::new() };
+        let codes = self.figures.iter().filter(|(name, _)| name == REASON_FIGURE);
+        let reasons: Vec<Reason> = codes.map(|(_, code)| Reason::from_code(code)).collect();
+        if reasons.is_empty() { vec![Reason::Undecided] } else { reasons }
+    }
+
+    /// Whether it is unknown for this reason.
+    pub fn has_reason(&self, reason: Reason) -> bool {
+        self.reasons().contains(&reason)
+    }
+
+    /// Adds a reason, if it is unknown.
+    #[must_use]
+    pub fn with_reason(mut self, reason: Reason) -> Self {
+        if matches!(self.verdict, Verdict::Unknown { .. }) && !self.has_reason(reason) {
+            self.figures.push((REASON_FIGURE.to_owned(), reason.code().to_owned()));
+        }
+        self
+    }
+
     /// What went wrong, for a headline. Nothing unless it is invalid, and nothing for a consistency
     /// model, whose claim is worded as one.
     pub fn failure(&self) -> Option<&'static str> {

@@ -149,17 +149,17 @@ impl std::fmt::Display for Shape {
                 write!(f, "ring {}: every node sees a different majority", list(order))
             }
             Self::OneWay { node, direction: Direction::Deaf } => {
-                write!(f, "{node} hears no other node")
+                write!(f, "inbound traffic of {node} dropped")
             }
             Self::OneWay { node, direction: Direction::Mute } => {
-                write!(f, "no other node hears {node}")
+                write!(f, "outbound traffic of {node} dropped")
             }
             Self::Leader => f.write_str("cut the leader from the other nodes"),
             Self::LeaderOneWay { direction: Direction::Deaf } => {
-                f.write_str("the leader hears no other node")
+                f.write_str("inbound traffic of the leader dropped")
             }
             Self::LeaderOneWay { direction: Direction::Mute } => {
-                f.write_str("no other node hears the leader")
+                f.write_str("outbound traffic of the leader dropped")
             }
         }
     }

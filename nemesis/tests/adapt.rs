@@ -77,7 +77,7 @@ fn fault(name: &str, ms: Range<u64>) -> PlannedFault {
 }
 
 #[test]
-fn a_late_fault_keeps_its_length_and_one_that_ends_late_says_why() {
+fn a_late_fault_keeps_its_length() {
     let plan = vec![fault("pause-one", 100..600), fault("slow-node", 1000..2000)];
     let mut run = Run::new("mixed", plan, None);
     run.until(100);
@@ -85,7 +85,6 @@ fn a_late_fault_keeps_its_length_and_one_that_ends_late_says_why() {
     run.until(MAIN_PHASE_MS);
     assert_eq!(run.steps(Step::Installed), [(100, "pause-one"), (5010, "slow-node")]);
     assert_eq!(run.steps(Step::Healed), [(5000, "pause-one"), (6010, "slow-node")]);
-    assert_eq!(run.reports[2].3["waited_for"], "the start of pause-one");
 }
 
 #[test]
@@ -107,6 +106,7 @@ fn without_a_leader_a_default_fault_is_replaced_and_a_named_one_is_not() {
     named.until(MAIN_PHASE_MS);
     assert_eq!(named.steps(Step::Installed), []);
     assert_eq!(named.steps(Step::Skipped), [(5100, "pause-leader")]);
+    assert_eq!(named.reports[1].3["reason"], "no-leader");
     assert!(!named.engine.needs_more_time());
 }
 

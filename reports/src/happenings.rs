@@ -10,6 +10,7 @@
 
 use crate::text;
 use checkers::history::History;
+use checkers::history::fault_action::FaultAction;
 use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
 use std::collections::BTreeMap;
 
@@ -50,6 +51,8 @@ pub(crate) struct Fault {
     pub(crate) asked: String,
     pub(crate) observed: String,
     pub(crate) seen: String,
+    /// Nothing if a release before 0.2.0 recorded it.
+    pub(crate) action: Option<FaultAction>,
     /// The nodes that it was seen to kill, and to pause.
     pub(crate) killed: Vec<String>,
     pub(crate) paused: Vec<String>,
@@ -68,6 +71,7 @@ impl Fault {
             asked: String::new(),
             observed: String::new(),
             seen: String::new(),
+            action: None,
             killed: Vec::new(),
             paused: Vec::new(),
             effect: Effect::Unanswered,
@@ -79,6 +83,7 @@ impl Fault {
 
     fn step(&mut self, note: &FaultNote, time_ns: u64) {
         let said = text::plain(&note.text);
+        self.action = recorded_action(note).or(self.action.take());
         match note.step {
             FaultStep::Asked => self.asked = said,
             _ if note.is_refuted() => {
@@ -90,9 +95,8 @@ impl Fault {
                     FaultStep::Installed => Effect::Installed,
                     _ => Effect::Indeterminate,
                 };
-                // A command or a graceful stop acts long before its result is recorded.
-                let is_command = self.asked.starts_with(&format!("{} on ", self.name));
-                if !is_command && !said.contains(" has shut down") {
+                let by_text = || crate::compat::is_gradual(&self.name, &self.asked, &said);
+                if !self.action.as_ref().map_or_else(by_text, |action| action.is_gradual) {
                     self.start_ns = time_ns;
                 }
                 self.killed = nodes_seen(note, "gone");
@@ -133,8 +137,22 @@ fn nodes_seen(note: &FaultNote, state: &str) -> Vec<String> {
     nodes.map(|(node, _)| text::bounded(node, 40)).collect()
 }
 
+fn recorded_action(note: &FaultNote) -> Option<FaultAction> {
+    let mut action = note.action()?;
+    action.summary = action.summary.as_deref().map(text::plain);
+    let sides = action.sides.iter_mut().flatten().flatten();
+    for name in sides.chain(action.cuts.iter_mut().flatten()).chain(&mut action.nodes) {
+        *name = text::bounded(name, 40);
+    }
+    Some(action)
+}
+
 fn evidence(seen: &serde_json::Value) -> String {
-    text::plain(&text::of_json(seen))
+    let mut seen = seen.clone();
+    if let Some(fields) = seen.as_object_mut() {
+        fields.remove(FaultAction::KEY);
+    }
+    text::plain(&text::of_json(&seen))
 }
 
 /// A node says that it leads.

@@ -29,6 +29,7 @@ mod anomalies;
 mod chart;
 mod cluster;
 mod compare;
+mod compat;
 mod context;
 mod coverage;
 mod diagram;

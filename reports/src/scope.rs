@@ -1,7 +1,7 @@
 //! What a run tested and what it did not: a valid verdict says nothing about the rest.
 
 use crate::cluster::{Cluster, Injected};
-use crate::effects::Kind;
+use crate::effects::{Kind, STANDARD_KINDS, plural};
 use crate::happenings::Effect;
 use crate::operations::Operations;
 use crate::{RunFacts, text};
@@ -64,10 +64,10 @@ impl Scope {
         let observed = || cluster.faults.iter().filter(|it| it.fault.effect == Effect::Installed);
         let mut kinds: BTreeMap<Kind, usize> = BTreeMap::new();
         observed().for_each(|it| *kinds.entry(it.effects.kind).or_default() += 1);
-        let counted = kinds.iter().map(|(kind, count)| format!("{} ({count})", kind.plural()));
+        let counted = kinds.iter().map(|(kind, count)| format!("{} ({count})", plural(*kind)));
         self.tested.extend(listed("Faults that took effect", counted));
-        let missing = Kind::STANDARD.iter().filter(|kind| !kinds.contains_key(kind));
-        self.untested.extend(listed("Kinds of faults", missing.map(|it| it.plural().to_owned())));
+        let missing = STANDARD_KINDS.iter().filter(|kind| !kinds.contains_key(kind));
+        self.untested.extend(listed("Kinds of faults", missing.map(|it| plural(*it).to_owned())));
         let is_missing = |name: &&String| !observed().any(|it| it.fault.name == **name);
         let selected = facts.faults.iter().filter(is_missing).map(|it| text::bounded(it, 60));
         self.untested.extend(listed("Selected faults that never took effect", selected.take(60)));

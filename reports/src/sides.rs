@@ -63,12 +63,7 @@ impl Sides {
 
 /// The nodes of both sides; nothing if the fault has none: a ring, a bridge, a single direction.
 fn sides(fault: &Fault) -> Option<[Vec<String>; 2]> {
-    let (one, other) = fault.asked.strip_prefix("cut ")?.split_once(" | ")?;
-    let nodes = |side: &str| side.split(' ').map(str::to_owned).collect::<Vec<_>>();
-    let is_of_name = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-    let is_node = |name: &String| !name.is_empty() && name.chars().all(is_of_name);
-    let both = [nodes(one), nodes(other)];
-    both.iter().flatten().all(is_node).then_some(both)
+    fault.action.as_ref().map_or_else(|| crate::compat::sides(&fault.asked), |it| it.sides.clone())
 }
 
 fn side(

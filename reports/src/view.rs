@@ -25,7 +25,7 @@ use crate::story::Story;
 use crate::timeline::Timeline;
 use crate::{RunContext, RunFacts, losses, text};
 use checkers::history::trace::Trace;
-use checkers::verdict::{Evidence, Judgement, Verdict};
+use checkers::verdict::{Evidence, Judgement, Verdict, decisive};
 
 /// Judgements that are listed.
 const JUDGEMENTS_MAX: usize = 100;
@@ -173,18 +173,6 @@ fn evidences(judgements: &[Judgement]) -> impl Iterator<Item = &Evidence> {
     })
 }
 
-/// The judgement that decides: of the greatest verdict, the first.
-fn decisive(judgements: &[Judgement]) -> Option<&Judgement> {
-    let rank = |judgement: &&Judgement| match judgement.verdict {
-        Verdict::Invalid { .. } => 0,
-        // A system that did not recover is why other checks are undecided.
-        Verdict::Unknown { .. } if judgement.checker == checkers::recovery::CHECKER => 1,
-        Verdict::Unknown { .. } => 2,
-        Verdict::Valid => 3,
-    };
-    judgements.iter().min_by_key(rank)
-}
-
 /// The verdict in a word, and why it is not `valid`.
 pub(crate) fn outcome(judgements: &[Judgement]) -> (&'static str, Option<String>) {
     match decisive(judgements).map(|judgement| &judgement.verdict) {
@@ -221,7 +209,7 @@ fn header(
         broken_keys: decisive.and_then(broken_keys),
         finding: failure
             .map_or(finding.to_owned(), |it| format!("{}{}.", it[..1].to_uppercase(), &it[1..])),
-        terms: terms(word, why.as_deref(), operations),
+        terms: terms(word, decisive, operations),
         why,
         facts: header_facts(facts, operations, cluster),
         banners: banners(facts, operations),
@@ -236,7 +224,7 @@ fn broken_keys(judgement: &Judgement) -> Option<String> {
 /// What the header's words mean, for somebody who did not run the test.
 fn terms(
     verdict: &str,
-    why: Option<&str>,
+    decisive: Option<&Judgement>,
     operations: &Operations<'_>,
 ) -> Vec<(&'static str, String)> {
     let mut terms = Vec::new();
@@ -248,7 +236,7 @@ fn terms(
         }
         _ => term("Unknown", "means that the run tested too little or a check could not decide"),
     }
-    if why.is_some_and(|why| why.contains("vacuous")) {
+    if verdict == "unknown" && decisive.is_some_and(|it| it.checker == "vacuity") {
         term("Vacuous", "describes a run that tested less than was requested");
     }
     term("ok", "operations took effect");

@@ -1,5 +1,6 @@
 //! What a reader must know about a run beside its verdict.
 
+use checkers::reason::Reason;
 use serde::{Deserialize, Serialize};
 
 /// The warnings and notes of one run.
@@ -13,9 +14,50 @@ pub struct Warnings {
     /// Limits that cost no requested coverage. They are shown and never fail a run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// In a suite's results, why the test's verdict is unknown.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reasons: Vec<Reason>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    codes: Vec<Coded>,
+}
+
+/// The code of a warning or a note.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Coded {
+    code: Reason,
+    text: String,
 }
 
 impl Warnings {
+    /// Adds warnings.
+    pub fn warn(&mut self, code: Reason, texts: impl IntoIterator<Item = String>) {
+        for text in texts {
+            self.warnings.push(text.clone());
+            self.codes.push(Coded { code, text });
+        }
+    }
+
+    /// Adds notes.
+    pub fn note(&mut self, code: Reason, texts: impl IntoIterator<Item = String>) {
+        for text in texts {
+            self.notes.push(text.clone());
+            self.codes.push(Coded { code, text });
+        }
+    }
+
+    /// The first warning or note with this code.
+    pub fn find(&self, code: Reason) -> Option<&str> {
+        self.labelled().map(|(_, text)| text).find(|text| {
+            let coded = self.codes.iter().find(|coded| coded.text == *text);
+            coded.map_or_else(|| Reason::of_uncoded(text), |coded| coded.code) == code
+        })
+    }
+
+    /// Whether a warning or a note has this code.
+    pub fn has(&self, code: Reason) -> bool {
+        self.find(code).is_some()
+    }
+
     /// Whether there is neither a warning nor a note.
     pub fn is_empty(&self) -> bool {
         self.warnings.is_empty() && self.notes.is_empty()
@@ -25,11 +67,32 @@ impl Warnings {
     pub fn append(&mut self, other: Self) {
         self.warnings.extend(other.warnings);
         self.notes.extend(other.notes);
+        self.reasons.extend(other.reasons);
+        self.codes.extend(other.codes);
     }
 
     /// Every text with its label, `warning` or `note`; warnings first.
     pub fn labelled(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let warnings = self.warnings.iter().map(|text| ("warning", text.as_str()));
         warnings.chain(self.notes.iter().map(|text| ("note", text.as_str())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Reason, Warnings};
+    use serde_json::{from_value, json};
+
+    #[test]
+    fn a_stored_code_counts_and_a_releases_text_stands_in_for_it() {
+        let text = "the run was stopped early: 2 nodes are down";
+        let released: Warnings = from_value(json!({ "warnings": [text] })).unwrap();
+        assert_eq!(released.find(Reason::StoppedEarly), Some(text));
+        let mut current = Warnings::default();
+        current.note(Reason::Repeatable, [text.to_owned()]);
+        let stored: Warnings = from_value(json!(current)).unwrap();
+        assert!(stored.has(Reason::Repeatable) && !stored.has(Reason::StoppedEarly));
+        let later = json!({ "notes": ["x"], "codes": [{ "code": "new-code", "text": "x" }] });
+        assert!(from_value::<Warnings>(later).unwrap().has(Reason::Other));
     }
 }

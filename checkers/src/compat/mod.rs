@@ -1,3 +1,4 @@
-//! Released items that this crate no longer uses. They are re-exported at their old paths.
+//! Adapters for released items and messages. The items are re-exported at their old paths.
 
+mod messages;
 pub mod sorting;

@@ -2,6 +2,7 @@
 
 use super::model::Contents;
 use super::{FinalState, Key};
+use crate::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use crate::words::seconds;
 
@@ -94,7 +95,8 @@ impl FinalState {
             && !judgement.figures.iter().any(is_lasting)
             && let Some(why) = self.describe_backlog()
         {
-            judgement.verdict = Verdict::Unknown { why };
+            *judgement = Judgement { verdict: Verdict::Unknown { why }, ..judgement.clone() }
+                .with_reason(Reason::ReplicationLag);
         }
     }
 }

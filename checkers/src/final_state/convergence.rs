@@ -4,6 +4,7 @@ use super::model::Contents;
 use super::{FinalState, KeyState, Observation, of_key};
 use crate::history::History;
 use crate::invariants::evidence_at;
+use crate::reason::Reason;
 use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
 
@@ -21,6 +22,7 @@ impl FinalState {
         let mut overdue = diverged
             .iter()
             .filter_map(|(key, state)| Some((*key, self.overdue_difference(state)?)));
+        let mut reason = Reason::ReplicationLag;
         let verdict = if let Some((key, (one, other))) = overdue.next() {
             let sentence = format!(
                 "nodes still disagree on {} of {keys} keys after {}; in the last reads{}, {}",
@@ -36,8 +38,12 @@ impl FinalState {
             let count = diverged.len();
             let why = format!("nodes disagreed on {count} keys, and were not read at the deadline");
             Verdict::Unknown { why: self.describe_backlog().unwrap_or(why) }
+        } else if let Some(why) = self.unread() {
+            reason = Reason::FinalReadsMissing;
+            Verdict::Unknown { why }
         } else {
-            let why = self.unread().or_else(|| self.describe_missing_nodes(history));
+            reason = Reason::NodeUnresponsive;
+            let why = self.describe_missing_nodes(history);
             why.map_or(Verdict::Valid, |why| Verdict::Unknown { why })
         };
         let answering = self.nodes.iter().filter(|node| node.has_answered).count();
@@ -47,7 +53,7 @@ impl FinalState {
             ("keys that differ".to_owned(), diverged.len().to_string()),
         ];
         let claim = format!("the nodes of {target} converge");
-        Judgement { checker: "convergence".to_owned(), claim, verdict, figures }
+        Judgement { checker: "convergence".to_owned(), claim, verdict, figures }.with_reason(reason)
     }
 
     /// Two reads after the deadline that differ; the first is the one that fewest nodes share.

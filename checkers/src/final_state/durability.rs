@@ -4,6 +4,7 @@ use super::model::Loss;
 use super::{FinalState, Key, KeyState, of_key};
 use crate::history::History;
 use crate::invariants::evidence_at;
+use crate::reason::Reason;
 use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
 use std::collections::BTreeMap;
@@ -72,7 +73,9 @@ impl FinalState {
             self.unread().map_or(Verdict::Valid, |why| Verdict::Unknown { why })
         };
         let claim = format!("{target} keeps every acknowledged write");
-        Judgement { checker: "durability".to_owned(), claim, verdict, figures }
+        let reason =
+            if lagging.is_empty() { Reason::FinalReadsMissing } else { Reason::ReplicationLag };
+        Judgement { checker: "durability".to_owned(), claim, verdict, figures }.with_reason(reason)
     }
 
     fn losses(&self) -> impl Iterator<Item = KeyLoss<'_>> {

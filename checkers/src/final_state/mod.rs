@@ -15,6 +15,7 @@ mod convergence;
 mod durability;
 mod model;
 mod recording;
+mod rejoin;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -62,6 +63,8 @@ pub struct Requirements {
     pub awaits_durability: bool,
     /// Whether reading goes on while nodes differ.
     pub awaits_convergence: bool,
+    /// How long reading goes on for a node that has stopped serving, if that exceeds the deadline.
+    pub rejoin_ms: u64,
 }
 
 impl Requirements {
@@ -76,6 +79,7 @@ impl Requirements {
             nodes: Vec::new(),
             awaits_durability: true,
             awaits_convergence: true,
+            rejoin_ms: 0,
         }
     }
 }
@@ -136,6 +140,8 @@ struct NodeState {
     /// Whether its last final read timed out.
     times_out: bool,
     last_error: Option<Symbol>,
+    /// The invocations of its first and last failed final reads, with their times.
+    failed_reads: Option<[(usize, u64); 2]>,
 }
 
 impl KeyState {
@@ -188,7 +194,8 @@ impl FinalState {
     pub fn pending_reads(&self, now_ns: u64) -> Vec<(Key, usize)> {
         let Requirements { awaits_convergence, nodes, .. } = &self.requirements;
         let has_time = self.deadline_ns().is_none_or(|deadline_ns| now_ns < deadline_ns);
-        let missing = if *awaits_convergence && has_time { self.missing_nodes() } else { vec![] };
+        let awaits_nodes = *awaits_convergence && has_time || self.awaits_rejoin();
+        let missing = if awaits_nodes { self.missing_nodes() } else { vec![] };
         let mut reads = Vec::new();
         for (place, (key, state)) in self.written().rev().enumerate() {
             let is_unread = has_time && state.observations().next().is_none();
@@ -237,13 +244,16 @@ impl FinalState {
     /// The nodes that should answer final reads and do not. Refusing is not suspect in itself,
     /// because replicas of many systems do, unless fewer nodes serve than did at the start.
     fn missing_nodes(&self) -> Vec<usize> {
+        let has_shrunk = self.has_fewer_serving_nodes();
+        let is_missing = |node: &NodeState| !node.has_answered && (node.times_out || has_shrunk);
+        (0..self.nodes.len()).filter(|node| is_missing(&self.nodes[*node])).collect()
+    }
+
+    fn has_fewer_serving_nodes(&self) -> bool {
         let spans = || self.nodes.iter().filter_map(|node| node.served_ns);
         let at_once = |(at, _)| spans().filter(|(from, to)| (*from..=*to).contains(&at)).count();
         let expected = spans().map(at_once).max().unwrap_or(0);
-        let serving = self.nodes.iter().filter(|node| node.has_answered).count();
-        let is_missing =
-            |node: &NodeState| !node.has_answered && (node.times_out || serving < expected);
-        (0..self.nodes.len()).filter(|node| is_missing(&self.nodes[*node])).collect()
+        self.nodes.iter().filter(|node| node.has_answered).count() < expected
     }
 
     /// Why nothing can be said about the final state, if that is so.

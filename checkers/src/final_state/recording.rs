@@ -135,6 +135,7 @@ impl FinalState {
     /// Notes what a read says about whether its node serves reads.
     fn record_node(&mut self, op: &Completed<'_>) {
         let is_final = self.is_final(op.invoke_index);
+        let is_late = is_final && self.overdue_ns().is_some_and(|ns| op.invoke.time_ns >= ns);
         let node = &mut self.nodes[op.node];
         let now_ns = op.complete.time_ns;
         if !is_final {
@@ -145,7 +146,13 @@ impl FinalState {
             let waited_ms = now_ns.saturating_sub(op.invoke.time_ns) / 1_000_000;
             node.times_out = waited_ms >= self.requirements.timeout_ms;
             node.last_error = op.complete.error;
+            let read = (op.invoke_index, op.invoke.time_ns);
+            node.failed_reads.get_or_insert([read; 2])[1] = read;
         } else if !std::mem::replace(&mut node.has_answered, true) {
+            // A node that rejoins after the deadline needs time to catch up.
+            if is_late && node.failed_reads.is_some() && self.requirements.rejoin_ms > 0 {
+                self.last_arrival_ns = Some(now_ns);
+            }
             // It was still starting: what it refused until now says nothing about the keys.
             let replicas = self.keys.values_mut().filter_map(|key| key.replicas.get_mut(op.node));
             replicas.for_each(|replica| replica.failures = 0);

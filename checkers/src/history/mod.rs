@@ -18,6 +18,7 @@ mod balances;
 pub mod completed;
 mod edn;
 mod event;
+pub mod fault_action;
 pub mod import;
 pub mod independent;
 pub mod jsonl;

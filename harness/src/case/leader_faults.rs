@@ -7,6 +7,7 @@
 
 use crate::case::{TestCase, stands_for};
 use crate::exit::Failure;
+use checkers::reason::Reason;
 use nemesis::catalogue::Entry;
 use reports::Warnings;
 
@@ -36,7 +37,8 @@ pub(crate) fn leave_out(request: &mut TestCase) -> Result<Warnings, Failure> {
     }
     let names: Vec<&str> = left_out.iter().map(|entry| entry.name).collect();
     let text = format!("{why}\nnot injected for that reason: {}", names.join(", "));
-    if named.is_empty() { &mut said.notes } else { &mut said.warnings }.push(text);
+    let add = if named.is_empty() { Warnings::note } else { Warnings::warn };
+    add(&mut said, Reason::NoLeader, [text]);
     request.faults = kept;
     Ok(said)
 }

@@ -23,7 +23,8 @@ pub(super) fn dry_run(mut spec: TestCase) -> Result<Ending, Failure> {
     let nodes: Vec<_> = (0..).map(NodeId).zip(&roster.labels).map(row).collect();
     say(&listing(["node", "role", "clients", "faults"], &nodes));
     preview.iter().chain(&services).for_each(|text| say(&format!("\n{text}")));
-    let (plan, scenarios) = (request.draw_plan(&request.faults)?, request.scenarios());
+    let plan = crate::verdict::fault_coverage::plan_with_named_faults(request, &request.faults)?;
+    let scenarios = request.scenarios();
     let (seed, seconds) = (request.seed.0, request.spec.time.as_secs_f64());
     say(&format!("\nfaults for seed {seed}, over {seconds} s:"));
     for planned in &plan {

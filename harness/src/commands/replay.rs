@@ -18,8 +18,9 @@ use crate::run::trial::simulated::{Halt, StoredTrial, keep_until};
 use crate::store::{RunDir, RunRecord};
 use crate::terminal::output::tell;
 use crate::terminal::screen::{self, say};
+use checkers::history::notes::is_same_fault_step;
 use std::fs;
-use std::io::Read;
+use std::io::BufRead;
 use std::process::ExitCode;
 use targets::catalogue::{Target, all, example};
 use targets::links::NodeId;
@@ -183,50 +184,41 @@ fn same_again(
             Failure::Usage(format!("{} cannot be opened: {error}", path.display()))
         })
     };
-    let (mut line, mut left, mut right) = (1_u64, open(&one)?.bytes(), open(&other)?.bytes());
+    let version = crate::store::build_id::VERSION;
+    let (mut left, mut right) = (open(&one)?.split(b'\n').peekable(), open(&other)?.split(b'\n'));
+    let (mut line, mut same) = (1_u64, format!("history.jsonl is identical to that of {name}"));
+    let failed = |error| Failure::Usage(format!("the histories cannot be compared: {error}"));
     loop {
-        match (left.next().transpose(), right.next().transpose()) {
-            (Ok(None), Ok(None)) => {
-                return Ok(format!("history.jsonl is identical to that of {name}"));
+        match (left.next().transpose().map_err(failed)?, right.next().transpose().map_err(failed)?)
+        {
+            (None, None) => return Ok(same),
+            (Some(_), None) if stopped == Stopped::AsPlanned => {
+                return Ok(format!("until it stopped, {same}"));
             }
-            (Ok(Some(_)), Ok(None)) if stopped == Stopped::AsPlanned => {
-                return Ok(format!(
-                    "until it stopped, history.jsonl is identical to that of {name}"
-                ));
+            (Some(a), Some(b)) if a == b => {}
+            (Some(a), Some(b)) if old.facts.version != version && is_same_fault_step(&a, &b) => {
+                same = format!(
+                    "history.jsonl is identical to that of {name}, but for the wording of faults"
+                );
             }
-            (Ok(None), Ok(Some(_))) => {
+            (a, Some(b)) if left.peek().is_none() && b.starts_with(a.as_deref().unwrap_or(&[])) => {
                 return Ok(format!(
                     "history.jsonl of {name} is truncated at line {line}; it is identical up to \
                      that line"
                 ));
             }
-            (Ok(Some(a)), Ok(Some(b))) if a == b => line += u64::from(a == b'\n'),
-            (Err(error), _) | (_, Err(error)) => {
-                return Err(Failure::Usage(format!("the histories cannot be compared: {error}")));
-            }
             _ => break,
         }
+        line += 1;
     }
     let differs = format!("history.jsonl differs from that of {name} in line {line}");
     if let Some(why) = trial::programs::explain_difference(before, run) {
         return Ok(format!("{differs}; {why}"));
     }
-    let version = crate::store::build_id::VERSION;
     if old.facts.version != version {
         return Ok(format!("{differs}: it was recorded by version {}", old.facts.version));
     }
-    if counted_missed_leader(&one, line) {
-        return Ok(format!("{differs}: an earlier build counted a random node as the leader"));
-    }
     Err(Failure::Internal(format!("{differs}, unless another build of {version} recorded it")))
-}
-
-/// Whether this line of a history reports a leader fault as installed on a random node.
-fn counted_missed_leader(history: &std::path::Path, line: u64) -> bool {
-    let Ok(file) = fs::File::open(history) else { return false };
-    let mut lines = std::io::BufRead::lines(std::io::BufReader::new(file)).map_while(Result::ok);
-    let line = lines.nth(line as usize - 1).unwrap_or_default();
-    line.contains("\"installed\"") && line.contains("no leader is known")
 }
 
 /// The case of a stored run, or of a hunt's seed.

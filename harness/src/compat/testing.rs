@@ -14,6 +14,7 @@
 use super::trial::simulated::{keep, try_out};
 use crate::case::{Case, from_words};
 use crate::run::panics;
+use crate::verdict::fault_coverage::unplanned;
 use checkers::verdict::Verdict;
 
 /// Plays a run, and panics if its verdict is not `valid`. The message has the reason, the report
@@ -49,8 +50,12 @@ pub fn check(run: &str) -> Result<(), String> {
         })?
         .map_err(|failure| failure.to_string())?;
     let (_, judged) = played.ok_or("the run was interrupted")?;
+    let unplanned = unplanned(&case.request.args.faults, &case.request.faults, &case.plan);
     let why = match judged.verdict {
-        Verdict::Valid => return Ok(()),
+        Verdict::Valid => match unplanned.first() {
+            Some(fault) => format!("unknown: --time has no room for {}", fault.name),
+            None => return Ok(()),
+        },
         Verdict::Unknown { why } => format!("unknown: {why}"),
         Verdict::Invalid { evidence } => format!("invalid: {}", evidence.sentence()),
     };

@@ -14,6 +14,7 @@ use crate::terminal::screen::harmless_sentence;
 use crate::verdict::injected::{TimedStep, timed_steps};
 use checkers::history::notes::{FaultStep, Note, Phase};
 use checkers::history::{EventType, History, Process};
+use checkers::reason::Reason;
 use checkers::verdict::Verdict;
 use std::cell::OnceCell;
 use std::path::{Path, PathBuf};
@@ -218,9 +219,7 @@ impl<'a> Runner<'a> {
     fn protect_service(&self, run: &RunDir, ending: Ending) -> bool {
         self.share_nodes();
         let path = crate::terminal::shell::path(run.path());
-        let warnings = crate::run::trial::warnings::read(run).warnings;
-        let breach = warnings.iter().find(|it| it.starts_with(crate::run::trial::STOPPED_EARLY));
-        match breach {
+        match crate::run::trial::warnings::read(run).find(Reason::StoppedEarly) {
             _ if ending == Ending::FaultsRemain => {
                 self.halt(ending, format!("faults may remain; run: tribunal heal {path}"));
             }
@@ -283,10 +282,8 @@ impl Observed {
         {
             *vacuity = crate::verdict::judge::workload_vacuity(&observed.spec, &history);
         }
-        observed.has_not_recovered = judgements.iter().any(|it| {
-            it.checker == checkers::recovery::CHECKER
-                && matches!(it.verdict, Verdict::Unknown { .. })
-        });
+        observed.has_not_recovered =
+            judgements.iter().any(|it| it.has_reason(Reason::NotRecovered));
         observed.tried.outcome = outcome(&judgements);
         Ok(observed)
     }
@@ -335,8 +332,7 @@ impl Observed {
 
     /// Whether a replay has confirmed its violation.
     pub(super) fn replays(&self) -> bool {
-        let notes = crate::run::trial::warnings::read(&self.run).notes;
-        notes.iter().any(|note| note == crate::run::trial::programs::REPEATABLE)
+        crate::run::trial::warnings::read(&self.run).has(Reason::Repeatable)
     }
 
     /// The same faults as a scenario.

@@ -328,6 +328,7 @@ impl RunDir {
     ) -> Result<(), Failure> {
         let document = serde_json::json!({
             "format": FORMAT, "verdict": verdict.word(), "judgements": judgements,
+            "reasons": checkers::verdict::unknown_reasons(judgements),
         });
         self.write_json("verdict.json", &document)
     }

@@ -20,6 +20,9 @@ use tabled::settings::{Alignment, Modify, Style, object::Columns};
 /// Lines of a counterexample on the screen; the report shows all of it.
 const COUNTEREXAMPLE_LINES_MAX: usize = 12;
 
+/// How a checker worked, which only the report and `--json` show.
+const ENGINE_FIGURES: [&str; 2] = ["decided by", "configurations explored"];
+
 /// Transactions of an anomaly in a counterexample.
 const ANOMALY_TXNS_MAX: usize = 6;
 
@@ -208,7 +211,9 @@ pub fn headline(verdict: &Verdict, judgements: &[Judgement]) -> String {
         Verdict::Valid => format!("VALID: {claim}; no violation found in this history"),
         Verdict::Unknown { why } => format!("UNKNOWN: {}", harmless_up_to(why, REASONS_CHARS_MAX)),
         Verdict::Invalid { evidence } => match decisive.and_then(Judgement::failure) {
-            Some(failure) => format!("INVALID: {failure}: {}", harmless(evidence.sentence())),
+            Some(failure) => {
+                format!("INVALID: {failure}: {}", harmless_sentence(evidence.sentence()))
+            }
             None => format!("INVALID: {claim}; this history violates the claim"),
         },
     }
@@ -237,7 +242,7 @@ pub fn counterexample(evidence: &Evidence) -> String {
         lines.push(format!("  ... and {} more in the report", ops.len() - room + 1));
     }
     lines.extend(stuck.filter(|_| lines.len() + 2 < COUNTEREXAMPLE_LINES_MAX));
-    lines.push(harmless(evidence.sentence()));
+    lines.push(harmless_sentence(evidence.sentence()));
     let mut text = lines.join("\n");
     text.push('\n');
     text
@@ -466,16 +471,16 @@ pub fn listing_within<const N: usize>(
     table.build().with(Style::sharp()).to_string()
 }
 
-/// `12 keys`; but `decided by: zones`.
+/// `12 keys`; but `longest read outage: 4.2 s, starting at 9.5 s`.
 fn figure(name: &str, value: &str) -> String {
-    let count = value.starts_with(|c: char| c.is_ascii_digit());
+    let count = value.starts_with(|c: char| c.is_ascii_digit()) && !value.contains(", ");
     if count { format!("{value} {name}") } else { format!("{name}: {value}") }
 }
 
 fn figures(judgement: &Judgement) -> String {
-    let figures: Vec<String> =
-        judgement.figures.iter().map(|(name, value)| figure(name, value)).collect();
-    figures.join(", ")
+    let shown =
+        judgement.figures.iter().filter(|(name, _)| !ENGINE_FIGURES.contains(&name.as_str()));
+    Vec::from_iter(shown.map(|(name, value)| figure(name, value))).join(", ")
 }
 
 /// Breaks a text into lines of at most so many characters, at spaces where there are some.

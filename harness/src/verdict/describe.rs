@@ -111,6 +111,7 @@ pub(crate) fn run(run: &RunDir, record: &RunRecord) -> Value {
 pub(crate) fn judged(run: &RunDir, record: &RunRecord, judged: &HistoryVerdict) -> Value {
     let mut document = self::run(run, record);
     document["verdict"] = json!(judged.verdict.word());
+    document["reasons"] = json!(checkers::verdict::unknown_reasons(&judged.judgements));
     document["judgements"] = json!(judged.judgements);
     document
 }

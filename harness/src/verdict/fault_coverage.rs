@@ -6,10 +6,12 @@
 //! | a fault or a class in `--faults` | once | `unknown` |
 //! | a class of `mixed` or `all` | once | a warning, if another fault took effect |
 
-use crate::case::stands_for;
-use crate::terminal::screen::harmless;
+use crate::case::{TestCase, stands_for};
+use crate::exit::Failure;
+use crate::terminal::screen::{harmless, harmless_sentence};
 use checkers::history::History;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
+use checkers::reason::Reason;
 use nemesis::catalogue::{self, Class, Entry};
 use nemesis::plan::PlannedFault;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,25 +20,60 @@ use std::collections::{BTreeMap, BTreeSet};
 const CAUSES_MAX: usize = 3;
 const KINDS_MAX: usize = 6;
 
+/// The pause before a window that is added to a plan.
+const ADDED_AFTER_MS: u64 = 1000;
+
+/// The plan of a run. On real nodes, whose main phase can be extended, every named fault gets a
+/// window. A hunt's cases, which record events, name more faults than are meant to fit.
+pub(crate) fn plan_with_named_faults(
+    request: &TestCase,
+    offered: &[&'static Entry],
+) -> Result<Vec<PlannedFault>, Failure> {
+    let mut plan = request.draw_plan(offered)?;
+    if request.is_simulated() || request.spec.events {
+        return Ok(plan);
+    }
+    for entry in unplanned(&request.spec.faults, offered, &plan) {
+        let Some(first) = request.draw_plan(&[entry])?.into_iter().next() else { continue };
+        let of_class = plan
+            .iter()
+            .filter(|it| catalogue::fault(&it.fault).is_some_and(|it| it.class == entry.class));
+        let start_ms = of_class.map(|it| it.stop_ms).max().unwrap_or(0) + ADDED_AFTER_MS;
+        let (id, stop_ms) = (plan.len() as u32 + 1, start_ms + first.stop_ms - first.start_ms);
+        plan.push(PlannedFault { id, start_ms, stop_ms, ..first });
+    }
+    Ok(plan)
+}
+
+/// The faults that `--faults` names, and that the plan has no window for.
+pub(crate) fn unplanned(
+    requested: &[String],
+    offered: &[&'static Entry],
+    plan: &[PlannedFault],
+) -> Vec<&'static Entry> {
+    let named = offered.iter().filter(|it| requested.iter().any(|name| name == it.name));
+    named.copied().filter(|entry| plan.iter().all(|it| it.fault != entry.name)).collect()
+}
+
 /// What became of the faults of a run.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct FaultCoverage {
     pub(crate) requested: usize,
     pub(crate) observed: usize,
     /// Why the run cannot pass, one sentence for each cause.
-    pub(crate) reasons: Vec<String>,
+    pub(crate) reasons: Vec<(Reason, String)>,
     /// The default classes that could not apply.
-    pub(crate) warnings: Vec<String>,
+    pub(crate) warnings: Vec<(Reason, String)>,
 }
 
 /// Why a fault had no effect. Among several attempts of a kind, the greatest cause counts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Cause {
     OutOfTime,
-    Skipped(String),
+    Skipped(Reason, String),
     NoLeader,
     MissedLeader,
-    LeftOut(String),
+    LeftOut(Reason, String),
     Unconfirmed(String),
     NoClientTraffic,
     NoTraffic,
@@ -48,24 +85,30 @@ impl Cause {
     fn of(note: &FaultNote) -> Self {
         let entry = catalogue::fault(&note.fault);
         let is_script = |entry: &Entry| entry.needs_leader() && !entry.aims_at_leader();
-        if note.seen["system_packets"]["all"] == 0 {
-            match entry.map(|entry| entry.class) {
-                Some(Class::Answers | Class::Clients) => Self::NoClientTraffic,
-                _ => Self::NoTraffic,
-            }
-        } else if note.is_refuted() {
-            Self::KeptAnswering(harmless(&note.text))
-        } else if note.missed_leader() {
-            Self::MissedLeader
-        } else if note.was_left_out() {
-            Self::LeftOut(harmless(&note.text))
-        } else if note.step != FaultStep::Skipped {
-            let text = note.seen["contradictions"][0].as_str().unwrap_or(&note.text);
-            Self::Unconfirmed(crate::terminal::screen::harmless_sentence(text))
-        } else if entry.is_some_and(is_script) {
-            Self::NoLeader
-        } else {
-            Self::Skipped(crate::terminal::screen::harmless_sentence(&note.text))
+        let is_of_clients =
+            entry.is_some_and(|it| matches!(it.class, Class::Answers | Class::Clients));
+        let text = harmless_sentence(note.seen["contradictions"][0].as_str().unwrap_or(&note.text));
+        match note.reason().unwrap_or(Reason::Unconfirmed) {
+            reason if note.was_left_out() => Self::LeftOut(reason, text),
+            Reason::NoTraffic if is_of_clients => Self::NoClientTraffic,
+            Reason::NoTraffic => Self::NoTraffic,
+            Reason::KeptAnswering => Self::KeptAnswering(text),
+            Reason::MissedLeader => Self::MissedLeader,
+            Reason::Unconfirmed => Self::Unconfirmed(text),
+            _ if entry.is_some_and(is_script) => Self::NoLeader,
+            reason => Self::Skipped(reason, text),
+        }
+    }
+
+    fn reason(&self) -> Reason {
+        match self {
+            Self::OutOfTime => Reason::OutOfTime,
+            Self::Skipped(reason, _) | Self::LeftOut(reason, _) => *reason,
+            Self::NoLeader => Reason::NoLeader,
+            Self::MissedLeader => Reason::MissedLeader,
+            Self::Unconfirmed(_) => Reason::Unconfirmed,
+            Self::NoClientTraffic | Self::NoTraffic => Reason::NoTraffic,
+            Self::KeptAnswering(_) => Reason::KeptAnswering,
         }
     }
 
@@ -73,7 +116,7 @@ impl Cause {
     fn cannot_apply(&self) -> bool {
         !matches!(
             self,
-            Self::OutOfTime | Self::Skipped(_) | Self::Unconfirmed(_) | Self::KeptAnswering(_)
+            Self::OutOfTime | Self::Skipped(..) | Self::Unconfirmed(_) | Self::KeptAnswering(_)
         )
     }
 
@@ -94,7 +137,7 @@ impl Cause {
             Self::MissedLeader => {
                 ("only hit random nodes, because no leader was known".to_owned(), leaderless)
             }
-            Self::Skipped(why) | Self::LeftOut(why) => {
+            Self::Skipped(_, why) | Self::LeftOut(_, why) => {
                 (format!("{was} skipped: {why}"), "change that, or request other faults")
             }
             Self::Unconfirmed(why) => (
@@ -143,12 +186,22 @@ struct Kind {
 }
 
 impl FaultCoverage {
-    /// `requested` are the values of `--faults`.
-    pub(crate) fn of(requested: &[String], plan: &[PlannedFault], history: &History) -> Self {
+    /// `requested` are the values of `--faults`, and `unplanned` those that the plan lacks.
+    pub(crate) fn of(
+        requested: &[String],
+        unplanned: &[&Entry],
+        plan: &[PlannedFault],
+        history: &History,
+    ) -> Self {
         let mut coverage = Self::default();
         let injections = coverage.read(plan, history);
         coverage.observed = injections.values().filter(|it| it.cause.is_none()).count();
-        let kinds = kinds(requested, injections);
+        let mut kinds = kinds(requested, injections);
+        for entry in unplanned {
+            kinds
+                .entry(entry.name.to_owned())
+                .or_insert(Kind { is_default: false, cause: Some(Cause::OutOfTime) });
+        }
         let has_effect = kinds.values().any(|kind| kind.cause.is_none());
         let mut groups = BTreeMap::<(bool, Cause), Vec<String>>::new();
         for (name, Kind { is_default, cause }) in kinds {
@@ -158,11 +211,11 @@ impl FaultCoverage {
         }
         for ((is_warning, cause), names) in groups {
             let list = if is_warning { &mut coverage.warnings } else { &mut coverage.reasons };
-            list.push(cause.explain(&names));
+            list.push((cause.reason(), cause.explain(&names)));
         }
-        if coverage.reasons.len() > CAUSES_MAX {
-            coverage.reasons.truncate(CAUSES_MAX);
-            coverage.reasons.push("the report lists more faults without effect".to_owned());
+        coverage.reasons.truncate(CAUSES_MAX + 1);
+        if let Some((_, text)) = coverage.reasons.get_mut(CAUSES_MAX) {
+            "the report lists more faults without effect".clone_into(text);
         }
         coverage
     }

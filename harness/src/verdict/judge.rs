@@ -8,7 +8,7 @@ use crate::case::{self, TestCase};
 use crate::config::checks::Checks;
 use crate::exit::Failure;
 use crate::store::RunRecord;
-use crate::verdict::fault_coverage::FaultCoverage;
+use crate::verdict::fault_coverage::{self, FaultCoverage};
 use crate::verdict::run_checks;
 use checkers::budget::Budget;
 use checkers::consistency::{self, Consistency};
@@ -18,10 +18,11 @@ use checkers::invariants::{self, Invariant};
 use checkers::linearizable::order::{self, Linearization};
 use checkers::linearizable::{self, Object, Semantics};
 use checkers::liveness;
+use checkers::reason::Reason;
 use checkers::stats::{self, Stats};
 use checkers::transactions::{self, Kind, Table};
 use checkers::vacuity::{self, Expected};
-use checkers::verdict::{Judgement, Verdict};
+use checkers::verdict::{Judgement, Verdict, decisive};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -184,7 +185,7 @@ pub fn judge(
     spend: Spend,
     cancelled: impl Fn() -> bool + Sync,
 ) -> HistoryVerdict {
-    judge_with(history, claims, None, |check| within(spend, &cancelled, check))
+    judge_with(history, claims, None, |check| judge_within(spend, &cancelled, check))
 }
 
 fn judge_with(
@@ -277,17 +278,7 @@ pub(crate) fn with_article(word: &str) -> String {
 }
 
 fn merged(judgements: Vec<Judgement>, stats: Stats) -> HistoryVerdict {
-    // A system that did not recover leaves other checks undecided, and is the reason to give.
-    let is_cause = |it: &&Judgement| {
-        it.checker == checkers::recovery::CHECKER && matches!(it.verdict, Verdict::Unknown { .. })
-    };
-    let verdict = judgements
-        .iter()
-        .filter(is_cause)
-        .chain(judgements.iter().filter(|it| !is_cause(it)))
-        .map(|judgement| judgement.verdict.clone())
-        .reduce(Verdict::merge)
-        .expect("there is at least one judgement");
+    let verdict = decisive(&judgements).expect("there is at least one judgement").verdict.clone();
     HistoryVerdict { verdict, judgements, stats }
 }
 
@@ -379,9 +370,10 @@ pub fn judge_object(
         Promise::Weaker(weaker) => consistency::check(&claim, history, *weaker, semantics, budget),
     };
     let (mut judgement, stats) =
-        rayon::join(|| within(spend, &|| false, check), || stats::stats(history));
+        rayon::join(|| judge_within(spend, &|| false, check), || stats::stats(history));
     if let Some(why) = vacuity::untested(history) {
         judgement.verdict = judgement.verdict.merge(Verdict::Unknown { why });
+        judgement = judgement.with_reason(Reason::TooFewOperations);
     }
     merged(vec![judgement], stats)
 }
@@ -407,7 +399,7 @@ pub fn judge_transactions(
 ) -> HistoryVerdict {
     let TxnQuestion { kind, promise, options } = question;
     let claim = format!("{name} claims {promise} transactions");
-    let judgement = within(spend, &|| false, |budget| {
+    let judgement = judge_within(spend, &|| false, |budget| {
         transactions::check_table(&claim, table, *kind, options, budget)
     });
     let stats = Stats { functions: vec![table.counts()], phases: Vec::new() };
@@ -446,17 +438,17 @@ pub fn judge_run(
         [] => None,
         _ => Some(TestCase::of_record(record)?),
     };
-    judge_recorded(request.as_ref(), record, history, spend, cancelled)
+    judge_recorded(request.as_ref(), record, history, spend, cancelled).map(|(judged, _)| judged)
 }
 
-/// The same for a caller that has the case of the record.
+/// The same for a caller that has the case of the record, with what became of the faults.
 pub(crate) fn judge_recorded(
     request: Option<&TestCase>,
     record: &RunRecord,
     history: &History,
     spend: Spend,
     cancelled: impl Fn() -> bool + Sync,
-) -> Result<HistoryVerdict, Failure> {
+) -> Result<(HistoryVerdict, FaultCoverage), Failure> {
     let simulated = request.filter(|_| record.facts.simulated);
     let settings = request.map(TestCase::settings).unwrap_or_default();
     let claims = RunClaims {
@@ -471,8 +463,21 @@ pub(crate) fn judge_recorded(
         answers_within_ms: simulated.and_then(TestCase::answers_within_ms),
         settings: &settings,
     };
-    let faults = request.map(|it| FaultCoverage::of(&it.spec.faults, &record.plan, history));
-    let mut judged = judge_with(history, &claims, faults, |check| within(spend, &cancelled, check));
+    let faults = request.as_ref().map(|request| {
+        // The records of hunted and shrunk cases list only their planned faults. Runs of version
+        // 0.1.0 keep their verdicts.
+        let (facts, mut unplanned) = (
+            &record.facts,
+            fault_coverage::unplanned(&request.spec.faults, &request.faults, &record.plan),
+        );
+        unplanned.retain(|it| {
+            facts.faults.iter().any(|name| name == it.name) && facts.version != "0.1.0"
+        });
+        FaultCoverage::of(&request.spec.faults, &unplanned, &record.plan, history)
+    });
+    let mut judged = judge_with(history, &claims, faults.clone(), |check| {
+        judge_within(spend, &cancelled, check)
+    });
     if let Some(request) = &request {
         let checks = match record.predates_checks() {
             true => Checks::none(),
@@ -483,8 +488,8 @@ pub(crate) fn judge_recorded(
         judged =
             with_more(judged, run_checks::judge(request, &record.plan, script, &checks, history));
     }
-    let is_held = request.is_some_and(|request| request.spec.claim.is_some());
-    Ok(if is_held { held(judged) } else { judged })
+    let is_held = request.as_ref().is_some_and(|request| request.spec.claim.is_some());
+    Ok((if is_held { held(judged) } else { judged }, faults.unwrap_or_default()))
 }
 
 /// The same in words that do not say that the target makes the promise: somebody else asked for it.
@@ -500,13 +505,24 @@ fn held(mut judged: HistoryVerdict) -> HistoryVerdict {
 pub(crate) fn judge_in_memory(case: &TestCase, history: &History) -> HistoryVerdict {
     let request = case;
     let (settings, faults) =
-        (request.settings(), FaultCoverage::of(&request.spec.faults, &case.plan, history));
+        (request.settings(), FaultCoverage::of(&request.spec.faults, &[], &case.plan, history));
     let claims = claims_of(request, &settings);
     let judged = judge_with(history, &claims, Some(faults), |check| check(&Budget::default()));
     let script = case.operations.as_deref();
     let more = run_checks::judge(request, &case.plan, script, &request.checks(), history);
     let judged = with_more(judged, more);
     if request.spec.claim.is_some() { held(judged) } else { judged }
+}
+
+fn judge_within(
+    spend: Spend,
+    cancelled: &(impl Fn() -> bool + Sync),
+    check: impl FnOnce(&Budget<'_>) -> Judgement,
+) -> Judgement {
+    within(spend, cancelled, |budget| match check(budget) {
+        judgement if budget.stopped() => judgement.with_reason(Reason::CheckTimedOut),
+        judgement => judgement,
+    })
 }
 
 /// Runs a checker whose budget is raised as a flag when time is up: checkers have no clock.

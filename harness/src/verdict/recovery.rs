@@ -2,7 +2,8 @@
 
 use crate::case::TestCase;
 use checkers::history::History;
-use checkers::history::notes::{FaultStep, Note};
+use checkers::history::fault_action::FaultKind;
+use checkers::history::notes::{FaultNote, FaultStep, Note};
 use checkers::recovery::{CHECKER, Expectation};
 use std::time::Duration;
 use targets::catalogue::Interface;
@@ -46,6 +47,10 @@ pub(crate) fn expectation(request: &TestCase, history: &History) -> Option<Expec
     expected.is_binding = is_simulated || checks.recover_within.is_some();
     let by_default = if is_simulated { CONFIRMED_AFTER } else { SUSPECTED_AFTER };
     expected.deadline = checks.recover_within.unwrap_or(by_default);
+    expected.may_have_lost_setup = !checks.enforces("durability")
+        && checks.recover_within.is_none()
+        && request.description().is_some_and(|config| config.description.has_setup())
+        && fault_notes(history).any(|note| has_restarted_nodes(&note));
     Some(expected)
 }
 
@@ -54,9 +59,21 @@ fn has_unsurvivable_fault(request: &TestCase, history: &History) -> bool {
     let is_never_undone = |name: &str| {
         file.as_ref().is_some_and(|file| file.faults.contains_key(name) && !file.has_undo(name))
     };
-    history.events().iter().any(|event| {
-        matches!(Note::from_event(history, event), Some(Note::Fault(note))
-            if matches!(note.step, FaultStep::Installed | FaultStep::Indeterminate)
-                && (UNSURVIVABLE.contains(&note.fault.as_str()) || is_never_undone(&note.fault)))
+    fault_notes(history).any(|note| {
+        matches!(note.step, FaultStep::Installed | FaultStep::Indeterminate)
+            && (UNSURVIVABLE.contains(&note.fault.as_str()) || is_never_undone(&note.fault))
+    })
+}
+
+fn has_restarted_nodes(note: &FaultNote) -> bool {
+    note.action().is_some_and(|it| {
+        it.stops_nodes || matches!(it.kind, FaultKind::Crash | FaultKind::Power | FaultKind::Disk)
+    })
+}
+
+fn fault_notes(history: &History) -> impl Iterator<Item = FaultNote> {
+    history.events().iter().filter_map(|event| match Note::from_event(history, event)? {
+        Note::Fault(note) => Some(note),
+        _ => None,
     })
 }

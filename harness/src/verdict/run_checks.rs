@@ -33,8 +33,9 @@ pub(crate) fn judge(
     let (target, workload) = (request.target.name, request.workload);
     let plan = &[plan, &crate::verdict::injected::unplanned(history)].concat();
     let mut judgements = Vec::new();
-    if let Some(requirements) = requirements(request, plan, checks) {
-        let state = FinalState::of(history, requirements);
+    let state =
+        requirements_after(request, plan, checks, history).map(|it| FinalState::of(history, it));
+    if let Some(state) = &state {
         judgements.extend([state.durability(target, history), state.convergence(target, history)]);
     }
     judgements.push(crashes::check(target, history, &disk_faults(plan, &request.node_names())));
@@ -48,7 +49,7 @@ pub(crate) fn judge(
         judgements.push(check(target, history, workload.looks, planned, recovery_ms));
     }
     let recovery = crate::verdict::recovery::expectation(request, history);
-    judgements.extend(recovery.map(|expected| expected.check(target, history)));
+    judgements.extend(recovery.map(|expected| expected.check(target, history, state.as_ref())));
     for judgement in judgements.iter_mut().filter(|one| !checks.enforces(&one.checker)) {
         relax(judgement);
     }
@@ -65,7 +66,7 @@ pub(crate) fn excuse_backlog(
 ) {
     if [workloads::eventual::EVENTUAL, "convergence"].contains(&request.claim)
         && judgements.iter().any(|one| matches!(one.verdict, Verdict::Invalid { .. }))
-        && let Some(requirements) = requirements(request, plan, checks)
+        && let Some(requirements) = requirements_after(request, plan, checks, history)
     {
         let state = FinalState::of(history, requirements);
         judgements.iter_mut().for_each(|judgement| state.excuse_backlog(judgement));
@@ -96,6 +97,20 @@ pub(crate) fn requirements(
     requirements.nodes.truncate(request.client_nodes().into());
     requirements.awaits_durability = checks.enforces("durability");
     requirements.awaits_convergence = checks.enforces("convergence");
+    Some(requirements)
+}
+
+/// The same after the faults of a history, which decide whether every node has to rejoin.
+pub(crate) fn requirements_after(
+    request: &TestCase,
+    plan: &[PlannedFault],
+    checks: &Checks,
+    history: &History,
+) -> Option<Requirements> {
+    let mut requirements = requirements(request, plan, checks)?;
+    let recovery =
+        crate::verdict::recovery::expectation(request, history).filter(|it| it.is_binding);
+    requirements.rejoin_ms = recovery.map_or(0, |expected| expected.deadline.as_millis() as u64);
     Some(requirements)
 }
 

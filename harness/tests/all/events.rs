@@ -170,3 +170,17 @@ fn a_recovery_that_outlasts_the_deadline_is_no_crash_while_it_uses_its_files() {
     let (code, text) = tribunal(directory.path(), &flags);
     assert!(code == 0 && text.contains("1 requested, 1 observed, 1 healed"), "{text}");
 }
+
+#[test]
+fn a_node_that_would_exit_some_time_after_an_error_while_starting_is_restarted() {
+    let Some(directory) = crash_store("none") else { return };
+    let script = "if ! echo >$2/probe; then sleep 2; exec timeout 2 python3 -S store.py $@; fi\n\
+                  exec python3 -S store.py $@";
+    fs::write(directory.path().join("late.sh"), script).unwrap();
+    let file = directory.path().join("tribunal.toml");
+    let system = fs::read_to_string(&file).unwrap();
+    fs::write(file, system.replace("python3 -S store.py", "sh late.sh")).unwrap();
+    let steps = "kill n1 for 50ms; before write probe while starting: fail for 100ms; wait 5s";
+    let (code, text) = run(&directory, steps, 9999);
+    assert!(code == 0 && text.contains("0 stops under disk faults"), "{text}");
+}

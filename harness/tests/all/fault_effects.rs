@@ -6,6 +6,7 @@
 use crate::support::machine::require_python_servers;
 use crate::support::tribunal;
 use crate::your_system::SERVERS;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 /// A node that has no clients, and that the store never talks to.
@@ -34,6 +35,18 @@ fn expect(directory: &TempDir, command: &str, wanted: i32, phrase: &str) -> Stri
     let (code, text) = tribunal(directory.path(), &words);
     assert!(code == wanted && text.contains(phrase), "{command}: exit code {code}\n{text}");
     text
+}
+
+/// The document of a command with `--json`.
+fn document(directory: &TempDir, command: &str, wanted: i32) -> Value {
+    let text = expect(directory, &format!("{command} --json"), wanted, "{");
+    let mut values =
+        serde_json::Deserializer::from_str(&text[text.find('{').unwrap()..]).into_iter();
+    values.next().unwrap().unwrap()
+}
+
+fn stored(directory: &TempDir, file: &str) -> Value {
+    serde_json::from_slice(&std::fs::read(directory.path().join(file)).unwrap()).unwrap()
 }
 
 #[test]
@@ -81,6 +94,71 @@ fn a_default_class_without_effect_is_a_warning_and_a_requested_one_is_unknown() 
     let Some(store) = system("correct", BYSTANDER) else { return };
     let run = |faults| format!("run --on sim --fault-length 500ms --time 15s --faults {faults}");
     expect(&store, &run("mixed"), 0, "WARNING: partition had no effect");
+    let codes = &stored(&store, "store/latest/warnings.json")["codes"];
+    assert!(codes.as_array().unwrap().iter().any(|it| it["code"] == "no-traffic"), "{codes}");
     expect(&store, &run("partition,pause"), 2, "UNKNOWN: vacuous: partition had no effect");
+    assert_eq!(stored(&store, "store/latest/verdict.json")["reasons"], json!(["no-traffic"]));
     expect(&store, &run("answers-node@spare,pause"), 2, "answers-node on spare had no effect");
+}
+
+#[test]
+fn one_node_that_never_rejoins_has_not_recovered_and_a_slow_one_has() {
+    let with_front = |mode| {
+        let start = format!("python3 -S {SERVERS}/fragile.py {mode} {{ip}} {{data}} store");
+        system("correct", &format!("[roles.front]\nstart = '{start}'"))
+    };
+    let Some((broken, slow)) = with_front("down").zip(with_front("slow")) else { return };
+    let run = "run --ask random --scenario 'wait 3s; kill front; heal; wait 1s; end'";
+    expect(&broken, &format!("{run} --on sim"), 1, "front answered no read for 9");
+    expect(&broken, &format!("{run} --on sim --check convergence=false"), 0, "VALID");
+    expect(&slow, &format!("{run} --on sim"), 0, "VALID");
+    let real = document(&broken, &format!("{run} --check converge-within=1s"), 2);
+    assert_eq!(real["reasons"][0], "not-recovered", "{real}");
+}
+
+#[test]
+fn a_store_without_durability_may_lose_what_was_set_up() {
+    let with_setup = system("down", "[cluster]\nsetup = 'true'");
+    let Some((with_setup, without)) = with_setup.zip(system("down", "")) else { return };
+    let run = format!("run {CRASH} --check durability=false");
+    assert_eq!(document(&with_setup, &run, 2)["reasons"][0], "setup-may-be-lost");
+    expect(&with_setup, &format!("run {CRASH}"), 1, "did not recover");
+    expect(&without, &run, 1, "did not recover");
+}
+
+#[test]
+fn a_named_fault_without_a_window_gets_one_on_real_nodes_and_is_unknown_in_simulation() {
+    let directory = tempfile::tempdir().unwrap();
+    // At most two windows fit.
+    let run = "run raft --rate 100 --time 3s --fault-length 1s --faults pause-one,pause-leader,pause-majority";
+    let simulated = document(&directory, &format!("{run} --on sim"), 2);
+    assert!(
+        simulated["reasons"].as_array().unwrap().contains(&json!("out-of-time")),
+        "{simulated}"
+    );
+    expect(&directory, "check latest", 2, "did not begin before the run ended");
+    expect(&directory, &format!("{run} --fabric loopback"), 0, "3 observed");
+}
+
+#[test]
+fn with_a_client_program_a_fault_counts_only_if_it_stops_the_nodes_server() {
+    let Some(directory) = system("correct", "") else { return };
+    let server = format!("python3 {SERVERS}/kv.py correct");
+    // The client ignores its node, as one that fails over by itself would.
+    let text = format!(
+        "[system]\nname = 'kv'\n[test]\nrate = 30\nclients = 2\nop-timeout = '5s'\n\
+         [client]\nprogram = 'python3 {SERVERS}/client.py store:8080'\n\
+         [roles.store]\nstart = '{server} 1 {{ip}}:8080 {{data}} store:8080'\nready = 8080\n\
+         [roles.honest]\nstart = 'python3 -m http.server --bind {{ip}} 8080'\nready = 8080\n\
+         [roles.escaped]\nready = 8080\n\
+         start = 'python3 {SERVERS}/detached.py {{ip}}'\n"
+    );
+    std::fs::write(directory.path().join("tribunal.toml"), text).unwrap();
+    let run = |node| {
+        format!(
+            "run --time 5m --scenario 'wait 3s; pause {node}; wait 2s; heal; kill {node}; wait 2s; end'"
+        )
+    };
+    expect(&directory, &run("honest"), 0, "2 requested, 2 observed");
+    expect(&directory, &run("escaped"), 2, "2 requested, 0 observed");
 }

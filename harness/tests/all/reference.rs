@@ -4,6 +4,7 @@
 //! `UPDATE_GOLDENFILES=1` regenerates the table of `docs/faults.md`.
 
 use super::support::tribunal;
+use checkers::reason::Reason;
 use clap::{Arg, Command};
 use harness::exit::{Ending, Failure};
 use serde_json::Value;
@@ -303,4 +304,12 @@ fn each_jepsen_alias_parses_as_its_flag() {
             assert_eq!(parse(alias), parse(row.cells[1].trim_matches('`')), "{command} {example}");
         }
     }
+}
+
+#[test]
+fn every_reason_code_is_documented_with_its_meaning() {
+    let page = page("reference.md");
+    let documented = rows_under(&page, "reason").into_iter().map(|row| row.cells.join(" "));
+    let actual = Reason::ALL.iter().map(|it| format!("`{}` {}", it.code(), it.meaning()));
+    assert_same("reference.md", &documented.collect(), &actual.collect());
 }

@@ -6,7 +6,8 @@ use super::nodes::{NodeState, Taken};
 use super::observe::{Observation, When};
 use super::undo::describe;
 use super::{
-    Active, Aim, ELECTION_PATIENCE_MS, Engine, LEADER_PATIENCE_MS, Stage, Step, Unseen, vanishes,
+    Active, Aim, ELECTION_PATIENCE_MS, Engine, LEADER_PATIENCE_MS, Stage, Step, Unseen, action,
+    vanishes,
 };
 use crate::fault::{Fault, NodeClock, Victims};
 use crate::ledger::{LedgerError, Undo};
@@ -18,7 +19,7 @@ use crate::script::storm::Storm;
 use crate::script::{Action, Script, View};
 use crate::shape::Shape;
 use serde_json::{Map, Value, json};
-use targets::environment::{Environment, EnvironmentError};
+use targets::environment::{Environment, EnvironmentError, Reason};
 use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
 
 /// When a node of a script that did not start is tried again.
@@ -54,14 +55,16 @@ impl<E: Environment> Engine<E> {
         let text = format!("{}{}", planned.does, when.unwrap_or_default());
         self.report_step(&planned, Step::Asked, text, seen);
         let obstacle = if planned.stop_ms <= self.now_ms {
-            Some("its window was over before it could begin".to_owned())
+            Some((Reason::OutOfTime, "its window was over before it could begin".to_owned()))
         } else {
             let is_uncounted = planned.does.counts_packets() && !self.environment.counts_packets();
             let missing = planned.does.missing(&self.environment.capabilities());
-            missing.or_else(|| is_uncounted.then(|| "packets are not counted here".to_owned()))
+            missing
+                .or_else(|| is_uncounted.then(|| "packets are not counted here".to_owned()))
+                .map(|text| (Reason::Unsupported, text))
         };
-        if let Some(text) = obstacle {
-            return self.report_step(&planned, Step::Skipped, text, Value::Null);
+        if let Some((reason, text)) = obstacle {
+            return self.report_step(&planned, Step::Skipped, text, json!({ "reason": reason }));
         }
         let left_ms = planned.stop_ms - self.now_ms;
         let leader_until_ms = self.now_ms + LEADER_PATIENCE_MS.min(left_ms / 2);
@@ -93,9 +96,8 @@ impl<E: Environment> Engine<E> {
             damaged: None,
             reported: false,
             is_confirmed: false,
-            activated_ms: self.now_ms,
             traffic_baseline: None,
-            overrun: None,
+            aimed: None,
             retry_ms: 0,
             unseen: None,
             looks: 0,
@@ -137,6 +139,7 @@ impl<E: Environment> Engine<E> {
                 self.active[index].was_moved = true;
                 self.active[index].planned.stop_ms = planned.stop_ms.max(stop_ms);
             }
+            self.active[index].aimed = (fault != planned.does).then(|| fault.clone());
             self.install(id, &fault, &words);
         }
     }
@@ -154,7 +157,7 @@ impl<E: Environment> Engine<E> {
             (None, lot) => {
                 let node = lot.unwrap_or_else(|| self.by_lot());
                 self.active[index].stage = Stage::Aiming(Aim { lot: Some(node), ..aim });
-                (node, format!("no leader is known, {node} was taken by lot; "))
+                (node, format!("no leader is known, {node} was chosen randomly; "))
             }
         };
         let mut fault = fault.aimed_at(target, self.environment.nodes());
@@ -240,12 +243,12 @@ impl<E: Environment> Engine<E> {
             let why = "more nodes would be down than max-down allows".to_owned();
             // A step of a scenario has to happen.
             let give_up = if self.is_random(id) { Self::leave_out } else { Self::skip };
-            return give_up(self, id, why);
+            return give_up(self, id, Reason::MaxDown, why);
         }
-        self.note_activity("the start of", index);
+        self.note_activity();
         let text = fault.to_string();
         if let Err(error) = self.write_undo(index, fault, &text) {
-            self.skip(id, format!("not tried: {error}"));
+            self.skip(id, Reason::NotInjected, format!("not tried: {error}"));
             return;
         }
         self.active[index].stage = Stage::Holding;
@@ -289,7 +292,11 @@ impl<E: Environment> Engine<E> {
             links => {
                 let layer = links.layer(self.environment.nodes());
                 match layer.map(|layer| self.spare_clients(layer)) {
-                    Some(None) => self.leave_out(id, "there is no link between nodes".to_owned()),
+                    Some(None) => self.leave_out(
+                        id,
+                        Reason::NoTarget,
+                        "there is no link between nodes".to_owned(),
+                    ),
                     layer => self.install_layer(index, layer.flatten(), &format!("{words}{text}")),
                 }
             }
@@ -362,19 +369,24 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Takes back a fault that was not applied.
-    pub(super) fn skip(&mut self, id: u32, text: String) {
+    pub(super) fn skip(&mut self, id: u32, reason: Reason, text: String) {
         if let Some(index) = self.index_of(id) {
             let active = self.close(index);
-            self.report_step(&active.planned, Step::Skipped, text, Value::Null);
+            self.report_step(&active.planned, Step::Skipped, text, json!({ "reason": reason }));
         }
     }
 
     /// Skips a fault that the cluster has nothing for. Unlike other skips, this does not make a run
     /// vacuous in which another fault was observed.
-    pub(super) fn leave_out(&mut self, id: u32, text: String) {
+    pub(super) fn leave_out(&mut self, id: u32, reason: Reason, text: String) {
         if let Some(index) = self.index_of(id) {
             let active = self.close(index);
-            self.report_step(&active.planned, Step::Skipped, text, json!({ "left_out": true }));
+            self.report_step(
+                &active.planned,
+                Step::Skipped,
+                text,
+                json!({ "left_out": true, "reason": reason }),
+            );
         }
     }
 
@@ -387,7 +399,7 @@ impl<E: Environment> Engine<E> {
         match (self.apply_links(), layer) {
             (Err(EnvironmentError::Unsupported { what, reason }), _) => {
                 self.active[index].layer = None;
-                self.skip(id, format!("{what} cannot be done here: {reason}"));
+                self.skip(id, Reason::Unsupported, format!("{what} cannot be done here: {reason}"));
             }
             (Err(error), _) => {
                 self.report_effect(id, false, format!("{text}; {error}"), Value::Null);
@@ -400,7 +412,7 @@ impl<E: Environment> Engine<E> {
                 self.active[index].unseen = Some(Unseen { words, last, next_ms });
             }
             (Ok(()), Some(_)) => self.look_for_effect(index, format!("{text}; ")),
-            (Ok(()), None) => self.skip(id, "it touches no link".to_owned()),
+            (Ok(()), None) => self.skip(id, Reason::NoTarget, "it touches no link".to_owned()),
         }
     }
 
@@ -464,11 +476,16 @@ impl<E: Environment> Engine<E> {
         }
         (self.active[index].reported, self.active[index].unseen) = (true, None);
         let planned = self.active[index].planned.clone();
-        let (step, seen) = match (confirmed, self.active[index].misses_leader) {
+        let (step, mut seen) = match (confirmed, self.active[index].misses_leader) {
             (true, false) => (Step::Installed, seen),
             (true, true) => (Step::Indeterminate, json!({ "missed_leader": true, "effect": seen })),
             (false, _) => (Step::Indeterminate, seen),
         };
+        if let Some(aimed) = &self.active[index].aimed {
+            let mut action = action::of_fault(&planned.fault, aimed, self.environment.nodes());
+            action.summary = Some(aimed.to_string());
+            action::record(&action, &mut seen);
+        }
         self.active[index].is_confirmed = step == Step::Installed;
         self.report_step(&planned, step, text, seen);
     }
@@ -502,7 +519,7 @@ impl<E: Environment> Engine<E> {
         if tried {
             self.report_effect(id, confirmed, text, Value::Object(seen));
         } else {
-            self.skip(id, text);
+            self.skip(id, Reason::NoTarget, text);
         }
     }
 

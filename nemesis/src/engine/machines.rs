@@ -7,13 +7,14 @@
 //! A node that dies by itself while a disk fault of its own holds belongs to that fault, whoever
 //! had it before: it cannot come back earlier than its disk.
 
+use super::nodes::NodeState;
 use super::nodes::Taken;
 use super::watch::{Watch, Watched, Which};
 use super::{Engine, Stage};
 use crate::fault::{Crash, Fault};
 use crate::machine::{Machine, is_deadly};
 use serde_json::{Value, json};
-use targets::environment::{Clock, Environment, EnvironmentError};
+use targets::environment::{Clock, Environment, EnvironmentError, Reason};
 use targets::links::NodeId;
 
 /// Between two looks at clocks that go at a wrong rate, or should go right again.
@@ -137,7 +138,7 @@ impl<E: Environment> Engine<E> {
         match self.apply_machines() {
             Err(EnvironmentError::Unsupported { what, reason }) => {
                 self.active[index].wishes.machines.clear();
-                self.skip(id, format!("{what} cannot be done here: {reason}"));
+                self.skip(id, Reason::Unsupported, format!("{what} cannot be done here: {reason}"));
                 return;
             }
             Err(error) => {
@@ -229,6 +230,10 @@ impl<E: Environment> Engine<E> {
                 }
                 // Many servers refuse writes after an I/O error until they are restarted.
                 if let Some(node) = self.active[index].failed_disk {
+                    // One that is still starting may exit only when this fault is gone.
+                    if matches!(self.state(node), NodeState::Starting { .. }) {
+                        self.set_state(node, NodeState::Up);
+                    }
                     let _ = self.take_by_kill(id, node);
                 }
                 self.set_right(index, wishes.machines);

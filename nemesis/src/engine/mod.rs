@@ -38,6 +38,7 @@
 //!
 //! **A plan** is followed as it is, unless [`Engine::adapt`] lets it follow the cluster.
 
+mod action;
 mod adapt;
 mod at_event;
 mod commands;
@@ -247,11 +248,10 @@ struct Active {
     reported: bool,
     /// Whether it has been reported as installed.
     is_confirmed: bool,
-    activated_ms: u64,
     /// The system's packets on its links when it began, if it has to meet more.
     traffic_baseline: Option<u64>,
-    /// How late it ended, and what the engine was waiting for.
-    overrun: Option<(u64, String)>,
+    /// What it does, if its target was chosen only when it began.
+    aimed: Option<Fault>,
     /// When a start that failed is tried again.
     retry_ms: u64,
     /// What was seen instead of its effect on the links, as long as it is looked for.
@@ -471,8 +471,12 @@ impl<E: Environment> Engine<E> {
         self.happened.push(what);
     }
 
-    fn report_step(&mut self, planned: &PlannedFault, step: Step, text: String, seen: Value) {
+    fn report_step(&mut self, planned: &PlannedFault, step: Step, text: String, mut seen: Value) {
         self.stirred = true;
+        if step == Step::Asked {
+            let nodes = self.environment.nodes();
+            action::record(&action::of_fault(&planned.fault, &planned.does, nodes), &mut seen);
+        }
         let (id, name) = (planned.id, planned.fault.clone());
         self.report(Happened::Fault { id, name, step, text, seen });
     }

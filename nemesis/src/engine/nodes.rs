@@ -163,7 +163,7 @@ impl<E: Environment> Engine<E> {
                 self.gone(node, by);
                 Err(format!("{node} is gone: {how}"))
             }
-            Ok(ProcessSeen::Stopped { .. }) => Err(format!("{node} was resumed and stands still")),
+            Ok(ProcessSeen::Stopped { .. }) => Err(format!("{node} is still paused")),
             Err(error) => Err(error.to_string()),
         }
     }

@@ -16,6 +16,15 @@ fn class_of(planned: &PlannedFault) -> Option<Class> {
 }
 
 impl<E: Environment> Engine<E> {
+    /// Whether a fault of this class has ended, and one of its nodes is not back yet.
+    pub(super) fn awaits_victim_of(&self, class: Class) -> bool {
+        self.active.iter().any(|active| {
+            matches!(active.stage, Stage::Undoing { .. } | Stage::Failed)
+                && class_of(&active.planned) == Some(class)
+                && !self.owned_by(active.planned.id).is_empty()
+        })
+    }
+
     /// Moves the waiting faults of a class whose next one is due while a victim is still away.
     /// Those that would then end after the plan does are dropped.
     pub(super) fn postpone_for_victims(&mut self) {
@@ -24,13 +33,8 @@ impl<E: Environment> Engine<E> {
         if self.waiting.front().filter(is_due).is_none() || !self.environment.is_in_real_time() {
             return;
         }
-        let returning = self.active.iter().filter(|active| {
-            matches!(active.stage, Stage::Undoing { .. } | Stage::Failed)
-                && !self.owned_by(active.planned.id).is_empty()
-        });
-        let mut blocked: Vec<Class> = returning.filter_map(|a| class_of(&a.planned)).collect();
-        let due = || self.waiting.iter().take_while(is_due);
-        blocked.retain(|class| due().any(|planned| class_of(planned) == Some(*class)));
+        let due = self.waiting.iter().take_while(is_due).filter_map(class_of);
+        let blocked: Vec<Class> = due.filter(|class| self.awaits_victim_of(*class)).collect();
         if blocked.is_empty() {
             return;
         }

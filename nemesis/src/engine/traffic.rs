@@ -1,5 +1,9 @@
 //! A fault of links that the system did not use has had no effect, whatever the probes showed.
+//!
+//! Agents count only the packets that meet a fault, so there it is confirmed by the first of them.
+//! A switch counts all packets, so there the confirmation is withdrawn at the fault's end.
 
+use super::observe::Observation;
 use super::{Engine, Stage, Step};
 use serde_json::json;
 use targets::environment::Environment;
@@ -33,6 +37,42 @@ impl<E: Environment> Engine<E> {
             return self.traffic(layer);
         }
         (!self.roster.has_single_channel).then_some(0)
+    }
+
+    /// Probes prove nothing about a system that uses another network or other ports, so a fault of
+    /// links counts only once packets of the system have met it.
+    pub(super) fn require_service_packets(&self, layer: &LinkMatrix, seen: &mut Observation) {
+        let is_between_nodes = |from, to| from != Endpoint::Clients && to != Endpoint::Clients;
+        let counts = layer.touched().map(|(from, to, _)| {
+            (is_between_nodes(from, to), self.environment.service_packets(from, to))
+        });
+        let counts: Vec<(bool, u64)> =
+            counts.filter_map(|(is_inner, count)| Some((is_inner, count?))).collect();
+        if !self.roster.is_users_system || counts.is_empty() || !seen.confirmed {
+            return;
+        }
+        let packets: u64 = counts.iter().map(|(_, count)| count).sum();
+        let between_nodes: u64 =
+            counts.iter().filter(|(is_inner, _)| *is_inner).map(|(_, count)| count).sum();
+        seen.confirmed = packets > 0;
+        seen.text = match packets {
+            0 if self.roster.spares_clients => format!(
+                "these pods sent each other no packet (add the pods that they talk to as a role \
+                 with `clients = false`); {}",
+                seen.text
+            ),
+            0 => format!(
+                "no packet of the system used these links (is `address` that of its network?); {}",
+                seen.text
+            ),
+            _ => format!("{}; {packets} packets of the system met it", seen.text),
+        };
+        if let Some(evidence) = seen.seen.as_object_mut() {
+            evidence.insert(
+                "system_packets".to_owned(),
+                json!({ "all": packets, "between_nodes": between_nodes }),
+            );
+        }
     }
 
     /// Withdraws the confirmation of a fault that ends without having met any traffic.

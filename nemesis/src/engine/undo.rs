@@ -12,7 +12,7 @@ use crate::script::Script;
 use crate::shape::list;
 use serde_json::{Value, json};
 use std::time::Duration;
-use targets::environment::{Environment, ProcessSeen};
+use targets::environment::{Environment, ProcessSeen, Reason};
 use targets::links::{LinkMatrix, NodeId};
 
 /// A node that keeps using its files is waited for so long.
@@ -129,26 +129,28 @@ impl<E: Environment> Engine<E> {
         if let Stage::Aiming(aim) = active.stage {
             // A step of a scenario has to happen.
             if aim.length_ms.is_some() && self.is_random(id) {
-                return self.leave_out(id, "no leader was known".to_owned());
+                return self.leave_out(id, Reason::NoLeader, "no leader was known".to_owned());
             }
             if aim.crowded && self.roster.max_down.is_some() && self.is_random(id) {
-                return self
-                    .leave_out(id, "more nodes would be down than max-down allows".to_owned());
+                return self.leave_out(
+                    id,
+                    Reason::MaxDown,
+                    "more nodes would be down than max-down allows".to_owned(),
+                );
             }
-            let text = match aim.crowded {
-                true => "the run ended before other faults left room for it",
-                false => "its window was over before a leader was known",
+            let (reason, text) = match aim.crowded {
+                true => (Reason::NoTarget, "the run ended before other faults left room for it"),
+                false => (Reason::NoLeader, "its window was over before a leader was known"),
             };
-            self.skip(id, text.to_owned());
+            self.skip(id, reason, text.to_owned());
             return;
         }
         let idle = active.script.as_ref().is_some_and(|script| script.summary().is_none());
         if idle && self.owned_by(id).is_empty() {
-            self.skip(id, "no leader with enough others was seen, so nothing was done".to_owned());
+            self.skip(id, Reason::NoLeader, "no leader with enough followers".to_owned());
             return;
         }
-        self.active[index].overrun = self.overrun(&self.active[index]);
-        self.note_activity("the end of", index);
+        self.note_activity();
         self.say_what_was_seen(index);
         self.refute_if_idle(index);
         self.active[index].looks = 0;
@@ -296,10 +298,7 @@ impl<E: Environment> Engine<E> {
         let names: Vec<String> = left.iter().map(ToString::to_string).collect();
         // Who is only not known to vote hinders nobody: it is the system that has to say so.
         let hinders = !right || !left.is_empty();
-        let mut seen = json!({ "links": links, "not_serving": names, "hinders": hinders });
-        if let Some((late_ms, waited_for)) = self.active[index].overrun.take() {
-            (seen["late_ms"], seen["waited_for"]) = (late_ms.into(), waited_for.into());
-        }
+        let seen = json!({ "links": links, "not_serving": names, "hinders": hinders });
         if clear && left.is_empty() {
             self.close(index);
             self.report_step(&planned, Step::Healed, words.join("; "), seen);

@@ -165,7 +165,7 @@ impl Watch {
             let node = one.node;
             let remark = one.remark.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
             let Some(jumped_ns) = one.jumped_ns() else {
-                return format!("{node}: nobody sees its clock{remark}");
+                return format!("{node}: clock unreadable{remark}");
             };
             let rate = one
                 .rate_ppm

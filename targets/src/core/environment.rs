@@ -10,6 +10,10 @@ use crate::protocol::Note;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
+// What the nemesis records of a fault.
+pub use checkers::history::fault_action::{FaultAction, FaultKind};
+pub use checkers::reason::Reason;
+
 /// The place that a node is said to have reached when something else than the run has started it.
 pub const SUPERVISOR_RESTART: &str = "restarted by its supervisor";
 

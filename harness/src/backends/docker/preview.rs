@@ -3,6 +3,7 @@
 use super::{compose_config, no_services, project};
 use crate::exit::Failure;
 use crate::terminal::screen::{harmless, harmless_sentence};
+use checkers::reason::Reason;
 use reports::Warnings;
 use std::path::Path;
 use std::process::Command;
@@ -29,7 +30,10 @@ pub(super) fn of_project(
         }
         Err(ComposeError::NotUp { .. }) => true,
         Err(ComposeError::Engine(error)) => {
-            warnings.warnings.push(format!("it is not known whether {shown} is running: {error}"));
+            warnings.warn(
+                Reason::EnvironmentLimit,
+                [format!("it is not known whether {shown} is running: {error}")],
+            );
             false
         }
         Err(error) => return Err(no_services(&error)),
@@ -38,9 +42,10 @@ pub(super) fn of_project(
         Some(program) => compose_config::check(&read_config(&program, file)?, nodes)
             .map_err(|it| it.in_file(file))?,
         None if has_engine => return Err(project::not_installed(file)),
-        None => warnings
-            .warnings
-            .push(format!("{shown} was not checked, because Compose is not installed")),
+        None => warnings.warn(
+            Reason::EnvironmentLimit,
+            [format!("{shown} was not checked, because Compose is not installed")],
+        ),
     }
     Ok(has_engine
         .then(|| format!("{shown} is not running, so a temporary project would be started")))

@@ -109,7 +109,7 @@ impl VisitedHost {
         loop {
             match hosts::reach_with(&wanted, &self.settings) {
                 Err(why)
-                    if why.contains("another run holds") && began.elapsed() < LOCK_FREE_WITHIN =>
+                    if why.contains(hosts::HOST_IN_USE) && began.elapsed() < LOCK_FREE_WITHIN =>
                 {
                     std::thread::sleep(LOOK_EVERY);
                 }

@@ -56,11 +56,12 @@ pub(super) fn attempt(options: &CaseDraft, store: &Path, cancelled: &dyn Fn() ->
         Ending::Unknown => Some("unknown"),
         Ending::Interrupted | Ending::FaultsRemain => None,
     };
-    let warnings = run.as_ref().map(warnings::read).unwrap_or_default();
+    let mut warnings = run.as_ref().map(warnings::read).unwrap_or_default();
     let Some((run, verdict)) = run.zip(verdict) else {
         let interrupted = ending == Ending::Interrupted;
         return Attempt { interrupted, warnings, ..without_verdict(&last_lines) };
     };
+    warnings.reasons = checkers::verdict::unknown_reasons(&run.judgements().unwrap_or_default());
     let has_report = run.file("report.html").is_file();
     Attempt {
         verdict: Some(verdict),

@@ -400,9 +400,10 @@ impl<'a> Talk<'a> {
             for node in (0..self.nodes).map(NodeId).filter(|node| *node != victim) {
                 if let Outcome::Ok(_) = self.ask(node, op) {
                     let seconds = begun.elapsed().as_secs_f64();
+                    let advice = ". Faults should last longer than that (--fault-length)";
+                    let advice = if seconds < 0.5 { "" } else { advice };
                     return say(&format!(
-                        "\n{victim} was killed; the other nodes recovered after {seconds:.1} s. \
-                         Faults should last longer than that (--fault-length)"
+                        "\n{victim} was killed; the other nodes recovered after {seconds:.1} s{advice}"
                     ));
                 }
             }

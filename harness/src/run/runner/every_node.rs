@@ -43,10 +43,11 @@ pub(super) struct EveryNode {
 }
 
 impl EveryNode {
-    pub(super) fn new(case: &TestCase) -> Self {
+    pub(super) fn new(case: &TestCase, history: &History) -> Self {
         let request = case;
-        let requirements = run_checks::requirements(request, &case.plan, &request.checks())
-            .filter(|required| required.awaits_durability || required.awaits_convergence);
+        let requirements =
+            run_checks::requirements_after(request, &case.plan, &request.checks(), history)
+                .filter(|required| required.awaits_durability || required.awaits_convergence);
         Self {
             requirements,
             state: None,
@@ -87,8 +88,8 @@ impl EveryNode {
         let state = self.state.get_or_insert_with(|| FinalState::of(history, requirements.clone()));
         let deadline_ns = state.deadline_ns();
         state.update(history);
-        if state.deadline_ns() != deadline_ns {
-            // Missing writes have arrived, which moves the deadline.
+        if state.deadline_ns() != deadline_ns || state.awaits_rejoin() {
+            // Writes that arrive move the deadline, and a node has its own for rejoining.
             self.late_rounds = 0;
         }
         let is_first = self.read_back.is_none();

@@ -138,7 +138,7 @@ impl<C: Client> RealRun<'_, C> {
         // After a violation nothing that comes would change the verdict.
         let over = driver.is_over();
         let mut complete = false;
-        let mut rounds = EveryNode::new(case);
+        let mut rounds = EveryNode::new(case, driver.history());
         if !interrupts.interrupted() && !over {
             driver.note(&Note::Phase(Phase::Settle));
             progress.phase("settle", clock.now_ns());

@@ -27,7 +27,7 @@ const DEATHS_QUOTED_MAX: u32 = 20;
 /// How long the last output of a dead node is given to reach its log.
 const LOG_DELAY: Duration = Duration::from_millis(50);
 
-/// An undo that takes longer than this is reported as late.
+/// A fault whose end the environment delays by more than this is reported as late.
 const SLOW_UNDO: Duration = Duration::from_secs(2);
 
 /// What the driver wants.
@@ -60,14 +60,14 @@ impl NemesisThread {
         engine: Engine<E>,
         reports: UnboundedSender<NemesisReport>,
     ) -> std::io::Result<Self> {
-        Self::spawn_with_logs(engine, reports, None, None)
+        Self::spawn_with_logs(engine, move |report| drop(reports.send(report)), None, None)
     }
 
     /// As [`Self::spawn`]; a death is reported with the end of the node's log in this directory,
     /// and a breach of the engine's limits aborts the run.
     pub(crate) fn spawn_with_logs<E: Environment + 'static>(
         engine: Engine<E>,
-        reports: UnboundedSender<NemesisReport>,
+        report: impl Fn(NemesisReport) + Send + 'static,
         logs: Option<PathBuf>,
         interrupts: Option<Interrupts>,
     ) -> std::io::Result<Self> {
@@ -79,7 +79,7 @@ impl NemesisThread {
                 Box::new(follow(
                     engine,
                     &inbox,
-                    &reports,
+                    &report,
                     logs.as_deref(),
                     interrupts.as_ref(),
                     &shared,
@@ -133,7 +133,7 @@ struct Heal {
 fn follow<E: Environment>(
     mut engine: Engine<E>,
     orders: &mpsc::Receiver<Order>,
-    reports: &UnboundedSender<NemesisReport>,
+    report: &dyn Fn(NemesisReport),
     logs: Option<&Path>,
     interrupts: Option<&Interrupts>,
     signals: &Signals,
@@ -141,6 +141,7 @@ fn follow<E: Environment>(
     let (mut deaths, mut leader) = (0, None);
     let mut main_start: Option<Instant> = None;
     let mut heal: Option<Heal> = None;
+    let mut blocked = [Duration::ZERO; 2];
     loop {
         match orders.recv_timeout(POLL) {
             Ok(Order::Start(at)) => main_start = Some(at),
@@ -159,15 +160,9 @@ fn follow<E: Environment>(
         engine.set_outage(signals.is_in_outage.load(Ordering::Relaxed));
         let polled = Instant::now();
         let reported = engine.poll(polled - start);
-        let blocked = polled.elapsed();
+        blocked = [blocked[1], polled.elapsed()];
         for mut happened in reported {
-            // The engine has no clock, so it cannot see that an undo itself has blocked.
-            if let Happened::Fault { step: engine::Step::Healed, seen, .. } = &mut happened
-                && blocked > SLOW_UNDO
-            {
-                seen["late_ms"] = (blocked.as_millis() as u64).into();
-                seen["waited_for"] = "the environment to undo it".into();
-            }
+            mark_late_end(&mut happened, blocked);
             // The leader of a user's system is confirmed several times a second.
             if let Happened::Leader { node, term } = happened
                 && leader.replace((node, term)) == Some((node, term))
@@ -184,8 +179,7 @@ fn follow<E: Environment>(
             if let Some(heal) = &mut heal {
                 heal.failed |= may_remain(&happened);
             }
-            // Without a driver there is nobody to tell, and the thread is about to end.
-            let _ = reports.send(translate(happened));
+            report(translate(happened));
         }
         signals.needs_more_time.store(engine.needs_more_time(), Ordering::Relaxed);
         signals.is_ended.store(engine.is_ended(), Ordering::Relaxed);
@@ -197,6 +191,16 @@ fn follow<E: Environment>(
         {
             let _ = answer.send(!failed);
         }
+    }
+}
+
+/// The engine has no clock, so it cannot see how long the previous poll and this one have blocked.
+fn mark_late_end(happened: &mut Happened, [before, now]: [Duration; 2]) {
+    if let Happened::Fault { step: engine::Step::Healed, seen, .. } = happened
+        && before + now > SLOW_UNDO
+    {
+        seen["late_ms"] = ((before + now).as_millis() as u64).into();
+        seen["waited_for"] = if before > now { "an earlier step" } else { "its undo" }.into();
     }
 }
 
@@ -221,8 +225,13 @@ pub fn translate(happened: Happened) -> NemesisReport {
                 engine::Step::Healed => FaultStep::Healed,
                 engine::Step::HealFailed => FaultStep::HealFailed,
             };
-            let note = Note::Fault(FaultNote { id, fault: name, step, text, seen });
-            NemesisReport { note, leader: None }
+            let mut note = FaultNote { id, fault: name, step, text, seen };
+            if let Some(reason) =
+                note.reason().filter(|_| note.seen.is_object() || note.seen.is_null())
+            {
+                note.seen["reason"] = reason.code().into();
+            }
+            NemesisReport { note: Note::Fault(note), leader: None }
         }
         Happened::Leader { node, term } => NemesisReport {
             note: Note::Leader { node: node.to_string(), term },
@@ -239,12 +248,25 @@ pub fn translate(happened: Happened) -> NemesisReport {
 
 #[cfg(test)]
 mod tests {
-    use super::may_remain;
+    use super::{Duration, mark_late_end, may_remain};
     use nemesis::engine::{Happened, Step};
     use serde_json::{Value, json};
 
     fn ended(step: Step, seen: Value) -> Happened {
         Happened::Fault { id: 1, name: "slow-node".into(), step, text: String::new(), seen }
+    }
+
+    #[test]
+    fn a_fault_that_ends_late_says_why() {
+        for (seconds, seen) in [
+            ([0, 1], Value::Null),
+            ([5, 0], json!({ "late_ms": 5000, "waited_for": "an earlier step" })),
+            ([0, 3], json!({ "late_ms": 3000, "waited_for": "its undo" })),
+        ] {
+            let mut healed = ended(Step::Healed, Value::Null);
+            mark_late_end(&mut healed, seconds.map(Duration::from_secs));
+            assert_eq!(healed, ended(Step::Healed, seen));
+        }
     }
 
     #[test]

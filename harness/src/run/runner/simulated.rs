@@ -278,7 +278,7 @@ impl Stage<'_> {
         }
         self.phase(Phase::Settle, "settle");
         self.wait_until(self.now_ns() + args.settle.as_nanos() as u64);
-        let mut rounds = EveryNode::new(case);
+        let mut rounds = EveryNode::new(case, self.recorder.history());
         if rounds.waits_while_settling() {
             self.read_every_node(&mut rounds, false);
         }

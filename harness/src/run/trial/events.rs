@@ -1,7 +1,6 @@
 //! `events.json`: the events that a run has seen, and the faults that its environment supports.
 
 use crate::backends::{Nodes, Site};
-use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::store::RunDir;
 use nemesis::catalogue::FAULTS;
@@ -33,7 +32,7 @@ pub(crate) struct EventsFile {
 /// A run that watches no events has the file only if its repetitions must take turns.
 pub(super) fn write(
     run: &RunDir,
-    case: &TestCase,
+    setup: &reports::Warnings,
     site: &Site,
     events: Option<Vec<EventCount>>,
 ) -> Result<(), Failure> {
@@ -59,7 +58,7 @@ pub(super) fn write(
             .map(String::from)
             .collect(),
         unsupported_faults: unsupported.collect(),
-        setup_warnings: super::warnings::of_site(case, site, &[]).warnings,
+        setup_warnings: setup.warnings.clone(),
         is_existing_service: outlives_run,
         // Nodes without links of their own share the ports of their machine.
         is_exclusive: outlives_run || site.guard.is_some() || site.capabilities.links.is_err(),

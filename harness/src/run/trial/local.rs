@@ -1,6 +1,7 @@
 //! A trial on real processes of this machine.
 
 use super::late_notes;
+use super::victim_probes::VictimProbes;
 use crate::backends::Site;
 use crate::backends::guard::Guard;
 use crate::case::TestCase;
@@ -8,7 +9,7 @@ use crate::exit::Failure;
 use crate::run::cluster::{self, Cluster};
 use crate::run::cluster_steps::ClusterSteps;
 use crate::run::greeting;
-use crate::run::runner::driver::RunClock;
+use crate::run::runner::driver::{NemesisReport, RunClock};
 use crate::run::runner::interrupt::Interrupts;
 use crate::run::runner::nemesis_thread::NemesisThread;
 use crate::run::runner::recorder::Recorder;
@@ -41,6 +42,7 @@ pub(super) fn take_place(
     site: &Site,
     deployment: &dyn Deployment,
     tag: &str,
+    of_setup: &reports::Warnings,
     interrupts: &Interrupts,
 ) -> Result<(Recorded, Vec<String>), Failure> {
     let (request, guard) = (case, site.guard.as_deref());
@@ -64,7 +66,8 @@ pub(super) fn take_place(
     let events = environment.events();
     let balanced = guard.and_then(Guard::balanced_addresses);
     let book = balanced.clone().map_or_else(|| environment.address_book(), Into::into);
-    let is_balanced = balanced.is_some();
+    let probes =
+        VictimProbes::new(request, guard, deployment, &environment, run.file("clients.log"));
     let addresses = balanced.unwrap_or(addresses);
     let stream = request.seed.stream("nemesis engine");
     let serving_deadline = HEALED_WITHIN + deployment.restart_delay();
@@ -81,9 +84,15 @@ pub(super) fn take_place(
     }
 
     let (sender, reports) = tokio::sync::mpsc::unbounded_channel();
+    let watcher = probes.clone();
+    let report = move |report: NemesisReport| {
+        watcher.iter().for_each(|probes| probes.observe(&report.note));
+        // Without a driver there is nobody to tell.
+        let _ = sender.send(report);
+    };
     let nemesis = NemesisThread::spawn_with_logs(
         engine,
-        sender,
+        report,
         Some(run.file("nodes")),
         Some(interrupts.clone()),
     )
@@ -135,7 +144,7 @@ pub(super) fn take_place(
     drop(health);
     let environment: Option<Box<dyn Environment>> = nemesis.join();
     let mut warnings = steps.map(|steps| steps.tear_down()).unwrap_or_default();
-    let written = super::events::write(run, case, site, events.map(|hub| hub.counts()));
+    let written = super::events::write(run, of_setup, site, events.map(|hub| hub.counts()));
     warnings.extend(written.err().map(|failure| failure.to_string()));
     let mut recorded = match recorded {
         Ok(recorded) => recorded,
@@ -148,8 +157,8 @@ pub(super) fn take_place(
     super::assertions::record(assertions, run, &mut recorded);
     drop(environment);
     record_log_matches(search, run, &mut recorded);
-    if operations_name_their_node(case, deployment, is_balanced) {
-        let refutations = checkers::still_answering::refutations(&recorded.history);
+    if let Some(probes) = probes {
+        let refutations = probes.refutations(&recorded.history);
         let notes: Vec<Note> = refutations.into_iter().map(Note::Fault).collect();
         late_notes::append(run, &mut recorded, &notes, Note::to_event);
     }
@@ -168,23 +177,6 @@ fn adaptation(case: &TestCase, site: &Site) -> Adaptation {
     adaptation.main_phase_ms = args.time.as_millis() as u64;
     adaptation.has_fixed_rhythm = args.fault_interval.or(args.fault_length).is_some();
     adaptation
-}
-
-/// Whether an operation cannot succeed without the node that the history names. A load balancer,
-/// a client program or the client of a bundled system may turn to another one.
-fn operations_name_their_node(
-    case: &TestCase,
-    deployment: &dyn Deployment,
-    is_balanced: bool,
-) -> bool {
-    let request = case;
-    let Some(driver) = request.description().and_then(|it| it.description.driver().ok()) else {
-        return false;
-    };
-    let is_alone = request.spec.nodes == 1 && deployment.unlisted_services().is_empty();
-    !is_balanced
-        && !workloads::catalogue::runs_test_commands(request.workload)
-        && (is_alone || !driver.starts_processes())
 }
 
 /// Adds the log lines that match the user's patterns to the history, once the logs are complete.

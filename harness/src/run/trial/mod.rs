@@ -18,6 +18,7 @@ mod local;
 pub(crate) mod programs;
 pub(crate) mod simulated;
 mod user_checker;
+mod victim_probes;
 pub(crate) mod warnings;
 
 use crate::backends::{Nodes, Site};
@@ -35,14 +36,12 @@ use crate::verdict::judge::{self, HistoryVerdict, Spend};
 use crate::verdict::report_page::Page;
 use checkers::history::trace::Trace;
 use checkers::linearizable::Violation;
+use checkers::reason::Reason;
 use checkers::verdict::Judgement;
 use nemesis::catalogue::{Entry, fault};
 use nemesis::scenario::Scenario;
 use reports::{RunFacts, Warnings};
 use std::fs::File;
-
-/// Begins the warning of a run that has breached a guard rail.
-pub(crate) const STOPPED_EARLY: &str = "the run was stopped early";
 
 /// Runs a test in this process, without the faults that the site does not support.
 pub(crate) fn run_test(spec: &TestCase, run: &RunDir, site: &Site) -> Result<Ending, Failure> {
@@ -79,11 +78,11 @@ pub(crate) fn run_test(spec: &TestCase, run: &RunDir, site: &Site) -> Result<End
         let text = format!("--faults {claims} is not available: {why}\n{hint}");
         return Err(Failure::SetUp(text));
     }
-    let case = TestCase { plan: request.draw_plan(&offered)?, ..request.clone() };
-    let mut warnings = warnings::of_site(&case, site, &missing);
+    let plan = crate::verdict::fault_coverage::plan_with_named_faults(request, &offered)?;
+    let case = TestCase { plan, ..request.clone() };
+    let mut warnings = warnings::of_site(site, &missing);
     warnings.append(of_leaders);
     warnings::add_planned_lengths(&mut warnings, &case);
-    warnings::add_unplanned(&mut warnings, &case, &offered);
     let trial = Trial {
         case: &case,
         run,
@@ -99,7 +98,7 @@ impl<'a> Trial<'a> {
     fn of_plan(case: &'a TestCase, run: &'a RunDir, site: &'a Site) -> Self {
         let faults = planned_names(case);
         let entries: Vec<&Entry> = faults.iter().filter_map(|name| fault(name)).collect();
-        Self { case, run, site, warnings: warnings::of_site(case, site, &entries), faults }
+        Self { case, run, site, warnings: warnings::of_site(site, &entries), faults }
     }
 }
 
@@ -147,7 +146,10 @@ impl Trial<'_> {
         };
         let interrupts = interrupts
             .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
-        let mut record = self.record();
+        let (mut warnings, of_setup) =
+            (self.warnings.clone(), warnings::of_setup(self.case, self.site));
+        warnings.append(of_setup.clone());
+        let mut record = self.record(&warnings);
         // Nothing has begun yet: what cannot be written now is no loss of control.
         run.write_record_with_case(&record, Some(&request.stored_spec())).map_err(|failure| {
             Failure::SetUp(format!(
@@ -157,15 +159,22 @@ impl Trial<'_> {
         if !request.spec.json {
             let facts = RunFacts { environment_warning: None, ..record.facts.clone() };
             let opening = screen::opening(&facts, &run.path().display().to_string(), &record.claim);
-            say(&(opening + &screen::warnings(&self.warnings)));
+            say(&(opening + &screen::warnings(&warnings)));
         }
         let guard = self.site.guard.as_deref();
         let mut programs = None;
         let (mut recorded, of_teardown) = match &self.site.nodes {
             Nodes::Real { deployment, tag } => {
                 guard.iter().try_for_each(|guard| guard.begin(run))?;
-                let recorded =
-                    local::take_place(self.case, run, self.site, &**deployment, tag, &interrupts);
+                let recorded = local::take_place(
+                    self.case,
+                    run,
+                    self.site,
+                    &**deployment,
+                    tag,
+                    &of_setup,
+                    &interrupts,
+                );
                 recorded.inspect_err(|_| guard.iter().for_each(|guard| guard.abandon(run)))?
             }
             Nodes::Simulated => {
@@ -174,7 +183,7 @@ impl Trial<'_> {
                 let (simulated, left) =
                     simulated::take_place(self.case, run, None, &stop, &mut progress)?;
                 if let Some(seen) = left.as_ref().and_then(|it| it.events.clone()) {
-                    events::write(run, self.case, self.site, Some(seen))?;
+                    events::write(run, &of_setup, self.site, Some(seen))?;
                 }
                 programs = left;
                 (simulated.recorded, Vec::new())
@@ -187,15 +196,15 @@ impl Trial<'_> {
             return Ok(Ending::Interrupted);
         }
         let cancelled = || interrupts.impatient();
-        let judged = judge::judge_recorded(
+        let (judged, coverage) = judge::judge_recorded(
             Some(request),
             &record,
             &recorded.history,
             Spend::time(request.spec.check_budget),
             cancelled,
         )?;
-        let mut later = warnings::of_history(self.case, &recorded);
-        later.warnings.extend(of_teardown);
+        let mut later = warnings::of_history(self.case, &recorded, coverage);
+        later.warn(Reason::CleanupFailed, of_teardown);
         let mut trace = None;
         if let (Some(programs), checkers::verdict::Verdict::Invalid { .. }) =
             (&programs, &judged.verdict)
@@ -208,7 +217,8 @@ impl Trial<'_> {
             later.append(said);
             trace = seen;
         }
-        let mut failure = interrupts.breach().map(|why| format!("{STOPPED_EARLY}: {why}"));
+        let mut failure =
+            interrupts.breach().map(|why| format!("the run was stopped early: {why}"));
         if let Some(guard) = guard {
             let is_valid = judged.verdict == checkers::verdict::Verdict::Valid && failure.is_none();
             let removal = |addresses| {
@@ -220,20 +230,19 @@ impl Trial<'_> {
                     &run.file("clients.log"),
                 )
             };
-            later.notes.extend(guard.service_addresses().and_then(removal));
-            later.notes.extend(guard.notes());
+            later.note(Reason::TestData, guard.service_addresses().and_then(removal));
+            later.note(Reason::EnvironmentLimit, guard.notes());
             let wrong = guard.finish(run, &mut recorded.healed);
             failure = failure.or(wrong.first().cloned());
-            later.warnings.extend(wrong);
+            later.warn(Reason::CleanupFailed, wrong);
         }
         // A breach is no wish of the user's, so a suite must not take the run for skipped.
         recorded.interrupted &= interrupts.breach().is_none();
-        later.warnings.extend(interrupts.breach().and(failure.clone()));
+        later.warn(Reason::StoppedEarly, interrupts.breach().and(failure.clone()));
         if !request.spec.json && !later.is_empty() {
             say(screen::warnings(&later).trim_start());
         }
         add_warnings(&mut record.facts, &later, self.site);
-        let mut warnings = self.warnings.clone();
         warnings.append(later);
         let is_denied = request.spec.deny_warnings && !warnings.warnings.is_empty();
         let denial =
@@ -249,12 +258,12 @@ impl Trial<'_> {
         )
     }
 
-    fn record(&self) -> RunRecord {
+    fn record(&self, warnings: &Warnings) -> RunRecord {
         let request = self.case;
         let arguments = request.words();
         let repeat = repeat_command(&arguments, self.run, request.origin.as_deref());
         let mut facts = facts(self.case, self.run, self.site, self.faults.clone(), repeat);
-        add_warnings(&mut facts, &self.warnings, self.site);
+        add_warnings(&mut facts, warnings, self.site);
         RunRecord {
             format: FORMAT,
             facts,
@@ -427,6 +436,8 @@ fn conclude(
         document["damage"] = failures.iter().map(ToString::to_string).collect();
         document["warnings"] = warnings.warnings.clone().into();
         document["notes"] = warnings.notes.clone().into();
+        document["codes"] =
+            serde_json::json!(warnings)["codes"].as_array().cloned().unwrap_or_default().into();
         crate::terminal::output::say_json(&document);
     } else {
         say(&screen::closing_of_run(verdict, judgements, stats, &recorded.history, &next));

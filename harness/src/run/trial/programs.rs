@@ -12,6 +12,7 @@ use crate::terminal::screen::{harmless_sentence, say};
 use crate::verdict::report_page::StoredContext;
 use checkers::history::History;
 use checkers::history::trace::Trace;
+use checkers::reason::Reason;
 use reports::Warnings;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,9 +24,6 @@ use targets::sim::{ProgramOutput, Simulation};
 
 /// What a replay depends on beside `run.json`: a value or a hash for each name.
 const DEPENDENCIES_FILE: &str = "programs.json";
-
-/// The note of a run whose violation was confirmed.
-pub(crate) const REPEATABLE: &str = "the violation is repeatable: a replay was identical";
 
 pub(super) fn store(run: &RunDir, programs: &Programs) -> Result<(), Failure> {
     let unwritten = |error| Failure::ControlLost(format!("cannot write the nodes' logs: {error}"));
@@ -178,13 +176,14 @@ pub(super) fn confirm(
             match first_difference(original, (&again.recorded.history, &left)) {
                 Some(place) => format!("a replay differs at {place}"),
                 None => {
-                    said.notes.push(REPEATABLE.to_owned());
+                    let text = "the violation is repeatable: a replay was identical";
+                    said.note(Reason::Repeatable, [text.to_owned()]);
                     return (said, again.trace);
                 }
             }
         }
         Err(failure) => failure.to_string(),
     };
-    said.warnings.push(format!("the violation may not be repeatable: {why}"));
+    said.warn(Reason::NotRepeatable, [format!("the violation may not be repeatable: {why}")]);
     (said, None)
 }

@@ -155,7 +155,9 @@ pub(crate) fn keep_until(
     let mut case = TestCase { origin: Some(origin.to_owned()), ..case.clone() };
     case.move_to(Selection::simulator())?;
     let case = &case;
-    let mut record = Trial::of_plan(case, &run, &Site::simulated()).record();
+    let site = &Site::simulated();
+    let mut record =
+        Trial::of_plan(case, &run, site).record(&super::warnings::of_setup(case, site));
     run.write_record_with_case(&record, Some(&case.stored_spec()))?;
     let nodes = case.spec.nodes;
     let mut progress = Progress::new(terminal::Progress::None);
@@ -163,7 +165,7 @@ pub(crate) fn keep_until(
     let has_halted = programs.is_some_and(|it| it.has_halted);
     note_what_was_recorded(&mut record, &simulated.recorded);
     let spend = Spend::time(case.spec.check_budget);
-    let sentence =
+    let (sentence, _) =
         judge::judge_recorded(Some(case), &record, &simulated.recorded.history, spend, impatient)?;
     if traced {
         let trace_ns = Some(window(&sentence, &simulated.recorded.history));

@@ -11,6 +11,7 @@ use crate::run::runner::Recorded;
 use crate::store::RunDir;
 use crate::verdict::fault_coverage::FaultCoverage;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
+use checkers::reason::Reason;
 use nemesis::catalogue::{Entry, fault};
 use nemesis::fault::Need;
 use nemesis::plan::{longest_mean_ms, main_phase_for_ms};
@@ -20,30 +21,34 @@ use targets::environment::SUPERVISOR_RESTART;
 
 const FILE: &str = "warnings.json";
 
-/// What is known before the run. `dropped` are requested faults that the site may not support.
-pub(super) fn of_site(case: &TestCase, site: &Site, dropped: &[&'static Entry]) -> Warnings {
-    let mut found = Warnings::default();
-    let dropped = by_reason(dropped.iter().copied(), site).into_iter().map(|(reason, names)| {
-        format!("{reason}\nnot injected for that reason: {}", names.join(", "))
-    });
-    let dropped: Vec<String> = dropped.collect();
-    match dropped.is_empty() {
-        true => found.notes.extend(site.warning.clone()),
-        false => found.warnings.extend(site.warning.iter().cloned().chain(dropped)),
+/// The limits of the site. `dropped` are requested faults that it may not support.
+pub(super) fn of_site(site: &Site, dropped: &[&'static Entry]) -> Warnings {
+    let (mut found, dropped) = (Warnings::default(), by_reason(dropped.iter().copied(), site));
+    let add = if dropped.is_empty() { Warnings::note } else { Warnings::warn };
+    add(&mut found, Reason::EnvironmentLimit, site.warning.clone());
+    for (why, names) in dropped {
+        let text = format!("{why}\nnot injected for that reason: {}", names.join(", "));
+        found.warn(Reason::Unsupported, [text]);
     }
-    found.notes.extend(nothing_to_partition(case));
-    found.warnings.extend(beyond_clock_bounds(case));
-    found.warnings.extend(true_deadlines(case, site));
-    found.warnings.extend(unlisted_services(case, site));
+    found
+}
+
+/// What else is known before the run, whatever the timing of its faults.
+pub(super) fn of_setup(case: &TestCase, site: &Site) -> Warnings {
+    let mut found = Warnings::default();
+    found.note(Reason::NoTarget, nothing_to_partition(case));
+    found.warn(Reason::ClockAssumption, beyond_clock_bounds(case));
+    found.warn(Reason::EnvironmentLimit, true_deadlines(case, site));
+    found.warn(Reason::UnlistedServices, unlisted_services(case, site));
     if let Nodes::Real { deployment, .. } = &site.nodes {
         if case.scenarios().iter().any(nemesis::scenario::Scenario::deletes) {
-            found.warnings.extend(deployment.deletion_warnings());
+            found.warn(Reason::EnvironmentLimit, deployment.deletion_warnings());
         }
         if case.needs(Need::Links) {
-            found.warnings.extend(deployment.link_warnings());
+            found.warn(Reason::EnvironmentLimit, deployment.link_warnings());
         }
     }
-    found.warnings.extend(assertions::warning(case));
+    found.warn(Reason::AssertionsNotCollected, assertions::warning(case));
     found
 }
 
@@ -57,18 +62,6 @@ fn nothing_to_partition(case: &TestCase) -> Option<String> {
         .description
         .flags();
     flags.contains(&("faults", "partition")).then(|| text.to_owned())
-}
-
-/// Adds the faults that `--faults` names and that the plan has no window for.
-pub(super) fn add_unplanned(found: &mut Warnings, case: &TestCase, offered: &[&Entry]) {
-    let (planned, mut names) = (planned_names(case), case.spec.faults.clone());
-    names.retain(|name| offered.iter().any(|it| it.name == name) && !planned.contains(name));
-    if !names.is_empty() {
-        found.warnings.push(format!(
-            "the run is too short for {}: faults of one class take turns, so increase --time",
-            names.join(", ")
-        ));
-    }
 }
 
 /// Faults that go beyond what the system relies on.
@@ -135,32 +128,38 @@ pub(super) fn add_planned_lengths(found: &mut Warnings, case: &TestCase) {
     };
     let (requested, time_ms) = (seconds(requested_ms), case.spec.time.as_millis() as u64);
     if requested_ms > longest_mean_ms(time_ms) && shortest < requested_ms {
-        found.warnings.push(format!(
+        found.warn(Reason::FaultsShortened, [format!(
             "faults are shortened to {lasts}: a --fault-length of {requested} needs --time {}s or \
              more",
             main_phase_for_ms(requested_ms).div_ceil(1000)
-        ));
+        )]);
     } else if shortest < requested_ms {
-        found.notes.push(format!("--fault-length is a mean of {requested}: faults last {lasts}"));
+        found.note(
+            Reason::FaultsShortened,
+            [format!("--fault-length is a mean of {requested}: faults last {lasts}")],
+        );
     }
 }
 
 /// What only the history shows.
-pub(super) fn of_history(case: &TestCase, recorded: &Recorded) -> Warnings {
+pub(super) fn of_history(
+    case: &TestCase,
+    recorded: &Recorded,
+    coverage: FaultCoverage,
+) -> Warnings {
     let history = &recorded.history;
     let (mut installed_ns, mut lasted_ms) = (BTreeMap::new(), BTreeMap::new());
     let (mut missed, mut deaths, mut begun) = (Vec::new(), 0, BTreeSet::new());
     let mut restarts = 0;
     let (mut replaced, mut answering, mut latest) = (0, BTreeSet::new(), None);
-    let mut left_out = BTreeMap::<String, Vec<String>>::new();
+    let mut left_out = BTreeMap::<_, Vec<String>>::new();
     for event in history.events() {
         match Note::from_event(history, event) {
             Some(Note::Fault(note)) if note.was_left_out() => {
-                left_out.entry(note.text).or_default().push(note.fault);
+                let reason = note.reason().unwrap_or(Reason::NotInjected);
+                left_out.entry((reason, note.text)).or_default().push(note.fault);
             }
-            Some(Note::Fault(note))
-                if note.is_refuted() && note.seen["system_packets"].is_null() =>
-            {
+            Some(Note::Fault(note)) if note.reason() == Some(Reason::KeptAnswering) => {
                 answering.insert(crate::terminal::screen::harmless(&note.text));
             }
             Some(Note::Fault(note)) if note.missed_leader() => missed.push(note.fault),
@@ -185,44 +184,57 @@ pub(super) fn of_history(case: &TestCase, recorded: &Recorded) -> Warnings {
     let mut found = Warnings::default();
     // A run that was stopped early cuts its faults short, and says so itself.
     if !recorded.interrupted && recorded.violation.is_none() {
-        found.warnings.extend(cut_short(case, &lasted_ms).map(|text| match restarts {
-            0 => text,
-            _ => "kills were much shorter than --fault-length, because of a supervisor".to_owned(),
-        }));
-        found.notes.extend(dropped_faults(case, &begun));
-        let coverage = FaultCoverage::of(&case.spec.faults, &case.plan, history);
-        found.warnings.extend(coverage.warnings);
+        found.warn(
+            Reason::FaultsShortened,
+            cut_short(case, &lasted_ms).map(|text| match restarts {
+                0 => text,
+                _ => "kills were much shorter than --fault-length, because of a supervisor"
+                    .to_owned(),
+            }),
+        );
+        found.note(Reason::OutOfTime, dropped_faults(case, &begun));
+        for (reason, text) in coverage.warnings {
+            found.warn(reason, [text]);
+        }
     }
-    found.warnings.extend(answering);
-    found.notes.extend(latest.map(|(_, text)| text));
+    found.warn(Reason::KeptAnswering, answering);
+    found.note(Reason::FaultEndedLate, latest.map(|(_, text)| text));
     if replaced > 0 {
-        found.notes.push(format!("random faults that were retargeted or replaced: {replaced}"));
+        found.note(
+            Reason::FaultsReplaced,
+            [format!("random faults that were retargeted or replaced: {replaced}")],
+        );
     }
     if restarts > 0 {
-        found
-            .notes
-            .push(format!("nodes that a supervisor restarted, which ends a kill: {restarts}"));
+        found.note(
+            Reason::SupervisorRestart,
+            [format!("nodes that a supervisor restarted, which ends a kill: {restarts}")],
+        );
     }
-    for (why, mut names) in left_out {
+    for ((reason, why), mut names) in left_out {
         let count = names.len();
         names.sort_unstable();
         names.dedup();
-        found.notes.push(format!("faults skipped because {why}: {count} ({})", names.join(", ")));
+        found.note(
+            reason,
+            [format!("faults skipped because {why}: {count} ({})", names.join(", "))],
+        );
     }
     if !missed.is_empty() {
         let names: BTreeSet<&str> = missed.iter().map(String::as_str).collect();
-        found.notes.push(format!(
+        found.note(Reason::MissedLeader, [format!(
             "leader faults that hit a random node because no leader was known, and do not count as \
              observed: {} ({})",
             missed.len(),
             Vec::from_iter(names).join(", ")
-        ));
+        )]);
     }
     // Whether a death fails the run is for the checks to decide.
     if deaths > 0 {
-        found
-            .notes
-            .push(format!("nodes that crashed or were lost without an injected fault: {deaths}"));
+        found.note(
+            Reason::NodeDied,
+            [format!("nodes that crashed or were lost without an injected fault: {deaths}")],
+        );
     }
     found
 }
@@ -231,7 +243,10 @@ pub(super) fn of_history(case: &TestCase, recorded: &Recorded) -> Warnings {
 fn overrun(healed: &FaultNote) -> Option<(u64, String)> {
     let (late_ms, cause) = (healed.seen["late_ms"].as_u64()?, healed.seen["waited_for"].as_str()?);
     let (id, name, late) = (healed.id, &healed.fault, seconds(late_ms));
-    Some((late_ms, format!("fault {id} ({name}) ended {late} late, after a wait for {cause}")))
+    Some((
+        late_ms,
+        format!("fault {id} ({name}) ended up to {late} late, after a wait for {cause}"),
+    ))
 }
 
 /// The planned faults that the run ended before.

@@ -175,3 +175,21 @@ fn a_hunt_runs_one_case_at_a_time_and_keeps_to_the_grants() {
     assert_eq!(redis_cli("a", "ping"), "PONG");
     assert!(!staging.folder.path().join("restarted").exists());
 }
+
+#[test]
+fn behind_a_load_balancer_a_pause_counts_only_if_the_node_stops_answering() {
+    let Some(mut staging) = set_up() else { return };
+    staging.write_inventory("'a'", "'pause'");
+    staging.write("faults.txt", "wait 2s; pause any; wait 3s; heal; wait 1s; end");
+    staging.start_redis("a", "0.0.0.0", 6379);
+    staging.start_server("a", "tail -f /dev/null");
+    // Stands for a load balancer that has turned to another node.
+    staging.start_redis("b", "0.0.0.0", 6379);
+    for (process, wanted) in [("redis-server", 0), ("tail", 2)] {
+        let system = format!("[system]\nname = 'redis'\nruns = '{process}'\nrestart = 'true'\n");
+        staging.write("redis.toml", &(system + "[client]\nredis = 'redis://10.98.0.3:6379'\n"));
+        let (code, text) = staging
+            .said("run redis.toml --on ssh:hosts.toml --scenario faults.txt --time 5m --rate 50");
+        assert_eq!((code, text.contains("kept answering")), (Some(wanted), wanted == 2), "{text}");
+    }
+}

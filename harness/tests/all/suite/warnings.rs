@@ -51,6 +51,7 @@ fn a_shortened_fault_is_a_warning_that_fails_a_run_only_when_denied() {
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((output.status.code(), &document["exit_code"]), (Some(2), &2.into()));
     assert_eq!(document["verdict"], "valid");
+    assert_eq!(document["codes"][0]["code"], "faults-shortened");
     assert!(document["warnings"][0].as_str().unwrap().ends_with(SHORTENED), "{document}");
     assert_eq!(run("--time 13s --fault-length 7s --deny-warnings").status.code(), Some(0));
 }
@@ -120,4 +121,15 @@ fn a_failed_expectation_says_what_was_expected_everywhere() {
     assert!(junit.contains("<failure message=\"expected invalid, was valid\""), "{junit}");
     assert!(junit.contains(">expected invalid, was valid\nreport: runs/0"), "{junit}");
     assert!(junit.contains("/report.html\nrepeat: tribunal run"), "{junit}");
+}
+
+#[test]
+fn a_suites_results_have_the_codes_of_warnings_and_of_unknown_verdicts() {
+    let folder = tempfile::tempdir().unwrap();
+    let crowded = format!("{SUITE}faults = 'pause-one,pause-leader,pause-majority'\n");
+    suite(folder.path(), &crowded, &[]);
+    let results = fs::read(folder.path().join("suite-results/results.json")).unwrap();
+    let test = &serde_json::from_slice::<Value>(&results).unwrap()["tests"][1];
+    assert_eq!(test["reasons"][0], "out-of-time", "{test}");
+    assert_eq!(test["codes"][0]["code"], "faults-shortened", "{test}");
 }

@@ -228,7 +228,8 @@ impl<E: Environment> Engine<E> {
         if !is_retry {
             let window = json!({ "window_ms": [planned.start_ms, planned.stop_ms] });
             self.report_step(&planned, Step::Asked, planned.does.to_string(), window);
-            let seen = json!({ "left_out": obstacle != Obstacle::Hidden });
+            let seen =
+                json!({ "left_out": obstacle != Obstacle::Hidden, "reason": obstacle.reason() });
             self.report_step(&planned, Step::Skipped, obstacle.to_string(), seen);
         }
     }

@@ -13,8 +13,8 @@ const BLOCKED_MS_MIN: u64 = 20;
 /// The most time for the probes of one fault at a time, unless a single round takes longer.
 const PROBING_MS_MAX: u64 = 1000;
 
-/// A fault that ends later than this says what delayed it.
-const LATE_MS: u64 = 2000;
+/// A longer gap is an exception, and counts only as this.
+const BLOCKED_MS_MAX: u64 = 2000;
 
 /// An environment that allows longer for a restart has a back-off, as the kubelet does.
 const SLOW_RESTART_MS: u64 = 60_000;
@@ -27,10 +27,8 @@ const DOUBLINGS_MAX: u32 = 3;
 pub(in crate::engine) struct Speed {
     /// The moving average of how long it blocks a poll.
     step_ms: u64,
-    /// What this poll has asked of it.
-    activity: Option<String>,
-    /// What the previous poll asked of it.
-    previous_activity: Option<String>,
+    /// Whether this poll has asked something of it.
+    has_acted: bool,
     /// How often the timeout of probes had to be doubled lately.
     pub(in crate::engine) doublings: u32,
 }
@@ -38,14 +36,14 @@ pub(in crate::engine) struct Speed {
 impl Speed {
     pub(in crate::engine) fn begin_poll(&mut self, gap_ms: u64) {
         if gap_ms >= BLOCKED_MS_MIN {
-            self.step_ms = (3 * self.step_ms + gap_ms.min(LATE_MS)) / 4;
+            self.step_ms = (3 * self.step_ms + gap_ms.min(BLOCKED_MS_MAX)) / 4;
         }
-        self.previous_activity = self.activity.take();
+        self.has_acted = false;
     }
 
     /// `looks` is how often the same links were probed in vain before.
     pub(in crate::engine) fn note_probes(&mut self, looks: u32, is_confirmed: bool) {
-        self.activity.get_or_insert_with(|| "probes of the links".to_owned());
+        self.has_acted = true;
         self.doublings = match (is_confirmed, looks) {
             (false, _) => self.doublings,
             (true, 0) => self.doublings.saturating_sub(1),
@@ -59,21 +57,11 @@ fn stops_nodes(class: Class) -> bool {
 }
 
 impl<E: Environment> Engine<E> {
-    /// Remembers what the environment is asked to do, in case it blocks.
-    pub(in crate::engine) fn note_activity(&mut self, what: &str, index: usize) {
+    /// Remembers that the environment is asked to do something, which may block.
+    pub(in crate::engine) fn note_activity(&mut self) {
         if let Some(schedule) = &mut self.schedule {
-            schedule.speed.activity = Some(format!("{what} {}", self.active[index].planned.fault));
+            schedule.speed.has_acted = true;
         }
-    }
-
-    /// How late a fault ends and what the engine was waiting for, if it is very late.
-    pub(in crate::engine) fn overrun(&self, active: &Active) -> Option<(u64, String)> {
-        let activity = self.schedule.as_ref()?.speed.previous_activity.as_deref();
-        // A graceful stop is due as soon as its node is gone.
-        let due_ms = active.due_ms().max(active.activated_ms);
-        let late_ms = self.now_ms.saturating_sub(due_ms);
-        (matches!(active.stage, Stage::Holding) && late_ms > LATE_MS)
-            .then(|| (late_ms, activity.unwrap_or("the state of the nodes").to_owned()))
     }
 
     /// How long probes may take without delaying the end of a fault.
@@ -86,7 +74,7 @@ impl<E: Environment> Engine<E> {
     /// Whether repeated probes should wait for the next poll. Its reports get their time when a
     /// poll returns, so it should not block twice.
     pub(in crate::engine) fn defers_probes(&self) -> bool {
-        self.schedule.as_ref().is_some_and(|it| it.speed.activity.is_some())
+        self.schedule.as_ref().is_some_and(|it| it.speed.has_acted)
     }
 
     fn until_next_stop_ms(&self) -> u64 {
@@ -97,7 +85,7 @@ impl<E: Environment> Engine<E> {
     /// The positions of the queued faults that may begin now, outstanding kinds first. Repetitions
     /// that no longer fit into the main phase are dropped.
     pub(super) fn due_faults(&self, schedule: &mut Schedule) -> Vec<usize> {
-        if schedule.speed.activity.is_some() || self.until_next_stop_ms() < schedule.speed.step_ms {
+        if schedule.speed.has_acted || self.until_next_stop_ms() < schedule.speed.step_ms {
             return Vec::new();
         }
         let mut queue = std::mem::take(&mut schedule.queue);
@@ -121,13 +109,12 @@ impl<E: Environment> Engine<E> {
     fn may_begin(&self, schedule: &Schedule, fault: &Queued) -> bool {
         let class = fault.entry.class;
         let occupies_class = |active: &Active| {
-            let id = active.planned.id;
-            let keeps_nodes = matches!(active.stage, Stage::Undoing { .. } | Stage::Failed)
-                && !self.owned_by(id).is_empty();
-            (schedule.is_random(id) || keeps_nodes)
+            schedule.is_random(active.planned.id)
                 && catalogue::fault(&active.planned.fault).is_some_and(|it| it.class == class)
         };
-        if self.now_ms < self.earliest_ms(schedule, fault) || self.active.iter().any(occupies_class)
+        if self.now_ms < self.earliest_ms(schedule, fault)
+            || self.awaits_victim_of(class)
+            || self.active.iter().any(occupies_class)
         {
             return false;
         }

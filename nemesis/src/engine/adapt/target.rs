@@ -5,7 +5,7 @@ use crate::catalogue::{Class, Entry};
 use crate::engine::nodes::NodeState;
 use crate::engine::{ELECTION_PATIENCE_MS, Engine};
 use crate::fault::Fault;
-use targets::environment::Environment;
+use targets::environment::{Environment, Reason};
 use targets::links::{Endpoint, LinkMatrix};
 
 /// How often the nodes of each candidate are drawn.
@@ -33,6 +33,15 @@ pub(super) struct Patience {
 }
 
 impl Obstacle {
+    pub(super) fn reason(self) -> Reason {
+        match self {
+            Self::NoLeader => Reason::NoLeader,
+            Self::NoRoom | Self::ExceedsLimit => Reason::MaxDown,
+            Self::Hidden => Reason::NoTarget,
+            Self::NoTraffic => Reason::NoTraffic,
+        }
+    }
+
     pub(super) fn patience(self, schedule: &Schedule) -> Patience {
         let (before_replacing_ms, before_giving_up_ms) = match self {
             // Faults of the leader find the most bugs, so an election is worth waiting for.

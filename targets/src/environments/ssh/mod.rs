@@ -49,6 +49,9 @@ use std::time::{Duration, SystemTime};
 /// How long a controller may be silent before a host undoes everything.
 pub const LEASE: Duration = Duration::from_secs(10);
 
+/// How an agent refuses a second run. Released agents send it too, so it is part of the protocol.
+pub const HOST_IN_USE: &str = "another run holds this host";
+
 /// The longest first line that is read; what a login prints before it is passed over.
 const GREETING_BYTES_MAX: usize = 1 << 20;
 

@@ -165,6 +165,11 @@ pub trait ClientDriver: Debug + Sync {
         false
     }
 
+    /// Whether its clients may create something once, such as tables, that they need from then on.
+    fn creates_schema(&self) -> bool {
+        self.starts_processes()
+    }
+
     /// Whether its clients are child processes, whose errors are in [`Connection::log`].
     fn starts_processes(&self) -> bool {
         false

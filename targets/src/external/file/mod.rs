@@ -100,6 +100,11 @@ impl SystemFile {
             || client_finds && (self.runs_in_pods() || self.load_balancer().is_none())
     }
 
+    /// Whether steps or clients set something up once, which the nodes then have to keep.
+    pub fn has_setup(&self) -> bool {
+        !self.cluster.setup.is_empty() || self.driver().is_ok_and(|it| it.creates_schema())
+    }
+
     fn runs_in_pods(&self) -> bool {
         let mut runs = self.roles.values().flat_map(|role| &role.runs).chain(&self.system.runs);
         runs.any(|runs| PodSelector::parse(runs).is_some())

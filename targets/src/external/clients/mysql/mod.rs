@@ -60,6 +60,10 @@ impl ClientDriver for Driver {
         true
     }
 
+    fn creates_schema(&self) -> bool {
+        true
+    }
+
     fn finds_leader(&self, _: &ClientConfig) -> bool {
         true
     }

@@ -1,0 +1,24 @@
+//! The reasons of messages that have no code: warnings that a release stored, and the errors and
+//! deaths of nodes, whose released types hold only text. The writers of those use these constants.
+
+use crate::crashes::{CONTACT_LOST, KILLED_AGAIN, KILLED_BY_PROBE, RESTART_FAILED};
+use crate::reason::Reason;
+
+const PREFIXES: [(&str, Reason); 5] = [
+    (CONTACT_LOST, Reason::ContactLost),
+    (KILLED_AGAIN, Reason::SupervisorRestart),
+    (KILLED_BY_PROBE, Reason::SupervisorRestart),
+    ("the run was stopped early", Reason::StoppedEarly),
+    ("the violation is repeatable", Reason::Repeatable),
+];
+
+impl Reason {
+    /// The reason of a message that was recorded without a code.
+    pub fn of_uncoded(message: &str) -> Self {
+        match PREFIXES.iter().find(|(prefix, _)| message.starts_with(prefix)) {
+            Some((_, reason)) => *reason,
+            None if message.contains(RESTART_FAILED) => Self::RestartFailed,
+            None => Self::Other,
+        }
+    }
+}

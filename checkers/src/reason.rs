@@ -1,0 +1,105 @@
+//! Why a verdict is unknown, a fault had no effect, or a run has a warning. Messages may be
+//! reworded; codes never change.
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+macro_rules! reasons {
+    ($($name:ident = $code:literal: $meaning:literal)*) => {
+        /// A reason, which JSON represents by its code.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[non_exhaustive]
+        pub enum Reason {
+            $(#[doc = $meaning] $name,)*
+        }
+
+        impl Reason {
+            /// Every reason, in the order of the manual.
+            pub const ALL: &[Self] = &[$(Self::$name),*];
+
+            /// Its stable name.
+            pub fn code(self) -> &'static str {
+                match self {
+                    $(Self::$name => $code,)*
+                }
+            }
+
+            /// Its sentence in the manual.
+            pub fn meaning(self) -> &'static str {
+                match self {
+                    $(Self::$name => $meaning,)*
+                }
+            }
+        }
+    };
+}
+
+reasons! {
+    // Unknown verdicts.
+    Undecided = "undecided": "A checker could not decide, as when its search budget ran out."
+    CheckTimedOut = "check-timed-out": "Checking exceeded its time limit, or was cancelled."
+    IncompleteRun = "incomplete-run": "The run ended before its last phase."
+    TooFewOperations = "too-few-operations": "Too few operations succeeded to test the system."
+    FinalReadsMissing = "final-reads-missing": "Some keys have no successful final read."
+    ReplicationLag = "replication-lag":
+        "Writes were still missing or arriving when reading stopped."
+    NodeUnresponsive = "node-unresponsive": "A node answered no final read."
+    NotRecovered = "not-recovered":
+        "The system, or one node, did not serve again after all faults were healed."
+    SetupMayBeLost = "setup-may-be-lost":
+        "A system without durability stayed down after a crash, which may have erased its schema."
+    ContactLost = "contact-lost": "The connection to a host was lost."
+    RestartFailed = "restart-failed": "The command that restarts a service failed."
+    LogIncomplete = "log-incomplete": "Part of a log could not be searched for log patterns."
+
+    // Faults without effect.
+    OutOfTime = "out-of-time": "The run or the fault's window ended before the fault began."
+    Unsupported = "unsupported": "The environment does not support the fault."
+    NoLeader = "no-leader": "The fault found no leader, or none with enough followers."
+    MissedLeader = "missed-leader": "A leader fault hit a random node, because no leader was known."
+    MaxDown = "max-down": "The fault would have exceeded `max-down`."
+    NoTarget = "no-target": "The fault's nodes or links were absent, or taken by other faults."
+    NotInjected = "not-injected":
+        "The fault or scenario step could not be started for another reason."
+    Unconfirmed = "unconfirmed": "The fault was injected, but its effect was not observed."
+    NoTraffic = "no-traffic": "The system sent no packet over the fault's links."
+    KeptAnswering = "kept-answering": "A node kept answering while it was killed or paused."
+
+    // Warnings and notes.
+    EnvironmentLimit = "environment-limit":
+        "The environment limits what faults do, or what can be verified."
+    UnlistedServices = "unlisted-services":
+        "Partitions do not affect some running services of a Compose project."
+    ClockAssumption = "clock-assumption": "A clock fault exceeds the system's assumptions."
+    AssertionsNotCollected = "assertions-not-collected":
+        "The assertions of some services cannot be collected."
+    FaultsShortened = "faults-shortened": "Faults were shorter than `--fault-length`."
+    FaultsReplaced = "faults-replaced": "Random faults were retargeted or replaced."
+    FaultEndedLate = "fault-ended-late": "The environment delayed the end of a fault."
+    SupervisorRestart = "supervisor-restart": "A supervisor restarted a node."
+    NodeDied = "node-died": "A node crashed or was lost without an injected fault."
+    StoppedEarly = "stopped-early": "A guard rail stopped the run."
+    CleanupFailed = "cleanup-failed": "A teardown step, or restoring the environment, failed."
+    TestData = "test-data": "Test data was removed from an existing service, or left there."
+    Repeatable = "repeatable": "A replay of the violation was identical."
+    NotRepeatable = "not-repeatable": "A replay of the violation differed or failed."
+
+    Other = "other": "Anything else, including a code from a later version."
+}
+
+impl Reason {
+    pub(crate) fn from_code(code: &str) -> Self {
+        Self::ALL.iter().copied().find(|reason| reason.code() == code).unwrap_or(Self::Other)
+    }
+}
+
+impl Serialize for Reason {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.code())
+    }
+}
+
+impl<'de> Deserialize<'de> for Reason {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer).map(|code| Self::from_code(&code))
+    }
+}

@@ -1,0 +1,88 @@
+//! Contacts a killed or paused node directly, where the history cannot show that it is down: a load
+//! balancer, a proxy or a client program may turn to another node.
+
+use crate::backends::guard::Guard;
+use crate::case::TestCase;
+use checkers::history::History;
+use checkers::history::notes::{FaultNote, FaultStep, Note};
+use checkers::still_answering::{self, Probe};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
+use targets::environments::cluster::{Deployment, RealCluster};
+use targets::external::NodeProbe;
+use targets::links::NodeId;
+
+pub(super) struct VictimProbes {
+    probe: NodeProbe,
+    /// The nodes that need a probe, by name.
+    nodes: BTreeMap<String, NodeId>,
+    /// Whether nothing but the nodes can answer an operation.
+    is_self_contained: bool,
+    /// Whether supervisors, tunnels or a service mesh may be involved.
+    is_remote: bool,
+    results: Mutex<BTreeMap<(u32, NodeId), Probe>>,
+}
+
+impl VictimProbes {
+    /// Nothing for a bundled system, whose process is known, and for test commands.
+    pub(super) fn new(
+        request: &TestCase,
+        guard: Option<&dyn Guard>,
+        deployment: &dyn Deployment,
+        cluster: &RealCluster,
+        log: PathBuf,
+    ) -> Option<Arc<Self>> {
+        let config = request
+            .description()
+            .filter(|_| !workloads::catalogue::runs_test_commands(request.workload))?;
+        let is_program = config.description.driver().ok()?.starts_processes();
+        let is_balanced = guard.and_then(Guard::balanced_addresses).is_some();
+        let is_indirect =
+            |node: &NodeId| is_program || is_balanced || node.0 >= request.client_nodes();
+        let nodes = request.node_names().into_iter().zip((0..).map(NodeId));
+        Some(Arc::new(Self {
+            probe: NodeProbe::new(&config, request.workload.interface, cluster, log),
+            nodes: nodes.filter(|(_, node)| is_indirect(node)).collect(),
+            is_self_contained: is_program
+                && !is_balanced
+                && deployment.unlisted_services().is_empty(),
+            is_remote: guard.is_some(),
+            results: Mutex::default(),
+        }))
+    }
+
+    /// Probes the victims of a fault that was just installed, in the background.
+    pub(super) fn observe(self: &Arc<Self>, note: &Note) {
+        let Note::Fault(note @ FaultNote { step: FaultStep::Installed, .. }) = note else { return };
+        let (id, installed) = (note.id, Instant::now());
+        let stops_all =
+            self.is_self_contained && still_answering::victims(note).count() == self.nodes.len();
+        for (name, is_paused) in still_answering::victims(note) {
+            let Some(node) = self.nodes.get(name).copied() else { continue };
+            let this = Arc::clone(self);
+            targets::threads::spawn("probe", move || {
+                let result = match this.probe.answers(node, is_paused, this.is_remote) {
+                    true if this.is_remote && !is_paused => Probe::SeemedAlive(installed.elapsed()),
+                    true => Probe::Answered(installed.elapsed()),
+                    false if stops_all => Probe::Unnecessary,
+                    false => Probe::Silent,
+                };
+                this.results
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .insert((id, node), result);
+            });
+        }
+    }
+
+    /// See [`still_answering::refutations`].
+    pub(super) fn refutations(&self, history: &History) -> Vec<FaultNote> {
+        let results = self.results.lock().unwrap_or_else(PoisonError::into_inner);
+        still_answering::refutations(history, &|id, name| match self.nodes.get(name) {
+            Some(node) => results.get(&(id, *node)).copied().unwrap_or(Probe::Silent),
+            None => Probe::Unnecessary,
+        })
+    }
+}

@@ -1,0 +1,107 @@
+//! Whether one node of a user's system answers at its own address, past any load balancer.
+
+use super::greeting::look;
+use super::{ExternalSystem, SystemConfig, is_missing_key};
+use crate::address_book::AddressBook;
+use crate::client::Client;
+use crate::environments::cluster::{ClientsNetwork, RealCluster};
+use crate::interfaces::Interface;
+use crate::links::NodeId;
+use crate::remote_client::ClientOptions;
+use crate::system::{ClientSeat, System};
+use checkers::history::{Op, Outcome};
+use std::io::{self, Read};
+use std::net::{Shutdown, SocketAddr, TcpStream};
+use std::path::PathBuf;
+use std::time::Duration;
+
+const ANSWER_WITHIN: Duration = Duration::from_millis(400);
+
+/// How long a tunnel may take to open its port again after a kill, or to pass on a refusal.
+const TUNNEL_DELAY: Duration = Duration::from_millis(200);
+
+/// Contacts single nodes of a cluster. It changes no data.
+#[derive(Debug)]
+pub struct NodeProbe {
+    system: ExternalSystem,
+    interface: Interface,
+    book: AddressBook,
+    network: ClientsNetwork,
+    log: PathBuf,
+}
+
+impl NodeProbe {
+    /// `log` is that of the clients.
+    pub fn new(
+        config: &SystemConfig,
+        interface: Interface,
+        cluster: &RealCluster,
+        log: PathBuf,
+    ) -> Self {
+        let (book, network) = (cluster.address_book(), cluster.clients_network());
+        Self { system: ExternalSystem::new(config.clone()), interface, book, network, log }
+    }
+
+    /// Whether a node that should be paused or dead shows a sign of life. A remote node may be behind
+    /// a tunnel. The calling thread stays in the clients' network.
+    pub fn answers(&self, node: NodeId, is_paused: bool, is_remote: bool) -> bool {
+        let (Some(own), Ok(())) = (self.book.find(node), self.network.enter()) else {
+            return false;
+        };
+        if is_remote && !is_paused {
+            std::thread::sleep(TUNNEL_DELAY);
+        }
+        let config = self.system.config();
+        let topology = config.description.topology(self.book.nodes() as u8);
+        // A client program may know the other nodes by itself.
+        let is_built_in = config.description.driver().is_ok_and(|it| !it.starts_processes());
+        if let Some(op) =
+            look(self.interface).filter(|_| is_built_in && node.0 < topology.client_nodes())
+        {
+            return self.read(node, own, &op).unwrap_or(false);
+        }
+        let port = config.ready_ports(&topology).get(usize::from(node.0)).copied().unwrap_or(0);
+        let address = SocketAddr::new(own.ip(), port);
+        let is_alive = match is_paused {
+            _ if port == 0 => false,
+            // A tunnel would react in its place.
+            true => !is_remote && reacts_to_close(address).is_ok(),
+            false => holds_connection(address).unwrap_or(false),
+        };
+        // Nodes may share an address, and that of a dead container may be given to another.
+        is_alive && self.book.all().iter().filter(|other| other.ip() == own.ip()).count() == 1
+    }
+
+    /// Reads with a new client that knows no other address.
+    fn read(&self, node: NodeId, address: SocketAddr, op: &Op) -> Option<bool> {
+        let addresses = &vec![address; self.book.nodes()].into();
+        let options = ClientOptions { op_timeout: ANSWER_WITHIN, ..ClientOptions::default() };
+        let seat =
+            ClientSeat { interface: self.interface, addresses, options, log: &self.log, tap: None };
+        let mut client = self.system.clients(&seat, 1).ok()?.pop()?;
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+        Some(match runtime.block_on(async move { client.invoke(node, op).await }) {
+            Outcome::Ok(_) => true,
+            Outcome::Fail(why) => is_missing_key(&why),
+            Outcome::Info(_) => false,
+        })
+    }
+}
+
+/// The kernel accepts connections for a paused server, but neither greets nor closes them.
+fn reacts_to_close(address: SocketAddr) -> io::Result<usize> {
+    let mut stream = TcpStream::connect_timeout(&address, ANSWER_WITHIN)?;
+    stream.set_read_timeout(Some(ANSWER_WITHIN))?;
+    stream.shutdown(Shutdown::Write)?;
+    stream.read(&mut [0])
+}
+
+/// A tunnel, or a server that is still exiting, accepts a connection and then closes it.
+fn holds_connection(address: SocketAddr) -> io::Result<bool> {
+    let mut stream = TcpStream::connect_timeout(&address, ANSWER_WITHIN)?;
+    stream.set_read_timeout(Some(TUNNEL_DELAY))?;
+    Ok(match stream.read(&mut [0]) {
+        Ok(length) => length > 0,
+        Err(error) => error.kind() == io::ErrorKind::WouldBlock,
+    })
+}
