@@ -434,7 +434,7 @@ mod tests {
         let judgement = judge(&[5..10, 15..20], is_up, None);
         assert_eq!(judgement.verdict, Verdict::Valid);
         assert_eq!(judgement.figures[0].1, "none");
-        assert_eq!(judgement.figures[1].1, "6.980 s from 15.000 s");
+        assert_eq!(judgement.figures[1].1, "7.0 s, starting at 15.0 s");
     }
 
     #[test]

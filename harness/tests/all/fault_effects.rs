@@ -141,7 +141,7 @@ fn a_named_fault_without_a_window_gets_one_on_real_nodes_and_is_unknown_in_simul
 }
 
 #[test]
-fn with_a_client_program_a_fault_counts_only_if_it_stops_the_nodes_server() {
+fn a_stopped_node_counts_although_a_client_program_turns_to_another() {
     let Some(directory) = system("correct", "") else { return };
     let server = format!("python3 {SERVERS}/kv.py correct");
     // The client ignores its node, as one that fails over by itself would.
@@ -149,16 +149,30 @@ fn with_a_client_program_a_fault_counts_only_if_it_stops_the_nodes_server() {
         "[system]\nname = 'kv'\n[test]\nrate = 30\nclients = 2\nop-timeout = '5s'\n\
          [client]\nprogram = 'python3 {SERVERS}/client.py store:8080'\n\
          [roles.store]\nstart = '{server} 1 {{ip}}:8080 {{data}} store:8080'\nready = 8080\n\
-         [roles.honest]\nstart = 'python3 -m http.server --bind {{ip}} 8080'\nready = 8080\n\
-         [roles.escaped]\nready = 8080\n\
-         start = 'python3 {SERVERS}/detached.py {{ip}}'\n"
+         [roles.other]\nstart = 'python3 -m http.server --bind {{ip}} 8080'\nready = 8080\n"
     );
     std::fs::write(directory.path().join("tribunal.toml"), text).unwrap();
-    let run = |node| {
-        format!(
-            "run --time 5m --scenario 'wait 3s; pause {node}; wait 2s; heal; kill {node}; wait 2s; end'"
-        )
-    };
-    expect(&directory, &run("honest"), 0, "2 requested, 2 observed");
-    expect(&directory, &run("escaped"), 2, "2 requested, 0 observed");
+    let steps = "wait 3s; pause other; wait 2s; heal; kill other; wait 2s; end";
+    expect(
+        &directory,
+        &format!("run --time 5m --scenario '{steps}'"),
+        0,
+        "2 requested, 2 observed",
+    );
+}
+
+#[test]
+fn a_report_knows_what_faults_did_whatever_their_wording() {
+    let directory = tempfile::tempdir().unwrap();
+    let steps = "wait 2s; isolate n2; wait 1s; heal; kill n3; wait 1s; heal";
+    expect(&directory, &format!("run raft --on sim --time 8s --scenario '{steps}'"), 0, "VALID");
+    let file = |name| directory.path().join("store/latest").join(name);
+    let history = std::fs::read_to_string(file("history.jsonl")).unwrap();
+    std::fs::write(file("history.jsonl"), history.replace(r#""text":""#, r#""text":"reworded "#))
+        .unwrap();
+    expect(&directory, "report latest", 0, "report.html");
+    let report = std::fs::read_to_string(file("report.html")).unwrap();
+    for phrase in ["reworded", "network partitions (1)", "process crashes (1)", ">n1 n3 n4 n5<"] {
+        assert!(report.contains(phrase), "{phrase}");
+    }
 }

@@ -3,6 +3,7 @@
 use super::{CONTROLLER, Staging, namespace, within};
 use crate::prerequisite::{Prerequisite, require, require_command};
 use crate::support::machine::require_python;
+use crate::your_system::SERVERS;
 use std::fs;
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -192,4 +193,28 @@ fn behind_a_load_balancer_a_pause_counts_only_if_the_node_stops_answering() {
             .said("run redis.toml --on ssh:hosts.toml --scenario faults.txt --time 5m --rate 50");
         assert_eq!((code, text.contains("kept answering")), (Some(wanted), wanted == 2), "{text}");
     }
+}
+
+#[test]
+fn with_a_client_program_a_kill_that_leaves_the_port_open_does_not_count() {
+    let Some(mut staging) = require_python().then(set_up).flatten() else { return };
+    staging.write_inventory("'a', 'b'", "'kill'");
+    // The programs' slow start is long over when the kill comes.
+    staging.write("faults.txt", "wait 8s; kill any; wait 6s; heal; end");
+    for (id, host) in [(1, "a"), (2, "b")] {
+        let arguments = format!("correct {id} 0.0.0.0:8080 . 10.98.0.2:8080");
+        staging.start_server(host, &format!("python3 {SERVERS}/kv.py {arguments}"));
+        staging.start_server(host, "sleep 600");
+        let connect = "python3 -c __import__('socket').create_connection(('127.0.0.1',8080))";
+        assert!(within(30, || on(host, connect).output().unwrap().status.success()));
+    }
+    let system = format!(
+        "[system]\nname = 'kv'\nruns = 'sleep'\nready = 8080\n\
+         restart = 'setsid -f sleep 60 >/dev/null 2>&1'\n\
+         [client]\nprogram = 'python3 {SERVERS}/client.py {{ip}}:8080'\n"
+    );
+    staging.write("kv.toml", &system);
+    let flags = "--scenario faults.txt --time 5m --rate 20 --clients 2 --op-timeout 5s";
+    let (code, text) = staging.said(&format!("run kv.toml --on ssh:hosts.toml {flags}"));
+    assert!(code == Some(2) && text.contains("kept answering while it was killed"), "{text}");
 }
