@@ -30,8 +30,8 @@ const ERROR_CHARS_MAX: usize = 80;
 
 const MAY_BE_SLOW: &str =
     "it may only be slow: to wait longer and then fail, use --check recover-within=90s";
-const MAY_HAVE_LOST_SETUP: &str = "with durability = false, a crash may have erased its schema: create that at every start, or \
-     require recovery with --check recover-within=90s";
+const MAY_HAVE_LOST_SETUP: &str = "with durability = false, a crash may have erased its schema: \
+    create that at every start, or require recovery with --check recover-within=90s";
 
 /// What a system is expected to do after its faults.
 #[derive(Clone, Debug, Default)]

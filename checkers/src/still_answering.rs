@@ -42,8 +42,8 @@ pub enum Probe {
     Unnecessary,
     /// It answered, so long after the fault was installed.
     Answered(Duration),
-    /// The same, but a proxy or a supervisor's new process may have answered in its place. It counts
-    /// only if no client has noticed the fault.
+    /// The same, but a proxy or a supervisor's new process may have answered in its place. It
+    /// counts only if no client has noticed the fault.
     SeemedAlive(Duration),
     /// It did not answer.
     Silent,

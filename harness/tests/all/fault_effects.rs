@@ -130,7 +130,8 @@ fn a_store_without_durability_may_lose_what_was_set_up() {
 fn a_named_fault_without_a_window_gets_one_on_real_nodes_and_is_unknown_in_simulation() {
     let directory = tempfile::tempdir().unwrap();
     // At most two windows fit.
-    let run = "run raft --rate 100 --time 3s --fault-length 1s --faults pause-one,pause-leader,pause-majority";
+    let run = "run raft --rate 100 --time 3s --fault-length 1s \
+               --faults pause-one,pause-leader,pause-majority";
     let simulated = document(&directory, &format!("{run} --on sim"), 2);
     assert!(
         simulated["reasons"].as_array().unwrap().contains(&json!("out-of-time")),

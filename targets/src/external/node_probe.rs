@@ -42,8 +42,8 @@ impl NodeProbe {
         Self { system: ExternalSystem::new(config.clone()), interface, book, network, log }
     }
 
-    /// Whether a node that should be paused or dead shows a sign of life. A remote node may be behind
-    /// a tunnel. The calling thread stays in the clients' network.
+    /// Whether a node that should be paused or dead shows a sign of life. A remote node may be
+    /// behind a tunnel. The calling thread stays in the clients' network.
     pub fn answers(&self, node: NodeId, is_paused: bool, is_remote: bool) -> bool {
         let (Some(own), Ok(())) = (self.book.find(node), self.network.enter()) else {
             return false;

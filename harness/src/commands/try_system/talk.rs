@@ -403,7 +403,8 @@ impl<'a> Talk<'a> {
                     let advice = ". Faults should last longer than that (--fault-length)";
                     let advice = if seconds < 0.5 { "" } else { advice };
                     return say(&format!(
-                        "\n{victim} was killed; the other nodes recovered after {seconds:.1} s{advice}"
+                        "\n{victim} was killed; the other nodes recovered after \
+                         {seconds:.1} s{advice}"
                     ));
                 }
             }

@@ -134,10 +134,8 @@ pub(super) fn add_planned_lengths(found: &mut Warnings, case: &TestCase) {
             main_phase_for_ms(requested_ms).div_ceil(1000)
         )]);
     } else if shortest < requested_ms {
-        found.note(
-            Reason::FaultsShortened,
-            [format!("--fault-length is a mean of {requested}: faults last {lasts}")],
-        );
+        let text = format!("--fault-length is a mean of {requested}: faults last {lasts}");
+        found.note(Reason::FaultsShortened, [text]);
     }
 }
 
@@ -200,25 +198,19 @@ pub(super) fn of_history(
     found.warn(Reason::KeptAnswering, answering);
     found.note(Reason::FaultEndedLate, latest.map(|(_, text)| text));
     if replaced > 0 {
-        found.note(
-            Reason::FaultsReplaced,
-            [format!("random faults that were retargeted or replaced: {replaced}")],
-        );
+        let text = format!("random faults that were retargeted or replaced: {replaced}");
+        found.note(Reason::FaultsReplaced, [text]);
     }
     if restarts > 0 {
-        found.note(
-            Reason::SupervisorRestart,
-            [format!("nodes that a supervisor restarted, which ends a kill: {restarts}")],
-        );
+        let text = format!("nodes that a supervisor restarted, which ends a kill: {restarts}");
+        found.note(Reason::SupervisorRestart, [text]);
     }
     for ((reason, why), mut names) in left_out {
         let count = names.len();
         names.sort_unstable();
         names.dedup();
-        found.note(
-            reason,
-            [format!("faults skipped because {why}: {count} ({})", names.join(", "))],
-        );
+        let text = format!("faults skipped because {why}: {count} ({})", names.join(", "));
+        found.note(reason, [text]);
     }
     if !missed.is_empty() {
         let names: BTreeSet<&str> = missed.iter().map(String::as_str).collect();
@@ -231,10 +223,8 @@ pub(super) fn of_history(
     }
     // Whether a death fails the run is for the checks to decide.
     if deaths > 0 {
-        found.note(
-            Reason::NodeDied,
-            [format!("nodes that crashed or were lost without an injected fault: {deaths}")],
-        );
+        let text = format!("nodes that crashed or were lost without an injected fault: {deaths}");
+        found.note(Reason::NodeDied, [text]);
     }
     found
 }
