@@ -33,12 +33,27 @@ pub(crate) struct NodeClock {
     floor_ns: u64,
 }
 
-impl NodeClock {
-    /// A clock that goes with the world's.
-    pub(crate) fn new() -> Self {
-        Self::default()
-    }
+/// Both clocks of a simulated node.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SimulatedClocks {
+    /// What is asked of both, and of the wall clock beside that.
+    pub(crate) asked: [Clock; 2],
+    /// The one that the node's timers follow.
+    pub(crate) own: NodeClock,
+    pub(crate) wall: NodeClock,
+}
 
+impl SimulatedClocks {
+    /// Lets them go as is asked from now on.
+    pub(crate) fn apply(&mut self, timers_follow_wall: bool, world_ns: u64) {
+        let [all, wall] = self.asked;
+        let both = all.and(&wall);
+        self.own.set(if timers_follow_wall { &both } else { &all }, world_ns);
+        self.wall.set(&both, world_ns);
+    }
+}
+
+impl NodeClock {
     /// Lets it go like this from now on.
     pub(crate) fn set(&mut self, clock: &Clock, world_ns: u64) {
         let drift_ns = self.steady_ns(world_ns) - ns(world_ns) - self.clock.offset_ms * NS_PER_MS;
@@ -168,7 +183,7 @@ mod tests {
 
     #[test]
     fn a_clock_that_is_set_back_stands_still_until_it_has_caught_up() {
-        let mut clock = NodeClock::new();
+        let mut clock = NodeClock::default();
         clock.set(&set(-300, 0, None), 1000 * MS);
         let seen = [1000, 1200, 1300, 1301, 2000].map(|ms| clock.read(ms * MS) / MS);
         assert_eq!(seen, [1000, 1000, 1000, 1001, 1700]);
@@ -178,7 +193,7 @@ mod tests {
 
     #[test]
     fn what_a_rate_has_made_of_a_clock_stays_and_an_offset_is_taken_back() {
-        let mut clock = NodeClock::new();
+        let mut clock = NodeClock::default();
         clock.set(&set(0, 500_000, None), 0);
         assert_eq!(clock.ahead_ns(1000 * MS), 500 * MS as i64);
         clock.set(&set(20, 0, None), 1000 * MS);
@@ -191,7 +206,7 @@ mod tests {
 
     #[test]
     fn a_strobe_is_ahead_for_half_of_its_period_and_then_stands_still() {
-        let mut clock = NodeClock::new();
+        let mut clock = NodeClock::default();
         clock.set(&set(0, 0, Some(Strobe { period_ms: 100, ahead_ms: 30 })), 1000 * MS);
         let seen = [1000, 1049, 1050, 1079, 1080, 1099, 1100].map(|ms| clock.read(ms * MS) / MS);
         assert_eq!(seen, [1030, 1079, 1079, 1079, 1080, 1099, 1130]);
@@ -210,7 +225,7 @@ mod tests {
     /// A clock that was set several times, and when it was set last.
     fn any_history() -> impl Strategy<Value = (NodeClock, u64)> {
         prop::collection::vec((any_clock(), 0..300 * MS), 0..4).prop_map(|sets| {
-            let (mut clock, mut now_ns) = (NodeClock::new(), 0);
+            let (mut clock, mut now_ns) = (NodeClock::default(), 0);
             for (to, after_ns) in sets {
                 now_ns += after_ns;
                 clock.set(&to, now_ns);

@@ -9,7 +9,7 @@ use super::{SystemConfig, maelstrom};
 use crate::core::simulation::Simulation;
 use crate::environment::Capabilities;
 use crate::environments::linux::namespace::address;
-use crate::environments::servers::{self, Launches, ServerWorld};
+use crate::environments::servers::{self, Launches, Lines, ServerWorld, Transport};
 use crate::environments::virtual_time::{ASSERTIONS_FILE, DATA_DIRECTORY, Launch, ProcessSpec};
 use crate::links::LinkMatrix;
 use crate::system::SimulationSpec;
@@ -85,14 +85,14 @@ impl SystemConfig {
             }
             None => None,
         };
-        let launches = self.launches(spec, lines.is_none())?;
-        Ok(Box::new(ServerWorld::new(launches, lines, spec)))
+        let launches = self.launches(spec, lines)?;
+        Ok(Box::new(ServerWorld::new(launches, spec)))
     }
 
     fn launches(
         &self,
         spec: &SimulationSpec,
-        has_network: bool,
+        lines: Option<Lines>,
     ) -> Result<Launches, Box<dyn Error>> {
         let (file, topology) = (&self.description, self.description.topology(spec.nodes));
         let (labels, addresses) = (topology.labels(), server_addresses(spec.nodes));
@@ -101,7 +101,7 @@ impl SystemConfig {
             LinkMatrix::clear(spec.nodes).endpoints().map(address).zip(names).collect();
         let base = |at: usize, logs_stdout| Launch {
             sync_us: spec.calm.sync_us,
-            address: has_network.then_some(hosts[at].0),
+            address: lines.is_none().then_some(hosts[at].0),
             hosts: hosts.clone(),
             logs_stdout,
             ..Launch::default()
@@ -112,12 +112,12 @@ impl SystemConfig {
             let [first, upgraded] = [false, true].map(|is_upgraded| {
                 let roles =
                     file.roles_on(node).map(|(_, role)| role.over(&file.system, is_upgraded));
-                self.launch(seat, &Vec::from_iter(roles), &base(me, has_network))
+                self.launch(seat, &Vec::from_iter(roles), &base(me, lines.is_none()))
             });
             nodes.push([first?, upgraded?]);
         }
-        if !has_network {
-            return Ok(Launches { nodes, clients: None, leader_log: None });
+        if let Some(lines) = lines {
+            return Ok(Launches { nodes, transport: Transport::Lines(lines), leader_log: None });
         }
         let settings = ClientSettings::new(self, self.folder.canonicalize()?, spec);
         let mut variables = fixed_variables();
@@ -132,7 +132,7 @@ impl SystemConfig {
         let probe = file.leader.clone().unwrap_or_default();
         let pattern = probe.log.map(|pattern| regex::Regex::new(&pattern)).transpose()?;
         let leader_log = pattern.map(|pattern| (pattern, topology.select(probe.on.as_deref())));
-        Ok(Launches { nodes, clients: Some(clients), leader_log })
+        Ok(Launches { nodes, transport: Transport::Tcp(clients), leader_log })
     }
 
     /// A node with one process for each of `starts`.

@@ -3,7 +3,7 @@
 use super::Event;
 use crate::links::NodeId;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -17,18 +17,33 @@ pub struct EventHub(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// Whether a node is starting. One that is missing has never been ready: no fault can reach its
-    /// first start, so that is not counted.
-    is_starting: BTreeMap<NodeId, bool>,
-    /// Nodes that are being killed. A process that was held now could not die.
-    dying: BTreeSet<NodeId>,
-    /// When a node was started, and when it last used a file before it was ready.
-    recoveries: BTreeMap<NodeId, (Instant, Option<Instant>)>,
+    /// A node that is missing has never been ready: no fault can reach its first start, so that is
+    /// not counted.
+    phases: BTreeMap<NodeId, Phase>,
     counts: BTreeMap<(Event, bool), Occurrences>,
     armed: BTreeMap<u64, Armed>,
     last_id: u64,
     /// The time, if it is simulated.
     virtual_now: Option<Instant>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Phase {
+    Starting {
+        since: Instant,
+        last_file_use: Option<Instant>,
+    },
+    Ready,
+    /// It is being killed. A process that was held now could not die.
+    Dying {
+        was_starting: bool,
+    },
+}
+
+impl Phase {
+    fn is_starting(self) -> bool {
+        matches!(self, Self::Starting { .. } | Self::Dying { was_starting: true })
+    }
 }
 
 impl State {
@@ -167,10 +182,14 @@ impl EventHub {
     ) -> Option<HeldOperation> {
         let masked = event.masked();
         let mut state = self.state();
-        let (is_starting, now) = (*state.is_starting.get(&node)?, state.now());
-        if let Some(recovery) = state.recoveries.get_mut(&node).filter(|_| event.is_of_file()) {
-            recovery.1 = Some(now);
+        let now = state.now();
+        let phase = state.phases.get_mut(&node)?;
+        if let Phase::Starting { last_file_use, .. } = phase
+            && event.is_of_file()
+        {
+            *last_file_use = Some(now);
         }
+        let (is_starting, is_dying) = (phase.is_starting(), matches!(phase, Phase::Dying { .. }));
         let kinds_max = if event.is_of_file() { KINDS_MAX } else { KINDS_MAX / 2 };
         if let Some(key) = masked.map(|masked| (masked, is_starting))
             && (state.counts.len() < kinds_max || state.counts.contains_key(&key))
@@ -178,7 +197,7 @@ impl EventHub {
             state.counts.entry(key).or_default().add(now);
         }
         let has_fired = state.armed.values().any(|armed| armed.fired_on == Some(node));
-        if has_fired || state.dying.contains(&node) {
+        if has_fired || is_dying {
             return None;
         }
         let armed = state.armed.values_mut().find_map(|armed| {
@@ -210,23 +229,29 @@ impl EventHub {
 
     pub(crate) fn node_starts(&self, node: NodeId) {
         let mut state = self.state();
-        state.is_starting.entry(node).and_modify(|is_starting| *is_starting = true);
-        state.dying.remove(&node);
-        let now = state.now();
-        state.recoveries.insert(node, (now, None));
+        let starting = Phase::Starting { since: state.now(), last_file_use: None };
+        state.phases.entry(node).and_modify(|phase| *phase = starting);
     }
 
-    pub(crate) fn node_is_ready(&self, node: NodeId) {
+    /// Reports that a node serves. Its events count from the first such report.
+    pub fn node_is_ready(&self, node: NodeId) {
         let mut state = self.state();
-        state.is_starting.insert(node, false);
-        state.recoveries.remove(&node);
+        let phase = state.phases.entry(node).or_insert(Phase::Ready);
+        // The report may arrive after a kill has begun.
+        *phase = match phase {
+            Phase::Dying { .. } => Phase::Dying { was_starting: false },
+            _ => Phase::Ready,
+        };
     }
 
     /// How long a node has been starting, if it is still at work on its files.
     pub fn recovery_time(&self, node: NodeId) -> Option<Duration> {
         let state = self.state();
-        let ((began, last_used), now) = (*state.recoveries.get(&node)?, state.now());
-        (now - last_used? < IDLE_AFTER).then(|| now - began)
+        let Phase::Starting { since, last_file_use } = *state.phases.get(&node)? else {
+            return None;
+        };
+        let now = state.now();
+        (now - last_file_use? < IDLE_AFTER).then(|| now - since)
     }
 
     fn take_held(&self, node: NodeId) -> Option<(i32, Sender<()>)> {
@@ -242,7 +267,9 @@ impl EventHub {
     /// Ends the held operation of a node that is about to be killed. A thread cannot die while it
     /// waits for the disk and must not act on the response, so `kill` gets it first.
     pub(crate) fn abandon(&self, node: NodeId, kill: impl FnOnce(i32)) {
-        self.state().dying.insert(node);
+        if let Some(phase) = self.state().phases.get_mut(&node) {
+            *phase = Phase::Dying { was_starting: phase.is_starting() };
+        }
         if let Some((thread, fail)) = self.take_held(node) {
             kill(thread);
             let _ = fail.send(());

@@ -64,7 +64,7 @@ impl Clients {
 
 impl ServerWorld {
     pub(super) fn order(&mut self, order: &Order) {
-        if self.launches.clients.is_none() {
+        if self.exchanges_lines() {
             return;
         }
         let at = self.clients_at();
@@ -75,10 +75,10 @@ impl ServerWorld {
     /// Starts everything, and waits until the cluster is set up. Its news stay for the engine.
     pub(super) fn bring_up(&mut self, follows_leader: bool, stop: &dyn Fn() -> bool) {
         let nodes = self.clients_at();
-        if let Some(clients) = self.launches.clients.clone() {
-            self.launch(nodes, clients);
+        if let super::Transport::Tcp(clients) = &self.launches.transport {
+            self.launch(nodes, clients.clone());
         }
-        let not_ready = if self.lines.is_some() { NO_ANSWER } else { NOT_READY };
+        let not_ready = if self.exchanges_lines() { NO_ANSWER } else { NOT_READY };
         for node in (0..nodes as u8).map(NodeId) {
             self.start(node).expect("no node runs yet");
         }
@@ -97,7 +97,7 @@ impl ServerWorld {
                 ));
             } else if silent.is_none() && !std::mem::replace(&mut has_ordered, true) {
                 self.order(&Order::SetUp { follows_leader });
-                self.clients.is_set_up = self.lines.is_some();
+                self.clients.is_set_up = self.exchanges_lines();
             }
         }
     }
@@ -109,7 +109,7 @@ impl ServerWorld {
         }
         let key = op.key.map(|key| format!(" key {key}")).unwrap_or_default();
         self.trace_client(client, node, true, format_args!("{}{key} {}", op.f, op.value));
-        if self.lines.is_some() {
+        if self.exchanges_lines() {
             return self.send_request(client, node, op);
         }
         let (f, key, value) = (op.f.to_owned(), op.key, op.value.to_json());

@@ -69,10 +69,8 @@ impl ServerWorld {
     ) -> Result<(), EnvironmentError> {
         let at = self.find("set the clock of", node, None)?;
         let host = &mut self.hosts[at];
-        host.asked_clocks[which] = *clock;
-        let [all, wall] = host.asked_clocks;
-        host.clock.set(&all, self.now_ns);
-        host.wall_clock.set(&all.and(&wall), self.now_ns);
+        host.clocks.asked[which] = *clock;
+        host.clocks.apply(false, self.now_ns);
         self.trace_node(node, format_args!("clock {clock:?}"));
         // Its deadlines come at other times of the world now.
         self.wake_now(at);
@@ -189,11 +187,11 @@ impl Environment for ServerWorld {
     }
 
     fn clock_ahead_ns(&self, node: NodeId) -> Option<i64> {
-        Some(self.node(node)?.clock.ahead_ns(self.now_ns))
+        Some(self.node(node)?.clocks.own.ahead_ns(self.now_ns))
     }
 
     fn wall_clock_ahead_ns(&self, node: NodeId) -> Option<i64> {
-        Some(self.node(node)?.wall_clock.ahead_ns(self.now_ns))
+        Some(self.node(node)?.clocks.wall.ahead_ns(self.now_ns))
     }
 
     fn set_disk(&mut self, node: NodeId, disk: &Disk) -> Result<(), EnvironmentError> {

@@ -2,8 +2,8 @@
 
 use super::ServerWorld;
 use super::messages::Order;
-use crate::core::node_clock::NodeClock;
-use crate::environment::{Clock, NodeEvent};
+use crate::core::node_clock::SimulatedClocks;
+use crate::environment::NodeEvent;
 use crate::environments::cluster::FATAL_SIGNALS;
 use crate::environments::sim::queue::{Ticket, What};
 use crate::environments::virtual_time::{
@@ -34,10 +34,7 @@ pub(super) struct Host {
     pub(super) is_paused: bool,
     pub(super) is_stopping: bool,
     pub(super) is_upgraded: bool,
-    /// What was asked of all its clocks, and of its wall clock alone.
-    pub(super) asked_clocks: [Clock; 2],
-    pub(super) clock: NodeClock,
-    pub(super) wall_clock: NodeClock,
+    pub(super) clocks: SimulatedClocks,
     /// The input of its next step.
     pub(super) actions: Vec<Action>,
     pub(super) stdin: Vec<u8>,
@@ -124,7 +121,7 @@ impl ServerWorld {
             let due_ns = host.launched_ns;
             self.plan_wake(at, due_ns);
         }
-        let (own_ns, now_ns) = (self.hosts[at].clock.read(self.now_ns), self.now_ns);
+        let (own_ns, now_ns) = (self.hosts[at].clocks.own.read(self.now_ns), self.now_ns);
         let mut report = match self.step_machine(at, own_ns, is_paused) {
             Ok(report) => report,
             Err(error) => {
@@ -137,7 +134,7 @@ impl ServerWorld {
         };
         self.output.files.extend(report.files.drain(..));
         if let Some(wake_ns) = report.wake_ns {
-            self.plan_wake(at, self.hosts[at].clock.world_at(wake_ns, now_ns));
+            self.plan_wake(at, self.hosts[at].clocks.own.world_at(wake_ns, now_ns));
         }
         let (damaged, ahead) = (report.damaged.take(), &mut self.hosts[at].ahead);
         if !report.is_silent() || !report.stderr.is_empty() {
@@ -157,7 +154,7 @@ impl ServerWorld {
     ) -> Result<Report, MachineError> {
         let hub = self.hub().filter(|_| at != self.clients_at()).cloned();
         let host = &mut self.hosts[at];
-        let wall_ns = host.wall_clock.ahead_ns(self.now_ns) + self.now_ns.cast_signed();
+        let wall_ns = host.clocks.wall.ahead_ns(self.now_ns) + self.now_ns.cast_signed();
         let step = Step {
             now_ns: own_ns,
             wall_ahead_ns: wall_ns - own_ns.cast_signed(),
@@ -244,8 +241,8 @@ impl ServerWorld {
     }
 
     fn route(&mut self, from: usize, segment: Segment) {
-        let mut hosts = self.launches.clients.iter().flat_map(|clients| &clients.hosts);
-        if let Some(to) = hosts.position(|(ip, _)| ip == segment.to.ip()) {
+        let super::Transport::Tcp(clients) = &self.launches.transport else { return };
+        if let Some(to) = clients.hosts.iter().position(|(ip, _)| ip == segment.to.ip()) {
             self.transmit((from, to), segment);
         }
     }

@@ -11,7 +11,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
 /// The longest line that a node may write.
-const LINE_BYTES_MAX: usize = 1 << 20;
+pub(crate) const LINE_BYTES_MAX: usize = 1 << 20;
 
 /// How soon a client notices that its node is down. A response may still arrive meanwhile.
 const NOTICE_NS: u64 = 5_000_000;
@@ -74,12 +74,15 @@ fn segment_of(line: String) -> Segment {
 
 impl ServerWorld {
     fn lines(&mut self) -> &mut Lines {
-        self.lines.as_mut().expect("only a world of lines routes them")
+        let super::Transport::Lines(lines) = &mut self.launches.transport else {
+            unreachable!("only a world of lines routes them")
+        };
+        lines
     }
 
     /// Gives a node that starts its first line.
     pub(super) fn greet(&mut self, node: NodeId) {
-        let Some(lines) = &mut self.lines else { return };
+        let super::Transport::Lines(lines) = &mut self.launches.transport else { return };
         let (line, host) = (lines.protocol.greeting(node), &mut self.hosts[usize::from(node.0)]);
         host.stdin.clear();
         host.stdout.clear();
@@ -117,7 +120,7 @@ impl ServerWorld {
 
     /// The clients of a node that has ended stop waiting for it.
     pub(super) fn break_requests(&mut self, node: NodeId) {
-        if self.lines.is_some() {
+        if self.exchanges_lines() {
             for client in self.clients.waiting_for(node) {
                 self.plan_to_give_up(client, NOTICE_NS, "connection broken");
             }
@@ -145,7 +148,7 @@ impl ServerWorld {
 
     /// Passes on what a node has written. An error says why the node has to end.
     pub(super) fn route_output(&mut self, at: usize, stdout: &[u8]) -> Result<(), String> {
-        if stdout.is_empty() || self.lines.is_none() || !self.hosts[at].is_running() {
+        if stdout.is_empty() || !self.exchanges_lines() || !self.hosts[at].is_running() {
             return Ok(());
         }
         let whole = self.hosts[at].whole_lines(stdout);

@@ -22,7 +22,7 @@ mod tcp;
 mod traffic;
 
 pub(crate) use environment::capabilities;
-pub(crate) use lines::{Destination, LineProtocol, Lines};
+pub(crate) use lines::{Destination, LINE_BYTES_MAX, LineProtocol, Lines};
 
 use crate::core::simulation::{FaultCommands, ServerOptions, SimulatedServers};
 use crate::environment::{NodeEvent, NodeNews};
@@ -46,13 +46,21 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tcp::{Moment, Tcp};
 
+/// How nodes and clients talk.
+#[derive(Debug)]
+pub(crate) enum Transport {
+    /// Through sockets, with this process for the clients.
+    Tcp(Launch),
+    /// Through standard input and output.
+    Lines(Lines),
+}
+
 /// How the processes of a world start.
 #[derive(Debug)]
 pub(crate) struct Launches {
     /// For each node, its first and its upgraded version.
     pub(crate) nodes: Vec<[Launch; 2]>,
-    /// Nothing if the nodes exchange lines.
-    pub(crate) clients: Option<Launch>,
+    pub(crate) transport: Transport,
     /// The line with which these nodes say that they lead.
     pub(crate) leader_log: Option<(regex::Regex, Vec<NodeId>)>,
 }
@@ -68,7 +76,6 @@ pub(crate) struct ServerWorld {
     /// The nodes, and behind them the clients.
     hosts: Vec<Host>,
     clients: Clients,
-    lines: Option<Lines>,
     completed: VecDeque<Completion>,
     news: Vec<NodeNews>,
     has_news: bool,
@@ -82,7 +89,7 @@ pub(crate) struct ServerWorld {
 
 impl ServerWorld {
     /// Nothing runs yet.
-    pub(crate) fn new(launches: Launches, lines: Option<Lines>, spec: &SimulationSpec) -> Self {
+    pub(crate) fn new(launches: Launches, spec: &SimulationSpec) -> Self {
         let hosts = usize::from(spec.nodes) + 1;
         let (queue, completed, news, has_news, events, tracer) = Default::default();
         Self {
@@ -94,7 +101,6 @@ impl ServerWorld {
             tcp: Tcp::new(Network::new(spec.nodes, spec.calm.link_delay_us, spec.seed)),
             hosts: (0..hosts).map(|_| Host::default()).collect(),
             clients: Clients::new(),
-            lines,
             completed,
             news,
             has_news,
@@ -109,6 +115,10 @@ impl ServerWorld {
     /// The position of the clients' host, which is also the number of nodes.
     fn clients_at(&self) -> usize {
         self.hosts.len() - 1
+    }
+
+    fn exchanges_lines(&self) -> bool {
+        matches!(self.launches.transport, Transport::Lines(_))
     }
 
     fn hub(&self) -> Option<&Arc<EventHub>> {

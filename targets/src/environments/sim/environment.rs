@@ -24,11 +24,7 @@ impl<P: Protocol> World<P> {
     /// Lets the clocks of a node go as is asked of them.
     fn set_clocks(&mut self, at: usize) {
         let node = &mut self.nodes[at];
-        let [all, wall] = node.asked;
-        let both = all.and(&wall);
-        let reads_wall_clock = P::reads_wall_clock(&self.spec.config);
-        node.clock.set(if reads_wall_clock { &both } else { &all }, self.now_ns);
-        node.wall.set(&both, self.now_ns);
+        node.clocks.apply(P::reads_wall_clock(&self.spec.config), self.now_ns);
         // Deadlines are the own clock's, and come at another time of the world now.
         node.wake = None;
         if node.is_free() {
@@ -91,7 +87,7 @@ impl<P: Protocol + Send> Environment for World<P> {
 
     fn set_clock(&mut self, node: NodeId, clock: &Clock) -> Result<(), EnvironmentError> {
         let at = self.place(node)?;
-        self.nodes[at].asked[0] = *clock;
+        self.nodes[at].clocks.asked[0] = *clock;
         self.set_clocks(at);
         self.traces(|tracer, now_ns| tracer.node(now_ns, node, format_args!("clock {clock:?}")));
         Ok(())
@@ -99,7 +95,7 @@ impl<P: Protocol + Send> Environment for World<P> {
 
     fn set_wall_clock(&mut self, node: NodeId, clock: &Clock) -> Result<(), EnvironmentError> {
         let at = self.place(node)?;
-        self.nodes[at].asked[1] = *clock;
+        self.nodes[at].clocks.asked[1] = *clock;
         self.set_clocks(at);
         let what = format_args!("wall clock {clock:?}");
         self.traces(|tracer, now_ns| tracer.node(now_ns, node, what));
@@ -108,12 +104,12 @@ impl<P: Protocol + Send> Environment for World<P> {
 
     fn wall_clock_ahead_ns(&self, node: NodeId) -> Option<i64> {
         let node = self.nodes.get(usize::from(node.0))?;
-        Some(node.wall.ahead_ns(self.now_ns))
+        Some(node.clocks.wall.ahead_ns(self.now_ns))
     }
 
     fn clock_ahead_ns(&self, node: NodeId) -> Option<i64> {
         let node = self.nodes.get(usize::from(node.0))?;
-        Some(node.clock.ahead_ns(self.now_ns))
+        Some(node.clocks.own.ahead_ns(self.now_ns))
     }
 
     fn set_disk(&mut self, node: NodeId, disk: &Disk) -> Result<(), EnvironmentError> {

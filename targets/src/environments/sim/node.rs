@@ -10,8 +10,7 @@
 //! ```
 
 use super::queue::Ticket;
-use crate::core::node_clock::NodeClock;
-use crate::environment::Clock;
+use crate::core::node_clock::SimulatedClocks;
 use crate::links::NodeId;
 use crate::protocol::{Effect, Protocol, RequestId};
 use crate::seed::Stream;
@@ -74,11 +73,7 @@ pub(super) struct Node<P: Protocol> {
     /// What leaves when the batch is durable.
     pub(super) then: Vec<Effect<P>>,
     pub(super) entropy: Stream,
-    /// What is asked of all its clocks, and of its wall clock beside that.
-    pub(super) asked: [Clock; 2],
-    /// The clock that the protocol reads.
-    pub(super) clock: NodeClock,
-    pub(super) wall: NodeClock,
+    pub(super) clocks: SimulatedClocks,
     /// How long it takes for every input.
     pub(super) step_us: u32,
     pub(super) starts: i32,
@@ -107,9 +102,7 @@ impl<P: Protocol> Node<P> {
             waits: false,
             then: Vec::new(),
             entropy,
-            asked: [Clock::default(); 2],
-            clock: NodeClock::new(),
-            wall: NodeClock::new(),
+            clocks: SimulatedClocks::default(),
             step_us: 0,
             starts: 0,
             how_gone: String::new(),
@@ -123,7 +116,7 @@ impl<P: Protocol> Node<P> {
 
     /// How many inputs wait, timers included.
     pub(super) fn waiting(&self, now_ns: u64) -> usize {
-        let own_ns = self.clock.read(now_ns);
+        let own_ns = self.clocks.own.read(now_ns);
         self.messages.len() + self.requests.len() + self.timers.due(own_ns)
     }
 

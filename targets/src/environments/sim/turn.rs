@@ -118,7 +118,7 @@ impl<P: Protocol> World<P> {
         }
         for _ in 0..TURN_TIMERS_MAX {
             let node = &mut self.nodes[at];
-            let own_ns = node.clock.read(self.now_ns);
+            let own_ns = node.clocks.own.read(self.now_ns);
             let Some(timer) = node.timers.take_due(own_ns) else { break };
             self.trace_timer(at, timer);
             self.step(at, Input::Timer(timer));
@@ -130,7 +130,7 @@ impl<P: Protocol> World<P> {
     pub(super) fn step(&mut self, at: usize, input: Input<P>) {
         let mut effects = std::mem::take(&mut self.effects);
         let node = &mut self.nodes[at];
-        let now_ns = node.clock.read(self.now_ns);
+        let now_ns = node.clocks.own.read(self.now_ns);
         let context = Context { now_ns, entropy: node.entropy.draw() };
         let protocol = node.protocol.as_mut().expect("a node that takes in something serves");
         protocol.step(context, input, &mut effects);
@@ -319,7 +319,7 @@ impl<P: Protocol> World<P> {
         if node.wake.is_some_and(|wake| wake.own_ns <= own_ns) {
             return;
         }
-        let at_ns = node.clock.world_at(own_ns, self.now_ns).max(self.now_ns + 1);
+        let at_ns = node.clocks.own.world_at(own_ns, self.now_ns).max(self.now_ns + 1);
         let ticket = self.queue.plan(at_ns, What::Timers { node: node.id.0 });
         node.wake = Some(Wake { own_ns, ticket });
     }

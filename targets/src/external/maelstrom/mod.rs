@@ -35,8 +35,7 @@ pub(super) use node::become_node;
 pub(super) use simulated::simulated_lines;
 pub use words::is_missing_key;
 
-/// The longest message that is read.
-const LINE_BYTES_MAX: usize = 1 << 20;
+use crate::environments::servers::LINE_BYTES_MAX;
 
 /// Who speaks first on a connection on which services are.
 const SERVICES: &str = "services";

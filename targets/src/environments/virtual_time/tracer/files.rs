@@ -201,14 +201,18 @@ impl Program {
 
     /// Writes to a mapping are invisible, so a power failure needs the whole file as it was synced.
     fn copy_mapped_files(&mut self) -> io::Result<()> {
-        self.mapped_files.retain(|_, file| file.metadata().is_ok_and(|it| it.nlink() > 0));
-        let mut room = MAPPED_BYTES_MAX;
+        let (mut room, mut unlinked) = (MAPPED_BYTES_MAX, Vec::new());
         for (inode, file) in &self.mapped_files {
-            if let Some(left) = room.checked_sub(file.metadata()?.len()) {
+            let Some(status) = file.metadata().ok().filter(|it| it.nlink() > 0) else {
+                unlinked.push(*inode);
+                continue;
+            };
+            if let Some(left) = room.checked_sub(status.len()) {
                 room = left;
                 self.disk.undo.before_unseen_writes(*inode, file)?;
             }
         }
+        self.mapped_files.retain(|inode, _| !unlinked.contains(inode));
         Ok(())
     }
 
