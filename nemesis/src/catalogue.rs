@@ -454,8 +454,8 @@ pub const GROUPS: &[Group] = &[
     Group { name: "mixed", about: "The default: a five-node cluster makes progress most of the \
          time." },
     Group { name: "all", about: "All available faults, including majority faults and scripts, \
-         except power failures (in simulation, every kill is one)." },
-    Group { name: "links", about: "slow, lossy, jam, corrupt and narrow." },
+         except power failures, shutdowns and opt-in faults." },
+    Group { name: "links", about: "slow, lossy, hold-packets, corrupt and low-bandwidth." },
     Group { name: "partition", about: "All partitions between nodes." },
     Group { name: "clients", about: "Partitions between the clients and nodes." },
     Group { name: "kill", about: "All kills." },

@@ -30,6 +30,17 @@ impl Entry {
         }
     }
 
+    /// Whether it keeps its meaning on one given node.
+    pub(crate) fn fits_one_node(&self) -> bool {
+        match self.kind {
+            Kind::Kill(who) | Kind::Power(who) | Kind::Pause(who) => who == Who::One,
+            Kind::ClockRate(whose) | Kind::ClockStep(whose) | Kind::DiskSlow(whose) => {
+                whose == Whose::Node
+            }
+            _ => self.check_pool(1).is_ok(),
+        }
+    }
+
     /// Draws the fault among these nodes. A partition leaves `others` on its larger side.
     pub(crate) fn draw_among(
         &self,

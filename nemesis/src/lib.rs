@@ -4,7 +4,8 @@
 //!   fault      what can go wrong, as data: targets, intensities
 //!   machine    what is wrong with a node's clock, disk and pace
 //!   shape      partitions as sets of directed links
-//!   catalogue  the faults by name, their groups
+//!   registry   every fault by name, and the parser of `--faults`
+//!   catalogue  the released faults that a plan can hold, and their groups
 //!   draw       how their parameters are drawn (pure)
 //!   smaller    faults of which less is left, for shrinking
 //!   plan       which faults, when: drawn from the seed before the run begins (pure)
@@ -25,6 +26,7 @@ pub mod fault;
 pub mod ledger;
 pub mod machine;
 pub mod plan;
+pub mod registry;
 pub mod scenario;
 mod script;
 pub mod shape;

@@ -124,6 +124,16 @@ pub fn expand_in(
     nodes: u8,
     capabilities: &Capabilities,
 ) -> Result<Vec<&'static Entry>, PlanError> {
+    expand_where(names, nodes, capabilities, |_| true)
+}
+
+/// As [`expand_in`], among the allowed faults.
+pub(crate) fn expand_where(
+    names: &[String],
+    nodes: u8,
+    capabilities: &Capabilities,
+    is_allowed: impl Fn(&Entry) -> bool,
+) -> Result<Vec<&'static Entry>, PlanError> {
     let mut wanted = [false; catalogue::FAULTS.len()];
     for name in names {
         let group = catalogue::GROUPS.iter().any(|group| group.name == name);
@@ -133,6 +143,9 @@ pub fn expand_in(
                 continue;
             }
             known = true;
+            if !is_allowed(entry) {
+                continue;
+            }
             if nodes < entry.min_nodes {
                 let (name, needs) = (name.clone(), entry.min_nodes);
                 why.get_or_insert(PlanError::TooFewNodes { name, needs, nodes });

@@ -4,4 +4,5 @@
 mod adapt;
 mod engine;
 mod plans;
+mod registry;
 mod support;

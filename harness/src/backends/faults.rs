@@ -1,17 +1,59 @@
 //! Which backends support a fault.
 
 use super::{BACKENDS, Backend};
-use nemesis::catalogue::Entry;
+use nemesis::fault::Need;
+use nemesis::registry::{FaultType, Feature};
 use targets::environment::Capabilities;
+use targets::environments::cluster::Deployment;
 
-/// The names of the backends that support a fault.
-pub(crate) fn supporting(fault: &Entry) -> Vec<&'static str> {
-    let supports = |backend: &&&dyn Backend| fault.missing(&backend.capabilities()).is_none();
+/// Why a backend never supports a fault for a user's program, or else for a bundled system.
+pub(crate) fn why_never(
+    backend: &dyn Backend,
+    fault: &FaultType,
+    is_program: bool,
+) -> Option<String> {
+    let why = match fault.feature {
+        Some(Feature::Upgrade) if !is_program => Some("a bundled system has no second version"),
+        Some(Feature::Deletion) if !is_program || !backend.deletes_nodes() => {
+            Some("it needs existing pods, with --on k8s; see docs/kubernetes.md")
+        }
+        _ if is_program && fault.needs.contains(&Need::Members) => {
+            Some("only bundled systems support membership changes")
+        }
+        _ => backend.refuses(fault, is_program),
+    };
+    fault.missing(&with_alternatives(backend)).or(why.map(String::from))
+}
+
+/// The names of the backends that support a fault, for any of these values of `is_program`.
+pub(crate) fn supporting(fault: &FaultType, programs: &[bool]) -> Vec<&'static str> {
+    let supports = |backend: &&&dyn Backend| {
+        programs.iter().any(|it| why_never(**backend, fault, *it).is_none())
+    };
     BACKENDS.iter().filter(supports).map(|backend| backend.name()).collect()
 }
 
+/// Why these nodes lack the feature that a fault needs.
+pub(crate) fn missing_feature(deployment: &dyn Deployment, fault: &FaultType) -> Option<String> {
+    match fault.feature? {
+        Feature::Deletion => Some(format!("cannot delete pods: {}", deployment.lacks_deletion()?)),
+        Feature::Upgrade if !deployment.upgrades_nodes() => {
+            Some("only nodes that have `start` or `image` can be upgraded".to_owned())
+        }
+        Feature::GracefulStop if !deployment.runs_commands() => {
+            Some("these nodes cannot be stopped gracefully".to_owned())
+        }
+        _ => None,
+    }
+}
+
+/// The warning about faults that were left out.
+pub(crate) fn not_injected(reason: &str, names: &[&str]) -> String {
+    format!("{reason}\nnot injected for that reason: {}", names.join(", "))
+}
+
 /// What a fault needs of the machine.
-pub(crate) fn requirements(fault: &Entry) -> Vec<&'static str> {
+pub(crate) fn requirements(fault: &FaultType) -> Vec<&'static str> {
     let of_need = |need| BACKENDS.iter().filter_map(move |backend| backend.requirement(need));
     fault.needs.iter().copied().flat_map(of_need).collect()
 }
@@ -43,10 +85,11 @@ mod tests {
     #[test]
     fn the_released_table_of_places_agrees_with_the_backends() {
         for fault in FAULTS {
-            let mut backends = supporting(fault);
+            let registered = nemesis::registry::find(fault.name).unwrap();
+            let mut backends = supporting(registered, &[false]);
             backends.retain(|name| ["sim", "local", "docker", "ssh"].contains(name));
             assert_eq!(backends, fault.places(), "{}", fault.name);
-            assert_eq!(requirements(fault), fault.takes(), "{}", fault.name);
+            assert_eq!(requirements(registered), fault.takes(), "{}", fault.name);
         }
     }
 }

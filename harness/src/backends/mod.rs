@@ -18,7 +18,7 @@ pub(crate) mod ssh;
 #[cfg(test)]
 pub(crate) mod toy;
 
-pub(crate) use faults::{requirements, supporting};
+pub(crate) use faults::{missing_feature, not_injected, requirements, supporting, why_never};
 pub(crate) use selection::{Selection, SelectionError};
 
 use crate::config::CaseSpec;
@@ -27,6 +27,7 @@ use crate::exit::{Ending, Failure};
 use crate::store::RunDir;
 use nemesis::fault::Need;
 use nemesis::ledger::Mode;
+use nemesis::registry::FaultType;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -108,6 +109,16 @@ pub(crate) trait Backend: Sync {
 
     /// Whether nodes run the programs that are installed on this machine.
     fn uses_local_programs(&self) -> bool {
+        false
+    }
+
+    /// Why it never injects a fault whose primitives it has.
+    fn refuses(&self, _fault: &FaultType, _is_program: bool) -> Option<&'static str> {
+        None
+    }
+
+    /// Whether a controller replaces a deleted node of a user's system.
+    fn deletes_nodes(&self) -> bool {
         false
     }
 

@@ -5,6 +5,8 @@ use crate::config::CaseSpec;
 use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
 use crate::terminal::screen::say;
+use nemesis::fault::Need;
+use nemesis::registry::{FaultType, Feature};
 use targets::environment::Capabilities;
 use targets::external::SystemConfig;
 
@@ -29,6 +31,16 @@ impl Backend for Simulator {
             site.capabilities = configuration.simulated_capabilities();
         }
         Ok(site.into())
+    }
+
+    fn refuses(&self, fault: &FaultType, is_program: bool) -> Option<&'static str> {
+        match is_program {
+            true => {
+                fault.needs.contains(&Need::Pace).then_some("simulated programs have no CPU limit")
+            }
+            false => (fault.feature == Some(Feature::Files))
+                .then_some("a simulated bundled system has no files; use --on local"),
+        }
     }
 
     fn diagnose(&self, _: Option<&str>) -> Result<Ending, Failure> {

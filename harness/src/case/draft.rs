@@ -57,12 +57,7 @@ impl CaseDraft {
                     .to_owned(),
             ));
         }
-        let runs_already = system.configuration.is_some_and(|it| it.description.runs_already());
-        if !runs_already && request.scenarios().iter().any(nemesis::scenario::Scenario::deletes) {
-            return Err(Failure::Usage(
-                "`delete` needs existing pods, with --on k8s; see docs/kubernetes.md".to_owned(),
-            ));
-        }
+        request.check_steps(|fault| request.why_never(fault)).map_err(Failure::Usage)?;
         Ok(request)
     }
 

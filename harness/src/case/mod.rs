@@ -136,7 +136,11 @@ impl TestCase {
         };
         let (ending, finish) = match self.environment.backend.prepare(&launch) {
             Ok(Preparation::Delegated(code)) => return code,
-            Ok(Preparation::Here { site, finish }) => (body(&site), finish),
+            Ok(Preparation::Here { site, finish }) => {
+                // Guard rails apply to steps as they do to random faults.
+                let allowed = self.check_steps(|fault| site.why_not(fault.entry()?));
+                (allowed.map_err(Failure::SetUp).and_then(|()| body(&site)), finish)
+            }
             Err(failure) => (Err(failure), None),
         };
         if ending.is_err() {

@@ -7,8 +7,9 @@ use crate::exit::Failure;
 use crate::terminal::suggest;
 use checkers::liveness;
 use nemesis::catalogue::Entry;
-use nemesis::plan::{PlanError, PlanOptions, PlannedFault, expand_in, plan_among};
-use nemesis::scenario::{Roster, is_scheduled_as_scenario};
+use nemesis::plan::{PlanOptions, PlannedFault, plan_among};
+use nemesis::registry;
+use nemesis::scenario::is_scheduled_as_scenario;
 use std::time::Duration;
 use targets::catalogue::{Interface, PlantedBug, Target};
 use targets::environment::Capabilities;
@@ -19,6 +20,9 @@ use workloads::catalogue::{self as work, Phases, Settings, Weights, Workload};
 use workloads::choice::{Balancing, NodeChoice};
 use workloads::eventual::EVENTUAL;
 use workloads::user_operations::UserOperations;
+
+/// The faults of a run whose flags and file name none.
+const DEFAULT_FAULTS: &str = "mixed";
 
 impl TestCase {
     /// Validates a case for an environment that supports these primitives. It has no plan yet.
@@ -61,7 +65,15 @@ impl TestCase {
         };
         let roster = nodes::roster(nodes::description(target, &config).as_ref(), &spec);
         scenarios::inline(&mut spec, &roster)?;
-        let faults = faults(&spec.faults, &roster, &offered(supported, target))?;
+        let refuse = |error: &dyn std::fmt::Display, on: &str| {
+            Failure::Usage(format!("--faults {}{on}: {error}", spec.faults.join(",")))
+        };
+        let values = registry::expand_default(&spec.faults, &[DEFAULT_FAULTS.to_owned()]);
+        let selection = roster.select_faults(&values).map_err(|error| refuse(&error, ""))?;
+        let faults = selection
+            .planned(roster.victims().len() as u8, &offered(supported, target))
+            .map_err(|error| refuse(&error, &format!(" with --on {environment}")))?;
+        spec.faults = selection.values();
         if spec.time.is_zero() {
             return Err(Failure::Usage("--time must be greater than 0s".into()));
         }
@@ -94,7 +106,7 @@ impl TestCase {
         };
         // Whatever these refuse must be refused before anything is started.
         request.parse_checks().map_err(|error| Failure::Usage(error.to_string()))?;
-        request.check_scenarios(&offered(supported, target))?;
+        request.check_scenarios(&offered(supported, target), &selection)?;
         request.choice()?;
         request.phases()?;
         if let Ok(operations) = UserOperations::of(&request.settings()) {
@@ -168,7 +180,8 @@ impl TestCase {
         let claims = self.spec.faults.iter().map(String::as_str);
         let roster = self.roster();
         let claims = claims.filter(|name| !["mixed", "all", "none"].contains(name));
-        let claims = claims.filter(|name| !is_scheduled_as_scenario(name, &roster));
+        let claims = claims
+            .filter(|name| !name.starts_with('-') && !is_scheduled_as_scenario(name, &roster));
         let is_there = |name: &str| {
             self.faults.iter().any(|entry| stands_for(name, entry) && can_be_had(entry))
         };
@@ -208,8 +221,7 @@ impl TestCase {
 
 /// Whether a name after `--faults` is this fault or a group with it.
 pub(crate) fn stands_for(name: &str, fault: &Entry) -> bool {
-    fault.name == name
-        || nemesis::catalogue::members(name).iter().any(|member| member.name == fault.name)
+    registry::members(name).any(|member| member.name == fault.name)
 }
 
 /// Services are set up by their compose file, and not by the run.
@@ -251,31 +263,6 @@ fn offered(supported: &Capabilities, target: &Target) -> Capabilities {
     }
     let members = Err(format!("{} does not support membership changes", target.name));
     Capabilities { members, ..offered }
-}
-
-/// The faults of these names, groups resolved; `none` is no fault at all.
-fn faults(
-    names: &[String],
-    roster: &Roster,
-    offered: &Capabilities,
-) -> Result<Vec<&'static Entry>, Failure> {
-    if names.len() > 1 && names.iter().any(|name| name == "none" || name.is_empty()) {
-        let text = names.join(",");
-        let what = "\"none\" and empty names cannot be combined with other faults";
-        return Err(Failure::Usage(format!("--faults {text}: {what}")));
-    }
-    let is_planned = |name: &&String| *name != "none" && !is_scheduled_as_scenario(name, roster);
-    let names: Vec<String> = names.iter().filter(is_planned).cloned().collect();
-    expand_in(&names, roster.victims().len() as u8, offered).map_err(|error| match error {
-        PlanError::Unknown { name } => {
-            let faults = nemesis::catalogue::FAULTS.iter().map(|fault| fault.name);
-            let groups = nemesis::catalogue::GROUPS.iter().map(|group| group.name);
-            let known = faults.chain(groups).chain(["none", "restart", "upgrade", "delete"]);
-            let known = known.chain(roster.commands.keys().map(String::as_str));
-            Failure::Usage(suggest::unknown("fault", &name, known, "tribunal list faults"))
-        }
-        other => Failure::Usage(format!("--faults {}: {other}", names.join(","))),
-    })
 }
 
 /// The workload of this name.

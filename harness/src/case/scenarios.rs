@@ -5,6 +5,7 @@ use crate::config::CaseSpec;
 use crate::config::toml_error::Location;
 use crate::exit::Failure;
 use nemesis::fault::Need;
+use nemesis::registry::{FaultSelection, FaultType};
 use nemesis::scenario::{Roster, Scenario, schedule};
 use std::io::Read;
 use std::path::Path;
@@ -29,7 +30,11 @@ impl TestCase {
     }
 
     /// Refuses scenarios that this run cannot follow.
-    pub(super) fn check_scenarios(&self, supported: &Capabilities) -> Result<(), Failure> {
+    pub(super) fn check_scenarios(
+        &self,
+        supported: &Capabilities,
+        selection: &FaultSelection,
+    ) -> Result<(), Failure> {
         let scenarios = self.parse_scenarios()?;
         if self.is_simulated()
             && !self.target.system.is_a_program()
@@ -40,8 +45,10 @@ impl TestCase {
             ));
         }
         for scenario in scenarios {
-            let refusal = if let Some(why) = scenario.missing(supported) {
-                format!("a fault is not supported in this environment: {why}")
+            let refusal = if let Some((step, why)) = scenario.unsupported_step(supported) {
+                self.refuse_step(step, &why)
+            } else if let Some(step) = scenario.excluded_step(selection, &self.roster()) {
+                format!("the step `{step}` injects a fault that --faults excludes")
             } else if let Some(step) =
                 scenario.step_that_needs_leader().filter(|_| !self.finds_leader())
             {
@@ -60,6 +67,29 @@ impl TestCase {
             return Err(Failure::Usage(refusal));
         }
         Ok(())
+    }
+
+    /// Refuses the first step against whose fault there is a reason.
+    pub(crate) fn check_steps(
+        &self,
+        why_not: impl Fn(&FaultType) -> Option<String>,
+    ) -> Result<(), String> {
+        self.scenarios().iter().flat_map(Scenario::faults).try_for_each(|(step, fault)| {
+            why_not(fault).map_or(Ok(()), |why| Err(self.refuse_step(step, &why)))
+        })
+    }
+
+    pub(crate) fn refuse_step(&self, step: &str, why: &str) -> String {
+        format!("`{step}` is not supported with --on {}: {why}", self.environment)
+    }
+
+    /// Why its environment never supports a fault for this kind of system.
+    pub(crate) fn why_never(&self, fault: &FaultType) -> Option<String> {
+        crate::backends::why_never(
+            self.environment.backend,
+            fault,
+            self.target.system.is_a_program(),
+        )
     }
 
     /// Whether a fault of the run may need this primitive.

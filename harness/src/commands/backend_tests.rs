@@ -57,6 +57,7 @@ fn help_lists_and_schema_know_a_toy_backend() {
     let help = parser().find_subcommand_mut("run").unwrap().render_long_help().to_string();
     assert!(help.contains("A backend for tests"), "{help}");
     assert!(suite::schema().to_string().contains("\"toy\""));
-    let supports = |name| supporting(nemesis::catalogue::fault(name).unwrap()).contains(&"toy");
+    let supports =
+        |name| supporting(nemesis::registry::find(name).unwrap(), &[false]).contains(&"toy");
     assert!(supports("kill-one") && !supports("clock-step-all"));
 }

@@ -10,7 +10,8 @@ use crate::verdict::describe;
 use crate::verdict::judge::CHECKERS;
 use checkers::consistency::Consistency;
 use checkers::transactions::lattice::{self, Model};
-use nemesis::catalogue::{Entry, FAULTS, GROUPS, Group};
+use nemesis::catalogue::{GROUPS, Group};
+use nemesis::registry::{self, FaultType, display_name};
 use serde_json::{Map, Value, json};
 use std::path::Path;
 use targets::catalogue::{all, example};
@@ -74,12 +75,13 @@ fn targets() -> Vec<[String; 3]> {
 /// A reader sees below the places what a fault needs there; a program gets a field for it.
 fn faults(as_json: bool) -> Result<Ending, Failure> {
     let text = |words: Vec<&str>| words.join(", ");
-    let fault = |f: &Entry| {
-        let (on, needs) = (text(backends::supporting(f)), text(backends::requirements(f)));
-        [f.name, f.class.name(), &on, &needs, f.about].map(str::to_owned)
+    let fault = |f: &FaultType| {
+        let (on, needs) =
+            (text(backends::supporting(f, &[false, true])), text(backends::requirements(f)));
+        [f.name, f.class, &on, &needs, f.about].map(str::to_owned)
     };
     let group = |g: &Group| [g.name, "(a group)", "", "", g.about].map(str::to_owned);
-    let rows = FAULTS.iter().map(fault).chain(GROUPS.iter().map(group));
+    let rows = registry::all().iter().map(fault).chain(GROUPS.iter().map(group));
     if as_json {
         let rows: Vec<_> = rows.collect();
         let typed = rows.iter().filter_map(|[name, ..]| describe::fault(name)).collect();
@@ -90,7 +92,9 @@ fn faults(as_json: bool) -> Result<Ending, Failure> {
             if !takes.is_empty() {
                 places = format!("{places}\nneeds {takes}");
             }
-            [name, class, places, about]
+            let shown = display_name(&name).to_owned();
+            let alias = if shown == name { String::new() } else { format!(" Alias: {name}.") };
+            [shown, display_name(&class).to_owned(), places, about + &alias]
         })
         .collect();
     say(&listing_within(["fault", "in", "on", "about"], &rows, 60));

@@ -13,7 +13,7 @@ use crate::real_hunt::attempt::{Observed, RUNS, Runner};
 use crate::real_hunt::draw::CaseTemplate;
 use crate::real_hunt::journal::{Finding, Journal, Subject, remove_run, store_of};
 use crate::real_hunt::minimize::minimize;
-use crate::real_hunt::profile::{DAMAGE_FAULTS, DEFAULT_FAULTS};
+use crate::real_hunt::profile::{DEFAULT_FAULTS, validate_faults};
 use crate::real_hunt::{Hunt, HuntRequest};
 use crate::run::needs;
 use crate::run::runner::interrupt::Interrupts;
@@ -171,16 +171,14 @@ fn request(
     let of_file = options.system.configuration.iter().flat_map(|it| it.description.test.keys());
     let pinned: BTreeSet<String> =
         of_file.cloned().chain(given.names().into_iter().map(String::from)).collect();
-    let is_of_run =
-        |name: &&String| *name != DEFAULT_FAULTS && !DAMAGE_FAULTS.contains(&name.as_str());
-    options.spec.faults = faults.iter().filter(is_of_run).cloned().collect();
+    options.spec.faults = vec!["none".to_owned()];
     (options.spec.seed, options.spec.stop_on) = (None, Some(StopOn::Violation));
     options.spec.events = true;
     if let Some(time) = args.pins.run_time {
         options.spec.time = time;
     }
     let spec = options.clone().resolve()?;
-    options.spec.faults = vec!["none".to_owned()];
+    validate_faults(&spec, &faults)?;
     // Final reads that are repeated until the nodes agree need no fixed wait before them.
     let awaits_nodes = run_checks::requirements(&spec, &[], &spec.checks())
         .is_some_and(|it| it.awaits_convergence && it.awaits_durability);

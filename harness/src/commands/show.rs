@@ -10,6 +10,7 @@ use crate::terminal::screen::{self, say};
 use crate::terminal::suggest;
 use crate::verdict::describe;
 use crate::verdict::judge::{CHECKERS, Spend, judge_run, with_article};
+use nemesis::registry::{self, display_name, stored_name};
 use std::fmt::Write;
 use std::time::Duration;
 use targets::catalogue::{Target, all};
@@ -45,7 +46,7 @@ fn show_run(args: &ShowArgs) -> Result<Ending, Failure> {
             let known = all()
                 .map(|target| target.name)
                 .chain(WORKLOADS.iter().map(|workload| workload.name))
-                .chain(nemesis::catalogue::FAULTS.iter().map(|fault| fault.name))
+                .chain(registry::names())
                 .chain(CHECKERS.iter().map(|checker| checker.name));
             let list = "tribunal list targets|workloads|faults|checkers|runs";
             return Err(Failure::Usage(suggest::unknown("name", &args.name, known, list)));
@@ -138,20 +139,26 @@ fn workload_text(workload: &Workload) -> String {
 }
 
 fn fault_text(name: &str) -> Option<String> {
-    if let Some(fault) = nemesis::catalogue::fault(name) {
-        let needs: Vec<&str> = fault.needs.iter().map(|need| need.name()).collect();
-        return Some(format!(
-            "fault {}: {}\n\nneeds: {} (at least {} nodes)\nobserved by: {}\nundone by: {}",
-            fault.name,
-            fault.about,
-            needs.join(", "),
-            fault.min_nodes,
-            fault.class.observed(),
-            fault.class.undo()
-        ));
-    }
-    let group = nemesis::catalogue::GROUPS.iter().find(|group| group.name == name)?;
-    let members: Vec<&str> =
-        nemesis::catalogue::members(name).into_iter().map(|fault| fault.name).collect();
-    Some(format!("faults {}: {}\n\n{}", group.name, group.about, members.join("\n")))
+    let name = stored_name(name);
+    let shown = display_name(name);
+    let title =
+        if shown == name { name.to_owned() } else { format!("{shown} (recorded as {name})") };
+    let Some(fault) = registry::find(name) else {
+        let group = nemesis::catalogue::GROUPS.iter().find(|group| group.name == name)?;
+        let members: Vec<&str> = registry::members(name).map(|it| display_name(it.name)).collect();
+        return Some(format!("faults {title}: {}\n\n{}", group.about, members.join("\n")));
+    };
+    let list = |words: &[&str]| if words.is_empty() { "-".to_owned() } else { words.join(", ") };
+    Some(format!(
+        "fault {title}: {}\n\nneeds: {} (at least {} nodes)\nincludes: {}\nobserved by: {}\n\
+         undone by: {}\nfor your own system on: {}\nfor bundled systems on: {}",
+        fault.about,
+        list(&Vec::from_iter(fault.needs.iter().map(|need| need.name()))),
+        fault.min_nodes,
+        list(fault.includes),
+        fault.observed_by,
+        fault.undone_by,
+        list(&crate::backends::supporting(fault, &[true])),
+        list(&crate::backends::supporting(fault, &[false])),
+    ))
 }

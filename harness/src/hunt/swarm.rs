@@ -23,9 +23,10 @@ use crate::config::CaseSpec;
 use crate::config::system_file::SystemUnderTest;
 use crate::exit::Failure;
 use nemesis::catalogue::{Class, Entry, FAULTS};
-use nemesis::plan::expand;
+use nemesis::registry::{self, FaultSelection, Hunted};
 use std::time::Duration;
 use targets::catalogue::{Interface, PlantedBug, Target};
+use targets::environment::Capabilities;
 use targets::seed::{Seed, Stream};
 use targets::system::Draw;
 use workloads::catalogue::{that_fit, workload};
@@ -132,7 +133,8 @@ pub(crate) fn draw(
     case_seed: u64,
 ) -> CaseSpec {
     let pinned = &pinned.with_settings_of(target, bug);
-    let knobs = Knobs { seed: Seed(case_seed), target, pinned };
+    let selection = pinned.faults.as_ref().and_then(|it| FaultSelection::parse(it, &[]).ok());
+    let knobs = Knobs { seed: Seed(case_seed), target, pinned, selection };
     let options = knobs.options();
     let mut args = CaseSpec { on: Selection::simulator().to_string(), ..CaseSpec::default() };
     args.seed = Some(case_seed);
@@ -161,11 +163,6 @@ pub(crate) fn draw(
     let asked = pinned.workload.as_deref().and_then(workload);
     let interface = asked.map_or(target.claims[0].0, |workload| workload.interface);
     args.faults = knobs.faults(args.nodes, knobs.rely_on_clocks(interface, &options));
-    args.faults.extend(knobs.rare_faults(args.nodes));
-    args.faults.retain(|name| name != "none");
-    if args.faults.is_empty() {
-        args.faults.push("none".to_owned());
-    }
     args.fault_interval = knobs.rhythm_ms("fault-interval").map(Duration::from_millis);
     args.fault_length = knobs.rhythm_ms("fault-length").map(Duration::from_millis);
     args
@@ -234,6 +231,8 @@ struct Knobs<'a> {
     seed: Seed,
     target: &'a Target,
     pinned: &'a Pinned,
+    /// Nothing if no faults are pinned, or invalid ones.
+    selection: Option<FaultSelection>,
 }
 
 impl Knobs<'_> {
@@ -245,9 +244,14 @@ impl Knobs<'_> {
         let all = [(30, 3), (50, 5), (10, 7), (5, 4), (3, 2), (2, 1)];
         // Faults that are pinned may ask for more nodes than some clusters have.
         let fits = |nodes: u8| {
-            self.pinned.faults.as_ref().is_none_or(|faults| match faults.as_slice() {
-                [none] if none == "none" => true,
-                faults => expand(faults, nodes).is_ok(),
+            self.selection.as_ref().is_none_or(|selection| {
+                // Faults that no plan holds get five nodes, so that their targets exist.
+                let is_planned = |name: &String| {
+                    name == registry::DEFAULT
+                        || registry::members(name).any(|it| it.entry().is_some())
+                };
+                selection.requested().iter().all(is_planned)
+                    && selection.planned(nodes, &Capabilities::ALL).is_ok()
             })
         };
         let choices: Vec<(u64, u8)> = all.into_iter().filter(|(_, nodes)| fits(*nodes)).collect();
@@ -317,11 +321,8 @@ impl Knobs<'_> {
 
     /// What is drawn for the target's options.
     fn options(&self) -> Vec<(&'static str, String)> {
-        let faults = self.pinned.faults.as_deref().unwrap_or_default();
-        let clocks_jump = faults.iter().any(|name| {
-            let faults = expand(std::slice::from_ref(name), u8::MAX).unwrap_or_default();
-            faults.iter().any(|fault| !fault.bounded_clocks())
-        });
+        let planned = self.selection.iter().flat_map(|it| it.planned(u8::MAX, &Capabilities::ALL));
+        let clocks_jump = planned.flatten().any(|fault| !fault.bounded_clocks());
         let pinned = self.pinned.by_name();
         self.target.system.draw(&Draw { seed: self.seed, pinned: &pinned, clocks_jump })
     }
@@ -336,11 +337,26 @@ impl Knobs<'_> {
         })
     }
 
+    /// The pinned faults, in which `default` stands for the random ones.
+    fn faults(&self, nodes: u8, lease: bool) -> Vec<String> {
+        let drawn = [self.common_faults(nodes, lease), self.rare_faults(nodes)].concat();
+        let leaves_some = |selection: &FaultSelection| {
+            let mut usual = registry::all()
+                .iter()
+                .filter(|it| it.entry().is_some() && it.hunted > Hunted::Never);
+            selection.requested().len() > 1 || usual.any(|fault| !selection.excludes(fault.name))
+        };
+        match (&self.selection, &self.pinned.faults) {
+            (Some(it), _) if it.has_default() && leaves_some(it) => it.values_with_default(&drawn),
+            // Validation reports what is wrong with them.
+            (_, Some(values)) if !values.is_empty() => values.clone(),
+            (_, None) if !drawn.is_empty() => drawn,
+            _ => vec!["none".to_owned()],
+        }
+    }
+
     /// One fault of each rare class, now and then.
     fn rare_faults(&self, nodes: u8) -> Vec<String> {
-        if self.pinned.faults.is_some() {
-            return Vec::new();
-        }
         let fits = |entry: &&&Entry| {
             let makes_sense = match entry.class {
                 Class::Rejoin => self.target.elects,
@@ -362,10 +378,7 @@ impl Knobs<'_> {
     /// Which classes, and which names of each. Some come more often than they would by their
     /// number: scripts, which look for one mistake each, and, where reads rely on clocks, what a
     /// lease has to fear: another leader, and clocks at different rates.
-    fn faults(&self, nodes: u8, lease: bool) -> Vec<String> {
-        if let Some(faults) = &self.pinned.faults {
-            return faults.clone();
-        }
+    fn common_faults(&self, nodes: u8, lease: bool) -> Vec<String> {
         let mut stream = self.stream("faults");
         let offered: Vec<&Entry> = offered(self.target, nodes, lease);
         let mut classes: Vec<Class> = offered.iter().map(|entry| entry.class).collect();
@@ -396,15 +409,11 @@ impl Knobs<'_> {
         }
         let feared = offered.iter().filter(|entry| contested && FEARED.contains(&entry.name));
         names.extend(feared.map(|entry| entry.name));
-        let mut names: Vec<String> = FAULTS
+        FAULTS
             .iter()
             .filter(|entry| names.contains(&entry.name))
             .map(|entry| entry.name.to_owned())
-            .collect();
-        if names.is_empty() {
-            names.push("none".to_owned());
-        }
-        names
+            .collect()
     }
 }
 

@@ -102,3 +102,21 @@ fn every_order_of_magnitude_is_as_likely() {
     let above_80 = drawn.iter().filter(|number| **number > 80).count();
     assert!(below_20 > 600 && above_80 > 600, "{below_20} small, {above_80} large");
 }
+
+#[test]
+fn default_is_the_usual_draw_and_an_exclusion_only_removes_from_it() {
+    let names = |faults: Option<&str>, seed| {
+        let faults = faults.map(|text| text.split(',').map(String::from).collect());
+        let case = request(&Pinned { faults, ..Pinned::default() }, seed);
+        Vec::from_iter(case.faults.iter().map(|fault| fault.name))
+    };
+    let mut removed = 0;
+    for seed in 0..200 {
+        let mut usual = names(None, seed);
+        assert_eq!(names(Some("default"), seed), usual);
+        removed += usual.extract_if(.., |name| name.starts_with("power")).count();
+        assert_eq!(names(Some("default,-power"), seed), usual);
+        assert_eq!(names(Some("-power"), seed), usual);
+    }
+    assert!(removed > 0);
+}

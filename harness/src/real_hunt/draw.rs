@@ -6,12 +6,12 @@
 //! one node under heavy load, which provokes the events of catching up.
 
 use super::coverage::{Coverage, EventStats, LONG_OUTAGE_MS};
-use super::profile::{DAMAGE_FAULTS, Profile};
+use super::profile::{Profile, is_damage};
 use super::symptom::Cause;
 use crate::case::{CaseDraft, TestCase};
 use crate::exit::Failure;
 use crate::hunt::swarm::{self, Pinned, weighted};
-use nemesis::catalogue::{self, Class};
+use nemesis::registry::{self, Verb};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use targets::events::Event;
@@ -69,18 +69,26 @@ impl CaseTemplate {
         let damaged = stream.pick(&names.candidates).map(ToString::to_string).unwrap_or_default();
         let mut draw = Draw { stream, profile, coverage, avoided, damaged };
         let length_ms = self.run_time.map(|time| time.as_millis() as u64);
+        if let Some(faults) = draw.overdue_faults() {
+            draw.plan(&mut options, faults, length_ms);
+            return options.resolve();
+        }
         let kind = draw.stream.below(10);
         let may_lag = profile.victims > 2 && !profile.is_exclusive && length_ms.is_none();
         let outage = (kind == 0 && may_lag).then(|| draw.long_outage()).flatten();
         if outage.is_some() {
             self.raise_load(&mut options);
         }
-        let steps = (kind < 7).then(|| draw.scenario(length_ms, outage)).flatten();
+        let needs_steps = profile.faults.iter().all(|name| is_damage(name));
+        let steps = (kind < 7 || needs_steps).then(|| draw.scenario(length_ms, outage)).flatten();
         match steps {
             Some((steps, longest_ms)) => {
                 self.set_steps(&mut options, &steps, longest_ms + SPARE_MS);
             }
-            None => draw.plan(&mut options, length_ms),
+            None => {
+                let faults = draw.swarm(&options);
+                draw.plan(&mut options, faults, length_ms);
+            }
         }
         options.resolve()
     }
@@ -186,22 +194,26 @@ impl Draw<'_> {
         self.avoided.iter().any(|known| cause.includes(known))
     }
 
+    /// A requested fault that most cases cannot test gets one of the first cases for itself.
+    fn overdue_faults(&mut self) -> Option<Vec<String>> {
+        let drawn = &mut self.coverage.drawn_faults;
+        let (value, faults) =
+            self.profile.needing_a_plan().find(|(it, _)| !drawn.contains_key(*it))?;
+        drawn.insert(value.clone(), 1);
+        Some(faults.clone())
+    }
+
     /// Swarm testing: a few classes at a time, since faults hide each other.
-    fn plan(&mut self, options: &mut CaseDraft, length_ms: Option<u64>) {
+    fn swarm(&mut self, options: &CaseDraft) -> Vec<String> {
         let mut classes = BTreeMap::<&str, (u64, Vec<&str>)>::new();
-        for name in self.profile.faults.iter().filter(|it| !DAMAGE_FAULTS.contains(&it.as_str())) {
-            let entry = catalogue::fault(name);
+        for name in self.profile.faults.iter().filter(|it| !is_damage(it)) {
+            let entry = registry::find(name);
             let victims = options.system.configuration.map_or(options.spec.nodes, |_| u8::MAX);
             if self.is_avoided(&cause(name, None)) || entry.is_some_and(|it| it.min_nodes > victims)
             {
                 continue;
             }
-            let weight = match entry.map(|entry| entry.class) {
-                Some(Class::Partition | Class::Kill | Class::Power | Class::Script) => 5,
-                Some(Class::Pause) | None => 3,
-                Some(_) => 1,
-            };
-            let class = entry.map_or(name.as_str(), |entry| entry.class.name());
+            let (class, weight) = entry.map_or((name.as_str(), 3), |it| (it.class, it.weight));
             classes.entry(class).or_insert((weight, Vec::new())).1.push(name);
         }
         let mut faults = Vec::new();
@@ -213,11 +225,16 @@ impl Draw<'_> {
             names.truncate(self.stream.between(1, 3) as usize);
             faults.extend(names.into_iter().map(String::from));
         }
+        // A group with a target is expanded only by the run.
+        if faults.iter().any(|name| name.contains('@')) {
+            faults.extend(self.profile.selection.exclusions());
+        }
+        faults
+    }
+
+    fn plan(&mut self, options: &mut CaseDraft, faults: Vec<String>, length_ms: Option<u64>) {
         let Profile { failover_ms, startup_ms, .. } = *self.profile;
-        let has_script = faults
-            .iter()
-            .filter_map(|it| catalogue::fault(it))
-            .any(|it| matches!(it.class, Class::Script | Class::Rejoin | Class::Members));
+        let has_script = faults.iter().filter_map(|it| registry::find(it)).any(|it| it.is_script);
         let fault_ms = self.stream.spread(failover_ms / 2, 3 * failover_ms).max(if has_script {
             6000
         } else {
@@ -234,9 +251,11 @@ impl Draw<'_> {
 
     /// Steps that let a node fall far behind, with faults while it catches up, and their length.
     fn long_outage(&mut self) -> Option<(String, u64)> {
-        let mut verbs = self.profile.actions();
-        verbs.retain(|it| ["kill", "isolate"].contains(it) && !self.is_avoided(&cause(it, None)));
-        let verb = *self.stream.pick(&verbs)?;
+        let mut verbs = vec![Verb::KILL, Verb::ISOLATE];
+        verbs.retain(|it| {
+            self.profile.allows_step(it.on_one) && !self.is_avoided(&cause(it.word, None))
+        });
+        let verb = self.stream.pick(&verbs)?.word;
         let victim = if self.profile.has_leader { "a follower" } else { "any" };
         let length_ms = self.stream.between(LONG_OUTAGE_MS, 4 * LONG_OUTAGE_MS / 3);
         let catch_up_ms = self.profile.startup_ms + 3000;
@@ -288,7 +307,7 @@ impl Draw<'_> {
 
     /// A crash may be short; whatever else is meant to outlast a failover.
     fn length_ms(&mut self, action: &str) -> u64 {
-        let stops = !["isolate", "pause", "hold"].iter().any(|verb| action.starts_with(verb));
+        let stops = registry::verb(action).is_none_or(|verb| verb.crashes);
         let is_whole_cluster = self.profile.victims == 1 || action.ends_with(" all");
         match stops && (is_whole_cluster || self.stream.below(2) == 0) {
             true => self.stream.spread(50, 300),
@@ -299,27 +318,27 @@ impl Draw<'_> {
     /// The least-drawn fault that waits for no event, and its length.
     fn plain_step(&mut self) -> Option<(String, u64)> {
         let has_roles = self.profile.has_leader && self.profile.victims > 1;
-        let victims: &[&str] =
-            if has_roles { &["the leader", "a follower", "any"] } else { &["any"] };
         let mut steps = Vec::new();
-        for action in self.profile.actions() {
-            match action.ends_with(" all") {
-                true => steps.push(action.to_owned()),
-                false => steps.extend(victims.iter().map(|victim| format!("{action} {victim}"))),
+        for verb in self.profile.verbs() {
+            let targets =
+                [("the leader", verb.on_leader), ("a follower", verb.on_one), ("any", verb.on_one)];
+            for (victim, fault) in &targets[if has_roles { 0 } else { 2 }..] {
+                steps.extend(
+                    self.profile.allows_step(fault).then(|| format!("{} {victim}", verb.word)),
+                );
             }
         }
-        steps.extend(
-            DAMAGE_FAULTS.into_iter().filter(|it| self.profile.allows(it)).map(String::from),
-        );
+        steps.extend(self.profile.actions_on_all());
+        steps.extend(self.profile.faults.iter().filter(|name| is_damage(name)).cloned());
         steps.retain(|step| !self.is_avoided(&cause(step, None)));
         self.stream.shuffle(&mut steps);
         let drawn = &mut self.coverage.drawn_faults;
         // Damage has many files and offsets to try.
-        let share = |step: &str| if DAMAGE_FAULTS.contains(&step) { 8 } else { 1 };
+        let share = |step: &str| if is_damage(step) { 8 } else { 1 };
         let mut step =
             steps.into_iter().min_by_key(|it| drawn.get(it).map(|times| times / share(it)))?;
         *drawn.entry(step.clone()).or_default() += 1;
-        if DAMAGE_FAULTS.contains(&step.as_str()) {
+        if is_damage(&step) {
             step = format!("{step} {}", self.damaged);
         }
         let length_ms = self.length_ms(&step);
@@ -327,8 +346,8 @@ impl Draw<'_> {
     }
 
     /// The least-tried pair of a random source of events.
-    fn choose_pair(&mut self, timing: Timing) -> Option<(String, &'static str)> {
-        let mut pairs = BTreeMap::<(u64, &str), Vec<(u64, &String, &'static str)>>::new();
+    fn choose_pair(&mut self, timing: Timing) -> Option<(String, String)> {
+        let mut pairs = BTreeMap::<(u64, &str), Vec<(u64, &String, String)>>::new();
         for (name, stats) in &self.coverage.events {
             let of_event = match self.coverage.short_interval_ms(stats) {
                 Some(_) => Timing::Frequent,
@@ -341,7 +360,7 @@ impl Draw<'_> {
                 actions.filter(|it| of_event == timing && !self.is_avoided(&cause(it, Some(stats))))
             {
                 pairs.entry(source(&stats.event)).or_default().push((
-                    stats.effort(action),
+                    stats.effort(&action),
                     name,
                     action,
                 ));
@@ -358,6 +377,7 @@ impl Draw<'_> {
     /// A step at an event, and the length of its fault.
     fn step_at(&mut self, timing: Timing) -> Option<(String, u64)> {
         let (name, action) = self.choose_pair(timing)?;
+        let action = action.as_str();
         let stats = self.coverage.events.get_mut(&name)?;
         *stats.armed.entry(action.to_owned()).or_default() += 1;
         let stats = stats.clone();
@@ -369,8 +389,11 @@ impl Draw<'_> {
         let when = match self.coverage.short_interval_ms(&stats) {
             Some(interval_ms) => {
                 let has_roles = self.profile.has_leader && self.profile.victims > 1;
-                let on = [" on the leader", " on a follower", ""]
-                    [if has_roles { self.stream.below(3) as usize } else { 2 }];
+                let spares_leader = registry::verb(action)
+                    .is_some_and(|it| self.profile.selection.excludes(it.on_leader));
+                let targets =
+                    [if spares_leader { "" } else { " on the leader" }, " on a follower", ""];
+                let on = targets[if has_roles { self.stream.below(3) as usize } else { 2 }];
                 format!("{event}{on} within {}ms or skip", 1000 + 3 * interval_ms)
             }
             None if stats.while_starting => format!("meanwhile {event} while starting"),
@@ -394,6 +417,63 @@ mod tests {
 
     /// The scenarios of 200 cases of a system with a million appends and one rename.
     fn scenarios(known: &[Cause]) -> Vec<String> {
+        let profile = profile("kill-one,partition-node,power-all,flip-bit");
+        cases(&profile, known).into_iter().filter_map(|spec| spec.scenario).collect()
+    }
+
+    fn profile(faults: &str) -> Profile {
+        let case = CaseDraft::parse(["raft"]).unwrap().resolve().unwrap();
+        let mut seen = crate::run::trial::events::EventsFile::default();
+        let supported = nemesis::registry::all().iter().filter(|it| case.why_never(it).is_none());
+        seen.supported_faults = supported.map(|fault| fault.name.to_owned()).collect();
+        let asked: Vec<String> = faults.split(',').map(String::from).collect();
+        Profile {
+            failover_ms: 500,
+            startup_ms: 0,
+            ..Profile::new(&case, &asked, &seen, true).unwrap()
+        }
+    }
+
+    #[test]
+    fn no_case_and_no_calibration_has_an_excluded_fault() {
+        for (faults, absent) in [
+            ("default,-power", &["power"][..]),
+            ("-kill", &["kill", "power", "election-storm", "rejoin", "fail", "disk-corrupt"]),
+            ("-kill-leader,-kill-all", &["kill the leader", "kill-leader", "kill all", "off all"]),
+            (
+                "-partition,-pause,-restart",
+                &["isolate", "partition", "deposed", "pause", "restart"],
+            ),
+        ] {
+            let text = |profile: Profile| {
+                let cases = cases(&profile, &[]).into_iter().map(|it| (it.faults, it.scenario));
+                format!(
+                    "{:?}",
+                    (Vec::from_iter(cases), profile.failover_steps(), profile.startup_steps())
+                )
+            };
+            let (usual, rest) = (text(profile("default")), text(profile(faults)));
+            assert!(usual.contains(absent[0]), "{faults}");
+            assert_eq!(absent.iter().find(|word| rest.contains(**word)), None, "{faults}");
+        }
+    }
+
+    #[test]
+    fn a_step_counts_only_for_the_fault_that_it_is() {
+        for (faults, observed, untested) in [
+            ("kill-leader", "kill", &["kill-leader"][..]),
+            ("kill-leader", "kill-leader", &[]),
+            ("kill", "kill", &[]),
+            ("kill-one,kill-all", "kill", &["kill-all", "kill-one"]),
+            ("partition-ring,partition-node", "partition", &["partition-ring"]),
+            ("pause@n1", "pause-one", &[]),
+        ] {
+            assert_eq!(profile(faults).untested(&[(observed.to_owned(), 1)].into()), untested);
+        }
+        assert_eq!(cases(&profile("pause,kill-leader"), &[])[0].faults, ["kill-leader"]);
+    }
+
+    fn cases(profile: &Profile, known: &[Cause]) -> Vec<crate::config::CaseSpec> {
         let file = |operation, path, times| {
             let event =
                 json!({"kind": "file", "is_after": false, "operation": operation, "path": path});
@@ -406,15 +486,6 @@ mod tests {
         ]);
         let mut coverage = Coverage::default();
         coverage.add(&serde_json::from_value::<Vec<_>>(seen).unwrap(), &[], 10_000);
-        let faults =
-            ["kill-one", "partition-node", "power-all", "flip-bit"].map(String::from).into();
-        let profile = Profile {
-            faults,
-            victims: 3,
-            has_leader: true,
-            failover_ms: 500,
-            ..Profile::default()
-        };
         let options = CaseDraft::parse(["raft", "--faults", "none"]).unwrap();
         let template = CaseTemplate {
             options,
@@ -422,9 +493,9 @@ mod tests {
             run_time: None,
             settle_after_steps: Default::default(),
         };
-        let cases =
-            (0..200).map(|seed| template.draw(Seed(seed), &profile, &mut coverage, known).unwrap());
-        cases.filter_map(|spec| spec.spec.scenario).collect()
+        (0..200)
+            .map(|seed| template.draw(Seed(seed), profile, &mut coverage, known).unwrap().spec)
+            .collect()
     }
 
     #[test]

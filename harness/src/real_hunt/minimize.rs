@@ -311,6 +311,8 @@ impl Search<'_> {
     /// A crash alone, moved before each of the most frequent file operations.
     fn aimed_at_files(&self, step: &TimedStep) -> Vec<Recipe> {
         let verb = match Cause::of(step).class.as_str() {
+            // At an event it would become `kill all`, which the hunt may have excluded.
+            _ if step.fault == "kill-majority" => return Vec::new(),
             "kill" => "kill",
             "power" => "power-off",
             _ => return Vec::new(),

@@ -1,19 +1,15 @@
 //! What calibration finds out about a system, and the faults that follow from it. Pure.
 
-use super::symptom::Cause;
+use crate::backends::not_injected;
 use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::run::trial::events::EventsFile;
-use nemesis::catalogue::{self, Class, Entry, FAULTS};
+use nemesis::fault::Need;
+pub(crate) use nemesis::registry::DEFAULT as DEFAULT_FAULTS;
+use nemesis::registry::{self, FaultSelection, FaultType, Feature, Hunted, VERBS, Verb};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use targets::events::Event;
-
-/// In `--faults` of a hunt: what it injects by itself.
-pub(crate) const DEFAULT_FAULTS: &str = "default";
-
-/// Faults of hunts that are steps, and have no entry in the catalogue.
-pub(crate) const DAMAGE_FAULTS: [&str; 2] = ["flip-bit", "truncate"];
 
 /// No election is assumed to be quicker.
 const FAILOVER_MS_MIN: u64 = 500;
@@ -27,6 +23,8 @@ pub(crate) struct Profile {
     pub(crate) faults: Vec<String>,
     /// The faults that each value of `--faults` stands for, except `default`.
     pub(crate) requested: BTreeMap<String, Vec<String>>,
+    #[serde(default)]
+    pub(crate) selection: FaultSelection,
     /// About faults that were left out, because the environment does not support them.
     pub(crate) warnings: Vec<String>,
     /// The nodes that get faults.
@@ -41,6 +39,42 @@ pub(crate) struct Profile {
     pub(crate) failover_ms: u64,
 }
 
+/// Refuses the `--faults` of a hunt that a run of this case would refuse.
+pub(crate) fn validate_faults(case: &TestCase, asked: &[String]) -> Result<(), Failure> {
+    let refuse = |error| Failure::Usage(format!("--faults {}: {error}", asked.join(",")));
+    let (selection, mut draft) =
+        (case.roster().select_faults(asked).map_err(refuse)?, case.draft());
+    (draft.spec.faults, draft.spec.scenario) = (selection.values_with_default(&[]), None);
+    // A hunt damages files in steps, and decides after calibration whether it can.
+    draft.spec.faults.retain(|name| !is_damage(name));
+    if draft.spec.faults.iter().any(|name| !name.starts_with('-')) {
+        draft.resolve()?;
+    }
+    Ok(())
+}
+
+/// A run lists the faults of the catalogue and the rolling ones. Any other is supported if listed
+/// ones need all that it needs.
+fn why_unsupported<'a>(fault: &FaultType, seen: &'a EventsFile) -> Option<&'a str> {
+    let supported = || seen.supported_faults.iter().filter_map(|name| registry::find(name));
+    let lacking = fault.needs.iter().find(|need| !supported().any(|it| it.needs.contains(need)));
+    let user = lacking.and_then(|need| registry::all().iter().find(|it| it.needs.contains(need)));
+    let reason =
+        [fault].into_iter().chain(user).find_map(|it| seen.unsupported_faults.get(it.name));
+    let is_supported = match fault.entry() {
+        Some(_) => supported().any(|it| it.name == fault.name),
+        None => {
+            lacking.is_none()
+                && (!fault.is_shutdown() || supported().any(|it| it.feature == fault.feature))
+        }
+    };
+    (!is_supported).then(|| reason.map_or("the nodes do not support it", String::as_str))
+}
+
+pub(super) fn is_damage(name: &str) -> bool {
+    registry::find(name).is_some_and(FaultType::damages_files)
+}
+
 impl Profile {
     /// From a run without faults. `asked` are the values of `--faults`.
     pub(crate) fn new(
@@ -51,59 +85,59 @@ impl Profile {
     ) -> Result<Self, Failure> {
         let roster = request.roster();
         let victims = roster.victims().len();
-        let is_supported = |name: &str| seen.supported_faults.iter().any(|it| it == name);
-        let fits = |entry: &&Entry| {
-            usize::from(entry.min_nodes) <= victims
-                && (has_leader || !entry.needs_leader())
-                && (entry.class != Class::Members || request.target.system.changes_members())
+        let selection = roster.select_faults(asked).map_err(|it| Failure::Usage(it.to_string()))?;
+        let fits = |fault: &FaultType| {
+            usize::from(fault.min_nodes) <= victims
+                && (has_leader || !fault.needs_leader())
+                && (!fault.needs.contains(&Need::Members)
+                    || request.target.system.changes_members())
+                && (fault.feature != Some(Feature::Upgrade) || !roster.upgradable.is_empty())
+                && !selection.excludes(fault.name)
         };
-        let is_default = |entry: &&Entry| match seen.is_existing_service {
-            true => entry.mixed,
-            // Few systems claim to survive a monotonic clock that jumps, or bits that flip behind
-            // the checksum of TCP.
-            false => {
-                !entry.only_by_name
-                    && entry.bounded_clocks()
-                    && (entry.class != Class::Corrupt || !roster.is_users_system)
-            }
+        let system = match (seen.is_existing_service, roster.is_users_system) {
+            (true, _) => Hunted::Always,
+            (false, true) => Hunted::Disposable,
+            (false, false) => Hunted::Bundled,
         };
         let (mut faults, mut requested) = (Vec::<String>::new(), BTreeMap::new());
         let mut dropped = BTreeMap::<&str, Vec<&str>>::new();
-        for name in asked.iter().filter(|name| *name != "none") {
-            let entries = match catalogue::fault(name) {
-                Some(entry) => vec![entry],
-                None if name == DEFAULT_FAULTS => FAULTS.iter().filter(is_default).collect(),
-                None => catalogue::members(name),
-            };
-            let fitting = entries.iter().copied().filter(fits).map(|it| it.name);
-            let (mut names, others): (Vec<&str>, Vec<_>) = fitting.partition(|it| is_supported(it));
-            // Only containers have a CPU limit, so its absence is no fault of the set-up.
-            let is_pace = |it: &str| catalogue::fault(it).is_some_and(|it| it.class == Class::Pace);
-            let is_expected = |it: &str| name == DEFAULT_FAULTS && is_pace(it);
-            for other in others.into_iter().filter(|it| !is_expected(it)) {
-                let reason = seen.unsupported_faults.get(other).map_or("", String::as_str);
-                dropped.entry(reason).or_default().push(other);
+        for name in selection.requested() {
+            let is_default = name == DEFAULT_FAULTS;
+            let is_meant =
+                |it: &FaultType| it.belongs_to(name) || is_default && it.hunted >= system;
+            let (mut names, mut why) = (
+                Vec::new(),
+                "the exclusions, the number of nodes or an unknown leader leave no fault",
+            );
+            if name.contains('@') || roster.commands.contains_key(name) {
+                names.push(name.as_str());
             }
-            if name == DEFAULT_FAULTS && !seen.is_existing_service {
-                names.extend(roster.commands.keys().map(String::as_str));
-                names.extend(is_supported("restart").then_some("restart"));
+            for fault in registry::all().iter().filter(|it| is_meant(it) && fits(it)) {
+                // Few environments have these, so their absence is no fault of the set-up.
+                let is_optional = fault.feature.is_some() || fault.needs.contains(&Need::Pace);
+                let Some(reason) = why_unsupported(fault, seen) else {
+                    names.push(fault.name);
+                    continue;
+                };
+                if !(is_default && is_optional || roster.commands.contains_key(name)) {
+                    why = reason;
+                    dropped.entry(why).or_default().push(fault.name);
+                }
+            }
+            if is_default && !seen.is_existing_service {
                 names.extend(
-                    (is_supported("upgrade") && !roster.upgradable.is_empty()).then_some("upgrade"),
+                    roster.commands.keys().map(String::as_str).filter(|it| !selection.excludes(it)),
                 );
-            } else if DAMAGE_FAULTS.contains(&name.as_str()) {
-                // Only a minority's files, and only on disks of the run.
-                names.extend((victims >= 3 && is_supported("power-one")).then_some(name.as_str()));
-            } else if entries.is_empty() {
-                names.push(name);
             }
             if names.is_empty() && !request.spec.allow_missing_faults {
                 return Err(Failure::SetUp(format!(
-                    "--faults {name}: not supported by this environment, its grants, or a cluster \
-                     of {victims} nodes\nsee: tribunal list faults, tribunal doctor"
+                    "--faults {name}: not supported with --on {} and {victims} nodes: {why}\nsee: \
+                     tribunal list faults, tribunal doctor",
+                    request.environment
                 )));
             }
             let names: Vec<String> = names.into_iter().map(String::from).collect();
-            if name != DEFAULT_FAULTS && !names.is_empty() {
+            if !is_default && !names.is_empty() {
                 requested.insert(name.clone(), names.clone());
             }
             faults.extend(names);
@@ -111,13 +145,11 @@ impl Profile {
         faults.sort();
         faults.dedup();
         let (is_exclusive, failover_ms) = (seen.is_exclusive, 4 * FAILOVER_MS_MIN);
-        let warning = |(reason, names): (&str, Vec<&str>)| {
-            format!("{reason}\nnot injected for that reason: {}", names.join(", "))
-        };
         Ok(Self {
             faults,
             requested,
-            warnings: dropped.into_iter().map(warning).collect(),
+            warnings: dropped.iter().map(|(why, names)| not_injected(why, names)).collect(),
+            selection,
             victims,
             has_leader,
             is_exclusive,
@@ -129,14 +161,9 @@ impl Profile {
 
     /// The values of `--faults` that none of these faults stands for.
     pub(crate) fn untested(&self, observed: &BTreeMap<String, u64>) -> Vec<&str> {
-        // A step has a verb for a name, and counts for its class.
-        let counts_for = |seen: &String, name: &String| {
-            seen == name
-                || catalogue::fault(seen).is_none()
-                    && Cause::new(seen, false).class == Cause::new(name, false).class
-        };
-        let is_tested = |name: &String| observed.keys().any(|seen| counts_for(seen, name));
-        let untested = self.requested.iter().filter(|(_, names)| !names.iter().any(is_tested));
+        let is_tested =
+            |names| observed.keys().any(|it| registry::counts_for(it, names, &self.faults));
+        let untested = self.requested.iter().filter(|(_, names)| !is_tested(names));
         untested.map(|(value, _)| value.as_str()).collect()
     }
 
@@ -144,14 +171,25 @@ impl Profile {
         self.faults.iter().any(|it| it == name)
     }
 
-    fn allows_class(&self, class: Class) -> bool {
-        self.faults.iter().filter_map(|name| catalogue::fault(name)).any(|it| it.class == class)
+    /// The values of `--faults` for which the steps of their class do not count, with their faults.
+    pub(super) fn needing_a_plan(&self) -> impl Iterator<Item = (&String, &Vec<String>)> {
+        self.requested.iter().filter(|(_, names)| {
+            let verb = registry::verb(registry::class_of(&names[0]));
+            verb.is_some_and(|verb| !registry::counts_for(verb.name, names, &self.faults))
+        })
+    }
+
+    /// Whether steps may use a verb as this fault: its class is requested, and it is not excluded.
+    pub(super) fn allows_step(&self, fault: &str) -> bool {
+        let class = registry::class_of(fault);
+        !self.selection.excludes(fault)
+            && self.faults.iter().any(|it| registry::class_of(it) == class)
     }
 
     /// The steps of the run that measures failover; nothing if no fault can cause one.
     pub(crate) fn failover_steps(&self) -> Option<String> {
-        let mut verbs = self.actions().into_iter().filter(|action| !action.ends_with(" all"));
-        let verb = verbs.next().filter(|_| self.has_leader && self.victims > 1)?;
+        let verb = self.verbs().find(|verb| self.allows_step(verb.on_leader));
+        let verb = verb.filter(|_| self.has_leader && self.victims > 1)?.word;
         Some(format!(
             "wait {}ms; {verb} the leader; wait for a new leader within {FAILOVER_MS_MAX}ms; \
              heal; wait 2s; end",
@@ -162,9 +200,9 @@ impl Profile {
     /// The same for start-up.
     pub(crate) fn startup_steps(&self) -> Option<String> {
         // Without a known leader, only a restart of all nodes is sure to cause an election.
-        let all = !self.has_leader && self.allows("kill-all");
-        let (victim, rest_s) = if all && self.victims > 1 { ("all", 6) } else { ("any", 2) };
-        self.allows_class(Class::Kill).then(|| {
+        let all = !self.has_leader && self.allows_on_all(&Verb::KILL);
+        let (victim, rest_s) = if all { ("all", 6) } else { ("any", 2) };
+        (all || self.allows_step(Verb::KILL.on_one)).then(|| {
             format!("wait {}ms; kill {victim}; heal; wait {rest_s}s; end", self.warm_up_ms)
         })
     }
@@ -173,29 +211,34 @@ impl Profile {
         self.failover_ms = measured_ms.max(FAILOVER_MS_MIN);
     }
 
-    /// What steps can do to a node or to all.
-    pub(crate) fn actions(&self) -> Vec<&'static str> {
-        let is_cluster = self.victims > 1;
-        let actions = [
-            ("kill", self.allows_class(Class::Kill)),
-            ("isolate", self.allows_class(Class::Partition)),
-            ("pause", is_cluster && self.allows_class(Class::Pause)),
-            ("power-off", self.allows_class(Class::Power)),
-            ("kill all", is_cluster && self.allows("kill-all")),
-            ("power-off all", is_cluster && self.allows("power-all")),
-        ];
-        actions.into_iter().filter(|(_, is_allowed)| *is_allowed).map(|(name, _)| name).collect()
+    /// The verbs that need no event. To pause the only node would test nothing.
+    pub(super) fn verbs(&self) -> impl Iterator<Item = &'static Verb> {
+        VERBS.iter().filter(|it| !it.needs_file_event && (self.victims > 1 || **it != Verb::PAUSE))
+    }
+
+    fn allows_on_all(&self, verb: &Verb) -> bool {
+        self.victims > 1 && verb.on_all.is_some_and(|fault| self.allows(fault))
+    }
+
+    /// What steps can do to every node at once.
+    pub(super) fn actions_on_all(&self) -> impl Iterator<Item = String> {
+        self.verbs().filter(|it| self.allows_on_all(it)).map(|it| format!("{} all", it.word))
     }
 
     /// What can be done at an event.
-    pub(crate) fn actions_at(&self, event: &Event, while_starting: bool) -> Vec<&'static str> {
-        let mut actions = self.actions();
+    pub(crate) fn actions_at(&self, event: &Event, while_starting: bool) -> Vec<String> {
+        let fault =
+            |verb: &Verb| if *event == Event::Election { verb.on_leader } else { verb.on_one };
         // A node that is not ready has no traffic to lose.
-        actions.retain(|action| !while_starting || ["kill", "power-off"].contains(action));
-        if let Some(pause) = actions.iter_mut().find(|it| **it == "pause" && event.is_of_file()) {
-            *pause = "hold";
-        }
-        actions.extend((event.can_fail() && self.allows("disk-errors")).then_some("fail"));
+        let verbs = self
+            .verbs()
+            .filter(|it| self.allows_step(fault(it)) && (it.crashes || !while_starting));
+        let verbs =
+            verbs.map(|it| if *it == Verb::PAUSE && event.is_of_file() { &Verb::HOLD } else { it });
+        let mut actions: Vec<String> = verbs.map(|verb| verb.word.to_owned()).collect();
+        actions.extend(self.actions_on_all().filter(|_| !while_starting));
+        let may_fail = event.can_fail() && self.allows(Verb::FAIL.on_one);
+        actions.extend(may_fail.then(|| Verb::FAIL.word.to_owned()));
         actions
     }
 }

@@ -134,8 +134,7 @@ impl Journal {
             row.first_case = stats.first_case;
             row.tried = stats.fired.clone().into_iter().collect();
             let actions = profile.actions_at(&stats.event, stats.while_starting).into_iter();
-            row.untried =
-                actions.filter(|it| !stats.fired.contains_key(*it)).map(String::from).collect();
+            row.untried = actions.filter(|it| !stats.fired.contains_key(it)).collect();
             row
         });
         rows.collect()

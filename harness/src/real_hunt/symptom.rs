@@ -2,6 +2,7 @@
 
 use crate::verdict::injected::TimedStep;
 use checkers::verdict::{Evidence, Judgement, Verdict};
+use nemesis::registry;
 use serde::{Deserialize, Serialize};
 use targets::events::{Event, mask_line};
 
@@ -76,14 +77,9 @@ pub(crate) struct Cause {
 }
 
 impl Cause {
-    /// Of a fault of the catalogue, or of the word of a step.
+    /// Of a fault of the registry, or of the word of a step.
     pub(crate) fn new(fault: &str, hits_most: bool) -> Self {
-        let class = match fault {
-            "power-off" => "power",
-            "isolate" => "partition",
-            name => nemesis::catalogue::fault(name).map_or(name, |entry| entry.class.name()),
-        };
-        Self { event: None, class: class.to_owned(), hits_most }
+        Self { event: None, class: registry::class_of(fault).to_owned(), hits_most }
     }
 
     pub(crate) fn of(step: &TimedStep) -> Self {
@@ -94,12 +90,10 @@ impl Cause {
     /// Whether this fault does at least what a finding `needs`. At one event, all actions are
     /// taken to expose the same bug.
     pub(crate) fn includes(&self, needs: &Self) -> bool {
-        let also_kills = ["power", "fail", "flip-bit", "truncate", "wipe"].contains(&&*self.class);
         match &needs.event {
             Some(_) => self.event == needs.event,
             None => {
-                (self.class == needs.class || needs.class == "kill" && also_kills)
-                    && self.hits_most >= needs.hits_most
+                registry::implies(&self.class, &needs.class) && self.hits_most >= needs.hits_most
             }
         }
     }

@@ -6,7 +6,6 @@ use crate::run::cluster_steps::ClusterSteps;
 use crate::store::RunDir;
 use crate::store::log_excerpts::log_end;
 use nemesis::fault::Need;
-use nemesis::scenario::Scenario;
 use nemesis::sweep;
 use nix::sys::statvfs::statvfs;
 use std::fs;
@@ -98,21 +97,16 @@ pub(crate) fn start_with(
 fn check_support(request: &TestCase, deployment: &dyn Deployment) -> Result<(), Failure> {
     let (scenarios, capabilities) = (request.scenarios(), deployment.capabilities());
     let has_commands = request.description().is_some_and(|it| it.description.has_commands());
-    let refusal = if !deployment.runs_commands()
-        && (has_commands || scenarios.iter().any(Scenario::stops_gracefully))
+    let refusal = if has_commands && !deployment.runs_commands() {
+        "this environment does not support commands on nodes".to_owned()
+    } else if let Some((step, why)) =
+        scenarios.iter().find_map(|it| it.unsupported_step(&capabilities))
     {
-        "this environment does not support commands on nodes and graceful stops".to_owned()
-    } else if let Some(why) =
-        deployment.lacks_deletion().filter(|_| scenarios.iter().any(Scenario::deletes))
-    {
-        format!("cannot delete pods: {why}")
-    } else if !deployment.upgrades_nodes() && scenarios.iter().any(Scenario::upgrades) {
-        "only nodes that have `start` or `image` can be upgraded".to_owned()
-    } else if let Some(why) = scenarios.iter().find_map(|scenario| scenario.missing(&capabilities))
-    {
-        format!("a fault is not supported in this environment: {why}")
+        request.refuse_step(step, &why)
     } else {
-        return Ok(());
+        return request
+            .check_steps(|fault| crate::backends::missing_feature(deployment, fault))
+            .map_err(Failure::SetUp);
     };
     Err(Failure::SetUp(refusal))
 }

@@ -70,13 +70,20 @@ fn property(key: &Key, keys: &Keys) -> Value {
 fn value(key: &Key) -> Value {
     let names: Vec<&str> = match key.name.as_str() {
         "workload" => WORKLOADS.iter().map(|workload| workload.name).collect(),
-        "faults" => nemesis::catalogue::names().chain(["none"]).collect(),
+        "faults" => {
+            nemesis::registry::names().chain(["none", nemesis::registry::DEFAULT]).collect()
+        }
         _ => key.choices.iter().map(String::as_str).collect(),
     };
     if names.is_empty() {
         return json!({ "type": ["string", "number", "boolean", "array", "object"] });
     }
-    let one = json!({ "enum": names });
+    let mut one = json!({ "enum": names });
+    if key.name == "faults" {
+        let excluded: Vec<String> =
+            nemesis::registry::names().map(|name| format!("-{name}")).collect();
+        one = json!({ "anyOf": [one, { "enum": excluded }, { "type": "string", "pattern": "@" }] });
+    }
     // Several in one text are allowed, too.
     let several = json!({ "type": "string", "pattern": "," });
     json!({ "anyOf": [one, several, { "type": "array", "items": one }] })

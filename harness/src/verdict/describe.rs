@@ -3,7 +3,8 @@
 use crate::backends;
 use crate::store::{RunDir, RunRecord};
 use crate::verdict::judge::{CHECKERS, HistoryVerdict};
-use nemesis::catalogue::{self as faults, Entry};
+use nemesis::catalogue::GROUPS;
+use nemesis::registry::{self, FaultType, display_name, stored_name};
 use serde_json::{Value, json};
 use targets::catalogue::{Target, all};
 use workloads::catalogue::{WORKLOADS, Workload, that_fit};
@@ -60,25 +61,31 @@ fn option([name, takes, default, about]: [&str; 4]) -> Value {
 
 /// A fault, or a group with its members.
 pub(crate) fn fault(name: &str) -> Option<Value> {
-    if let Some(entry) = faults::fault(name) {
-        return Some(one_fault(entry));
-    }
-    let group = faults::GROUPS.iter().find(|group| group.name == name)?;
-    let members: Vec<&str> = faults::members(name).into_iter().map(|fault| fault.name).collect();
-    Some(json!({ "kind": "group", "name": group.name, "about": group.about, "faults": members }))
+    let name = stored_name(name);
+    let mut document = registry::find(name).map(one_fault).or_else(|| {
+        let group = GROUPS.iter().find(|group| group.name == name)?;
+        let members: Vec<&str> = registry::members(name).map(|fault| fault.name).collect();
+        Some(json!({ "kind": "group", "name": name, "about": group.about, "faults": members }))
+    })?;
+    document["display_name"] = display_name(name).into();
+    Some(document)
 }
 
-fn one_fault(entry: &Entry) -> Value {
+fn one_fault(fault: &FaultType) -> Value {
     json!({
         "kind": "fault",
-        "name": entry.name,
-        "class": entry.class.name(),
-        "about": entry.about,
-        "needs": entry.needs.iter().map(|need| need.name()).collect::<Vec<_>>(),
-        "places": backends::supporting(entry),
-        "min_nodes": entry.min_nodes,
-        "observed_by": entry.class.observed(),
-        "undone_by": entry.class.undo(),
+        "name": fault.name,
+        "class": fault.class,
+        "about": fault.about,
+        "needs": fault.needs.iter().map(|need| need.name()).collect::<Vec<_>>(),
+        "places": backends::supporting(fault, &[false, true]),
+        "places_for_bundled_systems": backends::supporting(fault, &[false]),
+        "places_for_own_systems": backends::supporting(fault, &[true]),
+        "includes": fault.includes,
+        "may_need_repair": fault.may_need_repair,
+        "min_nodes": fault.min_nodes,
+        "observed_by": fault.observed_by,
+        "undone_by": fault.undone_by,
     })
 }
 

@@ -6,6 +6,7 @@ use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
 use nemesis::engine::FiredTrigger;
 use nemesis::fault::{Fault, Victims};
 use nemesis::plan::PlannedFault;
+use nemesis::registry::{self, FaultType, Verb};
 use nemesis::scenario::describe;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -60,6 +61,10 @@ pub(crate) fn seconds(ms: u64) -> String {
     format!("{}s", ms as f64 / 1e3)
 }
 
+fn takes_length(fault: &str) -> bool {
+    fault != Verb::HOLD.name && !registry::find(fault).is_some_and(FaultType::is_rolling)
+}
+
 impl TimedStep {
     /// When it began to wait for its event, or else to act.
     pub(crate) fn armed_ms(&self) -> u64 {
@@ -73,7 +78,8 @@ impl TimedStep {
     }
 
     pub(crate) fn text(&self) -> String {
-        let length = self.length_ms.map(|ms| format!(" for {}", seconds(ms))).unwrap_or_default();
+        let length_ms = self.length_ms.filter(|_| takes_length(&self.fault));
+        let length = length_ms.map(|ms| format!(" for {}", seconds(ms))).unwrap_or_default();
         let Some(FiredTrigger { when, hold_ms, action, .. }) = &self.trigger else {
             return format!("{}{length}{}", self.words.0, self.words.1);
         };
@@ -136,8 +142,7 @@ fn step(fault: &Injected, plan: &[PlannedFault], names: &[String]) -> Option<Tim
         fault: name.clone(),
         start_ms: fault.start_ms,
         healed_ms: fault.end_ms.unwrap_or(fault.start_ms + length_ms),
-        length_ms: (!["restart", "upgrade", "delete", "hold"].contains(&name.as_str()))
-            .then_some(length_ms),
+        length_ms: takes_length(name).then_some(length_ms),
         trigger: FiredTrigger::deserialize(&seen["trigger"]).ok(),
         ..TimedStep::default()
     };

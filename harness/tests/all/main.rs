@@ -15,6 +15,7 @@ mod dry_run;
 mod events;
 mod export;
 mod fault_effects;
+mod fault_selection;
 mod foreign_histories;
 mod formats;
 mod history_conventions;

@@ -140,47 +140,12 @@ fn the_documented_defaults_of_the_test_table_are_those_of_the_flags() {
     }
 }
 
-fn markdown_row(cells: &[&str]) -> String {
-    format!("| {} |\n", cells.join(" | "))
-}
-
-/// One row per fault, and one column per value of `--on`. `list faults` gives what an environment
-/// supports at best, so the table is the same on every machine.
-fn fault_table() -> String {
-    let environments = flag_of_run("on").expect("run has --on").get_possible_values();
-    let environments: Vec<&str> =
-        environments.iter().map(clap::builder::PossibleValue::get_name).collect();
-    let listing = json_output(&["list", "faults", "--json"]);
-    let entries: Vec<&Value> =
-        listing.as_array().expect("a list").iter().map(|entry| &entry["details"]).collect();
-    let mixed = entries.iter().find(|entry| entry["name"] == "mixed").expect("the default group");
-    let mark = |list: &Value, name: &str| {
-        let is_listed = list.as_array().expect("a list").iter().any(|item| *item == name);
-        if is_listed { "yes" } else { "no" }
-    };
-
-    let mut header = vec!["fault", "class", "in `mixed`"];
-    header.extend(&environments);
-    header.extend(["nodes", "effect"]);
-    let mut lines = vec![markdown_row(&header), format!("|{}\n", "---|".repeat(header.len()))];
-    for fault in entries.iter().filter(|entry| entry["kind"] == "fault") {
-        let [name, class, about] =
-            ["name", "class", "about"].map(|field| fault[field].as_str().expect("a string"));
-        let (quoted, nodes) = (format!("`{name}`"), fault["min_nodes"].to_string());
-        let mut cells = vec![quoted.as_str(), class, mark(&mixed["faults"], name)];
-        cells.extend(environments.iter().map(|environment| mark(&fault["places"], environment)));
-        cells.extend([nodes.as_str(), about]);
-        lines.push(markdown_row(&cells));
-    }
-    lines.concat()
-}
-
 #[test]
 fn the_fault_table_is_what_list_faults_prints() {
     let page = page("faults.md");
     let (before, rest) = page.split_once(TABLE_BEGINS).expect("the first marker");
     let (documented, after) = rest.split_once(TABLE_ENDS).expect("the second marker");
-    let actual = fault_table();
+    let actual = super::support::fault_table::render(&json_output(&["list", "faults", "--json"]));
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         let updated = [before, TABLE_BEGINS, actual.as_str(), TABLE_ENDS, after].concat();
         fs::write(root().join("docs/faults.md"), updated).expect("the page is writable");

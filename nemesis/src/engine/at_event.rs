@@ -4,6 +4,7 @@ use super::nodes::NodeState;
 use super::{Engine, Stage, Step};
 use crate::fault::{Crash, Fault};
 use crate::plan::PlannedFault;
+use crate::registry;
 use crate::scenario::{Action, EventStep, Target};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -27,7 +28,8 @@ pub struct FiredTrigger {
     pub hold_ms: u64,
     /// What followed, as a step names it: `kill`, `power-off all`, `hold`.
     pub action: String,
-    /// The target for the same action without an event: `the leader`, `any`.
+    /// The target for the same action without an event: `the leader`, `any`. Empty if the action
+    /// chooses its own.
     pub victim: String,
 }
 
@@ -57,6 +59,13 @@ pub(super) enum Outcome {
     Missed,
     /// With the id of its fault.
     Injected(u32),
+}
+
+/// What the history says of a step that its text describes in full, with its trigger if it has one.
+pub(super) fn step_evidence(text: &str, seen: Value) -> Value {
+    let mut evidence = if seen["trigger"].is_null() { json!({}) } else { seen };
+    evidence["step"] = text.into();
+    evidence
 }
 
 impl<E: Environment> Engine<E> {
@@ -123,6 +132,7 @@ impl<E: Environment> Engine<E> {
         let step = &waiting.step;
         let victim = match self.running_leader() {
             _ if step.hits_all => "all".to_owned(),
+            _ if step.action.is_cluster_wide() => String::new(),
             Some((leader, _)) if leader == node => "the leader".to_owned(),
             Some(_) if self.roster.candidates.contains(&node) => "a follower".to_owned(),
             _ => node.to_string(),
@@ -133,7 +143,12 @@ impl<E: Environment> Engine<E> {
             when: step.when.clone(),
             waited_ms: self.now_ms - waiting.since_ms,
             hold_ms: step.hold_ms,
-            action: format!("{}{}", step.action.verb(), if step.hits_all { " all" } else { "" }),
+            action: match &step.action {
+                Action::Named(fault, path) if !path.is_empty() => {
+                    format!("{} in {path}", fault.name)
+                }
+                action => format!("{}{}", action.verb(), if step.hits_all { " all" } else { "" }),
+            },
             victim,
         };
         json!({ "trigger": trigger, "length_ms": step.length_ms })
@@ -160,9 +175,13 @@ impl<E: Environment> Engine<E> {
         }
         let mut nodes = vec![node];
         nodes.extend(self.roster.victims().into_iter().filter(|it| step.hits_all && *it != node));
+        if step.action.is_cluster_wide() {
+            nodes = self.roster.victims();
+        }
         // Other faults leave a starting node alone, whereas a crash during recovery is meant here.
-        if matches!(step.action, Action::Kill | Action::PowerOff) && self.roster.max_down.is_none()
-        {
+        let crashes =
+            registry::implies(registry::class_of(step.action.name()), Action::Kill.name());
+        if crashes && !step.action.is_cluster_wide() && self.roster.max_down.is_none() {
             for node in nodes.iter().copied() {
                 if matches!(self.state(node), NodeState::Starting { .. }) {
                     self.set_state(node, NodeState::Up);

@@ -4,10 +4,11 @@
 //!   asked --run--> installed, or indeterminate if it fails --undo--> healed, or heal-failed
 //! ```
 
+use super::at_event::step_evidence;
 use super::nodes::NodeState;
 use super::{Engine, Happened, Step};
 use crate::ledger::{EntryId, Undo, UndoCommand};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::sync::mpsc::{Receiver, TryRecvError};
 use std::sync::{Mutex, PoisonError};
 use targets::environment::Environment;
@@ -60,9 +61,15 @@ impl ActiveCommand {
 }
 
 impl<E: Environment> Engine<E> {
-    pub(super) fn begin_command(&mut self, id: u32, name: &str, node: NodeId, stop_ms: u64) {
+    pub(super) fn begin_command(
+        &mut self,
+        (id, stop_ms): (u32, u64),
+        name: &str,
+        node: NodeId,
+        seen: Value,
+    ) {
         let text = format!("{name} on {node}");
-        self.report_command(id, name, Step::Asked, text.clone(), json!({ "step": text }));
+        self.report_command(id, name, Step::Asked, text.clone(), step_evidence(&text, seen));
         let Some(runner) = &self.runner else {
             return self.report_command(
                 id,

@@ -1,5 +1,6 @@
 //! Bit flips and truncation: a kill, during which one of the node's files is damaged.
 
+use super::at_event::step_evidence;
 use super::nodes::Taken;
 use super::{Engine, Stage, Step};
 use crate::fault::{Fault, Victims};
@@ -17,6 +18,7 @@ impl<E: Environment> Engine<E> {
         name: &str,
         node: NodeId,
         (damage, pattern): (FileDamage, &str),
+        seen: Value,
     ) {
         let does = Fault::Kill { on: Victims::Nodes(vec![node]) };
         let planned =
@@ -31,8 +33,9 @@ impl<E: Environment> Engine<E> {
         };
         let file = damaged.as_ref().map(|(path, _)| format!(" in {}", mask_path(path)));
         let text = format!("{name} {node}{}", file.unwrap_or_default());
+        let mut seen = step_evidence(&text, seen);
         // As after a wipe, the node has lost data and may refuse to start.
-        let seen = json!({ "step": text, "does": Fault::Wipe { on: vec![node] } });
+        seen["does"] = json!(Fault::Wipe { on: vec![node] });
         self.report_step(&planned, Step::Asked, text, seen);
         self.activate(planned, Stage::Holding);
         match (damaged, self.index_of(id)) {

@@ -1,11 +1,12 @@
 //! Graceful stops. A node is asked to shut down; once it is gone, its fault is a kill like any
 //! other, whose undo starts it again.
 
+use super::at_event::step_evidence;
 use super::nodes::NodeState;
 use super::{Engine, Stage, Step};
 use crate::fault::{Fault, Victims};
 use crate::plan::PlannedFault;
-use crate::scenario::Action;
+use crate::registry::{FaultType, Feature};
 use serde_json::{Value, json};
 use targets::environment::Environment;
 use targets::links::NodeId;
@@ -27,14 +28,20 @@ pub(super) struct Stopping {
 
 impl<E: Environment> Engine<E> {
     /// `stop_ms` is when the node is started again, at the earliest.
-    pub(super) fn begin_stop(&mut self, id: u32, action: &Action, node: NodeId, stop_ms: u64) {
-        let (name, upgrades) = (action.name(), matches!(action, Action::Upgrade));
-        let deletes = matches!(action, Action::Delete);
+    pub(super) fn begin_stop(
+        &mut self,
+        (id, stop_ms): (u32, u64),
+        fault: &FaultType,
+        node: NodeId,
+        seen: Value,
+    ) {
+        let (name, upgrades) = (fault.name, fault.feature == Some(Feature::Upgrade));
+        let deletes = fault.feature == Some(Feature::Deletion);
         let does = Fault::Kill { on: Victims::Nodes(vec![node]) };
         let planned =
             PlannedFault { id, start_ms: self.now_ms, stop_ms, fault: name.to_owned(), does };
         let text = format!("{name} {node}");
-        self.report_step(&planned, Step::Asked, text.clone(), json!({ "step": text }));
+        self.report_step(&planned, Step::Asked, text.clone(), step_evidence(&text, seen));
         let asked = match self.state(node) {
             _ if !self.has_room_to_stop(node) => {
                 Err("more nodes would be down than max-down allows".to_owned())

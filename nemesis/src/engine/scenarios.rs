@@ -8,6 +8,7 @@ use super::nodes::NodeState;
 use super::{CommandRunner, Engine, Stage, Step as FaultStep};
 use crate::fault::{Fault, Victims};
 use crate::plan::PlannedFault;
+use crate::registry::{FaultType, Mechanism};
 use crate::scenario::{Action, EventStep, Roster, Scenario, Step, StepKind, Target};
 use crate::shape::Shape;
 use serde_json::{Value, json};
@@ -254,7 +255,7 @@ impl<E: Environment> Engine<E> {
         target: &Target,
         length_ms: Option<u64>,
     ) -> Result<bool, String> {
-        let is_rolling = matches!(action, Action::Restart | Action::Upgrade | Action::Delete);
+        let is_rolling = action.is(FaultType::is_rolling);
         if let Some(id) = progress.awaited {
             let has_failed =
                 self.index_of(id).is_some_and(|at| matches!(self.active[at].stage, Stage::Failed));
@@ -270,7 +271,8 @@ impl<E: Environment> Engine<E> {
             progress.last_leader =
                 self.running_leader().map(|(leader, _)| leader).or(progress.last_leader);
         }
-        let is_one_by_one = is_rolling || matches!(action, Action::Stop | Action::Command(_));
+        let is_one_by_one =
+            action.is(FaultType::is_shutdown) || matches!(action, Action::Command(_));
         let nodes = match &progress.queue {
             Some(queue) if queue.is_empty() && !matches!(action, Action::Exact(..)) => {
                 return Ok(true);
@@ -299,7 +301,7 @@ impl<E: Environment> Engine<E> {
         };
         progress.queue.iter_mut().for_each(|queue| drop(queue.drain(..nodes.len())));
         let id = self.next_id();
-        let stop_ms = if is_rolling { 0 } else { self.stop_after(length_ms) };
+        let stop_ms = self.stop_after(length_ms);
         let mut seen = json!({ "length_ms": length_ms });
         // Another run has another leader, so a repetition needs the target and not the node.
         if let (
@@ -361,13 +363,26 @@ impl<E: Environment> Engine<E> {
         let mut others = self.roster.victims();
         others.retain(|node| !nodes.contains(node));
         let does = match action {
-            Action::Command(name) => return self.begin_command(id, name, nodes[0], stop_ms),
-            Action::Stop | Action::Restart | Action::Upgrade | Action::Delete => {
-                return self.begin_stop(id, action, nodes[0], stop_ms);
+            Action::Command(name) => {
+                return self.begin_command((id, stop_ms), name, nodes[0], seen);
             }
-            Action::Damage(damage, path) => {
-                return self.begin_damage((id, stop_ms), action.name(), nodes[0], (*damage, path));
-            }
+            Action::Named(fault, pattern) => match fault.mechanism {
+                Mechanism::Planned(entry) => entry.draw_among(&nodes, &others, &mut self.stream),
+                Mechanism::Drawn(draw) => draw(&nodes, &mut self.stream),
+                Mechanism::Shutdown { is_rolling } => {
+                    let stop_ms = if is_rolling { 0 } else { stop_ms };
+                    return self.begin_stop((id, stop_ms), fault, nodes[0], seen);
+                }
+                Mechanism::Damage(damage) => {
+                    return self.begin_damage(
+                        (id, stop_ms),
+                        fault.name,
+                        nodes[0],
+                        (damage, pattern),
+                        seen,
+                    );
+                }
+            },
             Action::FailOperation | Action::Hold => unreachable!("these follow only an event"),
             Action::Isolate(from) => {
                 let mut other = from.clone().unwrap_or(others);
@@ -378,7 +393,6 @@ impl<E: Environment> Engine<E> {
             Action::Pause => Fault::Pause { on: Victims::Nodes(nodes) },
             Action::PowerOff => Fault::Power { on: Victims::Nodes(nodes), torn: None },
             Action::Wipe => Fault::Wipe { on: nodes },
-            Action::Draw(entry) => entry.draw_among(&nodes, &others, &mut self.stream),
             Action::Exact(_, fault) => fault.clone(),
         };
         // No plan has this fault, so the history says what it is.

@@ -17,10 +17,11 @@ pub use describe::describe;
 pub use parse::ScenarioError;
 pub use schedule::{is_scheduled_as_scenario, schedule};
 
-use crate::catalogue::Entry;
 use crate::fault::{Fault, Need};
+use crate::registry::{self, FaultSelection, FaultType, Feature, Mechanism, SelectionError, Verb};
 use std::collections::BTreeMap;
-use targets::events::{Event, FileDamage};
+use targets::environment::Capabilities;
+use targets::events::Event;
 use targets::links::NodeId;
 use targets::node_names::NodeLabel;
 
@@ -60,6 +61,14 @@ impl Roster {
     pub fn new(labels: Vec<NodeLabel>) -> Self {
         let candidates = (0..labels.len() as u8).map(NodeId).collect();
         Self { labels, candidates, ..Self::default() }
+    }
+
+    /// Parses the values of `--faults` for this cluster.
+    ///
+    /// # Errors
+    /// As of [`FaultSelection::parse`].
+    pub fn select_faults(&self, values: &[String]) -> Result<FaultSelection, SelectionError> {
+        FaultSelection::parse(values, &Vec::from_iter(self.commands.keys().map(String::as_str)))
     }
 
     /// The nodes that faults may choose.
@@ -141,21 +150,12 @@ pub(crate) enum Action {
     Pause,
     PowerOff,
     Wipe,
-    /// Shuts each node down gracefully.
-    Stop,
-    /// The same, and starts it again before the next one is stopped.
-    Restart,
-    /// The same, with its second version.
-    Upgrade,
-    /// Deletes a pod, which its controller replaces.
-    Delete,
-    /// Draws this fault as if the target were the whole cluster.
-    Draw(&'static Entry),
+    /// A fault of the registry, drawn as if the target were the whole cluster. If it damages a
+    /// file, the pattern says which ones it may choose.
+    Named(&'static FaultType, String),
     Command(String),
     /// A fault with all its parameters, which needs no target.
     Exact(String, Fault),
-    /// Kills a node, and damages one of its files that match the pattern.
-    Damage(FileDamage, String),
     /// Returns an error for the file operation that is held, and restarts the node at the end.
     FailOperation,
     /// Only holds a file operation.
@@ -174,77 +174,132 @@ pub(crate) enum Target {
 }
 
 impl Action {
+    pub(crate) fn named(fault: &'static FaultType) -> Self {
+        Self::Named(fault, String::new())
+    }
+
+    fn as_verb(&self) -> Option<&'static Verb> {
+        match self {
+            Self::Isolate(_) => Some(&Verb::ISOLATE),
+            Self::Kill => Some(&Verb::KILL),
+            Self::Pause => Some(&Verb::PAUSE),
+            Self::PowerOff => Some(&Verb::POWER_OFF),
+            Self::FailOperation => Some(&Verb::FAIL),
+            Self::Hold => Some(&Verb::HOLD),
+            _ => None,
+        }
+    }
+
     /// The name of its fault in the history.
     pub(crate) fn name(&self) -> &str {
         match self {
-            Self::Isolate(_) => "partition",
-            Self::Kill => "kill",
-            Self::Pause => "pause",
-            Self::PowerOff => "power",
-            Self::Wipe => "wipe",
-            Self::Stop => "stop",
-            Self::Restart => "restart",
-            Self::Upgrade => "upgrade",
-            Self::Delete => "delete",
-            Self::Draw(entry) => entry.name,
+            Self::Named(fault, _) => fault.name,
             Self::Command(name) | Self::Exact(name, _) => name,
-            Self::Damage(FileDamage::FlipBit, _) => "flip-bit",
-            Self::Damage(..) => "truncate",
-            Self::FailOperation => "fail",
-            Self::Hold => "hold",
+            _ => self.as_verb().map_or("wipe", |verb| verb.name),
         }
     }
 
     /// The word of its step.
     pub(crate) fn verb(&self) -> &str {
+        self.as_verb().map_or_else(|| self.name(), |verb| verb.word)
+    }
+
+    /// Whether it is a fault of the registry with this property.
+    pub(crate) fn is(&self, property: impl Fn(&FaultType) -> bool) -> bool {
+        matches!(self, Self::Named(fault, _) if property(fault))
+    }
+
+    pub(crate) fn uses(&self, feature: Feature) -> bool {
+        self.is(|fault| fault.feature == Some(feature))
+    }
+
+    /// Whether it chooses its own nodes, even at an event.
+    pub(crate) fn is_cluster_wide(&self) -> bool {
+        self.is(|fault| fault.entry().is_some_and(|entry| !entry.fits_one_node()))
+    }
+
+    /// The entry of the registry that says what it needs.
+    fn fault_type(&self) -> Option<&'static FaultType> {
         match self {
-            Self::Isolate(_) => "isolate",
-            Self::PowerOff => "power-off",
-            other => other.name(),
+            Self::Command(_) | Self::Hold => None,
+            _ => registry::find(self.as_verb().map_or_else(|| self.name(), |verb| verb.on_one)),
         }
     }
 
     fn needs(&self) -> &'static [Need] {
         match self {
-            Self::Isolate(_) => &[Need::Links],
-            Self::Kill | Self::Wipe | Self::Stop | Self::Restart | Self::Upgrade => {
-                &[Need::Process]
-            }
-            Self::Pause => &[Need::Pause],
-            Self::PowerOff | Self::Damage(..) | Self::FailOperation => &[Need::Process, Need::Disk],
             Self::Hold => &[Need::Disk],
-            Self::Draw(entry) => entry.needs,
-            Self::Command(_) | Self::Delete => &[],
             Self::Exact(_, fault) => fault.needs(),
+            _ => self.fault_type().map_or(&[], |fault| fault.needs),
         }
+    }
+}
+
+/// The target of a fault of the registry that is given none.
+fn implicit_target(fault: &FaultType, roster: &Roster) -> Target {
+    match fault.mechanism {
+        Mechanism::Planned(_) => Target::Nodes(roster.victims()),
+        _ if fault.feature == Some(Feature::Upgrade) => Target::Nodes(roster.upgradable.clone()),
+        _ => Target::OneOf(roster.victims()),
+    }
+}
+
+impl Step {
+    fn action(&self) -> Option<(&Action, &Target)> {
+        match &self.kind {
+            StepKind::Inject { action, target, .. }
+            | StepKind::AtEvent(EventStep { action, target, .. }) => Some((action, target)),
+            _ => None,
+        }
+    }
+
+    fn needs(&self) -> impl Iterator<Item = Need> {
+        let watches_files = matches!(&self.kind, StepKind::AtEvent(it) if it.event.is_of_file());
+        let of_action = self.action().into_iter().flat_map(|(action, _)| action.needs());
+        of_action.copied().chain(watches_files.then_some(Need::Disk))
+    }
+
+    /// The value of `--faults` that does the same.
+    fn equivalent_fault(&self, roster: &Roster) -> Option<&str> {
+        let (action, target) = self.action()?;
+        let Some(verb) = action.as_verb() else { return Some(action.name()) };
+        let hits_all = match &self.kind {
+            StepKind::AtEvent(step) => step.hits_all,
+            _ => *target == Target::Nodes(roster.victims()),
+        };
+        let on_some = if *target == Target::Leader { verb.on_leader } else { verb.on_one };
+        Some(verb.on_all.filter(|_| hits_all).unwrap_or(on_some))
     }
 }
 
 impl Scenario {
     fn actions(&self) -> impl Iterator<Item = &Action> {
-        self.steps.iter().filter_map(|step| match &step.kind {
-            StepKind::Inject { action, .. } | StepKind::AtEvent(EventStep { action, .. }) => {
-                Some(action)
-            }
-            _ => None,
-        })
+        self.steps.iter().filter_map(|step| Some(step.action()?.0))
     }
 
-    fn events(&self) -> impl Iterator<Item = &Event> {
-        self.steps.iter().filter_map(|step| match &step.kind {
-            StepKind::AtEvent(step) => Some(&step.event),
-            _ => None,
-        })
+    /// Its steps that inject a fault of the registry, each with that fault.
+    pub fn faults(&self) -> impl Iterator<Item = (&str, &'static FaultType)> {
+        self.steps.iter().filter_map(|it| Some((it.text.as_str(), it.action()?.0.fault_type()?)))
     }
 
-    fn all_needs(&self) -> impl Iterator<Item = Need> {
-        let of_events = self.events().filter(|event| event.is_of_file()).map(|_| Need::Disk);
-        self.actions().flat_map(Action::needs).copied().chain(of_events)
+    /// The first step whose fault is excluded.
+    pub fn excluded_step(&self, selection: &FaultSelection, roster: &Roster) -> Option<&str> {
+        let is_excluded =
+            |step: &&Step| step.equivalent_fault(roster).is_some_and(|it| selection.excludes(it));
+        self.steps.iter().find(is_excluded).map(|step| step.text.as_str())
+    }
+
+    /// The first step that needs a missing primitive, and why that is missing.
+    pub fn unsupported_step(&self, capabilities: &Capabilities) -> Option<(&str, String)> {
+        self.steps.iter().find_map(|step| {
+            let why = crate::fault::missing(&Vec::from_iter(step.needs()), capabilities)?;
+            Some((step.text.as_str(), why))
+        })
     }
 
     /// Whether a step waits for an event.
     pub fn has_events(&self) -> bool {
-        self.events().next().is_some()
+        self.steps.iter().any(|step| matches!(step.kind, StepKind::AtEvent(_)))
     }
 
     /// Whether a step ends the main phase.
@@ -264,27 +319,27 @@ impl Scenario {
 
     /// Whether it needs this primitive of the environment.
     pub fn needs(&self, need: Need) -> bool {
-        self.all_needs().any(|one| one == need)
+        self.steps.iter().flat_map(Step::needs).any(|one| one == need)
     }
 
     /// Why an environment cannot follow it; nothing if it can.
-    pub fn missing(&self, capabilities: &targets::environment::Capabilities) -> Option<String> {
-        self.all_needs().find_map(|need| crate::fault::missing(&[need], capabilities))
+    pub fn missing(&self, capabilities: &Capabilities) -> Option<String> {
+        self.unsupported_step(capabilities).map(|(_, why)| why)
     }
 
     /// Whether it stops nodes gracefully.
     pub fn stops_gracefully(&self) -> bool {
-        self.actions().any(|it| matches!(it, Action::Stop | Action::Restart | Action::Upgrade))
+        self.actions().any(|it| it.uses(Feature::GracefulStop) || it.uses(Feature::Upgrade))
     }
 
     /// Whether it deletes pods.
     pub fn deletes(&self) -> bool {
-        self.actions().any(|action| matches!(action, Action::Delete))
+        self.actions().any(|action| action.uses(Feature::Deletion))
     }
 
     /// Whether it upgrades nodes.
     pub fn upgrades(&self) -> bool {
-        self.actions().any(|action| matches!(action, Action::Upgrade))
+        self.actions().any(|action| action.uses(Feature::Upgrade))
     }
 
     /// The first step that has to know the leader.
@@ -296,9 +351,8 @@ impl Scenario {
                 | EventStep { event: Event::Election, .. },
             )
             | StepKind::AwaitLeader { .. } => true,
-            StepKind::Inject { action: Action::Draw(entry), .. } => entry.needs_leader(),
             StepKind::Inject { action: Action::Exact(_, fault), .. } => fault.needs_leader(),
-            _ => false,
+            _ => step.action().is_some_and(|(action, _)| action.is(FaultType::needs_leader)),
         };
         self.steps.iter().find(needs_leader).map(|step| step.text.as_str())
     }

@@ -9,11 +9,11 @@
 
 mod event;
 
-use super::{Action, Roster, Scenario, Step, StepKind, Target};
+use super::{Action, Roster, Scenario, Step, StepKind, Target, implicit_target};
 use crate::catalogue;
 use crate::fault::Fault;
+use crate::registry::{self, FaultType, Feature};
 use std::ops::Range;
-use targets::events::FileDamage;
 use targets::links::NodeId;
 use targets::node_names::selectors;
 use targets::user_input::{nearest, parse_duration, unknown_name};
@@ -23,7 +23,8 @@ const LEADER_WITHIN_MS: u64 = 60_000;
 
 const STEPS_MAX: usize = 100_000;
 
-const VERBS: [&str; 18] = [
+/// No command can have these names. The list must not grow, or it would break systems' files.
+const RESERVED_WORDS: [&str; 18] = [
     "isolate",
     "cut",
     "kill",
@@ -87,7 +88,9 @@ impl Scenario {
 
 /// Whether a fault that is a command can have this name.
 pub(super) fn is_free_name(name: &str) -> bool {
-    !VERBS.contains(&name) && name != "none" && catalogue::names().all(|known| known != name)
+    !RESERVED_WORDS.contains(&name)
+        && name != "none"
+        && catalogue::names().all(|known| known != name)
 }
 
 /// Reads a target by itself.
@@ -183,13 +186,14 @@ impl<'a> Words<'a> {
             return self.exact(name);
         }
         let mut action = self.action(name)?;
+        self.file_pattern(&mut action)?;
         self.take(&["on"]);
         let target = match (&action, self.peek()) {
             (Action::Command(name), "" | "for") => {
                 default_target(name, self.roster).map_err(|why| self.error(self.peek(), why))?
             }
-            (Action::Upgrade, "") => Target::Nodes(self.roster.upgradable.clone()),
-            (Action::Draw(_), "" | "for") => Target::Nodes(self.roster.victims()),
+            (Action::Named(fault, _), "" | "for") => implicit_target(fault, self.roster),
+            (Action::Wipe, "" | "for") => Target::OneOf(self.roster.victims()),
             _ => self.target()?,
         };
         if name == "cut" {
@@ -198,19 +202,31 @@ impl<'a> Words<'a> {
             }
             action = Action::Isolate(Some(self.nodes()?));
         }
-        if let Action::Damage(_, path) = &mut action
+        self.file_pattern(&mut action)?;
+        check(&action, &target, self.roster).map_err(|why| self.error(name, why))?;
+        let length_ms = self.length_ms(&action)?;
+        Ok(StepKind::Inject { action, target, length_ms })
+    }
+
+    fn file_pattern(&mut self, action: &mut Action) -> Parsed<()> {
+        if let Action::Named(fault, pattern) = action
+            && fault.damages_files()
             && self.take(&["in"])
         {
-            self.next().clone_into(path);
+            match self.next() {
+                end @ "" => return Err(self.error(end, "expected a path, such as wal/*")),
+                path => path.clone_into(pattern),
+            }
         }
-        check(&action, &target, self.roster).map_err(|why| self.error(name, why))?;
-        let has_length = !matches!(action, Action::Restart | Action::Upgrade | Action::Delete)
-            && self.take(&["for"]);
-        Ok(StepKind::Inject {
-            action,
-            target,
-            length_ms: has_length.then(|| self.duration_ms()).transpose()?,
-        })
+        Ok(())
+    }
+
+    fn length_ms(&mut self, action: &Action) -> Parsed<Option<u64>> {
+        if action.is(FaultType::is_rolling) && self.peek() == "for" {
+            let why = format!("{} takes no length: it ends when its nodes are back", action.name());
+            return Err(self.error(self.peek(), why));
+        }
+        self.take(&["for"]).then(|| self.duration_ms()).transpose()
     }
 
     fn action(&self, name: &str) -> Parsed<Action> {
@@ -220,25 +236,26 @@ impl<'a> Words<'a> {
             "pause" => Action::Pause,
             "power-off" => Action::PowerOff,
             "wipe" => Action::Wipe,
-            "stop" => Action::Stop,
-            "restart" => Action::Restart,
-            "upgrade" => Action::Upgrade,
-            "flip-bit" => Action::Damage(FileDamage::FlipBit, String::new()),
-            "truncate" => Action::Damage(FileDamage::Truncate, String::new()),
             _ if self.roster.commands.contains_key(name) => Action::Command(name.to_owned()),
             // After the commands, because a system's file may have one of this name.
-            "delete" => Action::Delete,
-            _ => Action::Draw(catalogue::fault(name).ok_or_else(|| {
-                let faults = catalogue::FAULTS.iter().map(|entry| entry.name);
-                let known = VERBS
+            _ => Action::named(registry::find(name).ok_or_else(|| {
+                if let Some(member) = registry::members(name).next() {
+                    let example = registry::display_name(member.name);
+                    return self.error(
+                        name,
+                        format!("{name} is a group; use one of its faults, such as {example}"),
+                    );
+                }
+                let faults = registry::all().iter().map(|fault| registry::display_name(fault.name));
+                let known = RESERVED_WORDS
                     .into_iter()
-                    .chain(faults.chain(["delete"]))
+                    .chain(faults)
                     .chain(self.roster.commands.keys().map(String::as_str));
                 let hint = match nearest(name, known) {
                     Some(nearest) => format!("did you mean {nearest:?}?"),
                     None => format!(
                         "expected one of {}, or a fault from `tribunal list faults`",
-                        VERBS.join(", ")
+                        RESERVED_WORDS.join(", ")
                     ),
                 };
                 self.error(name, format!("unknown step {name:?}; {hint}"))
@@ -263,7 +280,8 @@ impl<'a> Words<'a> {
                 format!("there is no node with index {}; indexes start at 0", node.0),
             ));
         }
-        let action = Action::Exact(name.to_owned(), fault);
+        let action =
+            Action::Exact(registry::find(name).map_or(name, |it| it.name).to_owned(), fault);
         Ok(StepKind::Inject { action, target: Target::Nodes(Vec::new()), length_ms })
     }
 
@@ -322,21 +340,27 @@ pub(super) fn check(action: &Action, target: &Target, roster: &Roster) -> Result
         Target::Leader | Target::Follower => (1, &roster.candidates),
     };
     match action {
-        Action::Upgrade
-            if possible.is_empty() || possible.iter().any(|it| !roster.upgradable.contains(it)) =>
+        _ if action.uses(Feature::Upgrade)
+            && (possible.is_empty()
+                || possible.iter().any(|it| !roster.upgradable.contains(it))) =>
         {
             Err("only nodes of a role that has `upgrade` can be upgraded".to_owned())
         }
-        Action::Damage(..) if pool > 1 => {
+        _ if action.is(FaultType::damages_files) && pool > 1 => {
             Err("a step can damage the files of only one node".to_owned())
         }
         Action::Isolate(None) if pool >= victims.len() => {
             Err("no other node remains to be isolated from".to_owned())
         }
-        Action::Draw(entry) if victims.len() < entry.min_nodes.into() => {
-            Err(format!("{} needs {} nodes", entry.name, entry.min_nodes))
+        // A step may damage even the only node, to see whether it notices.
+        Action::Named(fault, _)
+            if victims.len() < fault.min_nodes.into() && !fault.damages_files() =>
+        {
+            Err(format!("{} needs {} nodes", registry::display_name(fault.name), fault.min_nodes))
         }
-        Action::Draw(entry) if *target != Target::Nodes(victims) => entry.check_pool(pool),
+        Action::Named(fault, _) if *target != Target::Nodes(victims) => {
+            fault.entry().map_or(Ok(()), |entry| entry.check_pool(pool))
+        }
         _ => Ok(()),
     }
 }
@@ -392,6 +416,12 @@ mod tests {
             ("before election: kill", "before", "only for file operations"),
             ("after log \"a: kill", "", "expected `:`"),
             ("before 0th write: kill", "0th", "unknown event"),
+            ("after election: restrat", "restrat", "did you mean \"restart\"?"),
+            ("after election: restart for 1s", "for", "takes no length"),
+            ("after election: flip-bit all", "all", "unexpected"),
+            ("after election: clock", "clock", "is a group"),
+            ("after write while starting: stop", "stop", "is ready"),
+            ("truncate db-1 in", "", "expected a path"),
             ("# nothing", "", "no steps"),
         ] {
             let error = Scenario::parse(text, &roster()).unwrap_err();

@@ -1,19 +1,21 @@
 //! Random schedules of the faults that a plan cannot hold: those with a target
-//! (`kill-one@sentinel`), commands, `restart` and `upgrade`. Each class becomes a scenario with the
-//! rhythm of a plan.
+//! (`kill-one@sentinel`), commands, and those outside the catalogue. Each class becomes a scenario
+//! with the rhythm of a plan.
 
 use super::parse::{check, default_target, is_free_name, target};
-use super::{Action, Roster, Scenario, Step, StepKind, Target};
-use crate::catalogue::{self, Class};
+use super::{Action, Roster, Scenario, Step, StepKind, Target, implicit_target};
+use crate::catalogue::Class;
 use crate::plan::{MIN_MAIN_PHASE_MS, PlanError, PlanOptions, windows};
+use crate::registry::{self, FaultSelection, FaultType, Feature};
+use crate::smaller::may_be_wiped;
 use std::collections::BTreeMap;
+use targets::links::NodeId;
 use targets::seed::Seed;
-use targets::user_input::unknown_name;
 
 /// Whether this name after `--faults` is for [`schedule`], and not for a plan.
 pub fn is_scheduled_as_scenario(name: &str, roster: &Roster) -> bool {
     name.contains('@')
-        || ["restart", "upgrade", "delete"].contains(&name)
+        || registry::all().iter().any(|fault| fault.entry().is_none() && fault.belongs_to(name))
         || roster.commands.contains_key(name)
 }
 
@@ -34,13 +36,23 @@ pub fn schedule(
         }
         default_target(name, roster)?;
     }
+    if !names.iter().any(|name| is_scheduled_as_scenario(name, roster)) {
+        return Ok(Vec::new());
+    }
+    let selection = roster.select_faults(names).map_err(|error| format!("--faults: {error}"))?;
+    let mut scheduler = Scheduler { roster, selection: &selection, seed, damaged: None };
     let mut classes: BTreeMap<String, (Class, Vec<Step>)> = BTreeMap::new();
-    for name in names.iter().filter(|name| is_scheduled_as_scenario(name, roster)) {
-        for (class, step) in
-            injections(name, roster).map_err(|why| format!("--faults {name}: {why}"))?
-        {
-            let group = class.map_or(name.as_str(), |class| class.name()).to_owned();
-            classes.entry(group).or_insert((class.unwrap_or(Class::Kill), Vec::new())).1.push(step);
+    for name in selection.requested().iter().filter(|name| is_scheduled_as_scenario(name, roster)) {
+        for step in scheduler.steps(name).map_err(|why| format!("--faults {name}: {why}"))? {
+            let fault = step.action().and_then(|(action, _)| action.fault_type());
+            let group = match fault {
+                // They have the same victim, so they take turns.
+                Some(fault) if fault.damages_files() => "damaged files",
+                Some(fault) if !fault.is_shutdown() => fault.class,
+                _ => name,
+            };
+            let rhythm = fault.and_then(FaultType::entry).map_or(Class::Kill, |entry| entry.class);
+            classes.entry(group.to_owned()).or_insert((rhythm, Vec::new())).1.push(step);
         }
     }
     if !classes.is_empty() && main_phase_ms < MIN_MAIN_PHASE_MS {
@@ -49,9 +61,13 @@ pub fn schedule(
     let draw = |(group, (class, mut faults)): (String, (Class, Vec<Step>))| {
         let mut stream = seed.stream(&format!("scenario {group}"));
         let mut windows = windows(class, main_phase_ms, options, &mut stream);
-        stream.shuffle(&mut faults);
+        let actions = || faults.iter().filter_map(|step| Some(step.action()?.0));
         // A node is upgraded only once, so the upgrade has to finish.
-        let is_upgrade = group.starts_with("upgrade");
+        let is_upgrade = actions().any(|action| action.uses(Feature::Upgrade));
+        if actions().any(|it| it.is(FaultType::damages_files)) && windows.len() < faults.len() {
+            windows = split_evenly(&windows, faults.len() as u64);
+        }
+        stream.shuffle(&mut faults);
         windows.truncate(if is_upgrade { 1 } else { usize::MAX });
         let (mut steps, mut time_ms) = (Vec::new(), 0);
         let wait = |ms: u64| Step {
@@ -70,72 +86,101 @@ pub fn schedule(
     Ok(classes.into_iter().map(draw).collect())
 }
 
-/// The steps that `FAULT` or `FAULT@TARGET` stands for: several if it is a group.
-fn injections(name: &str, roster: &Roster) -> Result<Vec<(Option<Class>, Step)>, String> {
-    let (fault, on) = name.split_once('@').map_or((name, None), |(fault, on)| (fault, Some(on)));
-    let given = on.map(|on| target(on, roster)).transpose().map_err(|error| error.message)?;
-    // These take one node of a role at a time.
-    let one_of = |target| match target {
-        Target::Nodes(nodes) => Target::OneOf(nodes),
-        other => other,
-    };
-    let (actions, target) = match fault {
-        "restart" => {
-            (vec![Action::Restart], one_of(given.unwrap_or(Target::Nodes(roster.victims()))))
+/// So many windows in the time of these, so that each named fault has a turn in a short run.
+fn split_evenly(windows: &[(u64, u64)], count: u64) -> Vec<(u64, u64)> {
+    let (start_ms, stop_ms) = (windows[0].0, windows[windows.len() - 1].1);
+    let edge_ms = |index: u64| start_ms + index * (stop_ms - start_ms) / (2 * count);
+    (0..count).map(|turn| (edge_ms(2 * turn), edge_ms(2 * turn + 1))).collect()
+}
+
+struct Scheduler<'a> {
+    roster: &'a Roster,
+    selection: &'a FaultSelection,
+    seed: Seed,
+    /// The only node whose files may be damaged.
+    damaged: Option<NodeId>,
+}
+
+impl Scheduler<'_> {
+    /// The steps that `FAULT` or `FAULT@TARGET` stands for: those that fit, if it is a group.
+    fn steps(&mut self, value: &str) -> Result<Vec<Step>, String> {
+        let (name, on) = value.split_once('@').map_or((value, None), |(name, on)| (name, Some(on)));
+        if self.roster.commands.contains_key(name) {
+            return Ok(vec![self.step(Action::Command(name.to_owned()), on)?]);
         }
-        "upgrade" => {
-            (vec![Action::Upgrade], given.unwrap_or(Target::Nodes(roster.upgradable.clone())))
+        let selection = self.selection;
+        let faults = registry::members(name)
+            .filter(|it| (on.is_some() || it.entry().is_none()) && !selection.excludes(it.name));
+        let mut steps: Vec<_> = faults.map(|fault| self.step(Action::named(fault), on)).collect();
+        if steps.iter().any(Result::is_ok) {
+            steps.retain(Result::is_ok);
         }
-        _ if roster.commands.contains_key(fault) => {
-            let target =
-                given.map_or_else(|| default_target(fault, roster), |it| Ok(one_of(it)))?;
-            (vec![Action::Command(fault.to_owned())], target)
-        }
-        "delete" => {
-            (vec![Action::Delete], one_of(given.unwrap_or(Target::Nodes(roster.victims()))))
-        }
-        _ => {
-            let entries =
-                catalogue::fault(fault).map_or_else(|| catalogue::members(fault), |it| vec![it]);
-            (
-                entries.into_iter().map(Action::Draw).collect(),
-                given.unwrap_or(Target::Nodes(roster.victims())),
-            )
-        }
-    };
-    let Some(first) = actions.first() else {
-        let known: Vec<String> =
-            catalogue::names().map(String::from).chain(roster.commands.keys().cloned()).collect();
-        return Err(unknown_name("fault", fault, &known));
-    };
-    let fitting: Vec<&Action> =
-        actions.iter().filter(|it| check(it, &target, roster).is_ok()).collect();
-    if fitting.is_empty() {
-        check(first, &target, roster)?;
+        steps.into_iter().collect()
     }
-    let step = |action: &Action| {
-        let class = if let Action::Draw(entry) = action { Some(entry.class) } else { None };
-        let is_random = matches!(target, Target::OneOf(_));
-        let text = match (action, on) {
-            (Action::Restart | Action::Delete, None) => format!("{} any", action.name()),
-            (_, None) => action.name().to_owned(),
-            (_, Some(on)) => format!(
-                "{} on {}{on}",
-                action.name(),
-                if is_random && on != "any" { "any " } else { "" }
-            ),
+
+    fn step(&mut self, action: Action, on: Option<&str>) -> Result<Step, String> {
+        let (roster, name) = (self.roster, action.name());
+        let given = on.map(|on| target(on, roster)).transpose().map_err(|error| error.message)?;
+        let takes_one = !action.is(|it| matches!(implicit_target(it, roster), Target::Nodes(_)));
+        let target = match (&action, given) {
+            (Action::Named(fault, _), given) if fault.damages_files() => {
+                Target::OneOf(vec![self.node_to_damage(fault, given)?])
+            }
+            (_, Some(Target::Nodes(nodes))) if takes_one => Target::OneOf(nodes),
+            (_, Some(given)) => given,
+            (Action::Named(fault, _), None) => implicit_target(fault, roster),
+            (_, None) => default_target(name, roster)?,
         };
-        (
-            class,
-            Step {
-                text,
-                kind: StepKind::Inject {
-                    action: action.clone(),
-                    target: target.clone(),
-                    length_ms: None,
-                },
-            },
-        )
-    };
-    Ok(fitting.into_iter().map(step).collect())
+        check(&action, &target, roster)?;
+        let text = match (&target, on) {
+            (Target::OneOf(nodes), _) if action.is(FaultType::damages_files) => {
+                format!("{name} {}", roster.labels[usize::from(nodes[0].0)].name)
+            }
+            (Target::OneOf(_), None) if matches!(action, Action::Named(..)) => {
+                format!("{name} any")
+            }
+            (_, None) => name.to_owned(),
+            (Target::OneOf(_), Some(on)) if on != "any" => format!("{name} on any {on}"),
+            (_, Some(on)) => format!("{name} on {on}"),
+        };
+        Ok(Step { text, kind: StepKind::Inject { action, target, length_ms: None } })
+    }
+
+    /// Damage lasts, so a second victim could leave a majority without its data.
+    fn node_to_damage(
+        &mut self,
+        fault: &FaultType,
+        given: Option<Target>,
+    ) -> Result<NodeId, String> {
+        let victims = self.roster.victims();
+        let mut pool = match given {
+            Some(Target::Nodes(nodes) | Target::OneOf(nodes)) => nodes,
+            Some(_) => {
+                return Err(
+                    "random damage stays on one node, so its target must be a node or a role"
+                        .into(),
+                );
+            }
+            None if self.roster.candidates.len() < fault.min_nodes.into() => {
+                return Err(format!(
+                    "random damage needs at least {} replicas; to damage a node anyway, use {}@NODE",
+                    fault.min_nodes, fault.name
+                ));
+            }
+            None => {
+                self.roster.candidates.iter().copied().filter(|it| victims.contains(it)).collect()
+            }
+        };
+        if self.selection.requested().iter().any(|name| name == Action::Wipe.name()) {
+            let position = |node: &NodeId| victims.iter().position(|it| it == node);
+            pool.retain(|it| {
+                position(it).is_some_and(|at| may_be_wiped(NodeId(at as u8), victims.len()))
+            });
+        }
+        pool.retain(|node| self.damaged.is_none_or(|damaged| damaged == *node));
+        self.damaged = self.seed.stream("damaged node").pick(&pool).copied();
+        self.damaged.ok_or_else(|| {
+            "another fault destroys the data of other nodes; give both the same target".to_owned()
+        })
+    }
 }

@@ -12,6 +12,7 @@ use targets::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, MemberChange,
     NodeEvent, NodeNews, ProcessSeen,
 };
+use targets::events::{EventHub, FileDamage};
 use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
 
 /// What the cluster does other than it says.
@@ -139,6 +140,8 @@ pub(crate) struct State {
     pub(crate) without_links: Option<String>,
     /// For each node, a process that would outlive the run.
     pub(crate) orphans: Vec<Option<i32>>,
+    pub(crate) events: Option<Arc<EventHub>>,
+    pub(crate) counts_packets: bool,
     boots: i32,
     counters: Vec<LinkCounters>,
 }
@@ -165,6 +168,8 @@ impl Cluster {
             calls: Vec::new(),
             without_links: None,
             orphans: vec![None; usize::from(nodes)],
+            events: None,
+            counts_packets: false,
             boots: 100,
             counters: vec![LinkCounters::default(); side * side],
         })))
@@ -247,7 +252,8 @@ impl State {
             + self.links.position(to);
         let share = |ppm: u32| (u64::from(count) * u64::from(ppm)).div_ceil(1_000_000);
         let clients = [from, to].contains(&Endpoint::Clients);
-        let silent = (link.drop || link.hold) && !self.lies(Lie::CutPasses)
+        let silent = (link.drop || link.hold || link.passes.is_some())
+            && !self.lies(Lie::CutPasses)
             || link.is_clear() && !clients && self.lies(Lie::ClearIsSilent);
         let lost = if self.lies(Lie::NothingLost) { 0 } else { share(link.loss_ppm) as u32 };
         let mangled = share(link.duplicate_ppm) + share(link.reorder_ppm) + share(link.corrupt_ppm);
@@ -319,6 +325,46 @@ impl Environment for Cluster {
             state.processes[usize::from(node.0)] = Process::Dead;
             Ok(ProcessSeen::Gone { how: "signal 9".to_owned() })
         })
+    }
+
+    fn begin_stop(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.kill(node).map(drop)
+    }
+
+    fn begin_delete(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.begin_stop(node)
+    }
+
+    fn has_stopped(&mut self, _: NodeId) -> Option<String> {
+        Some("exit code 0".to_owned())
+    }
+
+    fn upgrade(&mut self, _: NodeId) -> Result<(), EnvironmentError> {
+        Ok(())
+    }
+
+    fn wipe(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.with(|state| state.calls.push(format!("wipe {node}")));
+        Ok(())
+    }
+
+    fn damage_file(
+        &mut self,
+        node: NodeId,
+        _: FileDamage,
+        _: &str,
+        _: u64,
+    ) -> Result<(String, u64), EnvironmentError> {
+        self.with(|state| state.calls.push(format!("damage {node}")));
+        Ok(("wal".to_owned(), 0))
+    }
+
+    fn events(&self) -> Option<Arc<EventHub>> {
+        self.with(|state| state.events.clone())
+    }
+
+    fn counts_packets(&self) -> bool {
+        self.with(|state| state.counts_packets)
     }
 
     fn pause(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {

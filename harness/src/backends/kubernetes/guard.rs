@@ -78,18 +78,20 @@ impl NamespaceGuard {
     }
 }
 
+/// Why a fault is never injected into pods, or into those that existed before the run.
+pub(super) fn refusal(fault: &Entry, is_existing: bool) -> Option<&'static str> {
+    Some(match (fault.class, is_existing) {
+        (Class::Clients | Class::Answers, _) => "faults do not affect the clients of pods",
+        (Class::Corrupt, true) => "corrupted packets could damage the data of existing pods",
+        (Class::Wipe, true) => "the data of existing pods does not belong to the run",
+        (Class::Script | Class::Rejoin, true) => "the kubelet restarts containers too slowly",
+        _ => return None,
+    })
+}
+
 impl Guard for NamespaceGuard {
     fn why_not(&self, fault: &Entry) -> Option<String> {
-        let why = match (fault.class, self.workload()) {
-            (Class::Clients | Class::Answers, _) => "faults do not affect the clients of pods",
-            (Class::Corrupt, Some(_)) => "corrupted packets could damage the data of existing pods",
-            (Class::Wipe, Some(_)) => "the data of existing pods does not belong to the run",
-            (Class::Script | Class::Rejoin, Some(_)) => {
-                "the kubelet restarts containers too slowly"
-            }
-            _ => return None,
-        };
-        Some(why.to_owned())
+        refusal(fault, self.workload().is_some()).map(String::from)
     }
 
     fn limit(&self, roster: &mut Roster) {

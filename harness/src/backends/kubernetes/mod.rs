@@ -16,6 +16,7 @@ use crate::terminal::screen::harmless_sentence;
 use cluster_file::{Allowed, ClusterFile};
 use guard::{NamespaceGuard, Pods};
 use nemesis::ledger::Mode;
+use nemesis::registry::{FaultType, Feature};
 use std::path::Path;
 use std::sync::Arc;
 use targets::environment::Capabilities;
@@ -39,6 +40,17 @@ impl Backend for Kubernetes {
 
     fn capabilities(&self) -> Capabilities {
         pods::supported()
+    }
+
+    fn refuses(&self, fault: &FaultType, is_program: bool) -> Option<&'static str> {
+        match fault.feature {
+            Some(Feature::Upgrade) => Some("existing pods cannot be upgraded"),
+            _ => guard::refusal(fault.entry()?, is_program),
+        }
+    }
+
+    fn deletes_nodes(&self) -> bool {
+        true
     }
 
     fn prepare(&self, launch: &Launch<'_>) -> Result<Preparation, Failure> {

@@ -1,6 +1,7 @@
 //! What tests of the command line share.
 
 pub(crate) mod browser;
+pub(crate) mod fault_table;
 pub(crate) mod machine;
 
 use std::path::Path;

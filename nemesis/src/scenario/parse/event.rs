@@ -2,10 +2,11 @@
 //!
 //! ```text
 //!   [meanwhile] before|after [3rd] EVENT [on TARGET] [while starting] [within DURATION [or skip]]:
-//!       [hold DURATION [then]] [ACTION [all] [for DURATION]]
+//!       [hold DURATION [then]] [FAULT [all] [in PATH] [for DURATION]]
 //! ```
 
 use super::{Parsed, Words, check};
+use crate::registry::{FaultType, Feature};
 use crate::scenario::{Action, EventStep, Target};
 use targets::events::{Event, FileOperation};
 use targets::user_input::unknown_name;
@@ -129,18 +130,32 @@ impl<'a> Words<'a> {
         }
         let name = self.next();
         step.action = match name {
-            "kill" | "pause" | "power-off" | "isolate" => self.action(name)?,
             "fail" if step.event.can_fail() => Action::FailOperation,
             "fail" => {
                 return Err(self.error(name, "`fail` is supported only before a file operation"));
             }
             "" if step.hold_ms > 0 && step.event.is_of_file() => return Ok(()),
-            _ => return Err(self.error(name, "expected kill, power-off, pause, isolate or fail")),
+            "" | "cut" => return Err(self.error(name, "expected a fault, such as kill or isolate")),
+            _ => self.action(name)?,
         };
-        check(&step.action, &Target::Leader, self.roster).map_err(|why| self.error(name, why))?;
+        if step.while_starting && step.action.is(FaultType::is_shutdown) {
+            return Err(self.error(name, format!("{name} needs a node that is ready; use kill")));
+        }
+        if step.action.uses(Feature::Upgrade) && step.target == Target::OneOf(self.roster.victims())
+        {
+            step.target = Target::OneOf(self.roster.upgradable.clone());
+        }
+        let victims = match &step.target {
+            _ if step.action.is_cluster_wide() => Target::Nodes(self.roster.victims()),
+            Target::Nodes(nodes) => Target::OneOf(nodes.clone()),
+            one => one.clone(),
+        };
+        check(&step.action, &victims, self.roster).map_err(|why| self.error(name, why))?;
         self.take(&["it"]);
-        step.hits_all = !["isolate", "fail"].contains(&name) && self.take(&["all"]);
-        step.length_ms = self.take(&["for"]).then(|| self.duration_ms()).transpose()?;
+        step.hits_all = matches!(step.action, Action::Kill | Action::Pause | Action::PowerOff)
+            && self.take(&["all"]);
+        self.file_pattern(&mut step.action)?;
+        step.length_ms = self.length_ms(&step.action)?;
         Ok(())
     }
 }

@@ -1,0 +1,265 @@
+//! Every fault by name, with the properties that commands, scenarios and hunts need. Pure.
+//!
+//! ```text
+//!   planned     the faults of the released catalogue     selection   the parser of `--faults`
+//!   shutdown    graceful stops and deletions             verbs       `kill TARGET` and its like
+//!   damage      damaged files
+//! ```
+//!
+//! To add a fault, write a [`FaultType`] in a file of this directory, and list it in `TABLE`.
+
+mod damage;
+mod planned;
+mod selection;
+mod shutdown;
+mod verbs;
+
+pub use selection::{DEFAULT, FaultSelection, SelectionError, expand_default};
+pub use verbs::{VERBS, Verb, verb};
+
+use crate::catalogue::{self, Entry};
+use crate::fault::{self, Fault, Need};
+use std::sync::OnceLock;
+use targets::environment::Capabilities;
+use targets::events::FileDamage;
+use targets::links::NodeId;
+use targets::seed::Stream;
+
+/// The faults that follow those of the catalogue, which is frozen.
+const TABLE: &[FaultType] = &[
+    shutdown::STOP,
+    shutdown::RESTART,
+    shutdown::UPGRADE,
+    shutdown::DELETE,
+    damage::FLIP_BIT,
+    damage::TRUNCATE,
+];
+
+static REGISTRY: OnceLock<Vec<FaultType>> = OnceLock::new();
+
+/// Draws the parameters of a fault for the nodes of its target.
+pub type DrawFault = fn(&[NodeId], &mut Stream) -> Fault;
+
+/// A fault that can be requested by name.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct FaultType {
+    /// Its name in histories, plans and JSON, which never changes. See [`display_name`].
+    pub name: &'static str,
+    /// Random faults of one class take turns.
+    pub class: &'static str,
+    /// What it does, in a sentence.
+    pub about: &'static str,
+    /// How its effect is verified.
+    pub observed_by: &'static str,
+    /// How it ends.
+    pub undone_by: &'static str,
+    /// The primitives that it needs.
+    pub needs: &'static [Need],
+    /// What else it needs of the environment.
+    pub feature: Option<Feature>,
+    /// The smallest cluster in which it can be a random fault.
+    pub min_nodes: u8,
+    /// The faults that it injects as part of itself. Excluding one of them excludes it too.
+    pub includes: &'static [&'static str],
+    /// Which hunts inject it unless they are told otherwise.
+    pub hunted: Hunted,
+    /// How often a hunt draws its class, relative to the others.
+    pub weight: u64,
+    /// Whether it has several steps, and so needs some seconds.
+    pub is_script: bool,
+    /// Whether a correct system may refuse service after it, until an operator repairs it.
+    pub may_need_repair: bool,
+    pub(crate) mechanism: Mechanism,
+}
+
+/// An ability of an environment that the released [`Need`] cannot express.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Feature {
+    /// Asking a node to shut down.
+    GracefulStop,
+    /// Starting the second version of a node.
+    Upgrade,
+    /// Deleting a node, which a controller replaces.
+    Deletion,
+    /// Changing the files of a node.
+    Files,
+}
+
+/// The systems whose hunts inject a fault by default. Each value includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Hunted {
+    /// None: it has to be named.
+    Never,
+    /// Bundled systems.
+    Bundled,
+    /// Systems that the run starts.
+    Disposable,
+    /// Existing services too.
+    Always,
+}
+
+/// How the engine injects a fault.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Mechanism {
+    /// A plan can hold it. The others are scheduled as scenarios.
+    Planned(&'static Entry),
+    Drawn(DrawFault),
+    /// A rolling shutdown starts each node again before it stops the next.
+    Shutdown {
+        is_rolling: bool,
+    },
+    /// Kills a node, and damages one of its files.
+    Damage(FileDamage),
+}
+
+impl FaultType {
+    /// A fault made of the engine's primitives, in a class of its own.
+    pub const fn new(
+        name: &'static str,
+        about: &'static str,
+        needs: &'static [Need],
+        draw: DrawFault,
+    ) -> Self {
+        Self { needs, ..Self::with_mechanism(name, about, Mechanism::Drawn(draw)) }
+    }
+
+    const fn with_mechanism(name: &'static str, about: &'static str, mechanism: Mechanism) -> Self {
+        Self {
+            name,
+            class: name,
+            about,
+            observed_by: "the probes or the process states of its primitives",
+            undone_by: "its links and nodes are restored",
+            needs: &[],
+            feature: None,
+            min_nodes: 1,
+            includes: &[],
+            hunted: Hunted::Disposable,
+            weight: 3,
+            is_script: false,
+            may_need_repair: false,
+            mechanism,
+        }
+    }
+
+    /// Its entry in the released catalogue, if it has one.
+    pub fn entry(&self) -> Option<&'static Entry> {
+        if let Mechanism::Planned(entry) = self.mechanism { Some(entry) } else { None }
+    }
+
+    /// The first of its primitives that is missing, with the reason.
+    pub fn missing(&self, capabilities: &Capabilities) -> Option<String> {
+        fault::missing(self.needs, capabilities)
+    }
+
+    /// Whether the leader has to be known.
+    pub fn needs_leader(&self) -> bool {
+        self.entry().is_some_and(Entry::needs_leader)
+    }
+
+    /// Whether it damages files. Random damage must always hit the same node of a run.
+    pub fn damages_files(&self) -> bool {
+        matches!(self.mechanism, Mechanism::Damage(_))
+    }
+
+    /// Whether it lets nodes shut down by themselves.
+    pub fn is_shutdown(&self) -> bool {
+        matches!(self.mechanism, Mechanism::Shutdown { .. })
+    }
+
+    /// Whether it ends when its nodes are back, and so takes no length.
+    pub fn is_rolling(&self) -> bool {
+        matches!(self.mechanism, Mechanism::Shutdown { is_rolling: true })
+    }
+
+    /// Whether this stored name is its own, or that of a group with it.
+    pub fn belongs_to(&self, name: &str) -> bool {
+        self.name == name
+            || self.entry().map_or(self.class == name, |it| catalogue::is_member(it, name))
+    }
+}
+
+/// Every fault.
+pub fn all() -> &'static [FaultType] {
+    REGISTRY.get_or_init(|| built_in().collect())
+}
+
+fn built_in() -> impl Iterator<Item = FaultType> {
+    catalogue::FAULTS.iter().map(planned::fault_type).chain(TABLE.iter().copied())
+}
+
+/// Adds a program's own faults. Call it at the start of `main`.
+///
+/// # Panics
+/// If the registry has been used, or if a name is taken.
+pub fn add(own: &[FaultType]) {
+    let is_first = REGISTRY.set(built_in().chain(own.iter().copied()).collect()).is_ok();
+    assert!(is_first, "faults must be added once, before the registry is used");
+    for FaultType { name, .. } in own {
+        assert!(names().filter(|it| it == name).count() == 1, "the name {name} is taken");
+    }
+}
+
+/// The name that histories and JSON have for a fault or a group, given any of its names.
+pub fn stored_name(name: &str) -> &str {
+    let mut aliases = planned::RENAMED.iter().chain(planned::ALIASES);
+    aliases.find(|(alias, _)| *alias == name).map_or(name, |(_, stored)| stored)
+}
+
+/// The name that lists and the manual have for a stored name.
+pub fn display_name(name: &str) -> &str {
+    planned::RENAMED.iter().find(|(_, stored)| *stored == name).map_or(name, |(shown, _)| shown)
+}
+
+/// The fault with this name or alias.
+pub fn find(name: &str) -> Option<&'static FaultType> {
+    let name = stored_name(name);
+    all().iter().find(|fault| fault.name == name)
+}
+
+/// The faults that the name or alias of a fault or a group stands for.
+pub fn members(name: &str) -> impl Iterator<Item = &'static FaultType> {
+    let name = stored_name(name);
+    all().iter().filter(move |fault| fault.belongs_to(name))
+}
+
+/// Every name and alias of a fault or a group.
+pub fn names<'a>() -> impl Iterator<Item = &'a str> {
+    let aliases = planned::RENAMED.iter().chain(planned::ALIASES).map(|(alias, _)| *alias);
+    let groups = catalogue::GROUPS.iter().map(|group| group.name);
+    all().iter().map(|fault| fault.name).chain(groups).chain(aliases)
+}
+
+/// The class of a fault or a verb. A user's command is its own class.
+pub fn class_of(name: &str) -> &str {
+    verb(name).map(|verb| verb.name).or_else(|| Some(find(name)?.class)).unwrap_or(name)
+}
+
+/// Whether a fault that a history calls `observed` is sure to be one of `wanted`, which are values
+/// of `--faults`. A history has the same name for `kill any` and `kill all`, so such a step counts
+/// only as the former, and only if `allowed` does not permit the latter alone.
+pub fn counts_for(observed: &str, wanted: &[String], allowed: &[String]) -> bool {
+    let has = |names: &[String], name: &str| names.iter().any(|it| it == name);
+    match verb(observed) {
+        Some(verb) if !has(wanted, observed) => {
+            *verb != Verb::HOLD
+                && has(wanted, verb.on_one)
+                && verb.on_all.is_none_or(|all| has(wanted, all) || !has(allowed, all))
+        }
+        _ => wanted.iter().map(|value| selection::without_target(value)).any(|name| {
+            name == observed || find(observed).is_some_and(|fault| fault.belongs_to(name))
+        }),
+    }
+}
+
+/// Whether every fault of `class` is also one of `other`, as a power failure is a kill.
+pub fn implies(class: &str, other: &str) -> bool {
+    let includes = |fault: &FaultType| {
+        !fault.is_script && fault.includes.iter().any(|it| class_of(it) == other)
+    };
+    let mut faults = members(verb(class).map_or(class, |verb| verb.on_one)).peekable();
+    class == other || faults.peek().is_some() && faults.all(includes)
+}

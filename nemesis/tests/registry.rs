@@ -1,0 +1,138 @@
+//! Every fault of the registry in each of its uses, against a cluster in memory.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
+use crate::support::Cluster;
+use nemesis::engine::{Engine, EngineOptions, Happened, Step};
+use nemesis::ledger::Ledger;
+use nemesis::plan::{PlanOptions, plan};
+use nemesis::registry;
+use nemesis::scenario::{Roster, Scenario, schedule};
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use targets::environment::{Capabilities, NodeEvent};
+use targets::events::{Event, EventHub};
+use targets::links::NodeId;
+use targets::node_names::NodeLabel;
+use targets::protocol::Note;
+use targets::seed::Seed;
+
+const MAIN_PHASE_MS: u64 = 30_000;
+
+fn roster(nodes: usize) -> Roster {
+    let mut roster = Roster::new((0..nodes).map(NodeLabel::numbered).collect());
+    roster.upgradable = roster.victims();
+    roster
+}
+
+fn values(faults: &str) -> Vec<String> {
+    faults.split(',').map(String::from).collect()
+}
+
+/// The reports of a run in which n1 leads and n3 has events, and the primitives that it called.
+fn run(faults: &str, steps: &str, seed: Seed) -> (Vec<(String, Step, Value)>, Vec<String>) {
+    let (roster, values, options) = (roster(5), values(faults), PlanOptions::default());
+    let entries = roster.select_faults(&values).unwrap().planned(5, &Capabilities::ALL).unwrap();
+    let names = Vec::from_iter(entries.iter().map(|entry| entry.name.to_owned()));
+    let plan = plan(&names, 5, MAIN_PHASE_MS, options, &mut seed.stream("plan")).unwrap();
+    let mut scenarios = schedule(&values, &roster, MAIN_PHASE_MS, options, seed).unwrap();
+    scenarios.push(Scenario::parse(&format!("wait 1s; {steps}"), &roster).unwrap());
+
+    let (cluster, hub) = (Cluster::new(5), Arc::new(EventHub::default()));
+    hub.node_is_ready(NodeId(2));
+    cluster.with(|state| (state.events, state.counts_packets) = (Some(hub.clone()), true));
+    let mut engine = Engine::new(
+        cluster.clone(),
+        plan,
+        Ledger::in_memory(),
+        seed.stream("engine"),
+        EngineOptions::default(),
+    )
+    .unwrap();
+    engine.follow(scenarios, roster, None);
+    let mut reports = Vec::new();
+    for now_ms in (0..2 * MAIN_PHASE_MS).step_by(5) {
+        cluster.with(|state| state.now_ns = now_ms * 1_000_000);
+        if now_ms % 2000 == 0 {
+            cluster.say(NodeId(0), NodeEvent::Note(Note::Leading { term: now_ms + 1 }));
+            hub.observe(NodeId(2), &Event::Transfer);
+        }
+        if now_ms == MAIN_PHASE_MS {
+            engine.begin_heal();
+        }
+        for happened in engine.poll(Duration::from_millis(now_ms)) {
+            if let Happened::Fault { name, step, seen, .. } = happened {
+                reports.push((name, step, seen));
+            }
+        }
+    }
+    assert!(engine.is_healed() && cluster.is_whole(), "{faults} {steps}: {reports:?}");
+    (reports, cluster.with(|state| state.calls.clone()))
+}
+
+#[test]
+fn every_fault_takes_effect_at_random_as_a_step_and_at_an_event() {
+    for fault in registry::all() {
+        let name = registry::display_name(fault.name);
+        let at_event = format!("after transfer: {name}");
+        for (faults, steps) in [(name, ""), ("none", name), ("none", &at_event)] {
+            let (reports, _) = run(faults, steps, Seed(1));
+            for step in [Step::Installed, Step::Healed] {
+                let is_reported = reports.iter().any(|it| it.0 == fault.name && it.1 == step);
+                assert!(is_reported, "{faults} {steps}: {reports:?}");
+            }
+            assert_eq!(reports[0].2["trigger"].is_object(), steps == at_event, "{name}");
+        }
+    }
+}
+
+#[test]
+fn an_action_hits_the_node_of_its_event_unless_it_chooses_its_own() {
+    for (action, killed) in [
+        ("kill-one", "n3"),
+        ("restart", "n3"),
+        ("flip-bit in wal", "n3"),
+        ("kill-leader", "n1"),
+        ("kill-all", "n1n2n3n4n5"),
+    ] {
+        let (_, calls) = run("none", &format!("after transfer: {action}"), Seed(1));
+        assert_eq!(
+            String::from_iter(calls.iter().filter_map(|it| it.strip_prefix("kill "))),
+            killed
+        );
+    }
+}
+
+#[test]
+fn an_exclusion_also_removes_the_faults_that_include_it() {
+    let kills = |faults| run(faults, "", Seed(1)).1.iter().any(|call| call.starts_with("kill "));
+    assert!(kills("all") && !kills("all,-kill") && !kills("all@n2,-kill"));
+    for fault in registry::all() {
+        assert!(fault.includes.iter().all(|name| registry::find(name).is_some()), "{}", fault.name);
+        let is_excluded = roster(5).select_faults(&values("-kill")).unwrap().excludes(fault.name);
+        assert!(is_excluded || fault.is_shutdown() || !kills(fault.name), "{}", fault.name);
+    }
+}
+
+#[test]
+fn random_damage_stays_on_one_node_and_within_the_wiped_minority() {
+    for seed in (0..20).map(Seed) {
+        let (_, calls) = run("flip-bit,truncate,wipe", "", seed);
+        let nodes = |verb| BTreeSet::from_iter(calls.iter().filter_map(|it| it.strip_prefix(verb)));
+        assert_eq!(nodes("damage ").len(), 1);
+        assert!(nodes("damage ").union(&nodes("wipe ")).count() <= 2);
+    }
+    for (faults, nodes) in [("flip-bit", 2), ("flip-bit@leader", 3), ("flip-bit@n1,truncate@n2", 3)]
+    {
+        let scheduled = schedule(
+            &values(faults),
+            &roster(nodes),
+            MAIN_PHASE_MS,
+            PlanOptions::default(),
+            Seed(1),
+        );
+        assert!(scheduled.is_err(), "{faults}");
+    }
+}
