@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
-use crate::support::Cluster;
+use crate::support::{Cluster, Lie};
 use nemesis::engine::{Engine, EngineOptions, Happened, Step};
 use nemesis::ledger::Ledger;
 use nemesis::plan::{PlanOptions, plan};
@@ -135,4 +135,23 @@ fn random_damage_stays_on_one_node_and_within_the_wiped_minority() {
         );
         assert!(scheduled.is_err(), "{faults}");
     }
+}
+
+#[test]
+fn a_kind_of_damage_that_gets_no_turn_is_reported() {
+    let (cluster, roster, seed) = (Cluster::new(3), roster(3), Seed(1));
+    cluster.with(|state| state.lies.insert(Lie::StartSilent));
+    let scenarios =
+        schedule(&values("flip-bit,truncate"), &roster, 5000, PlanOptions::default(), seed);
+    let (ledger, options) = (Ledger::in_memory(), EngineOptions::default());
+    let mut engine =
+        Engine::new(cluster, Vec::new(), ledger, seed.stream("engine"), options).unwrap();
+    engine.follow(scenarios.unwrap(), roster, None);
+    let has = |reports: &[Happened], wanted| {
+        reports.iter().any(|it| matches!(it, Happened::Fault { step, .. } if *step == wanted))
+    };
+    let reports = Vec::from_iter((0..5000).flat_map(|ms| engine.poll(Duration::from_millis(ms))));
+    assert!(has(&reports, Step::Installed));
+    engine.begin_heal();
+    assert!(has(&engine.poll(Duration::from_secs(5)), Step::Skipped));
 }

@@ -94,8 +94,8 @@ impl<E: Environment> Engine<E> {
     pub(super) fn end_scenarios(&mut self) {
         for mut progress in std::mem::take(&mut self.scenarios) {
             let is_begun = progress.queue.as_ref().is_some_and(Vec::is_empty);
-            let mut rest =
-                progress.scenario.steps[progress.position + usize::from(is_begun)..].iter();
+            let next = progress.position + usize::from(is_begun);
+            let mut rest = progress.scenario.steps[next..].iter();
             let matters = |step: &Step| {
                 matches!(
                     step.kind,
@@ -104,7 +104,9 @@ impl<E: Environment> Engine<E> {
                         | StepKind::AtEvent(EventStep { is_optional: false, .. })
                 )
             };
-            let is_required = progress.scenario.latest_fault_ms.is_none() || !progress.has_injected;
+            let is_required = progress.scenario.latest_fault_ms.is_none()
+                || !progress.has_injected
+                || progress.scenario.has_new_damage_from(next);
             if is_required && rest.any(matters) {
                 self.give_up(&mut progress, "--time was over");
             } else {
@@ -136,7 +138,12 @@ impl<E: Environment> Engine<E> {
         while let Some(step) = progress.scenario.steps.get(progress.position).cloned() {
             let is_late = progress.scenario.latest_fault_ms.is_some_and(|ms| self.now_ms > ms);
             let is_fault = matches!(step.kind, StepKind::Inject { .. });
-            if is_late && is_fault && progress.has_injected && progress.queue.is_none() {
+            if is_late
+                && is_fault
+                && progress.has_injected
+                && progress.queue.is_none()
+                && !progress.scenario.has_new_damage_from(progress.position)
+            {
                 return false;
             }
             match self.take_step(progress, &step.kind) {

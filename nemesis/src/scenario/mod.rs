@@ -277,6 +277,16 @@ impl Scenario {
         self.steps.iter().filter_map(|step| Some(step.action()?.0))
     }
 
+    /// Whether a kind of damage has its first turn at this position or later. Each was named by
+    /// the user, so a schedule that is late must not drop it.
+    pub(crate) fn has_new_damage_from(&self, position: usize) -> bool {
+        let (taken, rest) = self.steps.split_at(position);
+        rest.iter().any(|step| {
+            step.action().is_some_and(|(action, _)| action.is(FaultType::damages_files))
+                && taken.iter().all(|earlier| earlier.text != step.text)
+        })
+    }
+
     /// Its steps that inject a fault of the registry, each with that fault.
     pub fn faults(&self) -> impl Iterator<Item = (&str, &'static FaultType)> {
         self.steps.iter().filter_map(|it| Some((it.text.as_str(), it.action()?.0.fault_type()?)))
