@@ -72,6 +72,9 @@ reasons! {
     ClockAssumption = "clock-assumption": "A clock fault exceeds the system's assumptions."
     AssertionsNotCollected = "assertions-not-collected":
         "The assertions of some services cannot be collected."
+    SettingIgnored = "setting-ignored": "A setting has no effect in this mode."
+    SlowRecovery = "slow-recovery": "In a hunt, the system took very long to recover."
+    OtherBuild = "other-build": "A resumed hunt includes cases that another build ran."
     FaultsShortened = "faults-shortened": "Faults were shorter than `--fault-length`."
     FaultsReplaced = "faults-replaced": "Random faults were retargeted or replaced."
     FaultEndedLate = "fault-ended-late": "The environment delayed the end of a fault."

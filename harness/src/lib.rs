@@ -18,8 +18,6 @@ pub mod commands;
 mod compat;
 mod config;
 pub mod exit;
-pub mod hunt;
-mod real_hunt;
 mod run;
 mod search;
 pub mod store;
@@ -32,7 +30,7 @@ pub use backends::ssh::inventory;
 pub use cli::invocation::parser;
 pub use cli::{check as cli_check, hunt as cli_hunt};
 pub use compat::{
-    antithesis, cli_values, cluster, greeting, judge, needs, raft_options, request, runner,
+    antithesis, cli_values, cluster, greeting, hunt, judge, needs, raft_options, request, runner,
     services as cli_services, shrink, system_file, testing, trial,
 };
 pub use run::panics;

@@ -14,8 +14,12 @@ const TRIALS: &[(&str, i32, &str)] = &[
     ("show majority-set", 0, "reads-from-one"),
     ("run majority-set --on sim --seed 3 --time 20s", 0, "VALID"),
     ("run majority-set --on local --time 4s --rate 200 --faults kill-one", 0, "VALID"),
-    ("hunt majority-set --seed 1 --seeds 40 --threads 1", 0, "NOTHING FOUND"),
-    ("hunt majority-set --bug reads-from-one --seed 1 --seeds 40 --threads 1", 1, "FOUND 1"),
+    ("hunt majority-set --seed 1 --seeds 40 --threads 1", 0, "VALID: nothing found"),
+    (
+        "hunt majority-set --bug reads-from-one --seed 1 --seeds 40 --threads 1",
+        1,
+        "INVALID: 1 finding",
+    ),
 ];
 
 fn main() -> ExitCode {

@@ -1,4 +1,4 @@
-//! The page of a hunt on real nodes: its findings, and what it has and has not tried.
+//! The page of a hunt: its findings, and what it has and has not tried.
 
 use crate::ReportError;
 use crate::suite::STYLE;

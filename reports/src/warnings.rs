@@ -47,10 +47,13 @@ impl Warnings {
 
     /// The first warning or note with this code.
     pub fn find(&self, code: Reason) -> Option<&str> {
-        self.labelled().map(|(_, text)| text).find(|text| {
-            let coded = self.codes.iter().find(|coded| coded.text == *text);
-            coded.map_or_else(|| Reason::of_uncoded(text), |coded| coded.code) == code
-        })
+        self.labelled().map(|(_, text)| text).find(|text| self.code_of(text) == code)
+    }
+
+    /// The code of one of its warnings or notes.
+    pub fn code_of(&self, text: &str) -> Reason {
+        let coded = self.codes.iter().find(|coded| coded.text == text);
+        coded.map_or_else(|| Reason::of_uncoded(text), |coded| coded.code)
     }
 
     /// Whether a warning or a note has this code.

@@ -83,6 +83,11 @@ impl TestCase {
         self.environment.is_simulated()
     }
 
+    /// Whether it needs no process and no file: the simulation of a bundled system.
+    pub(crate) fn runs_in_memory(&self) -> bool {
+        self.is_simulated() && !self.target.system.is_a_program()
+    }
+
     /// The same run in another environment, whose flags alone are kept.
     pub(crate) fn move_to(&mut self, environment: Selection) -> Result<(), Failure> {
         let spec = &mut self.spec;
@@ -194,6 +199,7 @@ impl TestCase {
     pub(crate) fn script_ends_ms(&self) -> Option<u64> {
         self.operations.as_ref()?;
         let last_ms = self.plan.iter().map(|planned| planned.stop_ms).max().unwrap_or(0);
+        let last_ms = if self.scenarios().is_empty() { last_ms } else { u64::MAX };
         Some(last_ms.min(self.spec.time.as_millis() as u64))
     }
 }

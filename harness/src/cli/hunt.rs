@@ -69,6 +69,9 @@ pub(crate) struct HuntFlags {
     /// Exit with code 2 if a hunt without findings has warnings
     #[arg(long)]
     pub(crate) deny_warnings: bool,
+    /// How cases are generated [default: swarm for a simulated bundled system, otherwise events]
+    #[arg(long, value_name = "NAME")]
+    pub(crate) strategy: Option<String>,
     /// Additional `run` flags for every case
     #[arg(value_name = "RUN FLAGS", last = true)]
     pub(crate) run_flags: Vec<String>,

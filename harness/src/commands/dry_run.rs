@@ -2,9 +2,11 @@
 
 use crate::case::{TestCase, leader_faults};
 use crate::exit::{Ending, Failure};
+use crate::run::trial::warnings::add_ignored_settings;
 use crate::terminal::output::tell;
 use crate::terminal::screen::{self, listing, say};
 use crate::terminal::shell;
+use checkers::reason::Reason;
 use targets::links::NodeId;
 
 pub(super) fn dry_run(mut spec: TestCase) -> Result<Ending, Failure> {
@@ -13,6 +15,9 @@ pub(super) fn dry_run(mut spec: TestCase) -> Result<Ending, Failure> {
     let request = &mut spec;
     request.install_node_names();
     let mut warnings = leader_faults::leave_out(request)?;
+    add_ignored_settings(&mut warnings, request);
+    let json = request.spec.json.then(|| "--json has no effect in a dry run".to_owned());
+    warnings.warn(Reason::SettingIgnored, json);
     let services = request.environment.backend.preview_services(&request.spec, &mut warnings)?;
     let (roster, client_nodes) = (request.roster(), request.client_nodes());
     let yes_or_no = |is_so: bool| if is_so { "yes" } else { "no" }.to_owned();

@@ -1,360 +1,324 @@
-//! `tribunal hunt`: many random cases in the simulated world, until something is found.
+//! `tribunal hunt`: validates the settings, opens the journal, and runs the search.
 
-use super::pins::pinned;
-use super::print_json;
 use crate::backends::Selection;
-use crate::case::{self, random_seed};
-use crate::cli::hunt::HuntArgs;
-use crate::cli::hunt::HuntFlags;
+use crate::case::{CaseDraft, TestCase, random_seed};
+use crate::cli::hunt::{HuntArgs, HuntFlags};
+use crate::cli::invocation::{Action, Invocation};
+use crate::config::PartialSpec;
 use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
-use crate::hunt::journal::{self, Began, Journal, StoredFinding};
-use crate::hunt::screen::{self, Live};
-use crate::hunt::{EndReason, Finding, HuntNews, HuntResult, HuntSpec, hunt_system, swarm};
+use crate::run::needs;
 use crate::run::runner::interrupt::Interrupts;
-use crate::run::{executor, trial};
-use crate::terminal::output::tell;
-use crate::terminal::screen::say;
+use crate::search::directory;
+use crate::search::hunt::Hunt;
+use crate::search::journal::{Journal, Subject};
+use crate::search::runner::Runner;
+use crate::search::shard::Shard;
+use crate::search::strategies::{self, Strategy};
+use crate::store::build_id;
+use crate::terminal::output::{say, say_json, tell};
+use crate::terminal::progress::Progress;
+use crate::terminal::screen::harmless;
+use crate::terminal::shell;
+use checkers::reason::Reason;
 use nemesis::plan::MIN_MAIN_PHASE_MS;
-use std::path::Path;
+use serde_json::json;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+use targets::external::SystemConfig;
 
-/// Without any bound a hunt takes so long.
-const TIME_DEFAULT: Duration = Duration::from_secs(60);
+const ONLY_FOR_RUN: [&str; 9] = [
+    "faults",
+    "fault-interval",
+    "fault-length",
+    "scenario",
+    "time",
+    "seed",
+    "store",
+    "progress",
+    "json",
+];
 
-/// The journal says how far the hunt is this often.
-const PROGRESS_EVERY: Duration = Duration::from_secs(2);
+/// How long a hunt or a shrink takes at most by default.
+pub(super) fn default_time(case: &TestCase) -> Duration {
+    Duration::from_secs(if case.runs_in_memory() { 60 } else { 600 })
+}
 
-/// So many findings become runs of their own; further ones are only written down.
-const RUNS_MAX: usize = 20;
+/// A hunt whose settings are valid.
+pub(super) struct Settings {
+    given: PartialSpec,
+    /// What all cases have in common.
+    base: TestCase,
+    pub(super) strategy: Box<dyn Strategy>,
+    stops_on_violation: bool,
+    cases_max: u64,
+    pub(super) warnings: Vec<String>,
+}
 
-/// So many cases are drawn and looked at before the first one is played.
-const CHECKED_FIRST: u64 = 64;
+pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure> {
+    let settings = Settings::new(args, flags)?;
+    let Settings { base, stops_on_violation, cases_max, .. } = &settings;
+    needs::check_installed(base.system, &base.environment)?;
+    base.install_node_names();
+    let (path, new) = settings.locate(args)?;
+    let _lock = directory::lock(&path)?;
+    let (mut journal, note) = settings.open(args, &path, new)?;
+    settings.warnings.iter().for_each(|it| _ = journal.add_warning(Reason::SettingIgnored, it));
+    journal.incomplete = None;
+    journal.write(&path).map_err(|failure| Failure::SetUp(failure.to_string()))?;
 
-/// Hunts.
-pub(super) fn hunt(
-    args: &HuntArgs,
-    environment: Option<&Selection>,
-    flags: &HuntFlags,
-) -> Result<Ending, Failure> {
-    let system = SystemUnderTest::find_unambiguous(&args.target)?;
-    // A user's programs are hunted by their events wherever they run.
-    if system.target.system.is_a_program() || environment.is_some_and(|it| !it.is_simulated()) {
-        return super::real_hunt::hunt(args, environment, flags);
+    let interrupts = Interrupts::for_command()?;
+    let cancelled = || interrupts.interrupted();
+    let threads = args.threads.map(usize::from);
+    let mut runner = Runner::new(path.clone(), &base.environment, threads, &cancelled);
+    let time = args.time.or(args.seeds.is_none().then(|| default_time(base)));
+    runner.deadline = time.and_then(|time| Instant::now().checked_add(time));
+    let announce = |text: &str| (!args.json).then_some(text).into_iter().for_each(say);
+    let name = harmless(base.target.name);
+    announce(&format!("hunting {name} with seed {}, in {}", journal.seed, path.display()));
+    note.iter().for_each(|note| announce(&format!("NOTE: {note}")));
+    let keys = base.system.configuration.iter().flat_map(|it| it.description.test.keys());
+    // It is no warning, since the same file also serves `run`.
+    let unused = Vec::from_iter(keys.map(String::as_str).filter(|key| ONLY_FOR_RUN.contains(key)));
+    if !unused.is_empty() {
+        announce(&format!("NOTE: a hunt ignores these keys of [test]: {}", unused.join(", ")));
     }
-    if !flags.run_flags.is_empty() {
-        return Err(Failure::Usage("flags after -- need real nodes: add --on local".to_owned()));
-    }
-    let build = journal::build()?;
-    let spec = spec(args, system, &build)?;
-    let store = args.store.store.as_path();
-    let mut journal = Journal::open(store, Began::of(&spec, &build), args.fresh)?;
-    let say = |text: &str| {
-        if !args.json {
-            say(text);
-        }
+    let hunt = Hunt {
+        strategy: &*settings.strategy,
+        runner: &runner,
+        cases_max: *cases_max,
+        stops_on_violation: *stops_on_violation,
+        store: Some(&args.store.store),
     };
-    say(&screen::opening(&spec, journal.folder(), journal.reach()));
-    if let Some(note) = &journal.note {
-        say(&format!("NOTE: {}: {note}", journal.folder().display()));
+    let (mut journal, mut failure) = hunt.run(journal, Progress::new(args.progress), &announce);
+
+    let halted = runner.why_halted().filter(|(_, why)| !why.is_empty());
+    if let Some(failure) = failure.take_if(|_| journal.tally.cases == 0 && halted.is_none()) {
+        directory::remove_unused(&path);
+        return Err(failure);
     }
-    let interrupts = Interrupts::listen()
-        .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
-    let (from, before) = (journal.reach().clone(), journal.wall());
-    let hunter = Hunter {
-        system,
-        spec: &spec,
-        live: Live::new(args.progress, journal.reach()),
-        store,
-        places: screen::places_of(spec.target),
-        begin: Instant::now(),
-        before,
-        noted: Instant::now(),
-        quiet: args.json,
-        journal: &mut journal,
-        cancelled: &|| interrupts.interrupted(),
-    };
-    let (ended, damage) = hunter.finish()?;
-    let wall = before + ended.wall;
-    let findings: Vec<&StoredFinding> = journal.findings().collect();
-    let nothing_new = screen::nothing_new(&ended, &from, findings.len());
+    let why = halted.map(|(_, why)| why.clone()).or(failure.as_ref().map(Failure::to_string));
+    journal.incomplete = why.map(|why| format!("the hunt was stopped: {why}"));
+    let failure = failure.or(journal.write(&path).and_then(|()| journal.write_report(&path)).err());
+    announce(&journal.text(&path));
     if args.json {
-        let mut document = screen::document(&spec, &ended, &findings, wall);
-        document["notes"] = journal.note.iter().chain(&nothing_new).cloned().collect();
-        print_json(&document)?;
-    } else {
-        say(&screen::closing(&spec, &ended, &findings, wall));
-        if let Some(note) = nothing_new {
-            say(&format!("NOTE: {note}"));
-        }
+        let endings = [
+            (journal.incomplete.is_some(), "broken"),
+            (*stops_on_violation && !journal.findings.is_empty(), "found"),
+            (cancelled(), "cancelled"),
+            (journal.position >= *cases_max, "cases"),
+        ];
+        let pinned =
+            PartialSpec { on: None, bug: None, seed: None, ..settings.given.clone() }.words();
+        let mut document = journal.document(&path);
+        document["ended"] = json!(endings.iter().find(|it| it.0).map_or("time", |it| it.1));
+        document["pinned"] = pinned.iter().map(|it| it.replace("--time", "--run-time")).collect();
+        (document["bug"], document["notes"]) = (json!(base.spec.bug), json!(note.as_slice()));
+        document["threads"] = json!(runner.capacity.limit());
+        say_json(&document);
+        halted.iter().for_each(|(_, why)| tell(&format!("tribunal: the hunt was stopped: {why}")));
     }
-    if let Some(damage) = damage {
-        // Beside what was found and never instead of it.
-        tell(&format!("tribunal: {damage}"));
+    let ending = journal.conclude(flags.deny_warnings || base.spec.deny_warnings)?;
+    let ending = halted.map_or(ending, |(halt, _)| ending.merge(*halt));
+    match failure {
+        Some(failure) if ending != Ending::Invalid => return Err(failure),
+        failure => failure.iter().for_each(|failure| tell(&format!("tribunal: {failure}"))),
     }
-    let (ending, tally) = (ending(&ended, &findings)?, &ended.reach.tally);
-    if ending == Ending::Valid && tally.valid * 2 <= tally.cases {
-        tell(&format!(
-            "tribunal: warning: only {} of {} cases have a verdict; increase --run-time, or choose other --faults",
-            tally.valid, tally.cases
-        ));
-        if flags.deny_warnings {
-            return Ok(Ending::Unknown);
-        }
-    }
-    Ok(ending)
+    Ok(if cancelled() { ending.merge(Ending::Interrupted) } else { ending })
 }
 
-/// Refuses a user's program, and says what can test it.
-pub(super) fn refuse_programs(system: SystemUnderTest, command: &str) -> Result<(), Failure> {
-    if !system.target.system.is_a_program() {
-        return Ok(());
+/// Validates the command line of a hunt, and gives what its cases have in common.
+pub(super) fn validate(words: &[String]) -> Result<CaseDraft, Failure> {
+    let parsed = Invocation::parse_words([&["tribunal".to_owned()], words].concat());
+    match parsed.map_err(|error| Failure::Usage(error.to_string()))?.command {
+        Action::Hunt { args, flags } => Ok(Settings::new(&args, &flags)?.base.draft()),
+        _ => Err(Failure::Internal(format!("not a hunt: {}", shell::command(words)))),
     }
-    let file = crate::terminal::shell::quoted(system.argument);
-    Err(Failure::Usage(format!(
-        "{file} describes an external program, and `tribunal {command}` simulates only bundled \
-         systems\nfor one run on real processes: tribunal run {file}\nfor a search: tribunal hunt \
-         {file}"
-    )))
 }
 
-/// How the hunt ended, for whoever called it.
-fn ending(ended: &HuntResult, findings: &[&StoredFinding]) -> Result<Ending, Failure> {
-    let tally = &ended.reach.tally;
-    if findings.iter().any(|kept| !kept.finding.harness_panicked) {
-        return Ok(Ending::Invalid);
-    }
-    if let Some(kept) = findings.first() {
-        return Err(panicked(&kept.finding));
-    }
-    Ok(match ended.why {
-        EndReason::Cancelled => Ending::Interrupted,
-        _ if tally.valid == 0 => Ending::Unknown,
-        _ => Ending::Valid,
-    })
-}
-
-/// The harness panicked, which is nobody's finding.
-pub(super) fn panicked(finding: &Finding) -> Failure {
-    let Finding { seed, sentence, words, .. } = finding;
-    Failure::Internal(format!("seed {seed}: {sentence}\nrepeat with: {}", words.join(" ")))
-}
-
-/// What was asked, checked: nothing is started before every name and number is known to be good.
-fn spec(args: &HuntArgs, system: SystemUnderTest, build: &str) -> Result<HuntSpec, Failure> {
-    let target = system.target;
-    let bug = args.bug.as_deref().map(|name| case::bug(target, name)).transpose()?;
-    if args.time.is_some_and(|time| time.is_zero()) {
-        return Err(Failure::Usage("--time 0s is too short for a hunt: use at least 1s".into()));
-    }
-    let wall = match (args.time, args.seeds) {
-        (None, None) => Some(TIME_DEFAULT),
-        (time, _) => time,
+/// The settings before and after `--`.
+fn given_settings(args: &HuntArgs, flags: &HuntFlags) -> Result<PartialSpec, Failure> {
+    let pins = args.pins.clone();
+    let reads = pins.reads.map(|reads| format!("reads={reads}"));
+    let own = PartialSpec {
+        target: Some(args.target.clone()),
+        on: flags.on.clone(),
+        bug: args.bug.clone().map(Some),
+        seed: args.seed.map(Some),
+        workload: pins.workload,
+        nodes: pins.nodes,
+        services: pins.nodes.map(|_| Vec::new()),
+        clients: pins.clients,
+        rate: pins.rate.map(Some),
+        faults: pins.faults,
+        options: Some(pins.options.into_iter().chain(reads).collect()),
+        time: pins.run_time,
+        ..PartialSpec::default()
     };
-    let mut spec = HuntSpec {
-        target,
-        bug,
-        base_seed: args.seed.unwrap_or_else(random_seed),
-        shard: args.shard,
-        pinned: pinned(&args.pins),
-        cases_max: args.seeds,
-        wall,
-        threads: args.threads.map_or_else(cores, usize::from),
-        keep_going: args.keep_going,
-    };
-    if spec.cases_max.is_some_and(|cases| spec.shard.share(cases) == 0) {
-        let text = format!("--seeds leaves no case for shard {}: increase --seeds", spec.shard);
-        return Err(Failure::Usage(text));
+    let more = PartialSpec::parse(&flags.run_flags)?;
+    // Version 0.1.0 accepted a seed and a length on both sides, and took the first.
+    let may_repeat = ["options", "seed", "time"];
+    match own.names().into_iter().find(|it| more.names().contains(it) && !may_repeat.contains(it)) {
+        Some(name) => Err(Failure::Usage(format!("--{name} is given both before and after --"))),
+        None => Ok(own.with_typed_options()?.over(more)),
     }
-    check_pins(system, &spec)?;
-    if args.resume {
-        let seeds = Journal::seeds(&args.store.store, &Began::of(&spec, build));
-        spec.base_seed = *seeds.first().ok_or_else(|| {
-            let store = args.store.store.display();
-            Failure::Nothing(format!("no hunt to resume for this target, bug and shard in {store}"))
-        })?;
-    }
-    Ok(spec)
 }
 
-/// Refuses pins that some case cannot be made with. One case is not enough: whether there is time
-/// for faults is asked only by a case that has some.
-fn check_pins(system: SystemUnderTest, spec: &HuntSpec) -> Result<(), Failure> {
-    if let Some(time) = spec.pinned.run_time {
-        let calm = spec.pinned.faults.as_ref().is_some_and(|faults| *faults == ["none"]);
-        let least_ms = if calm { 1 } else { MIN_MAIN_PHASE_MS };
-        if time < Duration::from_millis(least_ms) {
-            let or = if calm { "" } else { ", or --faults none" };
+/// The flags by which a journal is recognized.
+fn identifying_flags(mut given: PartialSpec, is_in_memory: bool) -> Vec<String> {
+    given.on = given.on.filter(|_| !is_in_memory);
+    // Where a seed does not repeat a case, a resumed hunt may change its length.
+    given.time = given.time.filter(|_| is_in_memory);
+    (given.seed, given.deny_warnings) = (None, None);
+    given.target.iter().cloned().chain(given.words()).collect()
+}
+
+impl Settings {
+    pub(super) fn new(args: &HuntArgs, flags: &HuntFlags) -> Result<Self, Failure> {
+        let refuse = |text: String| Err(Failure::Usage(text));
+        let (system, given) =
+            (SystemUnderTest::find_unambiguous(&args.target)?, given_settings(args, flags)?);
+        let cases_max = args.seeds.map_or(u64::MAX, |cases| args.shard.share(cases));
+        let is_calm = given.faults.as_ref().is_some_and(|faults| *faults == ["none"]);
+        let least_ms = if is_calm { 1 } else { MIN_MAIN_PHASE_MS };
+        if args.time.is_some_and(|time| time.is_zero()) {
+            return refuse("--time 0s is too short for a hunt: use at least 1s".into());
+        } else if cases_max == 0 {
+            return refuse(format!(
+                "--seeds leaves no case for shard {}: increase --seeds",
+                args.shard
+            ));
+        } else if given.scenario.is_some() {
+            return refuse(
+                "--scenario: a hunt generates its own scenarios; use `tribunal run`".into(),
+            );
+        } else if given.antithesis.is_some() {
+            return refuse("--antithesis is not supported in a hunt; use `tribunal run`".into());
+        } else if let Some(time) = given.time.filter(|it| *it < Duration::from_millis(least_ms)) {
+            return refuse(format!("--run-time {time:?} is too short: use at least {least_ms}ms"));
+        }
+        // The faults and the seed in the system's file are those of `run`.
+        let mut common =
+            PartialSpec { faults: Some(vec!["none".into()]), seed: Some(None), ..given.clone() };
+        if !system.target.system.is_a_program() {
+            common.on.get_or_insert_with(|| Selection::simulator().to_string());
+        }
+        let draft = CaseDraft::merge(system, common)?;
+        let strategy = strategies::create(flags.strategy.as_deref(), &draft, &given)?;
+        let base = draft.resolve()?;
+
+        let mut ignored = [&["store", "progress", "json"], strategy.overridden_settings()].concat();
+        ignored.extend(base.runs_in_memory().then_some("check_budget"));
+        ignored.retain(|name| given.names().contains(name));
+        let mode = format!("in the cases of a hunt with --on {}", base.environment);
+        let warning = |name: &&str| format!("--{} has no effect {mode}", name.replace('_', "-"));
+        let mut warnings: Vec<String> = ignored.iter().map(warning).collect();
+        if args.keep_going && flags.stop_on.is_some() {
+            warnings.push("--keep-going has no effect in a hunt with --stop-on".to_owned());
+        }
+        let stops_on_violation =
+            flags.stop_on.is_some() || base.runs_in_memory() && !args.keep_going;
+        Ok(Self { given, base, strategy, stops_on_violation, cases_max, warnings })
+    }
+
+    fn has_same_flags(&self, stored: &Subject, new: &Subject) -> bool {
+        let flags = PartialSpec::parse(&stored.flags);
+        flags.is_ok_and(|it| identifying_flags(it, self.base.runs_in_memory()) == new.flags)
+    }
+
+    /// The directory of the hunt, and its journal if it is a new one.
+    fn locate(&self, args: &HuntArgs) -> Result<(PathBuf, Journal), Failure> {
+        let (base, store, is_in_memory) =
+            (&self.base, &args.store.store, self.base.runs_in_memory());
+        let described = SystemUnderTest::find(&args.target)?.configuration;
+        let subject = Subject {
+            system: base.target.name.to_owned(),
+            flags: identifying_flags(self.given.clone(), is_in_memory),
+            checksum: described.map(SystemConfig::fingerprint).unwrap_or_default(),
+            shard: args.shard,
+            build: is_in_memory.then(build_id::build).transpose()?,
+        };
+        let path = |seed: u64| {
+            let mut name = match base.bug {
+                _ if !is_in_memory => format!("{}-real-{seed}", subject.system),
+                Some(bug) => format!("{}-{seed}-{}", subject.system, bug.name),
+                None => format!("{}-{seed}", subject.system),
+            };
+            let Shard { part, of } = args.shard;
+            name.extend((of > 1).then(|| format!("-shard-{}-of-{of}", part + 1)));
+            store.join("hunts").join(name)
+        };
+        let mut seed = self.given.seed.flatten().unwrap_or_else(random_seed);
+        if args.resume {
+            let read = |at: PathBuf| Journal::read(&at).ok().filter(|it| path(it.seed) == at);
+            let journals = directory::all_in(store).into_iter().filter_map(read);
+            let latest = journals.max_by_key(|it| self.has_same_flags(&it.subject, &subject));
+            let none =
+                format!("no hunt to resume for this system and shard in {}", store.display());
+            seed = latest.ok_or(Failure::Nothing(none))?.seed;
+        }
+        Ok((path(seed), Journal::new(subject, seed)))
+    }
+
+    /// The journal to go on with, and a note about it.
+    fn open(
+        &self,
+        args: &HuntArgs,
+        path: &Path,
+        new: Journal,
+    ) -> Result<(Journal, Option<String>), Failure> {
+        let start_over = |new, why: &str| {
+            let (was_hunted, aside) =
+                (Journal::file_in(path).is_some(), directory::set_aside(path)?);
+            Ok((new, was_hunted.then(|| format!("{why}; its results are in {}", aside.display()))))
+        };
+        if args.fresh || Journal::file_in(path).is_none() {
+            return start_over(new, "this hunt replaces an earlier one");
+        }
+        let mut journal = Journal::read(path)?;
+        let (stored, asked) = (&journal.subject, &new.subject);
+        let difference = match self.has_same_flags(stored, asked) {
+            true => {
+                (stored.checksum != asked.checksum).then(|| "the system file has changed".into())
+            }
+            false => Some(format!(
+                "it used different flags:\n  stored     {}\n  requested  {}",
+                shell::command(&stored.flags),
+                shell::command(&asked.flags)
+            )),
+        };
+        if let Some(why) = difference {
             return Err(Failure::Usage(format!(
-                "--run-time {time:?} is too short for a test: use at least {least_ms}ms{or}"
+                "cannot resume the hunt in {} because {why}\nstart over with another seed or --fresh",
+                path.display()
             )));
         }
-    }
-    (0..CHECKED_FIRST).try_for_each(|index| {
-        let seed = swarm::case_seed(spec.base_seed, index);
-        spec.run_of(system, seed).map(drop)
-    })
-}
-
-/// As many cases at once as this machine has cores for.
-pub(super) fn cores() -> usize {
-    executor::parallelism(&Selection::simulator())
-}
-
-/// A hunt as it goes on.
-struct Hunter<'a> {
-    system: SystemUnderTest,
-    spec: &'a HuntSpec,
-    journal: &'a mut Journal,
-    live: Live,
-    store: &'a Path,
-    places: Vec<&'static str>,
-    begin: Instant,
-    /// How long earlier hunts took.
-    before: Duration,
-    noted: Instant,
-    quiet: bool,
-    cancelled: &'a (dyn Fn() -> bool + Sync),
-}
-
-impl Hunter<'_> {
-    /// Hunts. What breaks the hunt is said beside what was found before; if that is nothing, it is
-    /// the failure.
-    fn finish(mut self) -> Result<(HuntResult, Option<Failure>), Failure> {
-        let stored = self.store_what_was_left();
-        let hunted = stored.and_then(|()| self.hunt()).and_then(|ended| {
-            self.journal.progress(&ended.reach, self.before + ended.wall)?;
-            Ok(ended)
-        });
-        self.live.finish();
-        match hunted {
-            Ok(ended) => Ok((ended, None)),
-            Err(failure) if self.journal.findings().next().is_none() => Err(failure),
-            Err(failure) => {
-                let (reach, wall) = (self.journal.reach().clone(), self.begin.elapsed());
-                let ended =
-                    HuntResult { reach, findings: Vec::new(), why: EndReason::Broken, wall };
-                Ok((ended, Some(failure)))
+        let finished = match journal.position {
+            _ if self.stops_on_violation && !journal.findings.is_empty() => {
+                Some(("the hunt had stopped at a finding".to_owned(), "--keep-going"))
             }
-        }
-    }
-
-    fn hunt(&mut self) -> Result<HuntResult, Failure> {
-        let (system, spec) = (self.system, self.spec);
-        let from = self.journal.reach().clone();
-        if !spec.keep_going && self.journal.findings().next().is_some() {
-            // It had ended with what it found; going on is asked for with --keep-going.
-            let (findings, wall) = (Vec::new(), Duration::ZERO);
-            return Ok(HuntResult { reach: from, findings, why: EndReason::Found, wall });
-        }
-        let cancelled = self.cancelled;
-        let mut observe = |news: HuntNews<'_>| self.hear(&news);
-        hunt_system(system, spec, from, &mut observe, cancelled)
-    }
-
-    fn hear(&mut self, news: &HuntNews<'_>) -> Result<(), Failure> {
-        match news {
-            HuntNews::Found(finding, _) => self.found(finding),
-            HuntNews::Advanced(reach) => {
-                self.live.advance("", &reach.tally, &self.places);
-                if self.noted.elapsed() < PROGRESS_EVERY {
-                    return Ok(());
-                }
-                self.noted = Instant::now();
-                self.journal.progress(reach, self.before + self.begin.elapsed())
+            done if done >= self.cases_max => {
+                Some((format!("all {done} cases had been tried"), "--seeds MORE"))
             }
-        }
-    }
-
-    /// Writes a finding down, stores its run, and only then announces it.
-    fn found(&mut self, finding: &Finding) -> Result<(), Failure> {
-        match self.journal.found(finding) {
-            Ok(true) => self.keep(finding),
-            Ok(false) => Ok(()),
-            Err(failure) => {
-                let damage = vec![in_a_line(&failure)];
-                self.announce(&StoredFinding {
-                    damage,
-                    ..StoredFinding::unstored(finding.clone())
-                });
-                Err(failure)
-            }
-        }
-    }
-
-    /// Findings that an earlier hunt had no time to store.
-    fn store_what_was_left(&mut self) -> Result<(), Failure> {
-        let left: Vec<Finding> = self
-            .journal
-            .findings()
-            .filter(|kept| kept.run.is_none() && kept.finding.checker != "panic")
-            .map(|kept| kept.finding.clone())
-            .take(RUNS_MAX.saturating_sub(self.stored()))
-            .collect();
-        left.iter().try_for_each(|finding| self.keep(finding))
-    }
-
-    /// How many findings have a run of their own.
-    fn stored(&self) -> usize {
-        self.journal.findings().filter(|kept| kept.run.is_some()).count()
-    }
-
-    /// Stores the run of a finding and announces it. A run that cannot be stored makes it no less
-    /// a finding.
-    fn keep(&mut self, finding: &Finding) -> Result<(), Failure> {
-        let mut kept = StoredFinding::unstored(finding.clone());
-        // Whatever panics does so again; its command line is enough.
-        if self.stored() < RUNS_MAX && finding.checker != "panic" {
-            match self.play_again(finding) {
-                Ok(run) => kept.run = Some(run),
-                Err(damage) => kept.damage = damage,
-            }
-        }
-        let noted = match &kept.run {
-            Some(run) => self.journal.stored(finding.index, run),
-            None => Ok(()),
+            _ => None,
         };
-        kept.damage.extend(noted.as_ref().err().map(in_a_line));
-        self.journal.damaged(finding.index, &kept.damage);
-        self.announce(&kept);
-        noted
-    }
-
-    fn announce(&self, kept: &StoredFinding) {
-        if !self.quiet {
-            let text = screen::announcement(kept, self.store);
-            self.live.aside(|| say(&text));
+        if stored.build != asked.build {
+            // The system is a part of the build, so old cases alone say nothing about this one.
+            if !args.resume || finished.is_some() {
+                return start_over(
+                    new,
+                    "the earlier hunt used a different build, so this one starts over",
+                );
+            }
+            let text = format!("a different build ran the first {} cases", journal.position);
+            journal.add_warning(Reason::OtherBuild, &text);
+            journal.subject = new.subject;
         }
+        let note = |(why, flag)| {
+            format!(
+                "nothing new was tried: {why}; use --fresh to start over, or {flag} to continue"
+            )
+        };
+        Ok((journal, finished.map(note)))
     }
-
-    /// Plays the case once more, into the store. The run's name, or why there is no whole run.
-    fn play_again(&self, finding: &Finding) -> Result<String, Vec<String>> {
-        let kept = self.store_run(finding).map_err(|failure| vec![in_a_line(&failure)])?;
-        let name = kept.run.name();
-        let mut damage: Vec<String> = kept.failures.iter().map(in_a_line).collect();
-        if !kept.run.file("report.html").exists() {
-            damage.push(format!("report {}", kept.report));
-        }
-        if kept.ending != Ending::Invalid {
-            let again = "the violation did not reproduce on replay: this is a bug in tribunal";
-            damage.push(again.to_owned());
-        }
-        match damage.is_empty() {
-            true => Ok(name),
-            false => Err(damage.iter().map(|what| format!("{name}: {what}")).collect()),
-        }
-    }
-
-    fn store_run(&self, finding: &Finding) -> Result<trial::simulated::StoredTrial, Failure> {
-        let case = self.spec.run_of(self.system, finding.seed)?;
-        let folder = self.journal.folder().file_name().unwrap_or_default().to_string_lossy();
-        let origin = format!("hunt {folder}, case {}", finding.index);
-        // An impatient user still wants what was found: this takes moments.
-        trial::simulated::keep(&case, self.store, &origin, true, None)
-    }
-}
-
-/// A failure beside others.
-fn in_a_line(failure: &Failure) -> String {
-    failure.to_string().replace('\n', "; ")
 }

@@ -9,20 +9,25 @@ use crate::backends::Selection;
 use crate::case;
 use crate::case::{CaseDraft, TestCase};
 use crate::cli::hunt::MatrixArgs;
+use crate::config::PartialSpec;
 use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
-use crate::hunt::coverage::Coverage;
-use crate::hunt::matrix::{self, Caught, Hunted, MatrixRow, Smaller};
-use crate::hunt::screen::{Live, places_of};
-use crate::hunt::swarm::Pinned;
-use crate::hunt::{EndReason, HuntNews, HuntProgress, HuntSpec, Shard, hunt_system};
 use crate::run::executor::outcome::{CaseOutcome, Violation};
 use crate::run::executor::{self, ExecutionError, Output};
 use crate::run::runner::interrupt::Interrupts;
-use crate::search::shrink::{ShrinkBudget, shrink};
+use crate::search::finding::PANIC;
+use crate::search::hunt::Hunt;
+use crate::search::journal::{self, Journal};
+use crate::search::matrix::{self, Caught, Hunted, MatrixRow, Smaller};
+use crate::search::matrix_coverage::Coverage;
+use crate::search::runner::Runner;
+use crate::search::shard::Shard;
+use crate::search::shrink::{ShrinkBudget, Standing, shrink_in_memory};
+use crate::search::strategies::{self, swarm};
 use crate::store::write_whole;
 use crate::terminal::Progress;
 use crate::terminal::output::tell;
+use crate::terminal::progress;
 use crate::terminal::screen::say;
 use checkers::verdict::Verdict;
 use serde_json::json;
@@ -36,8 +41,7 @@ use workloads::catalogue::that_fit;
 pub(super) fn matrix(args: &MatrixArgs, environment: &Selection) -> Result<Ending, Failure> {
     let subjects = subjects(args, environment)?;
     args.write.as_deref().map(read_page).transpose()?;
-    let interrupts = Interrupts::listen()
-        .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
+    let interrupts = Interrupts::for_command()?;
     let cancelled = || interrupts.interrupted();
     let mut maker =
         Maker { args, environment, cancelled: &cancelled, coverage: Coverage::default() };
@@ -152,7 +156,7 @@ fn subjects(args: &MatrixArgs, environment: &Selection) -> Result<Vec<Subject>, 
     let mut subjects = Vec::new();
     for system in systems {
         if environment.is_simulated() {
-            super::hunt::refuse_programs(system, "matrix")?;
+            refuse_programs(system)?;
         }
         let spec = crate::config::CaseSpec { on: environment.to_string(), ..Default::default() };
         CaseDraft { system, spec }.configure()?;
@@ -328,37 +332,42 @@ impl Maker<'_> {
             // A mistake in serving locks shows to nobody who reads registers.
             None => (exposing(bug, "--workload"), Vec::new(), self.args.correct),
         };
-        let spec = HuntSpec {
-            target,
-            bug,
-            base_seed: seed,
+        let given = PartialSpec {
+            on: Some(self.environment.to_string()),
+            bug: Some(bug.map(|bug| bug.name.to_owned())),
+            workload: workload.map(str::to_owned),
+            options: Some(options),
+            ..PartialSpec::default()
+        };
+        let strategy = strategies::create(None, &CaseDraft::merge(system, given.clone())?, &given)?;
+        let threads = self.args.threads.map(usize::from);
+        let mut runner = Runner::new(Default::default(), self.environment, threads, self.cancelled);
+        runner.deadline =
+            (!correct).then(|| Instant::now() + self.args.time.unwrap_or(TIME_DEFAULT));
+        let cases_max = if correct { cases.unwrap_or(CORRECT_CASES) } else { u64::MAX };
+        let hunt = Hunt {
+            strategy: &*strategy,
+            runner: &runner,
+            cases_max,
+            stops_on_violation: !correct,
+            store: None,
+        };
+        let hunted = journal::Subject {
+            system: target.name.to_owned(),
+            flags: Vec::new(),
+            checksum: 0,
             shard: Shard::ALL,
-            pinned: Pinned { workload: workload.map(str::to_owned), options, ..Pinned::default() },
-            cases_max: correct.then(|| cases.unwrap_or(CORRECT_CASES)),
-            wall: (!correct).then(|| self.args.time.unwrap_or(TIME_DEFAULT)),
-            threads: self.args.threads.map_or_else(super::hunt::cores, usize::from),
-            keep_going: correct,
+            build: Some(String::new()),
         };
-        let mut live = Live::new(self.args.progress, &HuntProgress::default());
-        let places = places_of(target);
-        let prefix = format!("{name} #{number}  ");
-        let mut observe = |news: HuntNews<'_>| {
-            if let HuntNews::Advanced(reach) = news {
-                live.advance(&prefix, &reach.tally, &places);
-            }
-            Ok(())
-        };
-        let ended =
-            hunt_system(system, &spec, HuntProgress::default(), &mut observe, self.cancelled)?;
-        live.finish();
+        let mut progress = progress::Progress::new(self.args.progress);
+        progress.phase(name, 0);
+        let (ended, failure) = hunt.run(Journal::new(hunted, seed), progress, &|_| {});
+        failure.map_or_else(|| ended.conclude(false), Err)?;
         if bug.is_none() {
-            self.coverage.add(target, &ended.reach.tally);
+            self.coverage.add(target, &ended.tally);
         }
-        if let Some(finding) = ended.findings.iter().find(|finding| finding.harness_panicked) {
-            return Err(super::hunt::panicked(finding));
-        }
-        let finding = ended.findings.first().cloned();
-        if finding.is_none() && ended.why == EndReason::Cancelled {
+        let finding = ended.findings.iter().find(|finding| !finding.harness_panicked);
+        if finding.is_none() && (self.cancelled)() {
             return Ok(None);
         }
         let caught = finding.as_ref().map(|finding| Caught {
@@ -369,33 +378,39 @@ impl Maker<'_> {
         });
         let hunted = Hunted {
             seed,
-            runs: ended.reach.tally.cases,
-            simulated_ns: Some(ended.reach.tally.simulated_ns),
-            wall_ms: ended.wall.as_millis() as u64,
+            runs: ended.tally.cases,
+            simulated_ns: Some(ended.tally.simulated_ns),
+            wall_ms: ended.wall_ms,
             caught,
         };
-        let run = finding.map(|finding| spec.run_of(system, finding.seed)).transpose()?;
+        let run =
+            finding.map(|finding| swarm::draw_case(system, &given, finding.seed)).transpose()?;
         Ok(Some((hunted, run)))
     }
 
     /// Makes a finding small; one that panicked stays as it is.
     fn shrink(&self, run: TestCase, checker: &str) -> Result<Option<Smaller>, Failure> {
-        if checker == "panic" {
+        if checker == PANIC {
             return Ok(None);
         }
-        let case = run;
         let time = self.args.shrink_budget.unwrap_or(SHRINK_BUDGET_DEFAULT);
-        let shrunk = shrink(&case, checker, &ShrinkBudget::within(time), self.cancelled);
+        let shrunk = shrink_in_memory(
+            run,
+            Some(checker),
+            ShrinkBudget::within(time),
+            self.cancelled,
+            &mut |_| {},
+        );
         if (self.cancelled)() {
             // Not as small as it gets, whatever came of it.
             return Ok(None);
         }
         let shrunk = shrunk?;
-        let evidence_ops = match &shrunk.judgement.verdict {
+        let evidence_ops = match &shrunk.best.judgement.verdict {
             Verdict::Invalid { evidence } => evidence.len(),
             _ => return Err(Failure::Internal("the shrunk run is not a violation".to_owned())),
         };
-        let (operations, faults, runs) = (shrunk.operations, shrunk.faults, shrunk.runs);
+        let Standing { operations, faults, runs, .. } = shrunk.after;
         Ok(Some(Smaller { operations, faults, evidence_ops, runs }))
     }
 
@@ -500,4 +515,17 @@ fn row(
         skipped: None,
         hunts,
     }
+}
+
+/// Refuses a user's program, and says what can test it.
+fn refuse_programs(system: SystemUnderTest) -> Result<(), Failure> {
+    if !system.target.system.is_a_program() {
+        return Ok(());
+    }
+    let file = crate::terminal::shell::quoted(system.argument);
+    Err(Failure::Usage(format!(
+        "{file} describes an external program, and `tribunal matrix` simulates only bundled \
+         systems\nfor one run on real processes: tribunal run {file}\nfor a search: tribunal hunt \
+         {file}"
+    )))
 }

@@ -3,8 +3,10 @@
 use super::suite::{self, artefacts};
 use crate::cli::MergeArgs;
 use crate::exit::{Ending, Failure};
+use crate::search;
 use crate::search::shard::Shard;
 use crate::store::copy_tree;
+use crate::terminal::output::say;
 use reports::suite::{Outcome, SuiteFacts, SuiteResults, TestFacts};
 use std::collections::BTreeSet;
 use std::fs;
@@ -15,8 +17,10 @@ const VALUES_MAX: usize = 5;
 
 /// Merges, and ends as one suite with all of these tests would have ended.
 pub(super) fn merge(args: &MergeArgs, deny_warnings: bool) -> Result<Ending, Failure> {
-    if args.folders.iter().any(|directory| super::real_hunt::hunt_in(directory).is_some()) {
-        return super::real_hunt::merge(args, deny_warnings);
+    if args.folders.iter().any(|directory| !search::merge::hunts_in(directory).is_empty()) {
+        let merged = search::merge::merge(&args.folders, &args.out)?;
+        say(&merged.text(&args.out));
+        return merged.conclude(deny_warnings);
     }
     fs::create_dir_all(&args.out).map_err(|error| refused(&args.out, &error))?;
     let out = fs::canonicalize(&args.out).map_err(|error| refused(&args.out, &error))?;
@@ -110,11 +114,7 @@ fn joined(parts: &[&SuiteFacts]) -> SuiteFacts {
 /// A part that nobody brought is an error, as a test is that could not be run.
 fn missing(parts: &[&SuiteFacts], free: usize) -> impl Iterator<Item = TestFacts> + use<> {
     let shards = parts.iter().filter_map(|part| part.shard.as_deref()?.parse::<Shard>().ok());
-    let there: BTreeSet<(u64, u64)> = shards.map(|shard| (shard.of, shard.part)).collect();
-    let counts: BTreeSet<u64> = there.iter().map(|(of, _)| *of).collect();
-    let all = counts.into_iter().flat_map(|of| (0..of).map(move |part| Shard { part, of }));
-    let missing = all.filter(move |shard| !there.contains(&(shard.of, shard.part)));
-    missing.enumerate().map(move |(at, shard)| TestFacts {
+    Shard::missing(shards).enumerate().map(move |(at, shard)| TestFacts {
         number: free + at,
         name: format!("part {shard}"),
         outcome: Outcome::Error,

@@ -15,8 +15,6 @@ mod matrix;
 mod member;
 mod merge;
 mod node;
-mod pins;
-mod real_hunt;
 mod replay;
 mod report;
 mod run;
@@ -50,7 +48,7 @@ pub(crate) fn dispatch(command: Action, environment: Option<Selection>) -> ExitC
         }
         Action::Init(args) => conclude(init::init(&args)),
         Action::Try(args) => try_system::try_system(&args, environment),
-        Action::Hunt { args, flags } => conclude(hunt::hunt(&args, environment.as_ref(), &flags)),
+        Action::Hunt { args, flags } => conclude(hunt::hunt(&args, &flags)),
         Action::Suite { args, deny_warnings } => conclude(suite::suite(&args, deny_warnings)),
         Action::Merge { args, deny_warnings } => conclude(merge::merge(&args, deny_warnings)),
         Action::Matrix(args) => conclude(matrix::matrix(&args, &or_default())),
@@ -112,3 +110,5 @@ fn print_json(document: &serde_json::Value) -> Result<Ending, Failure> {
 
 #[cfg(test)]
 mod backend_tests;
+#[cfg(test)]
+mod settings_tests;

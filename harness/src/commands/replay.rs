@@ -5,16 +5,16 @@
 //! the machine.
 
 use crate::backends::Selection;
-use crate::case;
 use crate::case::TestCase;
 use crate::cli::ReplayArgs;
 use crate::cli::invocation::ReplayFlags;
+use crate::config::PartialSpec;
 use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure, conclude};
-use crate::hunt::swarm;
 use crate::run::runner::interrupt::Interrupts;
 use crate::run::trial;
 use crate::run::trial::simulated::{Halt, StoredTrial, keep_until};
+use crate::search::strategies::swarm;
 use crate::store::{RunDir, RunRecord};
 use crate::terminal::output::tell;
 use crate::terminal::screen::{self, say};
@@ -108,8 +108,7 @@ fn replay_simulated(
     original: &Original,
     halt: Option<Halt>,
 ) -> Result<Ending, Failure> {
-    let interrupts = Interrupts::listen()
-        .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
+    let interrupts = Interrupts::for_command()?;
     let (case, store) = (&original.case, &args.store.store);
     let (kept, has_halted) =
         keep_until(case, store, &original.origin, (args.trace, halt), Some(&interrupts))?;
@@ -321,7 +320,7 @@ fn drawn(args: &ReplayArgs, seed: u64) -> Result<Original, Failure> {
                 .to_owned(),
         ));
     }
-    let bug = args.bug.as_deref().map(|name| case::bug(system.target, name)).transpose()?;
-    let case = swarm::draw_run(system, bug, &swarm::Pinned::default(), seed)?;
+    let given = PartialSpec { bug: Some(args.bug.clone()), ..PartialSpec::default() };
+    let case = swarm::draw_case(system, &given, seed)?;
     Ok(Original { case, origin: format!("generated from seed {seed}"), stored: None })
 }

@@ -24,8 +24,7 @@ pub(super) fn run_all(options: &CaseDraft) -> Result<Ending, Failure> {
     };
     let specs = that_fit(options.system.target).into_iter().map(with_workload);
     let specs = specs.collect::<Result<Vec<_>, _>>()?;
-    let interrupts = Interrupts::listen()
-        .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
+    let interrupts = Interrupts::for_command()?;
     let mut rows = Vec::new();
     let mut ending = Ending::Valid;
     for spec in specs {

@@ -2,19 +2,26 @@
 //!
 //! A run on real nodes is never the same twice, so it is shrunk with retries, into a scenario.
 
+use super::hunt::default_time;
 use super::replay;
 use crate::backends::Selection;
 use crate::case::TestCase;
 use crate::cli::ShrinkArgs;
+use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
+use crate::run::needs;
 use crate::run::runner::interrupt::Interrupts;
-use crate::run::trial::simulated::{StoredTrial, keep, try_out};
-use crate::search::shrink::{ShrinkBudget, Shrunk, Standing, shrink_observed};
+use crate::run::trial::simulated::{StoredTrial, keep};
+use crate::search::directory;
+use crate::search::finding::{Finding, remove_run};
+use crate::search::observation::Observation;
+use crate::search::runner::Runner;
+use crate::search::shrink::{Listener, ShrinkBudget, Shrinker, Shrunk, Standing, shrink_in_memory};
 use crate::store::{RunDir, RunRecord};
+use crate::terminal::output::tell;
 use crate::terminal::progress::Progress;
 use crate::terminal::screen::{self, say};
 use crate::terminal::shell;
-use checkers::verdict::Verdict;
 use nemesis::plan::PlannedFault;
 use std::time::Instant;
 
@@ -23,43 +30,74 @@ pub(super) fn shrink(args: &ShrinkArgs, has_budget: bool) -> Result<Ending, Fail
     if args.budget.is_zero() {
         return Err(Failure::Usage("--budget 0s is too short: use at least 1s".into()));
     }
-    let run = RunDir::find(&args.store.store, &args.run)?;
-    let record = run.record()?;
-    worth_it(&run, &record)?;
-    if !record.facts.simulated || record.system.is_some() {
-        let budget = if has_budget { args.budget } else { super::real_hunt::TIME_DEFAULT };
-        replay::mention_other_build(&run, &record);
-        return super::real_hunt::shrink(args, run, budget);
-    }
+    let (run, store) = (RunDir::find(&args.store.store, &args.run)?, &args.store.store);
+    worth_it(&run, &run.record()?)?;
     let (record, mut case) = replay::stored(&run)?;
-    case.spec.store.clone_from(&args.store.store);
-    let interrupts = Interrupts::listen()
-        .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
+    let time = if has_budget || case.runs_in_memory() { args.budget } else { default_time(&case) };
+    let budget = args.runs.map_or(ShrinkBudget::within(time), ShrinkBudget::runs);
+    let interrupts = Interrupts::for_command()?;
     let cancelled = || interrupts.interrupted();
-    RunDir::can_be_made(&args.store.store, &case.name())?;
-    let checker = match broken(&run, &record, &case, &cancelled) {
-        Err(_) if interrupts.interrupted() => return Ok(Ending::Interrupted),
-        other => other?,
-    };
-    let budget = match args.runs {
-        Some(runs) => ShrinkBudget::runs(runs),
-        None => ShrinkBudget::within(args.budget),
-    };
-    say(&format!("shrinking {}: {checker} is invalid\n", run.name()));
     let (mut progress, began) = (Progress::new(args.progress), Instant::now());
-    let shrunk = shrink_observed(&case, &checker, &budget, &cancelled, &mut |standing| {
-        progress.line(began.elapsed().as_nanos() as u64, || live(standing));
-    });
+    let mut show = |now: &Standing| progress.line(began.elapsed().as_nanos() as u64, || live(now));
+    say(&format!("shrinking {}\n", run.name()));
+    if !case.runs_in_memory() || !record.facts.simulated {
+        let path = store.join("hunts").join(format!("shrink-{}", run.time()));
+        let runner = Runner::new(path, &case.environment, None, &cancelled);
+        let text = shrink_to_finding(&case, run, &runner, budget, &mut show);
+        progress.finish();
+        say(&text?);
+        return Ok(Ending::Invalid);
+    }
+    case.spec.store.clone_from(store);
+    RunDir::can_be_made(store, &case.name())?;
+    let shrunk = shrink_in_memory(case, None, budget, &cancelled, &mut show);
     progress.finish();
     let shrunk = match shrunk {
-        Err(Failure::Nothing(_)) if interrupts.interrupted() => return Ok(Ending::Interrupted),
+        Err(Failure::Nothing(_)) if cancelled() => return Ok(Ending::Interrupted),
+        Err(Failure::Nothing(_)) => return Err(not_reproduced(&run, &record)),
         other => other?,
     };
     // The result is small, and worth a moment more of whoever has asked to stop.
-    let origin = format!("shrunk from {}", run.name());
-    let kept = keep(&shrunk.case, &args.store.store, &origin, true, None)?;
+    let kept = keep(&shrunk.best.case, store, &format!("shrunk from {}", run.name()), true, None)?;
     say(&closing(&shrunk, &kept));
     Ok(kept.ending)
+}
+
+/// Minimizes a run of processes, which stays as it is, and describes the result.
+fn shrink_to_finding(
+    case: &TestCase,
+    run: RunDir,
+    runner: &Runner<'_>,
+    budget: ShrinkBudget,
+    progress: &mut dyn FnMut(&Standing),
+) -> Result<String, Failure> {
+    // Repetitions read the system's file, which may have moved.
+    SystemUnderTest::find(case.system.argument)?;
+    needs::check_installed(case.system, &case.environment)?;
+    case.install_node_names();
+    let nothing = Failure::Nothing(format!("nothing to shrink: {} is not invalid", run.name()));
+    let (mut original, path) = (Observation::read(run)?, &runner.directory);
+    let mut finding = Finding::new(&mut original, path).ok_or(nothing)?;
+    let _lock = directory::lock(path)?;
+    directory::set_aside(path)?;
+    // A run of an earlier release does not say whether its nodes are shared.
+    let may_be_shared = case.environment.argument().is_some() || case.spec.compose.is_some();
+    if original.events.is_exclusive || may_be_shared && original.events.supported_faults.is_empty()
+    {
+        runner.share_nodes();
+    }
+    let mut improved = |recipe: &_, observed: Option<&mut _>, rate| {
+        finding.improve(recipe, observed, rate, path).iter().for_each(|run| remove_run(path, run));
+        // The last write, below, reports what goes wrong.
+        let _ = finding.write_scenario(path);
+    };
+    let listener = Listener { improved: &mut improved, progress };
+    let is_minimized =
+        Shrinker::new(runner, original, None, budget, listener).is_some_and(|mut it| it.run());
+    finding.is_minimized = is_minimized;
+    finding.write_scenario(path)?;
+    runner.why_halted().iter().for_each(|(_, why)| tell(&format!("tribunal: {why}")));
+    Ok(format!("{} runs\n\n{}", runner.repetitions(), finding.text(path)))
 }
 
 /// Refuses a run of which there is nothing to shrink.
@@ -78,50 +116,37 @@ fn worth_it(run: &RunDir, record: &RunRecord) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The checker whose claim the run breaks when it is played again.
-fn broken(
-    run: &RunDir,
-    record: &RunRecord,
-    case: &TestCase,
-    cancelled: &dyn Fn() -> bool,
-) -> Result<String, Failure> {
-    let Some((_, sentence)) = try_out(case, cancelled)? else {
-        return Err(Failure::Nothing("interrupted before the violation was reproduced".to_owned()));
-    };
-    let invalid = |verdict: &Verdict| matches!(verdict, Verdict::Invalid { .. });
-    let broken = sentence.judgements.into_iter().find(|judged| invalid(&judged.verdict));
-    if let Some(judgement) = broken {
-        return Ok(judgement.checker);
-    }
+/// Why a run that repeats exactly has not failed again.
+fn not_reproduced(run: &RunDir, record: &RunRecord) -> Failure {
     let (name, made) = (run.name(), &record.facts.version);
     let version = crate::store::build_id::VERSION;
     if record.verdict.is_none() {
-        return Err(Failure::Nothing(format!(
+        return Failure::Nothing(format!(
             "nothing to shrink: {name} was never checked, and its replay violates no claim"
-        )));
+        ));
     }
     if made == version {
-        return Err(Failure::Internal(format!("{name} was invalid, but its replay is not")));
+        return Failure::Internal(format!("{name} was invalid, but its replay is not"));
     }
-    Err(Failure::Nothing(format!(
+    Failure::Nothing(format!(
         "nothing to shrink: {name} was invalid when version {made} recorded it, but its replay by \
          version {version} violates no claim\nshrink it with the version that recorded it"
-    )))
+    ))
 }
 
 /// What was before and what is left, and where to go from here.
 fn closing(shrunk: &Shrunk, kept: &StoredTrial) -> String {
     let StoredTrial { run, record, simulated, sentence, report, failures, .. } = kept;
-    let args = &shrunk.case.spec;
+    let args = &shrunk.best.case.spec;
     let before = &shrunk.before;
     let row = |what: &str, before: String, after: String| [what.to_owned(), before, after];
     let seconds = |ns: u64| format!("{:.1} s", ns as f64 / 1e9);
     let rows = [
-        row("operations", before.operations.to_string(), shrunk.operations.to_string()),
-        row("faults", before.faults.to_string(), shrunk.faults.to_string()),
+        row("operations", before.operations.to_string(), shrunk.after.operations.to_string()),
+        row("faults", before.faults.to_string(), shrunk.after.faults.to_string()),
         row("nodes", before.nodes.to_string(), args.nodes.to_string()),
         row("clients", before.clients.to_string(), args.clients.to_string()),
-        row("simulated time", seconds(before.simulated_ns), seconds(shrunk.simulated_ns)),
+        row("simulated time", seconds(before.simulated_ns), seconds(shrunk.after.simulated_ns)),
     ];
     let table = screen::listing(["", "before", "after"], &rows);
     let name = run.name();
@@ -131,16 +156,16 @@ fn closing(shrunk: &Shrunk, kept: &StoredTrial) -> String {
         ("replay", format!("tribunal replay {name} --trace{place}")),
         ("check", record.facts.check_command.clone()),
     ];
-    if exists_for_real(&shrunk.case.plan) {
+    if exists_for_real(&shrunk.best.case.plan) {
         let command = format!("tribunal replay {name} --on local --rounds 20{place}");
         next.insert(2, ("real run", command));
     }
     next.extend(failures.iter().map(|failure| ("error", failure.to_string())));
-    let plan: Vec<String> = shrunk.case.plan.iter().map(ToString::to_string).collect();
+    let plan: Vec<String> = shrunk.best.case.plan.iter().map(ToString::to_string).collect();
     let plan = if plan.is_empty() { "no faults".to_owned() } else { plan.join("\n") };
     format!(
         "{table}\n\n{} runs were tried; remaining faults:\n{plan}\n\n{}",
-        shrunk.runs,
+        shrunk.after.runs,
         screen::closing_of_run(
             &sentence.verdict,
             &sentence.judgements,
@@ -159,10 +184,6 @@ fn exists_for_real(plan: &[PlannedFault]) -> bool {
 
 /// The line that says how far a shrink is.
 fn live(standing: &Standing) -> String {
-    let Standing { runs, operations, faults, nodes, simulated_ns, .. } = standing;
-    let seconds = *simulated_ns as f64 / 1e9;
-    format!(
-        "{runs} runs; remaining: {operations} operations, {faults} faults, {nodes} nodes, \
-         {seconds:.1} s"
-    )
+    let Standing { runs, operations, faults, nodes, .. } = standing;
+    format!("{runs} runs; remaining: {operations} operations, {faults} faults, {nodes} nodes")
 }

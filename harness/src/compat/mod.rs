@@ -5,7 +5,7 @@ pub(crate) mod case;
 pub(crate) mod cli;
 pub mod cluster;
 pub(crate) mod commands;
-pub(crate) mod hunt;
+pub mod hunt;
 pub mod judge;
 pub mod raft_options;
 pub mod request;

@@ -4,6 +4,7 @@ pub use crate::search::shrink::{ShrinkBudget, Standing};
 
 use super::case::Case;
 use crate::exit::Failure;
+use crate::search::shrink::shrink_in_memory;
 use checkers::verdict::Judgement;
 
 /// The smallest case that was found.
@@ -48,30 +49,11 @@ pub fn shrink_observed(
     cancelled: &(dyn Fn() -> bool + Sync),
     observe: &mut dyn FnMut(&Standing),
 ) -> Result<Shrunk, Failure> {
-    let crate::search::shrink::Shrunk {
-        case,
-        judgement,
-        operations,
-        faults,
-        runs,
-        simulated_ns,
-        before,
-        steps,
-    } = crate::search::shrink::shrink_observed(
-        &case.to_case(),
-        judgement,
-        budget,
-        cancelled,
-        observe,
-    )?;
-    Ok(Shrunk {
-        case: Case::from_case(case),
-        judgement,
-        operations,
-        faults,
-        runs,
-        simulated_ns,
-        before,
-        steps,
-    })
+    let mut case = case.to_case();
+    case.move_to(crate::backends::Selection::simulator())?;
+    let shrunk = shrink_in_memory(case, Some(judgement), *budget, cancelled, observe)?;
+    let Standing { operations, faults, runs, simulated_ns, .. } = shrunk.after;
+    let (case, judgement) = (Case::from_case(shrunk.best.case), shrunk.best.judgement);
+    let (before, steps) = (shrunk.before, shrunk.changes);
+    Ok(Shrunk { case, judgement, operations, faults, runs, simulated_ns, before, steps })
 }

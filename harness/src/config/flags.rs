@@ -123,7 +123,7 @@ impl CaseSpec {
     }
 
     /// Each flag with a value for each time that it is given; a switch has an empty one.
-    pub(super) fn flags(&self) -> Vec<(&'static str, Vec<String>)> {
+    pub(crate) fn flags(&self) -> Vec<(&'static str, Vec<String>)> {
         fn each(values: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
             values.into_iter().map(|value| value.to_string()).collect()
         }

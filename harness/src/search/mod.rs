@@ -1,4 +1,33 @@
 //! Searches for failing cases, and minimizes them.
+//!
+//! ```text
+//!   strategy --case--> runner --observation--+--> strategy
+//!                                            '--> journal --> shrink --> summary, merge
+//! ```
+//!
+//! [`hunt`] is the same loop for every system and environment.
 
+mod capacity;
+mod confirm;
+mod coverage;
+pub(crate) mod directory;
+pub(crate) mod finding;
+pub(crate) mod hunt;
+pub(crate) mod journal;
+pub mod matrix;
+pub(crate) mod matrix_coverage;
+pub(crate) mod merge;
+mod migrate;
+pub(crate) mod observation;
+pub(crate) mod pool;
+pub(crate) mod profile;
+mod recipe;
+pub(crate) mod runner;
 pub mod shard;
 pub(crate) mod shrink;
+pub(crate) mod strategies;
+pub(crate) mod summary;
+mod symptom;
+pub mod tally;
+
+pub(crate) use capacity::{Capacity, Purpose};

@@ -1,6 +1,7 @@
 //! A share of a hunt's cases, for machines that hunt side by side.
 
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -37,6 +38,14 @@ impl TryFrom<Unchecked> for Shard {
 }
 
 impl Shard {
+    /// The shards that are needed to complete these.
+    pub(crate) fn missing(present: impl Iterator<Item = Self>) -> std::vec::IntoIter<Self> {
+        let present: BTreeSet<(u64, u64)> = present.map(|shard| (shard.of, shard.part)).collect();
+        let counts: BTreeSet<u64> = present.iter().map(|(of, _)| *of).collect();
+        let all = counts.into_iter().flat_map(|of| (0..of).map(move |part| Self { part, of }));
+        Vec::from_iter(all.filter(|shard| !present.contains(&(shard.of, shard.part)))).into_iter()
+    }
+
     /// Everything.
     pub const ALL: Self = Self { part: 0, of: 1 };
 

@@ -114,6 +114,14 @@ impl Progress {
         }
     }
 
+    /// Prints something without the live line in between.
+    pub(crate) fn suspend(&self, print: impl FnOnce()) {
+        match &self.kind {
+            Kind::Live(bar) => bar.suspend(print),
+            Kind::Plain | Kind::Silent => print(),
+        }
+    }
+
     /// The run is over; the live line goes away.
     pub fn finish(&self) {
         if let Kind::Live(bar) = &self.kind {

@@ -43,12 +43,12 @@ fn a_finding_is_stored_and_its_commands_work() {
     let (code, out, error) = said(folder.path(), &words);
     assert_eq!(code, 1, "{out}{error}");
     assert!(
-        out.contains("FOUND in case") && out.contains("raft claims a linearizable kv"),
+        out.contains("INVALID: 1 finding") && out.contains("raft claims a linearizable kv"),
         "{out}"
     );
-    let replay = out.lines().find_map(|line| line.trim().strip_prefix("replay"));
+    let replay = out.lines().find_map(|line| line.trim().strip_prefix("run it"));
     let replay: Vec<&str> = replay.expect("how to replay it").split_whitespace().skip(1).collect();
-    assert!(out.contains("tribunal shrink raft-register/"), "{out}");
+    assert!(out.contains("tribunal shrink store/raft-register/"), "{out}");
     let (code, out, error) = said(folder.path(), &replay);
     assert_eq!(code, 1, "the replay finds it too: {out}{error}");
 
@@ -68,10 +68,11 @@ fn a_finding_whose_run_cannot_be_stored_is_announced_and_stored_by_the_next_hunt
     for _ in 0..2 {
         let (code, out, error) = said(folder.path(), &words);
         assert_eq!(code, 1, "{out}{error}");
-        for part in ["FOUND in case", "linearizable kv", "error  ", "cannot create", "repeat"] {
+        for part in ["INVALID: 1 finding", "linearizable kv", "error  ", "cannot create", "run it"]
+        {
             assert!(out.contains(part), "no {part}: {out}");
         }
-        assert!(out.contains("tribunal run raft --on sim --seed"), "{out}");
+        assert!(out.contains("tribunal run raft --workload register --on sim"), "{out}");
     }
     std::fs::remove_file(&blocked).expect("it was there");
     let (code, document) = json(folder.path(), &words);
@@ -92,13 +93,13 @@ fn a_hunt_that_has_nothing_new_to_try_says_so_until_another_build_asks() {
     assert_eq!((&document["tally"]["cases"], &document["notes"]), (&3.into(), &[""; 0][..].into()));
 
     // As if another build had written it.
-    let journal = folder.path().join("store/hunts/raft-5/hunt.jsonl");
+    let journal = folder.path().join("store/hunts/raft-5/findings.json");
     let text = std::fs::read_to_string(&journal).expect("it is there");
     std::fs::write(&journal, text.replacen("\"build\":\"", "\"build\":\"x", 1)).expect("written");
     let (anew, document) = json(folder.path(), &words);
     assert_eq!((&document["tally"]["cases"], known, code), (&2.into(), anew, anew));
     assert!(document["notes"][0].as_str().is_some_and(|note| note.contains("different build")));
-    assert!(journal.with_file_name("before-1.jsonl").exists());
+    assert!(journal.with_file_name("before-1/findings.json").exists());
 }
 
 #[test]
@@ -151,11 +152,11 @@ fn a_hunt_that_was_killed_goes_on_and_comes_to_the_same() {
     let folder = folder();
     let asked = ["--bug", "early-ack", "--seed", "9", "--seeds", "150", "--keep-going"];
     let words = hunt(&asked);
-    let journal = folder.path().join("store/hunts/raft-9-early-ack/hunt.jsonl");
+    let journal = folder.path().join("store/hunts/raft-9-early-ack/findings.json");
     let mut child =
         tribunal(folder.path(), &words).stdout(Stdio::null()).spawn().expect("it starts");
     // Killed as soon as something is found; a hunt that is over before proves the same.
-    while !std::fs::read_to_string(&journal).unwrap_or_default().contains("\"found\"") {
+    while !std::fs::read_to_string(&journal).unwrap_or_default().contains("\"sentence\"") {
         if child.try_wait().expect("it is ours").is_some() {
             break;
         }
@@ -185,8 +186,8 @@ fn the_correct_raft_is_not_accused_and_places_that_were_not_reached_are_named() 
     let words = hunt(&["--seed", "3", "--seeds", "20", "--faults", "partition,kill"]);
     let (code, out, error) = said(folder.path(), &words);
     assert_eq!(code, 0, "{out}{error}");
-    assert!(out.contains("NOTHING FOUND against raft in 20 runs"), "{out}");
-    assert!(out.contains("election-won") && out.contains("never"), "{out}");
+    assert!(out.contains("VALID: nothing found in 20 cases"), "{out}");
+    assert!(out.contains("never reached: ") && !out.contains("election-won"), "{out}");
 }
 
 #[test]

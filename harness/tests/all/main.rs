@@ -21,6 +21,7 @@ mod formats;
 mod history_conventions;
 mod hosts;
 mod hunt;
+mod hunt_results;
 mod kubernetes;
 mod kubernetes_mock;
 mod leader_faults;

@@ -47,6 +47,13 @@ fn a_hunt_finds_a_planted_bug_without_a_hint_and_merges_with_a_missing_shard() {
         merged.join(&run).join("report.html").exists() && merged.join("finding-1.txt").exists()
     );
     assert!(fs::read_to_string(merged.join("index.html")).unwrap().contains(&run));
+
+    let hunt = directory.path().join("store/hunts/crashes-real-5-shard-1-of-2");
+    let run = journal(&hunt)["findings"][0]["run"].as_str().unwrap().to_owned();
+    let fresh = "hunt --seed 5 --shard 1/2 --fresh --time 1ms";
+    assert!(tribunal(directory.path(), &words(fresh)).1.contains("before-1"));
+    assert!(hunt.join("before-1").join(run).join("history.jsonl").exists());
+    assert!(!hunt.join("finding-1.txt").exists());
 }
 
 #[test]

@@ -43,7 +43,13 @@ fn only_backends_branch_on_an_environment() {
 /// These find a system by its name, which a user's description may share with a bundled one.
 #[test]
 fn the_program_does_not_find_systems_through_the_released_registry() {
-    let lookups = ["Request::new(", "request::target(", "system_file::provide(", "Case::stored("];
+    let lookups = [
+        "Request::new(",
+        "request::target(",
+        "system_file::provide(",
+        "Case::stored(",
+        "from_words(",
+    ];
     let mut complaints = Vec::new();
     for (file, text) in files() {
         if !file.starts_with("harness/src/")
@@ -52,11 +58,9 @@ fn the_program_does_not_find_systems_through_the_released_registry() {
         {
             continue;
         }
-        // `testing` is given a command line by its caller.
-        let parses = (file != "harness/src/testing.rs").then_some("from_words(");
         for (number, line) in product_code(&text) {
-            let found = lookups.into_iter().chain(parses).filter(|call| line.contains(call));
-            complaints.extend(found.map(|call| format!("{file}:{number}: {call}; use RunOptions")));
+            let found = lookups.into_iter().filter(|call| line.contains(call));
+            complaints.extend(found.map(|call| format!("{file}:{number}: {call}; use CaseDraft")));
         }
     }
     assert_none(&complaints);

@@ -50,8 +50,7 @@ pub(super) fn serve(args: &ServeArgs) -> Result<Ending, Failure> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port)).map_err(refused)?;
     listener.set_nonblocking(true).map_err(refused)?;
     let address = listener.local_addr().map_err(refused)?;
-    let interrupts = Interrupts::listen()
-        .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
+    let interrupts = Interrupts::for_command()?;
     say(&format!("http://{address}/  serving {}; press Ctrl-C to stop", root.display()));
     let busy = AtomicUsize::new(0);
     std::thread::scope(|scope| {

@@ -1,13 +1,12 @@
-//! A test that is a hunt on real nodes.
+//! A test that is a hunt.
 
 use super::attempt::{Attempt, LOG, without_verdict};
 use crate::exit::Ending;
-use crate::real_hunt::journal::Journal;
-use crate::real_hunt::summary::PAGE;
 use crate::run::executor::{self, ExecutionError};
+use crate::search::journal::Journal;
+use crate::search::summary::PAGE;
 use crate::suite::Test;
 use crate::terminal::shell;
-use reports::Warnings;
 use std::path::Path;
 
 /// The command line of a test that has the key `hunt`, without the program's name.
@@ -37,7 +36,7 @@ pub(super) fn attempt(test: &Test, store: &Path, cancelled: &dyn Fn() -> bool) -
         }
         Err(error) => return Some(Attempt { why: Some(error.to_string()), ..Attempt::default() }),
     };
-    let directory = Journal::directories(store).pop().unwrap_or_default();
+    let directory = crate::search::directory::all_in(store).pop().unwrap_or_default();
     let (verdict, journal) = match (execution.ending, Journal::read(&directory)) {
         (Ending::Valid, Ok(journal)) => ("valid", journal),
         (Ending::Invalid, Ok(journal)) => ("invalid", journal),
@@ -49,8 +48,8 @@ pub(super) fn attempt(test: &Test, store: &Path, cancelled: &dyn Fn() -> bool) -
     };
     let first = journal.findings.first().map(|finding| format!(": {}", finding.sentence));
     let repeat = [vec!["tribunal".to_owned()], words(test, Path::new("store"))?].concat();
-    let mut warnings = Warnings::default();
-    warnings.warnings.clone_from(&journal.warnings);
+    let mut warnings = journal.coded_warnings();
+    warnings.reasons.extend(journal.reason_codes.keys().filter(|_| verdict == "unknown"));
     Some(Attempt {
         verdict: Some(verdict),
         warnings,

@@ -36,8 +36,7 @@ use std::time::Instant;
 /// Runs a suite and writes its artefacts.
 pub(super) fn suite(args: &SuiteArgs, deny_warnings: bool) -> Result<Ending, Failure> {
     let Selection { tests, options, kept, mut warnings, profile, shard } = selection::chosen(args)?;
-    let interrupts = Interrupts::listen()
-        .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
+    let interrupts = Interrupts::for_command()?;
     let runs = args.out.join("runs");
     fs::create_dir_all(&runs).map_err(|error| {
         let out = args.out.display();

@@ -93,7 +93,7 @@ fn failed(mut tests: Vec<Test>, last: SuiteFacts) -> Result<(Vec<Test>, Vec<Test
 /// The options of a test, if its run would accept them: nothing starts before all tests are good.
 fn options_of(test: &Test) -> Result<CaseDraft, Failure> {
     if let Some(words) = super::hunt::words(test, "store".as_ref()) {
-        return super::super::real_hunt::options_of(&words);
+        return super::super::hunt::validate(&words);
     }
     let options = CaseDraft::parse(test.words.iter().map(String::as_str))?;
     if options.spec.workload == super::super::run_all::ALL {

@@ -20,8 +20,7 @@ pub(super) fn compare_two_runs(system: SystemUnderTest) -> Result<Ending, Failur
     request.faults.retain(|fault| !fault.needs_leader());
     request.install_node_names();
     let case = request.planned()?;
-    let interrupts = Interrupts::listen()
-        .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
+    let interrupts = Interrupts::for_command()?;
     let (request, began) = (&case, Instant::now());
     say(&format!("simulating {} twice, with seed {}", request.target.name, request.seed.0));
     let stop = || interrupts.interrupted();

@@ -1,7 +1,7 @@
 //! Runs as child processes of this program, because an enclosure belongs to a process.
 
 use super::outcome::{TriedCase, outcome};
-use super::{Execution, ExecutionError, Executor, Output};
+use super::{Execution, ExecutionError, Output};
 use crate::case::TestCase;
 use crate::config::CaseSpec;
 use crate::exit::Ending;
@@ -22,25 +22,15 @@ const POLL: Duration = Duration::from_millis(20);
 const LAST_BYTES_MAX: u64 = 4096;
 const LAST_LINES_MAX: usize = 16;
 
-pub(super) struct ChildProcess;
-
-impl Executor for ChildProcess {
-    fn supports(&self, _: &TestCase, _: Output<'_>) -> bool {
-        true
-    }
-
-    fn execute(
-        &self,
-        spec: &TestCase,
-        output: Output<'_>,
-        stop: &dyn Fn() -> bool,
-    ) -> Result<Execution, ExecutionError> {
-        let store = &spec.spec.store;
-        match output {
-            Output::Outcome => run_logged(spec, &store.join("child"), "log.txt", stop),
-            Output::Logged { store, log } => run_logged(spec, store, log, stop),
-            Output::Terminal => await_ending(command(spec, &spec.spec)?, None, stop),
-        }
+/// Executes a run until it ends or `stop` returns true.
+pub(crate) fn execute(
+    case: &TestCase,
+    output: Output<'_>,
+    stop: &dyn Fn() -> bool,
+) -> Result<Execution, ExecutionError> {
+    match output {
+        Output::Logged { store, log } => run_logged(case, store, log, stop),
+        Output::Terminal => await_ending(command(case, &case.spec)?, None, stop),
     }
 }
 

@@ -1,42 +1,19 @@
-//! Executes a [`TestCase`] for commands that make many runs: `suite`, `matrix`, `hunt` and
-//! `run --workload all`.
-//!
-//! The first executor of [`EXECUTORS`] that supports a run gets it.
+//! Executes a case in a child process, for commands that make many runs.
 
 mod child_process;
-pub(crate) mod in_process;
 pub(crate) mod outcome;
 
-pub(crate) use child_process::execute_words;
+pub(crate) use child_process::{execute, execute_words};
 
 use crate::backends::Selection;
-use crate::case::TestCase;
 use crate::exit::{Ending, Failure};
 use crate::store::RunDir;
 use outcome::TriedCase;
 use std::path::{Path, PathBuf};
 
-/// Every executor, the cheapest first. The last one supports everything.
-const EXECUTORS: &[&dyn Executor] = &[&in_process::InProcess, &child_process::ChildProcess];
-
-/// One way to execute runs.
-trait Executor: Sync {
-    fn supports(&self, spec: &TestCase, output: Output<'_>) -> bool;
-
-    /// Executes the run until it ends or `stop` returns true.
-    fn execute(
-        &self,
-        spec: &TestCase,
-        output: Output<'_>,
-        stop: &dyn Fn() -> bool,
-    ) -> Result<Execution, ExecutionError>;
-}
-
 /// What the caller wants of a run besides its outcome.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Output<'a> {
-    /// Nothing: the run need not be stored.
-    Outcome,
     /// The run in a store that no other run uses meanwhile, and what it prints in a file there.
     Logged { store: &'a Path, log: &'static str },
     /// The run in the store of its specification, and what it prints on this terminal.
@@ -80,16 +57,6 @@ impl From<ExecutionError> for Failure {
             ExecutionError::Log { .. } | ExecutionError::Spawn(_) => Self::SetUp(error.to_string()),
         }
     }
-}
-
-/// Executes a run until it ends or `stop` returns true.
-pub(crate) fn execute(
-    spec: &TestCase,
-    output: Output<'_>,
-    stop: &dyn Fn() -> bool,
-) -> Result<Execution, ExecutionError> {
-    let executor = EXECUTORS.iter().find(|executor| executor.supports(spec, output));
-    executor.expect("a child process supports every run").execute(spec, output, stop)
 }
 
 /// How many runs can go on at once in an environment. Real nodes that compete for CPUs miss their

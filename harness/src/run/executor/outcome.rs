@@ -1,9 +1,6 @@
 //! What came of one run, and what is counted of it.
 
 use crate::run::panics::Panicked;
-use crate::run::runner::simulated::Simulated;
-use checkers::history::notes::{FaultStep, Note};
-use checkers::history::{EventType, Process};
 use checkers::verdict::{Judgement, Verdict};
 use std::collections::BTreeMap;
 
@@ -84,35 +81,6 @@ pub(crate) fn outcome(judgements: &[Judgement]) -> CaseOutcome {
         }
     }
     outcome
-}
-
-/// Counts what is kept of a case.
-pub(super) fn tried(outcome: CaseOutcome, simulated: &Simulated) -> TriedCase {
-    let history = &simulated.recorded.history;
-    let mut tried = TriedCase {
-        outcome,
-        simulated_ns: simulated.simulated_ns,
-        events: history.len() as u64,
-        places: simulated.places.clone(),
-        ..TriedCase::default()
-    };
-    let mut leaders = 0_u64;
-    for event in history.events() {
-        if event.process != Process::NEMESIS {
-            tried.acknowledged += u64::from(event.kind == EventType::Ok);
-            continue;
-        }
-        match Note::from_event(history, event) {
-            Some(Note::Fault(note)) if note.step == FaultStep::Installed => {
-                *tried.faults.entry(note.fault).or_default() += 1;
-            }
-            Some(Note::Leader { .. }) => leaders += 1,
-            Some(Note::Died { .. }) => tried.deaths += 1,
-            _ => {}
-        }
-    }
-    tried.leader_changes = leaders.saturating_sub(1);
-    tried
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@
 //! nothing.
 
 use crate::backends::signals::heard;
+use crate::exit::Failure;
 use crate::terminal::output::tell;
 use crate::terminal::shell;
 use nix::sys::signal::{self, SigmaskHow, sigprocmask};
@@ -29,6 +30,12 @@ pub struct Interrupts {
 }
 
 impl Interrupts {
+    /// As [`Self::listen`], with the failure of a command.
+    pub(crate) fn for_command() -> Result<Self, Failure> {
+        Self::listen()
+            .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))
+    }
+
     /// Keeps the signals back until [`Interrupts::listen`] is called. Process 1 of a namespace, as
     /// which a controller begins, would otherwise never hear of those that come before.
     pub fn hold_back() {

@@ -120,9 +120,12 @@ impl<C: Client> RealRun<'_, C> {
         }
 
         if let Some(end_ms) = case.script_ends_ms().filter(|_| !driver.is_over()) {
-            let left =
-                Duration::from_millis(end_ms).saturating_sub(Duration::from_nanos(clock.now_ns()));
-            driver.wait_for(rest(left, interrupts)).await;
+            while clock.now_ns() / 1_000_000 < end_ms
+                && !nemesis.is_ended()
+                && !interrupts.interrupted()
+            {
+                driver.wait_for(rest(Duration::from_millis(10), interrupts)).await;
+            }
         }
 
         // An interrupted run says where it was interrupted by the phase that it did not get to.

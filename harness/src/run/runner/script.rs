@@ -16,7 +16,7 @@ use checkers::final_state::EVERY_NODE_NOTE;
 use checkers::history::notes::{Note, Phase};
 use checkers::history::pairing::{Operation, operations};
 use checkers::history::{History, Op};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use targets::links::NodeId;
 use workloads::generator::ThreadId;
 
@@ -170,16 +170,18 @@ pub fn script_of(history: &History, threads: u32) -> Vec<ScriptedOp> {
 /// As [`script_of`], each with the recorded operation.
 pub(crate) fn scripted_operations(history: &History, threads: u32) -> Vec<(ScriptedOp, Operation)> {
     let parts = parts(history);
+    let nodes: BTreeMap<_, _> =
+        (0..u8::MAX).rev().map(NodeId).map(|it| (it.to_string(), it)).collect();
     let scripted = operations(history).into_iter().filter_map(|operation| {
         let index = operation.invoke_index();
         let event = &history.events()[index];
         let (_, part, began_ns) = *parts.iter().rev().find(|(from, ..)| *from < index)?;
-        let number = history.text(event.node?).strip_prefix('n')?.parse::<u8>().ok()?;
+        let node = *nodes.get(history.text(event.node?))?;
         let op = ScriptedOp {
             part: part?,
             at_ns: event.time_ns - began_ns,
             thread: event.process.number()? % threads,
-            node: NodeId(number.checked_sub(1)?),
+            node,
             f: history.text(event.f).to_owned(),
             key: event.key.and_then(|key| history.text(key).parse().ok()),
             value: history.datum(event.value).to_json(),

@@ -263,7 +263,9 @@ impl Stage<'_> {
         self.poll();
         self.operate(Some(length));
         if let Some(end_ms) = case.script_ends_ms().filter(|_| !self.recorder.is_over()) {
-            self.wait_until(end_ms * MS);
+            while self.now_ns() < end_ms * MS && !self.is_stopped() && !self.engine.is_ended() {
+                self.advance(end_ms * MS);
+            }
         }
         if self.is_stopped() {
             self.heal();

@@ -82,6 +82,7 @@ pub(crate) fn run_test(spec: &TestCase, run: &RunDir, site: &Site) -> Result<End
     let case = TestCase { plan, ..request.clone() };
     let mut warnings = warnings::of_site(site, &missing);
     warnings.append(of_leaders);
+    warnings::add_ignored_settings(&mut warnings, &case);
     warnings::add_planned_lengths(&mut warnings, &case);
     let trial = Trial {
         case: &case,

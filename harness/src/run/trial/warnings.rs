@@ -10,6 +10,7 @@ use crate::exit::Failure;
 use crate::run::runner::Recorded;
 use crate::store::RunDir;
 use crate::verdict::fault_coverage::FaultCoverage;
+use crate::verdict::watch::Watch;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use checkers::reason::Reason;
 use nemesis::catalogue::{Entry, fault};
@@ -284,6 +285,19 @@ pub(super) fn write(run: &RunDir, warnings: &Warnings) -> Result<(), Failure> {
 pub(crate) fn read(run: &RunDir) -> Warnings {
     let stored = std::fs::read(run.file(FILE)).ok();
     stored.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+}
+
+/// Adds the settings that were accepted, and cannot take effect in this run.
+pub(crate) fn add_ignored_settings(warnings: &mut Warnings, case: &TestCase) {
+    let (spec, is_calm) = (&case.spec, case.spec.faults == ["none"]);
+    let is_watched = !case.runs_in_memory() || Watch::for_case(case).is_some();
+    let ignored = [
+        ("fault-interval", is_calm && spec.fault_interval.is_some(), "without random faults"),
+        ("fault-length", is_calm && spec.fault_length.is_some(), "without random faults"),
+        ("stop-on", !is_watched && spec.stop_on.is_some(), "that is checked only at its end"),
+    ];
+    let text = |(flag, _, mode)| format!("--{flag} has no effect in a run {mode}");
+    warnings.warn(Reason::SettingIgnored, ignored.into_iter().filter(|it| it.1).map(text));
 }
 
 #[cfg(test)]

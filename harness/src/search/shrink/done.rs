@@ -43,8 +43,9 @@ pub(super) fn in_order_of(script: &[ScriptedOp], done: Vec<Done>) -> Vec<Done> {
     let mut placed: Vec<Option<Done>> = script.iter().map(|_| None).collect();
     for done in done {
         let next = places.iter().position(|place| key(&script[*place]) == key(&done.op));
-        let place = places.remove(next.expect("only what the script says is done"));
-        placed[place] = Some(done);
+        if let Some(next) = next {
+            placed[places.remove(next)] = Some(done);
+        }
     }
     placed.into_iter().flatten().collect()
 }

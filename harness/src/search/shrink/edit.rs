@@ -24,7 +24,10 @@ pub(super) fn set_seed(case: &mut TestCase, seed: Seed) {
 
 /// Makes the main phase of a scripted case as long as it needs to be.
 pub(super) fn fit(case: &mut TestCase) {
-    let Some(operations) = &case.operations else { return };
+    // A scenario has its own length.
+    let Some(operations) = case.operations.as_ref().filter(|_| case.scenarios().is_empty()) else {
+        return;
+    };
     let main = operations.iter().filter(|op| op.part == RunPart::Main);
     let last_op_ms = main.map(|op| op.at_ns.div_ceil(MS)).max().unwrap_or(0);
     let last_fault_ms = case.plan.iter().map(|planned| planned.stop_ms).max().unwrap_or(0);
@@ -58,6 +61,8 @@ pub(super) fn with_plan(case: &TestCase, mut plan: Vec<PlannedFault>) -> TestCas
 /// The case with this script.
 pub(super) fn with_operations(case: &TestCase, operations: Vec<ScriptedOp>) -> TestCase {
     let mut case = TestCase { operations: Some(operations), ..case.clone() };
+    // Every operation of a script is carried out.
+    case.spec.stop_on = None;
     fit(&mut case);
     case
 }

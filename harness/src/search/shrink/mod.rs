@@ -6,21 +6,22 @@
 //!            '------------------------- yes: go on with this one -----'            no: try another
 //! ```
 //!
-//! A simulated run is decided by its case alone: faults with their windows, operations, number of
-//! nodes and clients, delays, seed. Shrinking takes these choices apart ([`ddmin`]) as long as the
-//! judgement of the same name stays `invalid`. It does not ask for the same evidence: the smallest
-//! run that breaks the claim is worth more than the same way of breaking it.
+//! [`Shrinker`] tries candidates and keeps the best; passes propose them. [`steps`] edits the faults
+//! of processes as a scenario. Where runs repeat exactly, [`passes`] then removes single operations.
 
-pub(crate) mod ddmin;
+mod ddmin;
 mod done;
 mod edit;
 mod passes;
 mod search;
+mod steps;
 
+pub(crate) use search::{Found, Listener, Shrinker};
+
+use super::observation::Observation;
+use super::runner::Runner;
 use crate::case::TestCase;
 use crate::exit::Failure;
-use checkers::verdict::Judgement;
-use search::Search;
 use std::time::Duration;
 
 /// How much may be tried.
@@ -62,68 +63,34 @@ pub struct Standing {
 }
 
 /// The smallest case that was found.
-#[derive(Debug)]
 pub(crate) struct Shrunk {
-    /// The case.
-    pub(crate) case: TestCase,
-    /// How it breaks the claim.
-    pub(crate) judgement: Judgement,
-    /// Its operations, final reads included.
-    pub(crate) operations: usize,
-    /// Its faults.
-    pub(crate) faults: usize,
-    /// Runs that were played.
-    pub(crate) runs: u64,
-    /// How long it takes, in nanoseconds of virtual time.
-    pub(crate) simulated_ns: u64,
-    /// The case that it was shrunk from.
+    pub(crate) best: Found,
     pub(crate) before: Standing,
-    /// What was taken away, in words, in order.
-    pub(crate) steps: Vec<String>,
+    pub(crate) after: Standing,
+    /// What was removed, in words, in order.
+    pub(crate) changes: Vec<String>,
 }
 
-/// Shrinks a case that breaks the claim which the checker of this name judges.
-///
-/// # Errors
-/// [`Failure::Nothing`] if the case does not break it.
-pub(crate) fn shrink(
-    case: &TestCase,
-    judgement: &str,
-    budget: &ShrinkBudget,
+/// Shrinks a simulated case for as long as it fails this check, or else the first one that it fails.
+/// [`Failure::Nothing`] means that it does not fail.
+pub(crate) fn shrink_in_memory(
+    case: TestCase,
+    check: Option<&str>,
+    budget: ShrinkBudget,
     cancelled: &(dyn Fn() -> bool + Sync),
+    progress: &mut dyn FnMut(&Standing),
 ) -> Result<Shrunk, Failure> {
-    shrink_observed(case, judgement, budget, cancelled, &mut |_| {})
-}
-
-/// As [`shrink`]; `observe` is told now and then how far it is.
-pub(crate) fn shrink_observed(
-    case: &TestCase,
-    judgement: &str,
-    budget: &ShrinkBudget,
-    cancelled: &(dyn Fn() -> bool + Sync),
-    observe: &mut dyn FnMut(&Standing),
-) -> Result<Shrunk, Failure> {
-    let mut first: Option<Standing> = None;
-    let mut noting = |standing: &Standing| {
-        first.get_or_insert(*standing);
-        observe(standing);
-    };
-    let search = Search::begin(case, judgement, budget, cancelled, &mut noting)?;
-    let Some(mut search) = search else {
-        return Err(Failure::Nothing(format!(
-            "nothing to shrink: on replay, the {judgement} checker finds no violation"
-        )));
-    };
-    let steps = search.run();
-    let (best, runs) = (search.best, search.runs);
-    Ok(Shrunk {
-        operations: best.done.len(),
-        faults: best.case.plan.len(),
-        simulated_ns: best.simulated_ns,
-        case: best.case,
-        judgement: best.judgement,
-        runs,
-        before: first.expect("a search begins by showing what it begins with"),
-        steps,
-    })
+    let threads = Some(rayon::current_num_threads());
+    let runner = Runner::new(case.spec.store.clone(), &case.environment, threads, cancelled);
+    let listener = Listener { improved: &mut |_, _, _| {}, progress };
+    let original = Observation::simulate(case, cancelled)?;
+    let mut shrinker = original
+        .and_then(|it| Shrinker::new(&runner, it, check, budget, listener))
+        .ok_or_else(|| {
+            Failure::Nothing("nothing to shrink: a replay does not have the violation".to_owned())
+        })?;
+    let before = shrinker.report_progress();
+    shrinker.run();
+    let after = shrinker.report_progress();
+    Ok(Shrunk { best: shrinker.best, before, after, changes: shrinker.changes })
 }

@@ -13,7 +13,7 @@
 
 use super::ddmin::{Removals, minimize};
 use super::edit::{self, MS};
-use super::search::{Found, Search, evidence_ends_ns};
+use super::search::{Found, Shrinker, evidence_ends_ns};
 use crate::case::{RunPart, ScriptedOp, TestCase};
 use nemesis::plan::PlannedFault;
 use std::time::Duration;
@@ -56,31 +56,58 @@ pub(super) const FAULTS_GOAL: usize = 3;
 /// How hard candidates are tried in the end, compared to the beginning.
 const EFFORT_MAX: u64 = 16;
 
-impl Search<'_> {
-    /// All passes. Gives what was taken away, in words.
-    pub(super) fn run(&mut self) -> Vec<String> {
-        let mut steps = Vec::new();
-        if self.best.case.operations.is_none() {
-            self.drawn(&mut steps);
+impl Shrinker<'_> {
+    /// Runs the passes that the case allows, and says whether they have all finished.
+    pub(crate) fn run(&mut self) -> bool {
+        if self.best.case.runs_in_memory() {
+            self.all_passes();
+            return !self.is_over();
         }
-        self.pass(&mut steps, Self::script);
+        self.minimize_steps();
+        if self.best.case.is_simulated() {
+            self.passes_for_programs();
+        }
+        !self.is_over()
+    }
+
+    /// A run of a program takes seconds, so it gets only the passes that remove most.
+    fn passes_for_programs(&mut self) {
+        // A script has no preparation, without which a correct system could fail.
+        let case = &self.best.case;
+        let is_prepared = case.phases().is_ok_and(|phases| phases.are_prepared());
+        if !is_prepared {
+            self.pass(Self::script);
+        }
+        if self.best.case.operations.is_none() {
+            self.effort = 3;
+            return self.pass(Self::load);
+        }
+        self.pass(Self::operations);
+        self.pass(Self::clients);
+    }
+
+    fn all_passes(&mut self) {
+        if self.best.case.operations.is_none() {
+            self.drawn();
+        }
+        self.pass(Self::script);
         for _ in 0..ROUNDS_MAX {
-            let before = steps.len();
-            self.pass(&mut steps, Self::operations);
-            self.pass(&mut steps, Self::faults);
-            self.pass(&mut steps, Self::nodes);
+            let before = self.changes.len();
+            self.pass(Self::operations);
+            self.pass(Self::faults);
+            self.pass(Self::nodes);
             if self.best.done.len() > OPERATIONS_GOAL {
-                self.pass(&mut steps, Self::count_less);
+                self.pass(Self::count_less);
             }
-            self.pass(&mut steps, Self::simpler_faults);
-            self.pass(&mut steps, Self::windows);
-            self.pass(&mut steps, Self::gaps);
-            self.pass(&mut steps, Self::calm);
-            self.pass(&mut steps, Self::clients);
+            self.pass(Self::simpler_faults);
+            self.pass(Self::windows);
+            self.pass(Self::gaps);
+            self.pass(Self::calm);
+            self.pass(Self::clients);
             if self.is_over() {
                 break;
             }
-            if steps.len() > before {
+            if self.changes.len() > before {
                 continue;
             }
             let readable =
@@ -90,28 +117,27 @@ impl Search<'_> {
             }
             self.effort *= 2;
         }
-        self.finish();
-        self.pass(&mut steps, Self::plain);
-        steps
+        self.reserve_percent = 0;
+        self.pass(Self::plain);
     }
 
     /// What is done while a generator draws the operations.
-    fn drawn(&mut self, steps: &mut Vec<String>) {
+    fn drawn(&mut self) {
         for _ in 0..2 {
-            let before = steps.len();
-            self.pass(steps, Self::shorten);
-            self.pass(steps, Self::faults);
-            self.pass(steps, Self::options);
-            self.pass(steps, Self::nodes);
-            self.pass(steps, Self::load);
-            if steps.len() == before || self.is_over() {
+            let before = self.changes.len();
+            self.pass(Self::shorten);
+            self.pass(Self::faults);
+            self.pass(Self::options);
+            self.pass(Self::nodes);
+            self.pass(Self::load);
+            if self.changes.len() == before || self.is_over() {
                 return;
             }
         }
     }
 
     /// One pass; says what it has changed.
-    fn pass(&mut self, steps: &mut Vec<String>, pass: fn(&mut Self)) {
+    fn pass(&mut self, pass: fn(&mut Self)) {
         if self.is_over() {
             return;
         }
@@ -119,7 +145,7 @@ impl Search<'_> {
         pass(self);
         let after = Size::of(&self.best);
         if let Some(step) = before.compared_with(&after) {
-            steps.push(step);
+            self.changes.push(step);
         }
     }
 
@@ -277,9 +303,12 @@ impl Search<'_> {
             evidence(Some(RunPart::Main)),
             evidence(None),
         ];
+        // A user's checker may take a missing final read for lost data.
+        let keeps_reads = workloads::user_operations::are_used_by(self.best.case.workload);
+        let is_fixed = |op: &ScriptedOp| keeps_reads && op.part == RunPart::FinalReads;
         let cases: Vec<TestCase> = fewer
             .into_iter()
-            .filter(|operations| operations.len() < done.len())
+            .filter(|operations| operations.len() < done.len() && !keeps_reads)
             .map(|operations| edit::with_operations(&self.best.case, operations))
             .collect();
         if !cases.is_empty() {
@@ -288,15 +317,17 @@ impl Search<'_> {
         // An operation is told by its place in the script as it is now.
         let mut places: Vec<usize> = (0..self.best.done.len()).collect();
         let mut now = places.clone();
+        let fixed: Vec<usize> =
+            places.extract_if(.., |place| is_fixed(&self.best.done[*place].op)).collect();
         places.sort_by_key(|place| self.best.done[*place].evidence);
         minimize(&places, |removals: &Removals<'_, usize>| {
             let number = self.first(removals.count(), |best, number| {
-                let kept = removals.without(number);
+                let kept = [removals.without(number), fixed.clone()].concat();
                 let left = best.done.iter().zip(&now).filter(|(_, place)| kept.contains(place));
                 let left = left.map(|(done, _)| done.op.clone()).collect();
                 Some(edit::with_operations(&best.case, left))
             })?;
-            let kept = removals.without(number);
+            let kept = [removals.without(number), fixed.clone()].concat();
             now.retain(|place| kept.contains(place));
             assert_eq!(now.len(), self.best.done.len(), "all of a script is done");
             Some(number)

@@ -1,29 +1,26 @@
-//! The search: plays candidates until one of them still breaks the claim, within a budget.
+//! Runs candidates until one of them still fails, within a budget.
 //!
 //! ```text
 //!   candidates   c0 c1 c2 ...              what is left of the case after a removal
-//!   attempts     0: as it is               1, 2, ...: with another seed, and every other time with
-//!                                          the operations a little earlier or later
-//!   order        c0/0 c1/0 c2/0 ... c0/1 c1/1 c2/1 ...      the first one that breaks the claim wins
+//!   attempts     0: as it is               1, 2, ...: with slightly different timing
+//!   order        c0/0 c1/0 c2/0 ... c0/1 c1/1 c2/1 ...      the first one that fails wins
 //! ```
 //!
-//! **Why other seeds.** A removal shifts what is drawn afterwards: another node leads, a message is
-//! late. That a candidate comes out valid once says little; that it does so again and again says
-//! that something is missing. Small candidates cost less, so they are tried more often.
-//!
-//! **Deterministic.** Candidates are played on all cores, but which one wins depends on the order
-//! alone, and what is drawn for an attempt on the case's seed and its number. Only a budget of wall
-//! time makes results differ.
+//! A removal shifts what happens afterwards, so one valid run of a candidate says little. Which
+//! attempt wins depends on their order alone, so a simulated run shrinks alike on every machine,
+//! unless the budget is a time.
 
 use super::done::{Done, done, in_order_of};
-use super::edit;
-use super::{ShrinkBudget, Standing};
+use super::{ShrinkBudget, Standing, edit};
 use crate::case::{RunPart, ScriptedOp, TestCase};
-use crate::exit::Failure;
-use crate::run::panics;
-use crate::run::trial::simulated::try_out;
+use crate::config::checks::CheckSetting;
+use crate::search::capacity::Purpose;
+use crate::search::observation::Observation;
+use crate::search::pool::Pool;
+use crate::search::recipe::{Rate, Recipe};
+use crate::search::runner::{AttemptError, Runner};
+use crate::search::symptom::Symptom;
 use checkers::verdict::{Judgement, Verdict};
-use rayon::prelude::*;
 use std::time::{Duration, Instant};
 use targets::seed::{Seed, Stream};
 
@@ -34,11 +31,11 @@ const ATTEMPTS_MIN: u64 = 6;
 /// and at most.
 const ATTEMPTS_MAX: u64 = 40;
 
-/// Runs that are played at once before anybody looks at what came out.
-const WAVE: u64 = 16;
-
 /// What is kept of the budget for the last pass, which makes the result easy to read.
-const RESERVE_PERCENT: u64 = 5;
+const RESERVE_PERCENT: u32 = 5;
+
+/// How long a real candidate waits for writes that no node has.
+const QUICK_DEADLINE: Duration = Duration::from_secs(5);
 
 /// Operations are moved by at most one of these, in milliseconds.
 const JITTERS_MS: [u64; 4] = [2, 10, 50, 200];
@@ -48,11 +45,11 @@ const SEEDS: u64 = 1_000_000_000;
 
 /// A case that breaks the claim.
 #[derive(Debug)]
-pub(super) struct Found {
+pub(crate) struct Found {
     /// The case. If its operations are scripted, they are what clients did.
-    pub(super) case: TestCase,
+    pub(crate) case: TestCase,
     /// How the claim is broken.
-    pub(super) judgement: Judgement,
+    pub(crate) judgement: Judgement,
     /// What clients did, with how it went.
     pub(super) done: Vec<Done>,
     /// How much virtual time went by.
@@ -60,137 +57,213 @@ pub(super) struct Found {
 }
 
 impl Found {
+    fn of(observed: &Observation, check: Option<&str>) -> Option<Self> {
+        let mut wanted =
+            observed.judgements.iter().filter(|it| check.is_none_or(|check| it.checker == check));
+        let (judgement, evidence) = wanted.find_map(|it| match &it.verdict {
+            Verdict::Invalid { evidence } => Some((it.clone(), evidence)),
+            _ => None,
+        })?;
+        let named: Vec<usize> = evidence.ops().iter().map(|op| op.invoke_index).collect();
+        let mut case = observed.case.clone();
+        let mut done = done(observed.history.as_ref()?, case.spec.clients, &named);
+        if let Some(script) = &mut case.operations {
+            done = in_order_of(script, done);
+            *script = done.iter().map(|done| done.op.clone()).collect();
+            edit::fit(&mut case);
+        }
+        Some(Self { case, judgement, done, simulated_ns: observed.tried.simulated_ns })
+    }
+
     /// What clients did.
     pub(super) fn operations(&self) -> Vec<ScriptedOp> {
         self.done.iter().map(|done| done.op.clone()).collect()
     }
 }
 
-/// What every attempt needs to know.
-#[derive(Clone, Copy)]
-struct Rules<'a> {
-    judgement: &'a str,
-    budget: &'a ShrinkBudget,
-    cancelled: &'a (dyn Fn() -> bool + Sync),
-    began: Instant,
-    /// What attempts draw from.
-    seed: Seed,
-    /// Whether the last pass is under way.
-    finishing: bool,
+/// Hears of each better case: its faults, a run of it that failed, and its rate as far as known.
+type Improved<'a> = dyn FnMut(&Recipe, Option<&mut Observation>, Rate) + 'a;
+
+pub(crate) struct Listener<'a> {
+    pub(crate) improved: &'a mut Improved<'a>,
+    pub(crate) progress: &'a mut dyn FnMut(&Standing),
 }
 
-/// Candidates, and the best of those that were tried.
-pub(super) struct Search<'a> {
-    rules: Rules<'a>,
-    observe: &'a mut dyn FnMut(&Standing),
-    /// How often candidates were offered: names the streams.
-    rounds: u64,
+/// What runs of candidates are for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// A run that fails ends those after it.
+    UntilFailure,
+    Screen,
+    Measure,
+}
+
+/// A run of a candidate that has failed like the original.
+pub(super) type Failing = (Found, Observation);
+
+pub(crate) struct Shrinker<'a> {
+    pub(super) runner: &'a Runner<'a>,
+    pub(super) listener: Listener<'a>,
+    pub(super) original: Observation,
+    pub(super) symptom: Symptom,
+    /// The smallest failing case so far.
+    pub(super) best: Found,
+    /// Its faults as steps, for a run of processes.
+    pub(super) recipe: Recipe,
+    pub(super) changes: Vec<String>,
     /// How much harder than at first candidates are tried.
     pub(super) effort: u64,
-    /// Runs that were played.
-    pub(super) runs: u64,
-    /// The smallest case so far that breaks the claim.
-    pub(super) best: Found,
+    /// The part of the budget that is kept for the last pass.
+    pub(super) reserve_percent: u32,
+    budget: ShrinkBudget,
+    began: Instant,
+    /// How often candidates were offered, which names the random streams.
+    rounds: u64,
+    runs: u64,
 }
 
-impl std::fmt::Debug for Search<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Search").field("runs", &self.runs).field("best", &self.best).finish()
-    }
-}
-
-impl Rules<'_> {
-    fn out_of_time(&self) -> bool {
-        let kept = if self.finishing { 0 } else { RESERVE_PERCENT as u32 };
-        let over = |time: Duration| self.began.elapsed() >= time * (100 - kept) / 100;
-        (self.cancelled)() || self.budget.time.is_some_and(over)
-    }
-
-    /// Runs that are kept for the last pass.
-    fn reserve(&self) -> u64 {
-        if self.finishing { 0 } else { self.budget.runs_max / 100 * RESERVE_PERCENT }
-    }
-
-    /// The candidate as it is played in this attempt.
-    fn attempt(&self, mut case: TestCase, round: u64, number: usize, attempt: u64) -> TestCase {
-        if attempt == 0 {
-            return case;
-        }
-        let mut stream = self.seed.stream(&format!("attempt {round} {number} {attempt}"));
-        edit::set_seed(&mut case, Seed(stream.below(SEEDS)));
-        if attempt.is_multiple_of(2) {
-            jitter(&mut case, &mut stream);
-        }
-        case
-    }
-}
-
-impl<'a> Search<'a> {
-    /// A search that begins with this case; nothing if it does not break the claim.
-    pub(super) fn begin(
-        case: &TestCase,
-        judgement: &'a str,
-        budget: &'a ShrinkBudget,
-        cancelled: &'a (dyn Fn() -> bool + Sync),
-        observe: &'a mut dyn FnMut(&Standing),
-    ) -> Result<Option<Self>, Failure> {
-        let Some(best) = tried(case.clone(), judgement, cancelled)? else { return Ok(None) };
-        let seed = Seed(case.seed.stream("shrink").draw());
-        let rules =
-            Rules { judgement, budget, cancelled, began: Instant::now(), seed, finishing: false };
-        let mut search = Self { rules, observe, rounds: 0, effort: 1, runs: 1, best };
-        search.show();
-        Ok(Some(search))
+impl<'a> Shrinker<'a> {
+    /// Nothing if the run has not failed this check, or any check if none is named.
+    pub(crate) fn new(
+        runner: &'a Runner<'a>,
+        original: Observation,
+        check: Option<&str>,
+        budget: ShrinkBudget,
+        listener: Listener<'a>,
+    ) -> Option<Self> {
+        let is_in_memory = original.case.runs_in_memory();
+        Some(Self {
+            symptom: original.violation.clone()?.0,
+            best: Found::of(&original, check)?,
+            recipe: original.recipe(),
+            reserve_percent: if is_in_memory { RESERVE_PERCENT } else { 0 },
+            runs: u64::from(is_in_memory),
+            runner,
+            listener,
+            original,
+            changes: Vec::new(),
+            effort: 1,
+            budget,
+            began: Instant::now(),
+            rounds: 0,
+        })
     }
 
-    /// Whether nothing more may be taken away: what is left of the budget is for the last pass.
+    fn runs_left(&self) -> u64 {
+        let reserve = self.budget.runs_max / 100 * u64::from(self.reserve_percent);
+        (self.budget.runs_max - reserve).saturating_sub(self.runs)
+    }
+
+    fn out_of_time(&self) -> impl Fn() -> bool + Sync + use<'a> {
+        let time = self.budget.time.map(|time| time / 100 * (100 - self.reserve_percent));
+        let (runner, began) = (self.runner, self.began);
+        move || runner.is_stopped() || time.is_some_and(|time| began.elapsed() >= time)
+    }
+
     pub(super) fn is_over(&self) -> bool {
-        self.runs >= self.rules.budget.runs_max - self.rules.reserve() || self.rules.out_of_time()
+        self.runs_left() == 0 || self.out_of_time()()
     }
 
-    /// All of the budget may be used.
-    pub(super) fn finish(&mut self) {
-        self.rules.finishing = true;
+    /// Runs the numbered candidates side by side. Gives how many have ended, and those that failed.
+    pub(super) fn run_all(
+        &mut self,
+        count: u64,
+        mode: Mode,
+        candidate: impl Fn(&Found, u64) -> Option<TestCase> + Sync,
+    ) -> (usize, Vec<(u64, Failing)>) {
+        let (runner, best, symptom, is_late) =
+            (self.runner, &self.best, &self.symptom, self.out_of_time());
+        // Most of a real run that has lost writes is the wait for them. The rate is measured with it.
+        let is_quick =
+            mode != Mode::Measure && !best.case.is_simulated() && symptom.is_of_lost_writes();
+        let failing = |observed: Observation| {
+            let (seen, case) = (&observed.violation.as_ref()?.0, &observed.case);
+            // Real timing decides which check notices a lost write. Otherwise it must be the same.
+            let is_exact = case.runs_in_memory() || case.operations.is_some();
+            let found = Found::of(&observed, is_exact.then_some(&best.judgement.checker))?;
+            let is_whole = case.operations.as_ref().is_none_or(|it| it.len() == found.done.len());
+            let is_like =
+                case.runs_in_memory() || seen.is_like(symptom) && !(is_quick && seen.may_be_lag());
+            (is_whole && is_like).then_some((found, observed))
+        };
+        let work = |number, is_obsolete: &dyn Fn() -> bool| {
+            let Some(mut case) = candidate(best, number) else { return Some(None) };
+            case.spec
+                .checks
+                .extend(is_quick.then_some(CheckSetting::ConvergeWithin(QUICK_DEADLINE)));
+            match runner.repeat(&case, &|| is_obsolete() || is_late()) {
+                Err(AttemptError::Interrupted) if is_obsolete() || is_late() => None,
+                observed => Some(observed.ok().and_then(failing)),
+            }
+        };
+        let pool = Pool {
+            capacity: &runner.capacity,
+            purpose: Purpose::Repetition,
+            jobs: 0..count.min(self.runs_left()),
+            is_ordered: mode == Mode::UntilFailure,
+            is_last: &|failed: &Option<Failing>| mode == Mode::UntilFailure && failed.is_some(),
+            is_stopped: &is_late,
+        };
+        let (mut ended, mut failures) = (0, Vec::new());
+        let mut record = |number, failed: Option<Failing>| {
+            ended += 1;
+            failures.extend(failed.map(|failed| (number, failed)));
+        };
+        let late = pool.run(work, &mut record);
+        late.into_iter().for_each(|(number, failed)| record(number, failed));
+        self.runs += ended as u64;
+        self.report_progress();
+        (ended, failures)
     }
 
-    /// Attempts at a candidate of today's size.
-    fn attempts(&self) -> u64 {
-        let affordable = ATTEMPTS_NS / self.best.simulated_ns.max(1);
-        affordable.clamp(ATTEMPTS_MIN, ATTEMPTS_MAX) * self.effort
+    /// Makes a failing run the best one.
+    pub(super) fn adopt(&mut self, recipe: &Recipe, failing: Option<Failing>, rate: Rate) {
+        let (found, mut observed) = failing.unzip();
+        (self.listener.improved)(recipe, observed.as_mut(), rate);
+        found.into_iter().for_each(|found| self.best = found);
     }
 
-    /// Tries candidates, several times each; the first that breaks the claim becomes the best, and
-    /// its number is given. `candidate` gives nothing if there is no such case.
+    /// Tries edits of a simulated case, several times each. The first that fails becomes the best,
+    /// and its number is given. `candidate` gives nothing if there is no such case.
     pub(super) fn first(
         &mut self,
         count: usize,
         candidate: impl Fn(&Found, usize) -> Option<TestCase> + Sync,
     ) -> Option<usize> {
         self.rounds += 1;
-        let (rules, round, best, candidates) = (self.rules, self.rounds, &self.best, count as u64);
-        let runs_max = rules.budget.runs_max - rules.reserve();
-        let left = runs_max.saturating_sub(self.runs);
-        let total = (candidates * self.attempts()).min(left);
-        let mut from = 0;
-        let mut found = None;
-        while from < total && found.is_none() && !rules.out_of_time() {
-            let wave = from..(from + WAVE).min(total);
-            from = wave.end;
-            found = wave.into_par_iter().find_map_first(|index| {
-                let (number, attempt) = ((index % candidates) as usize, index / candidates);
-                let case = rules.attempt(candidate(best, number)?, round, number, attempt);
-                // What cannot be played is no smaller run.
-                let found = tried(case, rules.judgement, &|| rules.out_of_time()).ok()??;
-                Some((index, number, found))
-            });
-        }
-        self.runs += found.as_ref().map_or(from, |(index, ..)| index + 1);
-        let number = found.map(|(_, number, found)| {
-            self.best = found;
-            number
-        });
-        self.show();
-        number
+        let (round, count, is_in_memory) =
+            (self.rounds, count as u64, self.best.case.runs_in_memory());
+        let seed = Seed(self.original.case.seed.stream("shrink").draw());
+        let affordable =
+            (ATTEMPTS_NS / self.best.simulated_ns.max(1)).clamp(ATTEMPTS_MIN, ATTEMPTS_MAX);
+        let attempts = if is_in_memory { affordable * self.effort } else { self.effort };
+        let reseeds = is_in_memory
+            && self.effort >= std::env::var("RESEED").map_or(1, |it| it.parse().unwrap());
+        let attempt = |best: &Found, index: u64| {
+            let (number, attempt) = (index % count, index / count);
+            let mut case = candidate(best, number as usize)?;
+            case.origin = Some("a candidate of the shrinker".to_owned());
+            let mut stream = seed.stream(&format!("attempt {round} {number} {attempt}"));
+            if attempt > 0 && reseeds {
+                edit::set_seed(&mut case, Seed(stream.below(SEEDS)));
+            } else if attempt > 0 {
+                case.spec.link_delay.1 += stream.below(50) as u32;
+                case.spec.sync_delay.1 += stream.below(50) as u32;
+                let shift_ms = stream.below(100);
+                for planned in &mut case.plan {
+                    planned.start_ms += shift_ms;
+                    planned.stop_ms += shift_ms;
+                }
+            }
+            if attempt > 0 && (attempt.is_multiple_of(2) || !reseeds) {
+                jitter(&mut case, &mut stream);
+            }
+            Some(case)
+        };
+        let (index, failing) =
+            self.run_all(count * attempts, Mode::UntilFailure, attempt).1.pop()?;
+        self.adopt(&self.recipe.clone(), Some(failing), Rate::default());
+        Some((index % count) as usize)
     }
 
     /// Tries candidates that are given as a list.
@@ -198,17 +271,19 @@ impl<'a> Search<'a> {
         self.first(candidates.len(), |_, number| Some(candidates[number].clone()))
     }
 
-    fn show(&mut self) {
-        let args = &self.best.case.spec;
+    pub(super) fn report_progress(&mut self) -> Standing {
+        let Found { case, done, simulated_ns, .. } = &self.best;
+        let faults = if case.runs_in_memory() { case.plan.len() } else { self.recipe.faults() };
         let standing = Standing {
             runs: self.runs,
-            operations: self.best.done.len(),
-            faults: self.best.case.plan.len(),
-            nodes: args.nodes,
-            clients: args.clients,
-            simulated_ns: self.best.simulated_ns,
+            operations: done.len(),
+            faults,
+            nodes: case.spec.nodes,
+            clients: case.spec.clients,
+            simulated_ns: *simulated_ns,
         };
-        (self.observe)(&standing);
+        (self.listener.progress)(&standing);
+        standing
     }
 }
 
@@ -221,31 +296,6 @@ fn jitter(case: &mut TestCase, stream: &mut Stream) {
         op.at_ns = (op.at_ns + moved).saturating_sub(ms * edit::MS);
     }
     edit::fit(case);
-}
-
-/// Plays a case; gives what was found if it breaks the claim. A panic of what is on trial is
-/// another failure than the one that is looked for.
-fn tried(
-    case: TestCase,
-    judgement: &str,
-    cancelled: &dyn Fn() -> bool,
-) -> Result<Option<Found>, Failure> {
-    let Ok(tried) = panics::caught(|| try_out(&case, cancelled)) else { return Ok(None) };
-    let Some((simulated, sentence)) = tried? else { return Ok(None) };
-    let history = &simulated.recorded.history;
-    let broken = sentence.judgements.into_iter().find(|judged| judged.checker == judgement);
-    let Some(judgement) = broken else { return Ok(None) };
-    let Verdict::Invalid { evidence } = &judgement.verdict else { return Ok(None) };
-    let named: Vec<usize> = evidence.ops().iter().map(|op| op.invoke_index).collect();
-    let mut done = done(history, case.spec.clients, &named);
-    let mut case = case;
-    if let Some(script) = &mut case.operations {
-        assert_eq!(done.len(), script.len(), "a part lasts until all of its script is done");
-        done = in_order_of(script, done);
-        *script = done.iter().map(|done| done.op.clone()).collect();
-        edit::fit(&mut case);
-    }
-    Ok(Some(Found { case, judgement, done, simulated_ns: simulated.simulated_ns }))
 }
 
 /// When the evidence is complete, in nanoseconds since the main phase began; nothing if some of it

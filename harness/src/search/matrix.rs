@@ -11,7 +11,7 @@
 #[doc(no_inline)]
 pub use self::MatrixRow as Row;
 
-use super::screen::span;
+use super::summary::span;
 use crate::exit::Ending;
 use crate::terminal::screen::listing;
 use crate::terminal::shell::quoted;

@@ -115,6 +115,6 @@ impl Coverage {
     }
 }
 
-pub(super) fn add_counts(sum: &mut BTreeMap<String, u64>, more: BTreeMap<String, u64>) {
+pub(super) fn add_counts<K: Ord>(sum: &mut BTreeMap<K, u64>, more: BTreeMap<K, u64>) {
     more.into_iter().for_each(|(name, count)| *sum.entry(name).or_default() += count);
 }

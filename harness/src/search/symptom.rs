@@ -25,7 +25,7 @@ const FATAL_WORDS: [&str; 10] = [
     "failed",
 ];
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Symptom {
     /// The check that failed.
     pub(crate) check: String,

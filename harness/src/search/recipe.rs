@@ -1,9 +1,10 @@
 //! A failing run as a scenario that can be made smaller, or more likely to fail. Pure.
 
 use crate::case::{CaseDraft, TestCase};
-use crate::cli::StopOn;
+use crate::config::values::StopOn;
 use crate::exit::Failure;
 use crate::verdict::injected::{TimedStep, seconds};
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// In a compact scenario, the longest wait before a fault. Clients also go on so long at the end.
@@ -13,6 +14,13 @@ const REST_MS: u64 = 1000;
 const SPARE_MS: u64 = 60_000;
 
 const RATE_MAX: u32 = 3000;
+
+/// How often a scenario has failed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Rate {
+    pub(crate) failed: usize,
+    pub(crate) runs: usize,
+}
 
 #[derive(Clone, Debug)]
 pub(crate) struct Recipe {
@@ -29,12 +37,15 @@ pub(crate) struct Recipe {
     pub(crate) main_ms: u64,
     /// How long the system takes to acknowledge its first write.
     pub(crate) warm_up_ms: u64,
+    /// Delays all steps, which gives a simulated run with the same seed another chance to fail.
+    pub(crate) shift_ms: u64,
 }
 
 impl Recipe {
     pub(crate) fn new(spec: &TestCase, steps: &[TimedStep], main_ms: u64) -> Self {
         let mut args = spec.spec.clone();
-        (args.seed, args.fault_interval, args.fault_length) = (None, None, None);
+        args.seed = args.seed.filter(|_| spec.is_simulated());
+        (args.fault_interval, args.fault_length) = (None, None);
         args.faults = vec!["none".to_owned()];
         args.stop_on = Some(StopOn::Violation);
         let options = CaseDraft { system: spec.system, spec: args };
@@ -46,6 +57,7 @@ impl Recipe {
             ends_at_once: false,
             main_ms,
             warm_up_ms: 0,
+            shift_ms: 0,
         }
     }
 
@@ -86,7 +98,9 @@ impl Recipe {
                 let armed_ms = step.armed_ms().max(began_ms);
                 if position == 0 {
                     let warm_up_ms = step.armed_ms().min(self.warm_up_ms + REST_MS);
-                    script.wait(limit(step.armed_ms()).max(warm_up_ms).max(REST_MS / 2));
+                    script.wait(
+                        limit(step.armed_ms()).max(warm_up_ms).max(REST_MS / 2) + self.shift_ms,
+                    );
                 } else if step.trigger.as_ref().is_some_and(|it| it.while_starting) {
                     // It has to be armed before the node starts.
                 } else if armed_ms < healed_ms {
@@ -119,7 +133,7 @@ impl Recipe {
         script
     }
 
-    /// A run of it, with a new seed.
+    /// A run of it, with a new seed unless it is simulated.
     pub(crate) fn spec(&self) -> Result<TestCase, Failure> {
         let (mut options, script) = (self.options.clone(), self.script());
         options.spec.time = Duration::from_secs((script.longest_ms + SPARE_MS).div_ceil(1000));
@@ -127,10 +141,10 @@ impl Recipe {
         options.resolve()
     }
 
-    /// The command that runs it, without its seed and `--scenario`.
+    /// The command that runs it, without `--scenario` and a seed that was drawn.
     pub(crate) fn command(&self) -> Result<Vec<String>, Failure> {
         let mut words = self.spec()?.portable_words();
-        for flag in ["--seed", "--scenario"] {
+        for flag in ["--scenario"].into_iter().chain((!self.is_simulated()).then_some("--seed")) {
             if let Some(at) = words.iter().position(|word| word == flag) {
                 words.drain(at..at + 2);
             }

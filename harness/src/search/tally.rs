@@ -1,5 +1,6 @@
 //! What a hunt keeps of its cases: counters. Nothing here grows with the number of cases.
 
+use super::coverage::add_counts;
 use crate::run::executor::outcome::{CaseOutcome, TriedCase};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -96,12 +97,24 @@ impl Tally {
         *self.reasons.entry(kind).or_default() += 1;
     }
 
-    /// A case that was counted as `unknown` has turned out to be a finding.
-    pub(crate) fn recount_as_finding(&mut self, tried: &TriedCase) {
-        let CaseOutcome::Unknown(why) = &tried.outcome else { return };
-        (self.unknown, self.findings) = (self.unknown - 1, self.findings + 1);
-        self.reasons.entry(kind(why)).and_modify(|cases| *cases -= 1);
-        self.reasons.retain(|_, cases| *cases > 0);
+    /// Adds the cases of another hunt.
+    pub(crate) fn merge(&mut self, other: Self) {
+        self.cases += other.cases;
+        self.valid += other.valid;
+        self.vacuous += other.vacuous;
+        self.unknown += other.unknown;
+        self.findings += other.findings;
+        self.simulated_ns += other.simulated_ns;
+        self.acknowledged += other.acknowledged;
+        self.events += other.events;
+        self.leader_changes += other.leader_changes;
+        self.deaths += other.deaths;
+        for (place, Reached { times, cases }) in other.places {
+            let sum = self.places.entry(place).or_default();
+            (sum.times, sum.cases) = (sum.times + times, sum.cases + cases);
+        }
+        add_counts(&mut self.faults, other.faults);
+        add_counts(&mut self.reasons, other.reasons);
     }
 }
 

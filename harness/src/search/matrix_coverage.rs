@@ -43,7 +43,7 @@ impl Coverage {
 #[cfg(test)]
 mod tests {
     use super::Coverage;
-    use crate::hunt::tally::{Reached, Tally};
+    use crate::search::tally::{Reached, Tally};
     use targets::catalogue::{TARGETS, Target};
 
     #[test]

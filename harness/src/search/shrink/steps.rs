@@ -1,4 +1,4 @@
-//! Makes a failing run on real nodes small and likely to fail again.
+//! The passes that make the faults of processes few, and likely to cause the failure again.
 //!
 //! ```text
 //!   guess the faults near the evidence --> remove faults --> shorten waits --> drop events
@@ -7,19 +7,15 @@
 //!
 //! Real runs fail only sometimes, so a candidate is tried more than once, and a short one takes its
 //! steps three times in each run. Every candidate that is kept has failed. For simulated programs,
-//! each try is another seed, and the last step lowers the load instead.
+//! each try keeps the seed and delays the steps a little.
 
-use super::attempt::{AttemptError, Observed, Runner};
-use super::capacity::Purpose;
-use super::recipe::Recipe;
-use super::symptom::{Cause, Symptom};
-use crate::config::{CaseSpec, checks};
-use crate::search::shrink::ddmin;
+use super::ddmin;
+use super::search::{Failing, Mode, Shrinker};
+use crate::search::recipe::{Rate, Recipe};
+use crate::search::symptom::Cause;
 use crate::verdict::injected::TimedStep;
 use nemesis::engine::FiredTrigger;
-use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use targets::events::EventCount;
 
 /// The runs from which the rate is stated.
@@ -38,123 +34,49 @@ const AIMS: usize = 3;
 const SHORT_HOLD_MS: u64 = 10;
 const LONG_HOLD_MS: u64 = 100;
 
-/// How long a candidate waits for writes that no node has.
-const QUICK_DEADLINE: std::time::Duration = std::time::Duration::from_secs(5);
-
 const ROUNDS_MAX: usize = 3;
 
-/// The rates that are tried for a simulated run, in operations a second.
-const LIGHT_RATES: [u32; 4] = [2, 5, 10, 25];
+/// Each further try of a simulated run is so much later: a prime, to fall between periodic events.
+const SHIFT_MS: u64 = 37;
 
 /// So many faults near the evidence are guessed to be the cause, the nearest also with the fault
 /// before them.
 const GUESSES: usize = 12;
 const NEAREST: usize = 3;
 
-/// How often a scenario has failed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Rate {
-    pub(crate) failed: usize,
-    pub(crate) runs: usize,
-}
-
-/// Hears of each better scenario, with a run of it that failed and its rate, as far as known.
-pub(crate) type Improved<'a> = dyn FnMut(&Recipe, Option<Observed>, Rate) + 'a;
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Mode {
-    /// A run that fails ends those after it.
-    UntilFailure,
-    Screen,
-    Measure,
-}
-
-struct Search<'a> {
-    runner: &'a Runner<'a>,
-    symptom: &'a Symptom,
-    events: &'a [EventCount],
-    best: Recipe,
-    improved: &'a mut Improved<'a>,
-}
-
-/// Minimizes an invalid run until that is done or the runner is stopped, and says whether it is
-/// done.
-pub(crate) fn minimize<'a>(
-    runner: &'a Runner<'a>,
-    original: &'a Observed,
-    improved: &'a mut Improved<'a>,
-) -> bool {
-    let Some((symptom, _)) = &original.violation else { return true };
-    let best = original.recipe();
-    let mut search = Search { runner, symptom, events: &original.events.events, best, improved };
-    if search.guess(&original.evidence_ms) || search.adopt_first(&[search.best.clone()], 4) {
-        search.remove_faults();
-        if !search.best.is_compact {
-            search.adopt_first(&[Recipe { is_compact: true, ..search.best.clone() }], 2);
-        }
-        search.drop_events();
-    }
-    match search.best.is_simulated() {
-        true => search.lighten(),
-        false => search.make_reliable(),
-    }
-    !runner.is_stopped()
-}
-
-impl Search<'_> {
-    /// Runs the recipes side by side, and gives each run that has a verdict.
-    fn run_all(&self, recipes: &[Recipe], mode: Mode) -> Vec<(usize, Option<Observed>)> {
-        // Most of a run that has lost writes is the wait for them. The rate is measured with it.
-        let is_quick =
-            mode != Mode::Measure && !self.best.is_simulated() && self.symptom.is_of_lost_writes();
-        let (runner, symptom, first_failed) =
-            (self.runner, self.symptom, &AtomicUsize::new(usize::MAX));
-        std::thread::scope(|scope| {
-            let mut threads = Vec::new();
-            for (position, recipe) in recipes.iter().enumerate() {
-                let stop = move || {
-                    runner.is_stopped()
-                        || mode == Mode::UntilFailure
-                            && first_failed.load(Ordering::Relaxed) < position
-                };
-                let mut recipe = recipe.clone();
-                let deadline =
-                    is_quick.then_some(checks::CheckSetting::ConvergeWithin(QUICK_DEADLINE));
-                recipe.options.spec.checks.extend(deadline);
-                let Ok(spec) = recipe.spec() else { continue };
-                let Some(slot) = runner.capacity.acquire(Purpose::Repetition, &stop) else { break };
-                threads.push(scope.spawn(move || {
-                    let (_slot, observed) = (slot, runner.repeat(&spec, &stop));
-                    if matches!(observed, Err(AttemptError::Interrupted)) {
-                        return None;
-                    }
-                    let is_like = |(seen, _): &(Symptom, String)| {
-                        seen.is_like(symptom) && !(is_quick && seen.may_be_lag())
-                    };
-                    let failed =
-                        observed.ok().filter(|it| it.violation.as_ref().is_some_and(is_like));
-                    if failed.is_some() {
-                        first_failed.fetch_min(position, Ordering::Relaxed);
-                    }
-                    Some((position, failed))
-                }));
+impl Shrinker<'_> {
+    pub(super) fn minimize_steps(&mut self) {
+        if self.guess() || self.adopt_first(&[self.recipe.clone()], 4) {
+            self.remove_faults();
+            if !self.recipe.is_compact {
+                self.adopt_first(&[Recipe { is_compact: true, ..self.recipe.clone() }], 2);
             }
-            threads.into_iter().filter_map(|thread| thread.join().ok().flatten()).collect()
-        })
+            self.drop_events();
+        }
+        // A simulated run needs no rate of reproduction: it replays.
+        if self.recipe.is_simulated() {
+            self.adopt_first(&[Recipe { ends_at_once: true, ..self.recipe.clone() }], 1);
+        } else {
+            self.make_reliable();
+        }
+    }
+
+    fn run_recipes(&mut self, recipes: &[Recipe], mode: Mode) -> (usize, Vec<(u64, Failing)>) {
+        self.run_all(recipes.len() as u64, mode, |_, number| recipes[number as usize].spec().ok())
     }
 
     /// Adopts the first candidate that fails in one of so many tries, and gives its position.
     fn first_failing(&mut self, candidates: &[Recipe], tries: usize) -> Option<usize> {
-        let repeated: Vec<Recipe> = candidates.iter().cloned().map(with_most_rounds).collect();
-        // One failing seed is enough for a simulated run, and more tries stand in for the rounds.
-        let tries = if self.best.is_simulated() { tries * ROUNDS_MAX } else { tries };
-        let (position, observed) = (0..tries).find_map(|_| {
-            let mut runs = self.run_all(&repeated, Mode::UntilFailure).into_iter();
-            runs.find_map(|(position, failed)| Some((position, failed?)))
-        })?;
-        (self.improved)(&repeated[position], Some(observed), Rate::default());
-        self.best = candidates[position].clone();
-        Some(position)
+        // One failing run is enough in simulation, where more tries stand in for the rounds.
+        let tries = if self.recipe.is_simulated() { tries * ROUNDS_MAX } else { tries };
+        let of_try =
+            |number| candidates.iter().map(move |it| with_most_rounds(shifted(it, number)));
+        let recipes: Vec<Recipe> = (0..tries).flat_map(of_try).collect();
+        let (number, failing) = self.run_recipes(&recipes, Mode::UntilFailure).1.pop()?;
+        let recipe = &recipes[number as usize];
+        self.adopt(recipe, Some(failing), Rate::default());
+        self.recipe = Recipe { rounds: 1, ..recipe.clone() };
+        Some(number as usize % candidates.len())
     }
 
     fn adopt_first(&mut self, candidates: &[Recipe], tries: usize) -> bool {
@@ -162,31 +84,29 @@ impl Search<'_> {
     }
 
     fn with_steps(&self, steps: Vec<TimedStep>) -> Recipe {
-        Recipe { steps, ..self.best.clone() }
+        Recipe { steps, ..self.recipe.clone() }
     }
 
     /// Most violations come right before or after their cause, which saves most of a bisection.
-    fn guess(&mut self, evidence_ms: &[u64]) -> bool {
-        let guesses = likely_causes(&self.best.steps, evidence_ms).into_iter();
+    fn guess(&mut self) -> bool {
+        let steps = &self.recipe.steps;
+        let guesses = likely_causes(steps, &self.original.evidence_ms).into_iter();
         let guesses: Vec<Recipe> = guesses.map(|steps| self.with_steps(steps)).collect();
         // A crash may have hit a narrow window by luck, and then fails again only if it is aimed.
-        let steps = guesses.iter().flat_map(|recipe| &recipe.steps);
-        let aimed = steps.map(|step| self.aimed_at_files(step)).find(|it| !it.is_empty());
-        let aimed = aimed.into_iter().flatten().map(|it| Recipe { ends_at_once: true, ..it });
-        let (nearest, others) = guesses.split_at(guesses.len().min(1 + NEAREST));
-        let (calm, singles) = nearest.split_at(1);
-        let outages =
-            whole_outages(&self.best.steps).into_iter().map(|it| self.with_steps(vec![it]));
-        let candidates = calm.iter().cloned().chain(outages).chain(singles.iter().cloned());
-        let candidates = candidates.chain(aimed).chain(others.iter().cloned());
-        let compact = candidates.map(|recipe| Recipe { is_compact: true, ..recipe });
+        let mut aimed = guesses.iter().flat_map(|it| &it.steps).map(|it| self.aimed_at_files(it));
+        let aimed = aimed.find(|recipes| !recipes.is_empty()).into_iter().flatten();
+        let (mut candidates, nearest) = (guesses.clone(), guesses.len().min(1 + NEAREST));
+        candidates.splice(nearest..nearest, aimed.map(|it| Recipe { ends_at_once: true, ..it }));
+        candidates
+            .splice(1..1, whole_outages(steps).into_iter().map(|it| self.with_steps(vec![it])));
+        let compact = candidates.into_iter().map(|recipe| Recipe { is_compact: true, ..recipe });
         // A bug may also need the state that only a longer run builds up.
         self.adopt_first(&compact.collect::<Vec<_>>(), 1)
             || self.adopt_first(&guesses[..guesses.len().min(NEAREST)], 1)
     }
 
     fn remove_faults(&mut self) {
-        ddmin::minimize(&self.best.steps.clone(), |removals| {
+        ddmin::minimize(&self.recipe.steps.clone(), |removals| {
             // The guesses have tried a run without faults.
             let candidates = (0..removals.count()).map(|number| removals.without(number));
             let candidates = candidates.filter(|steps| !steps.is_empty());
@@ -197,36 +117,38 @@ impl Search<'_> {
 
     /// Replaces a fault at an event by one at any time, if that fails as well.
     fn drop_events(&mut self) {
-        for position in 0..self.best.steps.len() {
-            let mut candidate = self.best.clone();
+        for position in 0..self.recipe.steps.len() {
+            let mut candidate = self.recipe.clone();
             if without_event(&mut candidate.steps[position]).is_some()
                 && let (Rate { failed: 2, .. }, observed) = self.count(&candidate, 2, Mode::Screen)
             {
-                (self.improved)(&candidate, observed, Rate::default());
-                self.best = candidate;
+                self.adopt(&candidate, observed, Rate::default());
+                self.recipe = candidate;
             }
         }
     }
 
     /// Runs a recipe so often, and gives a run that failed.
-    fn count(&self, recipe: &Recipe, runs: usize, mode: Mode) -> (Rate, Option<Observed>) {
-        let runs = self.run_all(&vec![recipe.clone(); runs], mode);
-        let rate =
-            Rate { failed: runs.iter().filter(|run| run.1.is_some()).count(), runs: runs.len() };
-        (rate, runs.into_iter().find_map(|run| run.1))
+    fn count(&mut self, recipe: &Recipe, runs: usize, mode: Mode) -> (Rate, Option<Failing>) {
+        let recipes: Vec<Recipe> = (0..runs).map(|number| shifted(recipe, number)).collect();
+        let (runs, failures) = self.run_recipes(&recipes, mode);
+        (
+            Rate { failed: failures.len(), runs },
+            failures.into_iter().min_by_key(|it| it.0).map(|it| it.1),
+        )
     }
 
     /// The stated rate comes from runs that had no part in choosing the variant.
     fn make_reliable(&mut self) {
         let [first_batch, second_batch] = SCREENING_BATCHES;
         let (mut likeliest, mut measured) =
-            ((0, with_most_rounds(self.best.clone())), None::<Rate>);
+            ((0, with_most_rounds(self.recipe.clone())), None::<Rate>);
         for variants in self.variants() {
             let batch: Vec<Recipe> =
                 variants.iter().flat_map(|it| vec![it.clone(); first_batch]).collect();
             let mut failures = vec![0; variants.len()];
-            for (position, failed) in self.run_all(&batch, Mode::Screen) {
-                failures[position / first_batch] += usize::from(failed.is_some());
+            for (position, _) in self.run_recipes(&batch, Mode::Screen).1 {
+                failures[position as usize / first_batch] += 1;
             }
             for (variant, mut failed) in variants.into_iter().zip(failures) {
                 if failed == first_batch {
@@ -235,7 +157,7 @@ impl Search<'_> {
                 if failed == first_batch + second_batch {
                     let (rate, observed) = self.count(&variant, MEASURED_RUNS, Mode::Measure);
                     if measured.is_none_or(|best| rate.failed > best.failed) {
-                        (self.improved)(&variant, observed, rate);
+                        self.adopt(&variant, observed, rate);
                         measured = Some(rate);
                     }
                     if rate.failed >= RELIABLE_RUNS {
@@ -249,52 +171,35 @@ impl Search<'_> {
         }
         // More rounds can only make the likeliest variant fail more often.
         let repeated = with_most_rounds(likeliest.1);
-        if measured.is_none_or(|rate| rate.failed + 1 < RELIABLE_RUNS) && !self.runner.is_stopped()
-        {
+        if measured.is_none_or(|rate| rate.failed + 1 < RELIABLE_RUNS) && !self.is_over() {
             let (rate, observed) = self.count(&repeated, MEASURED_RUNS, Mode::Measure);
             if measured.is_none_or(|best| rate.failed > best.failed) {
-                (self.improved)(&repeated, observed, rate);
+                self.adopt(&repeated, observed, rate);
             }
         }
     }
 
-    /// Lowers the load of a simulated run, which needs no rate of reproduction: it replays.
-    fn lighten(&mut self) {
-        self.adopt_first(&[Recipe { ends_at_once: true, ..self.best.clone() }], 1);
-        let with = |best: &Recipe, change: &dyn Fn(&mut CaseSpec)| {
-            let mut recipe = best.clone();
-            change(&mut recipe.options.spec);
-            recipe
-        };
-        let rate = self.best.options.spec.rate.filter(|rate| *rate > 0).unwrap_or(u32::MAX);
-        let rates = LIGHT_RATES.into_iter().filter(|light| *light < rate);
-        let slower = rates.map(|rate| with(&self.best, &|args| args.rate = Some(rate)));
-        self.adopt_first(&Vec::from_iter(slower), 2);
-        let fewer = (1..self.best.options.spec.clients.min(4))
-            .map(|clients| with(&self.best, &|args| args.clients = clients));
-        self.adopt_first(&Vec::from_iter(fewer), 1);
-    }
-
     /// In groups, from the smallest to those that are most likely to fail.
     fn variants(&self) -> [Vec<Recipe>; 3] {
-        let mut few_clients = self.best.clone();
+        let mut few_clients = self.recipe.clone();
         few_clients.options.spec.clients = 2;
-        let few_clients = (self.best.options.spec.clients > 2).then_some(few_clients);
+        let few_clients = (self.recipe.options.spec.clients > 2).then_some(few_clients);
         let at_once = |recipe| Recipe { ends_at_once: true, ..recipe };
         let mut stronger: Vec<Recipe> =
-            [self.best.clone()].into_iter().chain(self.aimed()).map(at_once).collect();
+            [self.recipe.clone()].into_iter().chain(self.aimed()).map(at_once).collect();
         // Nodes that others use get no more load than was asked for.
         if !self.runner.has_shared_nodes() {
-            stronger.extend([self.best.clone().stronger(), at_once(self.best.clone().stronger())]);
+            stronger
+                .extend([self.recipe.clone().stronger(), at_once(self.recipe.clone().stronger())]);
         }
-        let repeated = [&self.best].into_iter().chain(&stronger).cloned().map(with_most_rounds);
-        let repeated = repeated.filter(|it| it.faults() > self.best.faults()).collect();
-        [few_clients.into_iter().chain([self.best.clone()]).collect(), stronger, repeated]
+        let repeated = [&self.recipe].into_iter().chain(&stronger).cloned().map(with_most_rounds);
+        let repeated = repeated.filter(|it| it.faults() > self.recipe.faults()).collect();
+        [few_clients.into_iter().chain([self.recipe.clone()]).collect(), stronger, repeated]
     }
 
     /// The variants of a single crash at another moment.
     fn aimed(&self) -> Vec<Recipe> {
-        let [step] = &self.best.steps[..] else { return Vec::new() };
+        let [step] = &self.recipe.steps[..] else { return Vec::new() };
         let mut brief = step.clone();
         match brief.trigger.as_mut().filter(|it| it.event.is_of_file()) {
             None => self.aimed_at_files(step),
@@ -318,8 +223,13 @@ impl Search<'_> {
             _ => return Vec::new(),
         };
         let action = format!("{verb}{}", if step.hits_most { " all" } else { "" });
-        let mut events: Vec<_> =
-            self.events.iter().filter(|it| it.event.can_fail() && !it.while_starting).collect();
+        let mut events: Vec<_> = self
+            .original
+            .events
+            .events
+            .iter()
+            .filter(|it| it.event.can_fail() && !it.while_starting)
+            .collect();
         events.sort_by_key(|count| Reverse(count.times));
         let aim = |count: &EventCount, hold_ms| {
             let trigger = Some(FiredTrigger::new(count.event.clone(), hold_ms, action.clone()));
@@ -328,6 +238,12 @@ impl Search<'_> {
         let brief = events.iter().take(AIMS).map(|count| aim(count, SHORT_HOLD_MS));
         brief.chain(events.first().map(|count| aim(count, LONG_HOLD_MS))).collect()
     }
+}
+
+/// The recipe in the try of this number.
+fn shifted(recipe: &Recipe, number: usize) -> Recipe {
+    let later_ms = if recipe.is_simulated() { number as u64 * SHIFT_MS } else { 0 };
+    Recipe { shift_ms: recipe.shift_ms + later_ms, ..recipe.clone() }
 }
 
 fn with_most_rounds(recipe: Recipe) -> Recipe {

@@ -1,33 +1,32 @@
-//! The state of a hunt on real nodes, which is written whole after every change.
-//!
-//! ```text
-//!   store/hunts/etcd-7/
-//!     findings.json    this state                index.html      findings and coverage
-//!     finding-1.txt    a finding's scenario      runs/NAME/      runs under way, and those of findings
-//! ```
+//! The state of a hunt, which `findings.json` holds whole.
 
-use super::attempt::{Observed, RUNS};
-use super::coverage::{Coverage, add_counts};
-use super::minimize::Rate;
-use super::profile::Profile;
-use super::recipe::Recipe;
-use super::symptom::{Cause, Symptom};
+use super::coverage::add_counts;
+use super::finding::{Finding, store_of};
+use super::migrate;
+use super::observation::Observation;
+use super::strategies::Knowledge;
+use super::symptom::Cause;
 use crate::exit::Failure;
-use crate::hunt::tally::Tally;
 use crate::search::shard::Shard;
+use crate::search::tally::Tally;
 use crate::store::write_whole;
+use checkers::reason::Reason;
+use checkers::verdict::unknown_reasons;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const FILE: &str = "findings.json";
+pub(super) const FILE: &str = "findings.json";
 const FORMAT: u32 = 1;
 
 /// So many failing cases wait to be minimized, and so many findings have a run. Further cases are
 /// counted with a finding like them, which bounds the disk space.
 const PENDING_MAX: usize = 12;
 const FINDINGS_MAX: usize = 100;
+
+/// A failing case that ran in memory needs no run: its command line repeats it.
+const CASES_MAX: usize = 1000;
 
 /// So many cases without a result keep their run.
 const EXAMPLES_MAX: usize = 8;
@@ -43,6 +42,9 @@ pub(crate) struct Subject {
     /// Of the system's description.
     pub(crate) checksum: u32,
     pub(crate) shard: Shard,
+    /// For cases that run in memory, the build of which the system is a part.
+    #[serde(default)]
+    pub(crate) build: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -50,16 +52,21 @@ pub(crate) struct Journal {
     format: u32,
     pub(crate) subject: Subject,
     pub(crate) seed: u64,
-    /// How many cases of the shard were begun.
+    /// How many cases of the shard were begun, or counted if they run in memory.
     pub(crate) position: u64,
     pub(crate) wall_ms: u64,
     pub(crate) repetitions: u64,
     pub(crate) parallel_runs: usize,
-    pub(crate) profile: Option<Profile>,
+    #[serde(flatten)]
+    pub(crate) knowledge: Knowledge,
     /// How many cases of the tally were those of the calibration.
     pub(crate) calibration_cases: u64,
+    #[serde(default)]
+    pub(crate) calibration_inconclusive: u64,
     pub(crate) tally: Tally,
-    pub(crate) coverage: Coverage,
+    /// How many cases were inconclusive for each reason.
+    #[serde(default)]
+    pub(crate) reason_codes: BTreeMap<Reason, u64>,
     pub(crate) findings: Vec<Finding>,
     /// By reason, the run of the first case that had no result for it.
     #[serde(default)]
@@ -69,96 +76,12 @@ pub(crate) struct Journal {
     pub(crate) unrecovered: u64,
     /// Where the hunt tests less than was requested.
     pub(crate) warnings: Vec<String>,
-    last_number: usize,
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Finding {
-    pub(crate) number: usize,
-    #[serde(flatten)]
-    pub(crate) symptom: Symptom,
-    pub(crate) sentence: String,
-    pub(crate) found_after_ms: u64,
-    /// The failing cases that it explains.
-    pub(crate) cases: u64,
-    /// A run that shows it, below the hunt's directory.
-    pub(crate) run: String,
-    pub(crate) scenario: Vec<String>,
-    pub(crate) faults: usize,
-    pub(crate) causes: Vec<Cause>,
-    /// The command that runs the scenario, without `--scenario`.
-    pub(crate) command: Vec<String>,
-    pub(crate) rate: Rate,
-    pub(crate) is_minimized: bool,
-    /// Its run was simulated, and a replay of it was identical.
     #[serde(default)]
-    pub(crate) replays: bool,
-}
-
-impl Finding {
-    /// That of an invalid run, which stays in `directory`.
-    pub(crate) fn new(observed: &mut Observed, directory: &Path) -> Option<Self> {
-        let (symptom, sentence) = observed.violation.clone()?;
-        let mut finding = Self {
-            number: 1,
-            symptom,
-            sentence,
-            found_after_ms: 0,
-            cases: 1,
-            run: observed.keep(directory),
-            scenario: Vec::new(),
-            faults: 0,
-            causes: Vec::new(),
-            command: Vec::new(),
-            rate: Rate::default(),
-            is_minimized: false,
-            replays: observed.replays(),
-        };
-        let recipe = observed.recipe();
-        finding.improve(&recipe, None, Rate::default(), directory);
-        Some(finding)
-    }
-
-    /// Takes a better scenario, and gives the run that it no longer needs.
-    pub(crate) fn improve(
-        &mut self,
-        recipe: &Recipe,
-        observed: Option<Observed>,
-        rate: Rate,
-        directory: &Path,
-    ) -> Option<String> {
-        (self.scenario, self.faults, self.rate) = (recipe.lines(), recipe.faults(), rate);
-        self.causes = recipe.steps.iter().map(Cause::of).collect();
-        self.command = recipe.command().unwrap_or_default();
-        let mut observed = observed?;
-        (self.symptom, self.sentence) = observed.violation.clone()?;
-        self.replays = observed.replays();
-        Some(std::mem::replace(&mut self.run, observed.keep(directory)))
-    }
-
-    /// Whether the other one is taken to be the same bug: a crash with the same message, or a
-    /// violation whose run has all the faults that this one needs.
-    fn explains(&self, other: &Self) -> bool {
-        let has = |needed| other.causes.iter().any(|cause| cause.includes(needed));
-        self.symptom.is_like(&other.symptom)
-            && (self.symptom.crash.is_some() || self.is_minimized && self.causes.iter().all(has))
-    }
-
-    /// The name of its scenario's file.
-    pub(crate) fn file(&self) -> String {
-        format!("finding-{}.txt", self.number)
-    }
-}
-
-/// The directory below `runs` that holds a run; nothing for a path that leads elsewhere.
-pub(crate) fn store_of(run: &str) -> Option<PathBuf> {
-    let name = run.strip_prefix(RUNS)?.strip_prefix('/')?.split('/').next()?;
-    (!name.is_empty() && !name.starts_with('.')).then(|| Path::new(RUNS).join(name))
-}
-
-pub(crate) fn remove_run(directory: &Path, run: &str) {
-    // What stays is removed when the hunt is resumed.
-    let _ = store_of(run).map(|store| fs::remove_dir_all(directory.join(store)));
+    pub(crate) warning_codes: BTreeMap<String, Reason>,
+    /// Why the hunt cannot pass, whatever its cases: it was aborted, or a shard is missing.
+    #[serde(default)]
+    pub(crate) incomplete: Option<String>,
+    last_number: usize,
 }
 
 impl Journal {
@@ -171,10 +94,13 @@ impl Journal {
             wall_ms: 0,
             repetitions: 0,
             parallel_runs: 0,
-            profile: None,
+            knowledge: Knowledge::default(),
+            calibration_inconclusive: 0,
+            incomplete: None,
             calibration_cases: 0,
             tally: Tally::default(),
-            coverage: Coverage::default(),
+            reason_codes: BTreeMap::new(),
+            warning_codes: BTreeMap::new(),
             findings: Vec::new(),
             examples: BTreeMap::new(),
             unrecovered: 0,
@@ -183,28 +109,22 @@ impl Journal {
         }
     }
 
-    /// The directories of the hunts in a store, the latest last.
-    pub(crate) fn directories(store: &Path) -> Vec<PathBuf> {
-        let entries = fs::read_dir(store.join("hunts")).into_iter().flatten().flatten();
-        let changed =
-            |path: PathBuf| Some((path.join(FILE).metadata().ok()?.modified().ok()?, path));
-        let mut found: Vec<_> = entries.filter_map(|entry| changed(entry.path())).collect();
-        found.sort();
-        found.into_iter().map(|(_, path)| path).collect()
-    }
-
-    pub(crate) fn is_in(directory: &Path) -> bool {
-        directory.join(FILE).exists()
+    /// The journal in a directory, in either format.
+    pub(crate) fn file_in(directory: &Path) -> Option<PathBuf> {
+        [FILE, migrate::FILE].into_iter().map(|name| directory.join(name)).find(|it| it.exists())
     }
 
     pub(crate) fn read(directory: &Path) -> Result<Self, Failure> {
-        let path = directory.join(FILE);
+        let path = Self::file_in(directory).unwrap_or_else(|| directory.join(FILE));
         let refuse = |why: String| {
             Failure::Usage(format!("{}: {why}\nstart over with --fresh", path.display()))
         };
         let bytes = fs::read(&path).map_err(|error| refuse(error.to_string()))?;
-        let journal: Self = serde_json::from_slice(&bytes)
-            .map_err(|error| refuse(format!("not a hunt journal: {error}")))?;
+        let parsed = match path.ends_with(FILE) {
+            true => serde_json::from_slice::<Self>(&bytes),
+            false => migrate::from_lines(&bytes).and_then(serde_json::from_value),
+        };
+        let journal = parsed.map_err(|error| refuse(format!("not a hunt journal: {error}")))?;
         match journal.format {
             FORMAT => Ok(journal),
             other => Err(refuse(format!("it has format {other}, and this version reads {FORMAT}"))),
@@ -218,35 +138,46 @@ impl Journal {
     }
 
     /// Counts a case. The first run of each reason for `unknown` stays in `directory`.
-    pub(crate) fn count_case(&mut self, observed: &mut Observed, directory: &Path) {
+    pub(crate) fn count_case(&mut self, observed: &mut Observation, directory: &Path) {
         let known = self.tally.reasons.clone();
         self.tally.add(&observed.tried);
         let new = self.tally.reasons.keys().find(|reason| !known.contains_key(*reason));
-        if let Some(reason) =
-            new.filter(|_| self.examples.len() < EXAMPLES_MAX || observed.has_not_recovered)
+        if let Some(reason) = new
+            && (self.examples.len() < EXAMPLES_MAX || observed.has_not_recovered())
         {
-            self.examples.insert(reason.clone(), observed.keep(directory));
+            self.examples.extend(observed.keep(directory).map(|run| (reason.clone(), run)));
         }
-        self.coverage.add(&observed.events.events, &observed.steps, observed.main_ms);
+        if !observed.has_failed() {
+            let codes = unknown_reasons(&observed.judgements).into_iter().map(|code| (code, 1));
+            add_counts(&mut self.reason_codes, codes.collect());
+        }
     }
 
     /// The directories below `runs` that have to stay.
     pub(crate) fn kept_stores(&self) -> Vec<PathBuf> {
-        let runs = self.findings.iter().map(|finding| &finding.run).chain(self.examples.values());
+        let runs = self.findings.iter().flat_map(|it| &it.run).chain(self.examples.values());
         runs.filter_map(|run| store_of(run)).collect()
     }
 
     /// Says whether the warning is new.
-    pub(crate) fn add_warning(&mut self, text: &str) -> bool {
+    pub(crate) fn add_warning(&mut self, code: Reason, text: &str) -> bool {
         let is_new =
             self.warnings.len() < WARNINGS_MAX && self.warnings.iter().all(|it| it != text);
         self.warnings.extend(is_new.then(|| text.to_owned()));
+        self.warning_codes.extend(is_new.then(|| (text.to_owned(), code)));
         is_new
     }
 
-    /// Adds a failing case or the finding of another shard. If it is a duplicate, its run is no
-    /// longer needed and is returned.
-    pub(crate) fn add(&mut self, mut new: Finding) -> Option<String> {
+    /// Adds a failing case or the finding of another shard. Returns it if it is a duplicate.
+    pub(crate) fn add(&mut self, new: Finding) -> Option<Finding> {
+        if new.scenario.is_empty() && new.replays {
+            let is_known = self.findings.iter().any(|it| it.seed == new.seed);
+            return if is_known || self.findings.len() >= CASES_MAX {
+                Some(new)
+            } else {
+                self.push(new)
+            };
+        }
         let is_pending = |it: &Finding| !it.is_minimized && it.symptom.is_like(&new.symptom);
         let is_full = !new.is_minimized
             && self.findings.iter().filter(|it| is_pending(it)).count() >= PENDING_MAX;
@@ -255,8 +186,12 @@ impl Journal {
         known = known.or((self.findings.len() >= FINDINGS_MAX).then_some(FINDINGS_MAX - 1));
         if let Some(position) = known {
             self.findings[position].cases += new.cases;
-            return Some(new.run);
+            return Some(new);
         }
+        self.push(new)
+    }
+
+    fn push(&mut self, mut new: Finding) -> Option<Finding> {
         self.last_number += 1;
         new.number = self.last_number;
         self.findings.push(new);
@@ -282,8 +217,11 @@ impl Journal {
         duplicates
     }
 
-    /// The findings, with the cases that were not minimized as one for each symptom.
+    /// The findings, with the cases that wait to be minimized as one for each symptom.
     pub(crate) fn distinct(&self) -> Vec<Finding> {
+        if self.subject.build.is_some() {
+            return self.findings.clone();
+        }
         let mut distinct: Vec<Finding> = Vec::new();
         for finding in &self.findings {
             let is_alike = |it: &&mut Finding| {
@@ -308,23 +246,24 @@ impl Journal {
 
     /// Adds what another shard has tried, but not its findings.
     pub(crate) fn merge_counts(&mut self, other: Self) {
-        let (ours, theirs) = (&mut self.tally, other.tally);
-        ours.cases += theirs.cases;
-        ours.valid += theirs.valid;
-        ours.vacuous += theirs.vacuous;
-        ours.unknown += theirs.unknown;
-        ours.findings += theirs.findings;
-        ours.acknowledged += theirs.acknowledged;
-        add_counts(&mut ours.faults, theirs.faults);
-        add_counts(&mut ours.reasons, theirs.reasons);
-        other.warnings.iter().for_each(|text| _ = self.add_warning(text));
-        self.coverage.merge(other.coverage);
+        self.tally.merge(other.tally);
+        add_counts(&mut self.reason_codes, other.reason_codes);
+        for text in &other.warnings {
+            self.add_warning(other.warning_codes.get(text).copied().unwrap_or(Reason::Other), text);
+        }
+        self.knowledge.coverage.merge(other.knowledge.coverage);
+        self.position += other.position;
+        self.calibration_inconclusive += other.calibration_inconclusive;
+        self.incomplete = self.incomplete.take().or(other.incomplete);
         self.wall_ms = self.wall_ms.max(other.wall_ms);
         self.calibration_cases += other.calibration_cases;
         self.unrecovered += other.unrecovered;
         self.repetitions += other.repetitions;
         self.parallel_runs += other.parallel_runs;
-        self.profile = self.profile.take().or(other.profile);
+        match (&mut self.knowledge.profile, other.knowledge.profile) {
+            (Some(ours), Some(theirs)) => ours.requested.extend(theirs.requested),
+            (ours, theirs) => *ours = ours.take().or(theirs),
+        }
     }
 }
 
@@ -346,11 +285,16 @@ mod tests {
 
     #[test]
     fn failing_cases_are_grouped_by_crash_message_or_by_the_faults_that_matter() {
-        let subject =
-            Subject { system: String::new(), flags: Vec::new(), checksum: 0, shard: Shard::ALL };
+        let subject = Subject {
+            system: String::new(),
+            flags: Vec::new(),
+            checksum: 0,
+            shard: Shard::ALL,
+            build: None,
+        };
         let mut journal = Journal::new(subject, 1);
         for faults in [&["power-all"][..], &["pause-one", "power-all"], &["power-one"]] {
-            assert_eq!(journal.add(failing(None, faults)), None);
+            assert!(journal.add(failing(None, faults)).is_none());
         }
         assert_eq!(journal.distinct().len(), 1);
         assert_eq!(journal.finish(1).len(), 1);

@@ -1,16 +1,17 @@
-//! Draws the cases of a hunt on real nodes: load, settings, and faults. Pure.
+//! Draws the cases of the `events` strategy: load, settings, and faults. Pure.
 //!
 //! A case has either a random plan of a few classes of faults, or a scenario. A scenario takes the
 //! least-tried pairs of event and action. It waits for frequent events one after the other, and for
 //! rare ones meanwhile, while plain faults provoke them. Some scenarios begin with a long outage of
 //! one node under heavy load, which provokes the events of catching up.
 
-use super::coverage::{Coverage, EventStats, LONG_OUTAGE_MS};
-use super::profile::{Profile, is_damage};
-use super::symptom::Cause;
 use crate::case::{CaseDraft, TestCase};
+use crate::config::PartialSpec;
 use crate::exit::Failure;
-use crate::hunt::swarm::{self, Pinned, weighted};
+use crate::search::coverage::{Coverage, EventStats, LONG_OUTAGE_MS};
+use crate::search::profile::{Profile, is_damage};
+use crate::search::strategies::swarm::{self, weighted};
+use crate::search::symptom::Cause;
 use nemesis::registry::{self, Verb};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -119,7 +120,8 @@ impl CaseTemplate {
             }
         }
         if system.configuration.is_none() {
-            let pinned = Pinned { options: args.options.clone(), ..Pinned::default() };
+            let pinned =
+                PartialSpec { options: Some(args.options.clone()), ..PartialSpec::default() };
             let bug = args.bug.as_ref().and_then(|it| crate::case::bug(system.target, it).ok());
             args.options = swarm::draw(system.target, bug, &pinned, seed.0).options;
             args.nodes =

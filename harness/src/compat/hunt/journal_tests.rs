@@ -2,8 +2,8 @@
 
 use super::{Began, Journal, LENGTH_BYTES_MAX};
 use crate::hunt::swarm::Pinned;
-use crate::hunt::tally::Tally;
 use crate::hunt::{Finding, HuntProgress, HuntSpec, Shard};
+use crate::search::tally::Tally;
 use std::fs;
 use std::io::Write;
 use std::path::Path;

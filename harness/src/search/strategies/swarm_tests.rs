@@ -1,9 +1,10 @@
 //! Tests of the swarm: every case can be run, what is pinned stays pinned, everything comes up.
 
-use super::{Pinned, case_seed, draw_run, words};
+use super::draw_case;
 use crate::case::TestCase;
 use crate::case::from_words;
 use crate::config::system_file::SystemUnderTest;
+use crate::hunt::swarm::{Pinned, case_seed, words};
 use nemesis::catalogue::FAULTS;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,7 +17,7 @@ fn raft() -> &'static Target {
 
 fn request(pinned: &Pinned, seed: u64) -> TestCase {
     let words = words(raft(), None, pinned, seed);
-    let drawn = draw_run(SystemUnderTest::bundled(raft()), None, pinned, seed);
+    let drawn = draw_case(SystemUnderTest::bundled(raft()), &pinned.to_settings(), seed);
     let drawn = drawn.unwrap_or_else(|error| panic!("{}: {error}", words.join(" ")));
     assert_eq!(from_words(&words).unwrap().words(), drawn.words(), "the journal stores this run");
     drawn

@@ -17,11 +17,15 @@
 //!
 //! Pure: the same seed and pins give the same words on every machine; no floating point.
 
+use super::{Knowledge, Measure, Strategy};
 use crate::backends::Selection;
 use crate::case::{CaseDraft, TestCase};
 use crate::config::CaseSpec;
+use crate::config::PartialSpec;
 use crate::config::system_file::SystemUnderTest;
 use crate::exit::Failure;
+use crate::search::profile::Profile;
+use crate::search::symptom::Cause;
 use nemesis::catalogue::{Class, Entry, FAULTS};
 use nemesis::registry::{self, FaultSelection, Hunted};
 use std::time::Duration;
@@ -31,71 +35,55 @@ use targets::seed::{Seed, Stream};
 use targets::system::Draw;
 use workloads::catalogue::{that_fit, workload};
 
-/// What the user has decided for every case of a hunt.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Pinned {
-    /// Nodes of the cluster.
-    pub nodes: Option<u8>,
-    /// Concurrent clients.
-    pub clients: Option<u32>,
-    /// Operations a second over all clients.
-    pub rate: Option<u32>,
-    /// Faults or groups of faults.
-    pub faults: Option<Vec<String>>,
-    /// `NAME=VALUE` options of the target; `reads` is one of them.
-    pub options: Vec<String>,
-    /// The length of the main phase.
-    pub run_time: Option<Duration>,
-    /// What clients do; what shows most of the target if it is not pinned.
-    pub workload: Option<String>,
+/// So many cases are validated before the first one runs.
+const CHECKED_FIRST: u64 = 64;
+
+struct Swarm {
+    system: SystemUnderTest,
+    given: PartialSpec,
 }
 
-impl Pinned {
-    /// The same with the options that tell the bug from the target's design, if that breaks its
-    /// claim by itself. What the user has decided counts.
-    fn with_settings_of(&self, target: &Target, bug: Option<&PlantedBug>) -> Self {
-        let mut pinned = self.clone();
-        if let (Some(_), Some(bug)) = (target.breaks_claim, bug) {
-            let words: Vec<&str> = bug.exposed_by.split_whitespace().collect();
-            let settings = words.windows(2).filter(|pair| pair[0] == "--set");
-            pinned.options.splice(0..0, settings.map(|pair| pair[1].to_owned()));
+pub(super) fn create(
+    base: &CaseDraft,
+    given: &PartialSpec,
+) -> Result<Option<Box<dyn Strategy>>, Failure> {
+    if !base.clone().resolve()?.runs_in_memory() {
+        return Ok(None);
+    }
+    // One case is not enough: whether there is time for faults matters only to one that has some.
+    (0..CHECKED_FIRST).try_for_each(|seed| draw_case(base.system, given, seed).map(drop))?;
+    Ok(Some(Box::new(Swarm { system: base.system, given: given.clone() })))
+}
+
+impl Strategy for Swarm {
+    fn calibrate(&self, _: &Measure<'_>) -> Result<Option<Profile>, Failure> {
+        let Some(values) = &self.given.faults else { return Ok(None) };
+        // Nothing is measured, but each fault that was asked for has to take effect in some case.
+        let mut profile = Profile::default();
+        for value in FaultSelection::parse(values, &[]).iter().flat_map(FaultSelection::requested) {
+            let names: Vec<String> =
+                registry::members(value).map(|it| it.name.to_owned()).collect();
+            if value != registry::DEFAULT && !names.is_empty() {
+                profile.requested.insert(value.clone(), names);
+            }
         }
-        pinned
+        Ok(Some(profile))
     }
 
-    /// The target's options by name.
-    fn by_name(&self) -> Vec<(String, String)> {
-        let named = self.options.iter().filter_map(|option| option.split_once('='));
-        named.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    fn propose(&self, seed: Seed, _: &mut Knowledge, _: &[Cause]) -> Result<TestCase, Failure> {
+        draw_case(self.system, &self.given, seed.0)
     }
+}
 
-    /// The same as words, for whoever compares or repeats them.
-    pub fn words(&self) -> Vec<String> {
-        let mut words = Vec::new();
-        let mut flag = |name: &str, value: String| words.extend([format!("--{name}"), value]);
-        if let Some(workload) = &self.workload {
-            flag("workload", workload.clone());
-        }
-        if let Some(nodes) = self.nodes {
-            flag("nodes", nodes.to_string());
-        }
-        if let Some(clients) = self.clients {
-            flag("clients", clients.to_string());
-        }
-        if let Some(rate) = self.rate {
-            flag("rate", rate.to_string());
-        }
-        if let Some(faults) = &self.faults {
-            flag("faults", faults.join(","));
-        }
-        for option in &self.options {
-            flag("set", option.clone());
-        }
-        if let Some(time) = self.run_time {
-            flag("run-time", format!("{}ms", time.as_millis()));
-        }
-        words
+/// The given settings, with the options that tell a planted bug from a design that breaks its claim.
+fn with_settings_of(target: &Target, bug: Option<&PlantedBug>, given: &PartialSpec) -> PartialSpec {
+    let mut pinned = given.clone();
+    if let (Some(_), Some(bug)) = (target.breaks_claim, bug) {
+        let words: Vec<&str> = bug.exposed_by.split_whitespace().collect();
+        let settings = words.windows(2).filter(|pair| pair[0] == "--set");
+        pinned.options.get_or_insert_default().splice(0..0, settings.map(|it| it[1].to_owned()));
     }
+    pinned
 }
 
 /// The seed of the case at this index: any shard and any order gives the same cases. It fits into
@@ -105,22 +93,20 @@ pub fn case_seed(base: u64, index: u64) -> u64 {
 }
 
 /// The simulated run that a case's seed stands for.
-pub(crate) fn draw_run(
+pub(crate) fn draw_case(
     system: SystemUnderTest,
-    bug: Option<&PlantedBug>,
-    pinned: &Pinned,
+    given: &PartialSpec,
     case_seed: u64,
 ) -> Result<TestCase, Failure> {
-    let args = draw(system.target, bug, pinned, case_seed);
-    CaseDraft {
-        system,
-        spec: crate::config::PartialSpec::from(args).with_typed_options()?.complete(),
-    }
-    .resolve()
+    let bug = given.bug.iter().flatten().next().map(|name| crate::case::bug(system.target, name));
+    let drawn = draw(system.target, bug.transpose()?, given, case_seed);
+    // The draw has combined these with its own.
+    let others = PartialSpec { faults: None, options: None, seed: None, ..given.clone() };
+    CaseDraft { system, spec: others.over(drawn.into()).complete() }.resolve()
 }
 
 /// Whether the workload of a hunt has this option. An unknown workload is refused later.
-fn has_option(target: &Target, pinned: &Pinned, option: &str) -> bool {
+pub(crate) fn has_option(target: &Target, pinned: &PartialSpec, option: &str) -> bool {
     let asked = pinned.workload.as_deref().and_then(workload);
     asked.or_else(|| that_fit(target).first().copied()).is_some_and(|asked| asked.has(option))
 }
@@ -129,10 +115,10 @@ fn has_option(target: &Target, pinned: &Pinned, option: &str) -> bool {
 pub(crate) fn draw(
     target: &Target,
     bug: Option<&PlantedBug>,
-    pinned: &Pinned,
+    pinned: &PartialSpec,
     case_seed: u64,
 ) -> CaseSpec {
-    let pinned = &pinned.with_settings_of(target, bug);
+    let pinned = &with_settings_of(target, bug, pinned);
     let selection = pinned.faults.as_ref().and_then(|it| FaultSelection::parse(it, &[]).ok());
     let knobs = Knobs { seed: Seed(case_seed), target, pinned, selection };
     let options = knobs.options();
@@ -159,53 +145,13 @@ pub(crate) fn draw(
     args.link_delay = micros(&mut knobs.stream("link-delay"), (50, 1200), 4);
     args.sync_delay = micros(&mut knobs.stream("sync-delay"), (50, 4000), 8);
     let drawn = options.iter().map(|(name, value)| format!("{name}={value}"));
-    args.options = drawn.chain(pinned.options.iter().cloned()).collect();
+    args.options = drawn.chain(pinned.options.iter().flatten().cloned()).collect();
     let asked = pinned.workload.as_deref().and_then(workload);
     let interface = asked.map_or(target.claims[0].0, |workload| workload.interface);
     args.faults = knobs.faults(args.nodes, knobs.rely_on_clocks(interface, &options));
     args.fault_interval = knobs.rhythm_ms("fault-interval").map(Duration::from_millis);
     args.fault_length = knobs.rhythm_ms("fault-length").map(Duration::from_millis);
     args
-}
-
-/// `tribunal run TARGET --on sim --seed CASE_SEED ...`: the case as journals store it.
-pub fn words(
-    target: &Target,
-    bug: Option<&PlantedBug>,
-    pinned: &Pinned,
-    case_seed: u64,
-) -> Vec<String> {
-    let args = draw(target, bug, pinned, case_seed);
-    let has = |option| has_option(target, pinned, option);
-    let millis = |duration: Duration| format!("{}ms", duration.as_millis());
-    let micros = |(low, high): (u32, u32)| format!("{low}us..{high}us");
-    let ((fewest, most), (read, write, cas)) = (args.ops_per_key, args.mix);
-    let first = [
-        ("on", Some("sim".to_owned())),
-        ("seed", Some(case_seed.to_string())),
-        ("bug", args.bug),
-        ("workload", pinned.workload.clone()),
-        ("nodes", Some(args.nodes.to_string())),
-        ("clients", Some(args.clients.to_string())),
-        ("rate", args.rate.map(|rate| rate.to_string())),
-        ("keys", args.keys.map(|keys| keys.to_string())),
-        ("ops-per-key", has("ops-per-key").then(|| format!("{fewest}..{most}"))),
-        ("mix", has("mix").then(|| format!("{read},{write},{cas}"))),
-        ("ask", Some(args.ask)),
-        ("time", Some(millis(args.time))),
-        ("op-timeout", Some(millis(args.op_timeout))),
-        ("link-delay", Some(micros(args.link_delay))),
-        ("sync-delay", Some(micros(args.sync_delay))),
-    ];
-    let options = args.options.into_iter().map(|option| ("set", Some(option)));
-    let last = [
-        ("faults", Some(args.faults.join(","))),
-        ("fault-interval", args.fault_interval.map(millis)),
-        ("fault-length", args.fault_length.map(millis)),
-    ];
-    let flags = first.into_iter().chain(options).chain(last);
-    let flags = flags.filter_map(|(name, value)| Some([format!("--{name}"), value?])).flatten();
-    ["tribunal", "run", target.name].map(str::to_owned).into_iter().chain(flags).collect()
 }
 
 /// A range of microseconds whose low end is spread over `low` and whose high end is up to
@@ -230,7 +176,7 @@ pub(crate) fn weighted<T: Copy>(stream: &mut Stream, choices: &[(u64, T)]) -> T 
 struct Knobs<'a> {
     seed: Seed,
     target: &'a Target,
-    pinned: &'a Pinned,
+    pinned: &'a PartialSpec,
     /// Nothing if no faults are pinned, or invalid ones.
     selection: Option<FaultSelection>,
 }
@@ -238,6 +184,11 @@ struct Knobs<'a> {
 impl Knobs<'_> {
     fn stream(&self, knob: &str) -> Stream {
         self.seed.stream(&format!("swarm {knob}"))
+    }
+
+    fn pinned_options(&self) -> Vec<(String, String)> {
+        let named = self.pinned.options.iter().flatten().filter_map(|it| it.split_once('='));
+        named.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
     }
 
     fn nodes(&self) -> u8 {
@@ -270,7 +221,7 @@ impl Knobs<'_> {
 
     fn rate(&self) -> u32 {
         let drawn = || self.stream("rate").spread(20, 400) as u32;
-        self.pinned.rate.unwrap_or_else(drawn)
+        self.pinned.rate.flatten().unwrap_or_else(drawn)
     }
 
     /// Many operations on few keys, or fewer on more; not so few that the final reads, one a key,
@@ -310,7 +261,7 @@ impl Knobs<'_> {
 
     fn time_ms(&self) -> u64 {
         let drawn = || self.stream("time").spread(5_000, 60_000);
-        self.pinned.run_time.map_or_else(drawn, |time| time.as_millis() as u64)
+        self.pinned.time.map_or_else(drawn, |time| time.as_millis() as u64)
     }
 
     /// Mean pause between faults, or mean length of one: now and then the class's own.
@@ -323,13 +274,13 @@ impl Knobs<'_> {
     fn options(&self) -> Vec<(&'static str, String)> {
         let planned = self.selection.iter().flat_map(|it| it.planned(u8::MAX, &Capabilities::ALL));
         let clocks_jump = planned.flatten().any(|fault| !fault.bounded_clocks());
-        let pinned = self.pinned.by_name();
+        let pinned = self.pinned_options();
         self.target.system.draw(&Draw { seed: self.seed, pinned: &pinned, clocks_jump })
     }
 
     /// Whether the cluster relies on clocks, with what is pinned and what was drawn.
     fn rely_on_clocks(&self, interface: Interface, drawn: &[(&'static str, String)]) -> bool {
-        let pinned = self.pinned.by_name();
+        let pinned = self.pinned_options();
         self.target.system.interface_relies_on_clocks(interface, &|name| {
             let pinned = pinned.iter().rfind(|(option, _)| option == name).map(|(_, value)| value);
             let drawn = || drawn.iter().find(|(option, _)| *option == name).map(|(_, value)| value);

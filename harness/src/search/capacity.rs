@@ -73,6 +73,12 @@ impl Capacity {
         self.state().fixed = Some(1);
     }
 
+    /// The most runs that it may admit at once.
+    pub(crate) fn limit(&self) -> usize {
+        let cores = || std::thread::available_parallelism().map_or(1, usize::from);
+        self.state().fixed.unwrap_or_else(|| RUNS_PER_CORE_MAX * cores())
+    }
+
     /// The most runs that went on at once.
     pub(crate) fn peak(&self) -> usize {
         self.state().peak

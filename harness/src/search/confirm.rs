@@ -1,8 +1,8 @@
 //! Follows up a case in which the system did not recover. A busy machine can cause that once, so it
 //! is a finding only if a repetition with a longer wait fails too.
 
-use super::attempt::{Observed, Runner};
-use crate::case::CaseDraft;
+use super::observation::Observation;
+use super::runner::Runner;
 use crate::config::checks;
 use crate::verdict::recovery::{CONFIRMED_AFTER, SUSPECTED_AFTER};
 use std::time::Duration;
@@ -12,18 +12,18 @@ const REPETITIONS: usize = 4;
 
 /// What the repetitions have shown.
 pub(super) enum Confirmation {
-    Violation(Box<Observed>),
+    Violation(Box<Observation>),
     /// The long outage came again, and ended.
     SlowRecovery,
     NotReproduced,
 }
 
 /// Repeats the faults that the case has injected, and the case as it was drawn, in turn.
-pub(super) fn confirm(runner: &Runner<'_>, case: &Observed) -> Confirmation {
+pub(super) fn confirm(runner: &Runner<'_>, suspect: &Observation) -> Confirmation {
     let deadline = checks::CheckSetting::RecoverWithin(CONFIRMED_AFTER);
-    let mut recipe = case.recipe();
-    let mut drawn = CaseDraft { spec: case.spec.spec.clone(), ..recipe.options.clone() };
-    if case.spec.checks().recover_within.is_none() {
+    let mut recipe = suspect.recipe();
+    let mut drawn = suspect.case.draft();
+    if suspect.case.checks().recover_within.is_none() {
         recipe.options.spec.checks.push(deadline.clone());
         drawn.spec.checks.push(deadline);
     }
@@ -37,7 +37,7 @@ pub(super) fn confirm(runner: &Runner<'_>, case: &Observed) -> Confirmation {
             return Confirmation::Violation(Box::new(observed));
         }
         let recovery = Duration::from_millis(observed.longest_recovery_ms);
-        if !observed.has_not_recovered && recovery >= SUSPECTED_AFTER {
+        if !observed.has_not_recovered() && recovery >= SUSPECTED_AFTER {
             return Confirmation::SlowRecovery;
         }
     }

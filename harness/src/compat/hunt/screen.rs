@@ -1,5 +1,7 @@
 //! What a person reads of a hunt: the live line, findings as they come, the closing screen.
 
+pub use crate::search::summary::span;
+
 use super::journal::StoredFinding;
 use super::tally::Tally;
 use super::{EndReason, Finding, HuntProgress, HuntResult, HuntSpec};
@@ -114,17 +116,6 @@ fn places_hit(tally: &Tally, places: &[&str]) -> String {
         tally.places.len().to_string()
     } else {
         format!("{hit} of {}", places.len())
-    }
-}
-
-/// `2 d 3 h`, `4 h 12 min`, `3 min 20 s`, `7.5 s`.
-pub fn span(ns: u64) -> String {
-    let s = ns / 1_000_000_000;
-    match s {
-        0..60 => format!("{:.1} s", ns as f64 / 1e9),
-        60..3600 => format!("{} min {} s", s / 60, s % 60),
-        3600..86_400 => format!("{} h {} min", s / 3600, s % 3600 / 60),
-        _ => format!("{} d {} h", s / 86_400, s % 86_400 / 3600),
     }
 }
 
@@ -356,7 +347,7 @@ pub fn document(
 #[cfg(test)]
 mod tests {
     use super::{coverage, span};
-    use crate::hunt::tally::{Reached, Tally};
+    use crate::search::tally::{Reached, Tally};
 
     #[test]
     fn a_place_that_was_never_reached_is_said() {

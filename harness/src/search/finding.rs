@@ -1,0 +1,137 @@
+//! A failing case of a hunt, and the run that shows it.
+
+use super::observation::Observation;
+use super::recipe::{Rate, Recipe};
+use super::runner::RUNS;
+use super::symptom::{Cause, Symptom};
+use crate::run::executor::outcome::CaseOutcome;
+use serde::{Deserialize, Serialize};
+use std::fs;
+use std::path::{Component, Path, PathBuf};
+
+/// The check of a case in which a bundled system or the harness panicked.
+pub(crate) const PANIC: &str = "panic";
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Finding {
+    pub(crate) number: usize,
+    #[serde(flatten)]
+    pub(crate) symptom: Symptom,
+    pub(crate) sentence: String,
+    pub(crate) found_after_ms: u64,
+    /// The failing cases that it explains.
+    pub(crate) cases: u64,
+    /// A run that shows it, see [`Self::run_path`].
+    pub(crate) run: Option<String>,
+    pub(crate) scenario: Vec<String>,
+    pub(crate) faults: usize,
+    pub(crate) causes: Vec<Cause>,
+    /// The command that runs the scenario, without `--scenario`.
+    pub(crate) command: Vec<String>,
+    pub(crate) rate: Rate,
+    pub(crate) is_minimized: bool,
+    /// Its run was simulated, and a replay of it was identical.
+    pub(crate) replays: bool,
+    /// The operations of its run, once the shrinker has written them down.
+    pub(crate) operations: Option<usize>,
+    /// The number, the seed and the command line of the case that found it.
+    pub(crate) index: u64,
+    pub(crate) seed: u64,
+    pub(crate) words: Vec<String>,
+    /// The first check that failed in that case, its claim, and the size of its evidence.
+    pub(crate) checker: String,
+    pub(crate) claim: String,
+    pub(crate) evidence_ops: usize,
+    pub(crate) harness_panicked: bool,
+    /// Why its run could not be stored.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) damage: Vec<String>,
+}
+
+impl Finding {
+    /// Nothing if the case of this system has not failed.
+    pub(crate) fn of_outcome(outcome: &CaseOutcome, system: &str) -> Option<Self> {
+        let mut new = Self { number: 1, cases: 1, ..Self::default() };
+        match outcome.clone() {
+            CaseOutcome::Violation(it) => {
+                (new.checker, new.claim, new.sentence) = (it.checker, it.claim, it.sentence);
+                new.evidence_ops = it.evidence_ops;
+            }
+            CaseOutcome::Panicked(panic) => {
+                new.harness_panicked = !panic.is_of(system);
+                let who = if new.harness_panicked { "the harness" } else { system };
+                (new.checker, new.claim) = (PANIC.to_owned(), format!("{who} does not panic"));
+                new.sentence = format!("{who} panicked at {}: {}", panic.place, panic.message);
+            }
+            _ => return None,
+        }
+        new.symptom.check.clone_from(&new.checker);
+        Some(new)
+    }
+
+    /// That of a failing case, whose run stays in `directory`.
+    pub(crate) fn new(observed: &mut Observation, directory: &Path) -> Option<Self> {
+        let case = &observed.case;
+        let mut new = Self::of_outcome(&observed.tried.outcome, case.target.name)?;
+        (new.seed, new.words, new.faults) = (case.seed.0, case.portable_words(), case.plan.len());
+        new.replays = observed.replays();
+        if observed.run.is_some() {
+            new.improve(&observed.recipe(), Some(observed), Rate::default(), directory);
+        }
+        Some(new)
+    }
+
+    /// The directory of its run. That of a bundled simulation is in the hunt's store.
+    pub(crate) fn run_path(&self, directory: &Path) -> Option<PathBuf> {
+        let run = self.run.as_deref()?;
+        let is_below = Path::new(run).components().all(|it| matches!(it, Component::Normal(_)));
+        Some(match directory.parent().filter(|parent| parent.ends_with("hunts")) {
+            _ if store_of(run).is_some() || !is_below => directory.join(run),
+            Some(hunts) => hunts.with_file_name(run),
+            None => directory.join("../..").join(run),
+        })
+    }
+
+    /// Takes a better scenario, and gives the run that it no longer needs.
+    pub(crate) fn improve(
+        &mut self,
+        recipe: &Recipe,
+        observed: Option<&mut Observation>,
+        rate: Rate,
+        directory: &Path,
+    ) -> Option<String> {
+        (self.scenario, self.faults, self.rate) = (recipe.lines(), recipe.faults(), rate);
+        self.causes = recipe.steps.iter().map(Cause::of).collect();
+        self.command = recipe.command().unwrap_or_default();
+        let observed = observed?;
+        self.operations = observed.case.operations.as_ref().map(Vec::len);
+        (self.symptom, self.sentence) = observed.violation.clone()?;
+        self.replays = observed.replays();
+        std::mem::replace(&mut self.run, observed.keep(directory))
+    }
+
+    /// Whether the other one is taken to be the same bug: a crash with the same message, or a
+    /// violation whose run has all the faults that this one needs.
+    pub(super) fn explains(&self, other: &Self) -> bool {
+        let has = |needed| other.causes.iter().any(|cause| cause.includes(needed));
+        self.symptom.is_like(&other.symptom)
+            && (self.symptom.crash.is_some() || self.is_minimized && self.causes.iter().all(has))
+    }
+
+    /// The name of its scenario's file.
+    pub(crate) fn file(&self) -> String {
+        format!("finding-{}.txt", self.number)
+    }
+}
+
+/// The directory below `runs` that holds a run; nothing for a path that leads elsewhere.
+pub(crate) fn store_of(run: &str) -> Option<PathBuf> {
+    let name = run.strip_prefix(RUNS)?.strip_prefix('/')?.split('/').next()?;
+    (!name.is_empty() && !name.starts_with('.')).then(|| Path::new(RUNS).join(name))
+}
+
+pub(crate) fn remove_run(directory: &Path, run: &str) {
+    // What stays is removed when the hunt is resumed.
+    let _ = store_of(run).map(|store| fs::remove_dir_all(directory.join(store)));
+}

@@ -1,0 +1,415 @@
+//! The search loop: runs what a strategy proposes, records it, and minimizes the findings.
+//!
+//! Cases that run in memory repeat exactly. They are counted in order of their numbers, so a seed
+//! gives the same hunt on any number of threads, and those lost in a crash simply run again.
+
+use super::capacity::Purpose;
+use super::confirm::{Confirmation, confirm};
+use super::finding::{Finding, PANIC, remove_run};
+use super::journal::Journal;
+use super::observation::Observation;
+use super::pool::Pool;
+use super::runner::{AttemptError, RUNS, Runner};
+use super::shrink::{Listener, ShrinkBudget, Shrinker};
+use super::strategies::Strategy;
+use super::strategies::swarm::case_seed;
+use crate::case::{CaseDraft, TestCase};
+use crate::exit::{Ending, Failure};
+use crate::run::executor::outcome::CaseOutcome;
+use crate::run::trial::simulated::keep;
+use crate::store::RunDir;
+use crate::terminal::progress::Progress;
+use crate::terminal::screen::harmless_sentence;
+use checkers::reason::Reason;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
+use targets::seed::Seed;
+
+/// So many cases in a row without a verdict end the hunt.
+const FAILURES_MAX: u32 = 5;
+
+/// So many findings that ran in memory are run again into the store.
+const STORED_MAX: usize = 20;
+
+/// One finding gets so many runs of the shrinker, which leaves time for the others.
+const SHRINK_RUNS_MAX: u64 = 400;
+
+const POLL: Duration = Duration::from_millis(50);
+const SAVE_EVERY: Duration = Duration::from_secs(2);
+
+/// What to hunt.
+pub(crate) struct Hunt<'a> {
+    pub(crate) strategy: &'a dyn Strategy,
+    pub(crate) runner: &'a Runner<'a>,
+    /// How many cases of the shard are begun at most.
+    pub(crate) cases_max: u64,
+    pub(crate) stops_on_violation: bool,
+    /// Without one, nothing is written.
+    pub(crate) store: Option<&'a Path>,
+}
+
+impl Hunt<'_> {
+    /// Goes on from the journal until the runner is stopped or the cases are used up. Returns the
+    /// journal, and what has broken the hunt. `announce` prints a line for the user.
+    pub(crate) fn run(
+        &self,
+        journal: Journal,
+        mut progress: Progress,
+        announce: &dyn Fn(&str),
+    ) -> (Journal, Option<Failure>) {
+        let (news, lines) = mpsc::channel();
+        let search = Search {
+            hunt: self,
+            runner: self.runner,
+            news,
+            is_in_memory: journal.subject.build.is_some(),
+            before: (journal.wall_ms, journal.repetitions),
+            journal: Mutex::new(journal),
+            began: Instant::now(),
+            failures_in_a_row: AtomicU32::new(0),
+            failure: OnceLock::new(),
+        };
+        std::thread::scope(|scope| {
+            let thread = scope.spawn(|| (search.run(), search.news.send(None)));
+            let mut saved = Instant::now();
+            loop {
+                match lines.recv_timeout(POLL) {
+                    Ok(Some(line)) => progress.suspend(|| announce(&line)),
+                    Err(RecvTimeoutError::Timeout) if !thread.is_finished() => {}
+                    _ => return,
+                }
+                let now_ns = search.began.elapsed().as_nanos() as u64;
+                progress.line(now_ns, || search.journal().progress_line());
+                if search.is_in_memory && saved.elapsed() >= SAVE_EVERY {
+                    search.save(&search.journal());
+                    saved = Instant::now();
+                }
+            }
+        });
+        progress.finish();
+        let journal = search.journal().clone();
+        (journal, search.failure.into_inner())
+    }
+}
+
+/// A hunt as it goes on.
+struct Search<'a> {
+    hunt: &'a Hunt<'a>,
+    runner: &'a Runner<'a>,
+    /// Lines for the user, and nothing at the end.
+    news: Sender<Option<String>>,
+    is_in_memory: bool,
+    journal: Mutex<Journal>,
+    began: Instant,
+    /// The time and the repetitions of the hunts that this one resumes.
+    before: (u64, u64),
+    failures_in_a_row: AtomicU32,
+    failure: OnceLock<Failure>,
+}
+
+impl Search<'_> {
+    /// The journal, up to date.
+    fn journal(&self) -> MutexGuard<'_, Journal> {
+        let mut journal = self.journal.lock().unwrap_or_else(PoisonError::into_inner);
+        journal.wall_ms = self.before.0 + self.began.elapsed().as_millis() as u64;
+        journal.repetitions = self.before.1 + self.runner.repetitions();
+        journal.parallel_runs = journal.parallel_runs.max(self.runner.capacity.peak());
+        journal
+    }
+
+    fn run(&self) {
+        self.recover_runs();
+        if let Err(failure) = self.calibrate() {
+            return self.fail(failure);
+        }
+        let is_searching = AtomicBool::new(true);
+        std::thread::scope(|scope| {
+            // Minimizing would take most of the time of a hunt whose cases take milliseconds.
+            if !self.is_in_memory {
+                scope.spawn(|| self.minimize_findings(&is_searching));
+            }
+            self.search();
+            is_searching.store(false, Ordering::Relaxed);
+        });
+    }
+
+    fn announce(&self, line: String) {
+        let _ = self.news.send(Some(line));
+    }
+
+    fn fail(&self, failure: Failure) {
+        let _ = self.failure.set(failure);
+        self.runner.halt(Ending::Unknown, String::new());
+    }
+
+    fn save(&self, journal: &Journal) {
+        if let Some(Err(failure)) = self.hunt.store.map(|_| journal.write(&self.runner.directory)) {
+            self.fail(failure);
+        }
+    }
+
+    /// Removes the runs that a killed hunt has left, and takes over those that failed.
+    fn recover_runs(&self) {
+        let (mut journal, directory) = (self.journal(), &self.runner.directory);
+        if self.is_in_memory {
+            return journal.findings.iter_mut().for_each(|finding| self.store_run(finding));
+        }
+        let kept = journal.kept_stores();
+        // On shared nodes, `tribunal heal` may still need a run.
+        let is_needed = journal.knowledge.profile.as_ref().is_some_and(|it| it.is_exclusive);
+        drop(journal);
+        if is_needed {
+            self.runner.share_nodes();
+        }
+        for entry in
+            Vec::from_iter(std::fs::read_dir(directory.join(RUNS)).into_iter().flatten().flatten())
+        {
+            let store = entry.path();
+            if kept.iter().any(|it| directory.join(it) == store) {
+                continue;
+            }
+            let run = RunDir::all(&store).pop();
+            let is_case = !entry.file_name().to_string_lossy().starts_with("repeat-");
+            match run.filter(|_| is_case).and_then(|run| Observation::read(run).ok()) {
+                Some(observed) if observed.has_failed() || observed.has_not_recovered() => {
+                    self.record(None, &mut self.follow_up(observed.owning(store)));
+                }
+                _ if is_needed => {}
+                _ => drop(std::fs::remove_dir_all(store)),
+            }
+        }
+    }
+
+    fn calibrate(&self) -> Result<(), Failure> {
+        if self.journal().knowledge.profile.is_some() {
+            return Ok(());
+        }
+        let profile = self.hunt.strategy.calibrate(&|case| {
+            let stop = || self.runner.is_stopped();
+            let Some(_slot) = self.runner.capacity.acquire(Purpose::Case, &stop) else {
+                return Ok(None);
+            };
+            let mut observed =
+                match self.runner.run(case, &format!("calibration-{}", case.seed.0), &|| false) {
+                    Ok(observed) => self.follow_up(observed),
+                    Err(AttemptError::Interrupted) => {
+                        self.runner.halt(Ending::Interrupted, String::new());
+                        return Ok(None);
+                    }
+                    Err(error) => return Err(Failure::SetUp(error.to_string())),
+                };
+            self.record(None, &mut observed);
+            let mut journal = self.journal();
+            journal.calibration_cases = journal.tally.cases;
+            journal.calibration_inconclusive = journal.tally.cases - journal.tally.valid;
+            Ok(Some(observed))
+        })?;
+        let mut journal = self.journal();
+        for text in profile.iter().flat_map(|profile| &profile.warnings) {
+            journal.add_warning(Reason::Unsupported, text);
+        }
+        journal.knowledge.profile = profile.filter(|_| !self.runner.is_stopped());
+        Ok(())
+    }
+
+    fn search(&self) {
+        let stops = self.hunt.stops_on_violation;
+        if stops && !self.journal().findings.is_empty() {
+            return self.runner.halt(Ending::Invalid, String::new());
+        }
+        let first = self.journal().position;
+        let pool = Pool {
+            capacity: &self.runner.capacity,
+            purpose: Purpose::Case,
+            jobs: first..self.hunt.cases_max,
+            is_ordered: self.is_in_memory,
+            is_last: &|observed: &Observation| stops && observed.has_failed(),
+            is_stopped: &|| self.runner.is_stopped(),
+        };
+        let uncounted = pool.run(
+            |position, stop| self.try_case(position, stop).map_err(|it| self.fail(it)).ok()?,
+            |position, mut observed| self.record(Some(position), &mut observed),
+        );
+        for (position, mut observed) in uncounted {
+            self.add_finding(&mut self.journal(), position, &mut observed);
+        }
+    }
+
+    fn try_case(
+        &self,
+        position: u64,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Option<Observation>, Failure> {
+        let mut journal = self.journal();
+        let index = journal.subject.shard.index(position);
+        let (seed, known) = (Seed(case_seed(journal.seed, index)), journal.known_causes());
+        let case = self.hunt.strategy.propose(seed, &mut journal.knowledge, &known)?;
+        let needs_faults =
+            journal.knowledge.profile.as_ref().is_some_and(|it| !it.faults.is_empty());
+        if !self.is_in_memory {
+            // A resumed hunt must not use the directory of this case again.
+            journal.position = journal.position.max(position + 1);
+            self.save(&journal);
+        }
+        drop(journal);
+        match self.runner.run(&case, &format!("case-{index}"), stop) {
+            Ok(mut observed) => {
+                self.failures_in_a_row.store(0, Ordering::Relaxed);
+                if needs_faults {
+                    observed.require_faults();
+                }
+                Ok(Some(self.follow_up(observed)))
+            }
+            Err(AttemptError::Interrupted) => Ok(None),
+            Err(AttemptError::Broken(failure)) => Err(failure),
+            Err(AttemptError::Failed(why)) => {
+                if self.failures_in_a_row.fetch_add(1, Ordering::Relaxed) + 1 >= FAILURES_MAX {
+                    let text = format!("{FAILURES_MAX} cases in a row could not run: {why}");
+                    self.fail(Failure::SetUp(text));
+                }
+                let why = why.lines().next().unwrap_or_default().to_owned();
+                Ok(Some(Observation::without_history(case, CaseOutcome::Unknown(why))))
+            }
+        }
+    }
+
+    /// Decides what it means if the system did not recover. A failing repetition replaces the case.
+    fn follow_up(&self, observed: Observation) -> Observation {
+        if !observed.has_not_recovered() || self.is_in_memory {
+            return observed;
+        }
+        let is_known = |it: &Finding| it.symptom.check == checkers::recovery::CHECKER;
+        if self.runner.has_shared_nodes() {
+            let why = "the service has not recovered from its faults, so it gets no more";
+            self.runner.halt(Ending::Unknown, why.to_owned());
+        } else if !self.journal().findings.iter().any(is_known) {
+            self.announce(
+                "the system did not recover in one case; repeating it with a longer wait".into(),
+            );
+            match confirm(self.runner, &observed) {
+                Confirmation::Violation(repetition) => return *repetition,
+                Confirmation::SlowRecovery => {
+                    let text = "the system recovers very slowly; give its deadline with \
+                                -- --check recover-within=DURATION";
+                    self.journal().add_warning(Reason::SlowRecovery, text);
+                    return observed;
+                }
+                Confirmation::NotReproduced => {}
+            }
+        }
+        self.journal().unrecovered += 1;
+        observed
+    }
+
+    /// Counts a case, and keeps it if it is a new finding.
+    fn record(&self, position: Option<u64>, observed: &mut Observation) {
+        let journal = &mut *self.journal();
+        journal.position = journal.position.max(position.map_or(0, |position| position + 1));
+        journal.unrecovered += u64::from(self.is_in_memory && observed.has_not_recovered());
+        journal.count_case(observed, &self.runner.directory);
+        self.hunt.strategy.observe(observed, &mut journal.knowledge);
+        for text in &observed.events.setup_warnings {
+            journal.add_warning(observed.warnings.code_of(text), text);
+        }
+        self.add_finding(journal, position.unwrap_or(0), observed);
+        if !self.is_in_memory {
+            self.save(journal);
+        }
+    }
+
+    fn add_finding(&self, journal: &mut Journal, position: u64, observed: &mut Observation) {
+        let directory = &self.runner.directory;
+        let Some(finding) = Finding::new(observed, directory) else { return };
+        let is_first = journal.findings.iter().all(|it| !it.symptom.is_like(&finding.symptom));
+        let text = format!("found ({}): {}", finding.symptom.check, finding.sentence);
+        let (index, found_after_ms) = (journal.subject.shard.index(position), journal.wall_ms);
+        match journal.add(Finding { index, found_after_ms, ..finding }) {
+            Some(duplicate) => duplicate.run.iter().for_each(|run| remove_run(directory, run)),
+            None if journal.findings.len() <= STORED_MAX => {
+                journal.findings.last_mut().into_iter().for_each(|new| self.store_run(new));
+                self.save(journal);
+            }
+            None => {}
+        }
+        if is_first {
+            self.announce(harmless_sentence(&text));
+        }
+        if self.hunt.stops_on_violation {
+            self.runner.halt(Ending::Invalid, String::new());
+        }
+    }
+
+    /// Runs a finding without a run once more, into the store. It is a finding even if that fails.
+    fn store_run(&self, finding: &mut Finding) {
+        let is_wanted =
+            finding.run.is_none() && finding.number <= STORED_MAX && finding.checker != PANIC;
+        let Some(store) = self.hunt.store.filter(|_| is_wanted) else { return };
+        let name = self.runner.directory.file_name().unwrap_or_default().display();
+        let origin = format!("hunt {name}, case {}", finding.index);
+        let stored = CaseDraft::parse(finding.words.iter().skip(2))
+            .and_then(CaseDraft::resolve)
+            .and_then(|case: TestCase| keep(&case, store, &origin, true, None));
+        let failures = match stored {
+            Ok(stored) if stored.ending == Ending::Invalid => {
+                finding.run = stored.failures.is_empty().then(|| stored.run.name());
+                stored.failures
+            }
+            Ok(_) => vec![Failure::Nothing("the violation did not occur again".to_owned())],
+            Err(failure) => vec![failure],
+        };
+        finding.damage = failures.iter().map(|it| it.to_string().replace('\n', "; ")).collect();
+    }
+
+    /// Minimizes one finding after the other, for as long as more may come.
+    fn minimize_findings(&self, is_searching: &AtomicBool) {
+        while !self.runner.is_stopped() {
+            let may_come = is_searching.load(Ordering::Relaxed);
+            let next = self.journal().findings.iter().find(|it| !it.is_minimized).cloned();
+            match next {
+                Some(finding) => self.minimize_finding(&finding),
+                None if may_come => std::thread::sleep(POLL),
+                None => return,
+            }
+        }
+    }
+
+    fn minimize_finding(&self, finding: &Finding) {
+        let (directory, number) = (&self.runner.directory, finding.number);
+        let mut improved = |recipe: &_, observed: Option<&mut _>, rate| {
+            let mut journal = self.journal();
+            let finding = journal.findings.iter_mut().find(|it| it.number == number);
+            let replaced = finding.and_then(|it| it.improve(recipe, observed, rate, directory));
+            self.save(&journal);
+            replaced.iter().for_each(|run| remove_run(directory, run));
+        };
+        // A finding whose run was deleted stays as it is.
+        let original =
+            finding.run_path(directory).and_then(|run| Observation::read(RunDir::at(run)).ok());
+        let listener = Listener { improved: &mut improved, progress: &mut |_| {} };
+        let budget = ShrinkBudget::runs(SHRINK_RUNS_MAX);
+        if let Some(mut shrinker) =
+            original.and_then(|it| Shrinker::new(self.runner, it, None, budget, listener))
+        {
+            shrinker.run();
+        }
+        if self.runner.is_stopped() {
+            return;
+        }
+        let mut journal = self.journal();
+        let duplicates = journal.finish(number);
+        self.save(&journal);
+        for duplicate in duplicates {
+            duplicate.run.iter().for_each(|run| remove_run(directory, run));
+            let _ = std::fs::remove_file(directory.join(duplicate.file()));
+        }
+        if let Err(failure) = journal.write_report(directory) {
+            self.fail(failure);
+        }
+        if let Some(finding) = journal.findings.iter().find(|it| it.number == number) {
+            self.announce(format!("minimized: {}", directory.join(finding.file()).display()));
+        }
+    }
+}

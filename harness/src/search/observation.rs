@@ -1,0 +1,227 @@
+//! What a search learns from one run.
+
+use super::recipe::Recipe;
+use super::symptom::Symptom;
+use crate::case::TestCase;
+use crate::exit::Failure;
+use crate::run::executor::outcome::{CaseOutcome, TriedCase, outcome};
+use crate::run::panics;
+use crate::run::trial::events::{self, EventsFile};
+use crate::run::trial::simulated::try_out;
+use crate::store::RunDir;
+use crate::store::history_file::{self, ReadAs};
+use crate::terminal::screen::harmless_sentence;
+use crate::verdict::injected::{TimedStep, timed_steps};
+use checkers::history::notes::{FaultStep, Note, Phase};
+use checkers::history::{EventType, History, Process};
+use checkers::reason::Reason;
+use checkers::verdict::Judgement;
+use checkers::verdict::Verdict;
+use reports::Warnings;
+use std::path::{Path, PathBuf};
+
+/// What a run has shown. Its directory is removed with it, unless it is kept.
+#[derive(Debug)]
+pub(crate) struct Observation {
+    pub(crate) case: TestCase,
+    /// Nothing if it ran in memory.
+    pub(crate) run: Option<RunDir>,
+    pub(crate) tried: TriedCase,
+    pub(crate) judgements: Vec<Judgement>,
+    pub(crate) warnings: Warnings,
+    /// With a sentence of the evidence.
+    pub(crate) violation: Option<(Symptom, String)>,
+    /// Only of a violation.
+    pub(super) history: Option<History>,
+    /// When the operations of the evidence ended. Times count from the main phase.
+    pub(crate) evidence_ms: Vec<u64>,
+    pub(crate) steps: Vec<TimedStep>,
+    pub(crate) events: EventsFile,
+    pub(crate) main_ms: u64,
+    /// When a new leader was seen.
+    pub(crate) elections_ms: Vec<u64>,
+    /// When the first write was acknowledged, and the longest time without one after that.
+    pub(crate) first_write_ms: Option<u64>,
+    pub(crate) outage_ms: u64,
+    /// The longest time from the heal of a fault to the next successful read or write.
+    pub(super) longest_recovery_ms: u64,
+    store: Option<PathBuf>,
+}
+
+impl Observation {
+    /// Of a case that has left no history.
+    pub(crate) fn without_history(case: TestCase, outcome: CaseOutcome) -> Self {
+        Self {
+            case,
+            run: None,
+            tried: TriedCase { outcome, ..TriedCase::default() },
+            judgements: Vec::new(),
+            warnings: Warnings::default(),
+            violation: None,
+            history: None,
+            evidence_ms: Vec::new(),
+            steps: Vec::new(),
+            events: EventsFile::default(),
+            main_ms: 0,
+            elections_ms: Vec::new(),
+            first_write_ms: None,
+            outage_ms: 0,
+            longest_recovery_ms: 0,
+            store: None,
+        }
+    }
+
+    /// Simulates a case on this thread. Budgets are counted, not timed, so the result depends on
+    /// the case alone. Returns nothing if `stop` ended it early.
+    pub(crate) fn simulate(
+        case: TestCase,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Option<Self>, Failure> {
+        let played = match panics::caught(|| try_out(&case, stop)) {
+            Ok(played) => played?,
+            Err(panic) => {
+                return Ok(Some(Self::without_history(case, CaseOutcome::Panicked(panic))));
+            }
+        };
+        Ok(played.map(|(simulated, checked)| {
+            let mut observed = Self::new(case, simulated.recorded.history, checked.judgements);
+            observed.tried.simulated_ns = simulated.simulated_ns;
+            observed.tried.places = simulated.places;
+            observed
+        }))
+    }
+
+    /// Reads a run that has a verdict.
+    pub(crate) fn read(run: RunDir) -> Result<Self, Failure> {
+        let case = TestCase::of_run(&run, &run.record()?)?;
+        let judgements = run.judgements().ok_or_else(|| {
+            Failure::Nothing(format!("{} has no verdict: tribunal check {0}", run.name()))
+        })?;
+        let history = history_file::load(&run.history()?, ReadAs::default())?.reading.history;
+        let steps = timed_steps(&history, &case.plan, &case.node_names());
+        let mut observed = Self::new(case, history, judgements);
+        (observed.steps, observed.events) = (steps, events::read(&run));
+        observed.warnings = crate::run::trial::warnings::read(&run);
+        observed.run = Some(run);
+        Ok(observed)
+    }
+
+    fn new(case: TestCase, history: History, mut judgements: Vec<Judgement>) -> Self {
+        let mut observed = Self::without_history(case, CaseOutcome::Valid);
+        let main_ns = observed.count(&history);
+        if let Some((symptom, evidence)) = Symptom::of(&judgements) {
+            let ops = judgements.iter().flat_map(|judgement| match &judgement.verdict {
+                Verdict::Invalid { evidence } => evidence.ops(),
+                _ => &[],
+            });
+            let times = ops.map(|op| op.complete_ns.unwrap_or(op.invoke_ns));
+            observed.evidence_ms = times.map(|ns| ns.saturating_sub(main_ns) / 1_000_000).collect();
+            // The final reads are near no cause.
+            observed.evidence_ms.retain(|ms| *ms <= observed.main_ms);
+            observed.violation = Some((symptom, harmless_sentence(evidence.sentence())));
+        }
+        // Random faults get in each other's way. A case counts if one of them took effect.
+        if !observed.tried.faults.is_empty()
+            && let Some(vacuity) = judgements.iter_mut().find(|it| it.checker == "vacuity")
+            && vacuity.verdict != Verdict::Valid
+        {
+            *vacuity = crate::verdict::judge::workload_vacuity(&observed.case, &history);
+        }
+        observed.tried.outcome = outcome(&judgements);
+        observed.judgements = judgements;
+        observed.history = observed.violation.is_some().then_some(history);
+        observed
+    }
+
+    /// Whether the system has violated a claim or panicked.
+    pub(super) fn has_failed(&self) -> bool {
+        matches!(self.tried.outcome, CaseOutcome::Violation(_) | CaseOutcome::Panicked(_))
+    }
+
+    /// Whether the system stayed down after its faults, which no check has called a violation.
+    pub(super) fn has_not_recovered(&self) -> bool {
+        !self.has_failed() && self.judgements.iter().any(|it| it.has_reason(Reason::NotRecovered))
+    }
+
+    /// Counts what the history has, and gives the start of its main phase.
+    fn count(&mut self, history: &History) -> u64 {
+        let (mut main_ns, mut written_ms, mut is_main) = (0, None, false);
+        // For writes and for reads: the last heal, until one of them succeeds.
+        let mut healed_ms = [None; 2];
+        for event in history.events() {
+            let time_ms = event.time_ns.saturating_sub(main_ns) / 1_000_000;
+            let is_ok = event.process != Process::NEMESIS && event.kind == EventType::Ok;
+            self.tried.acknowledged += u64::from(is_ok);
+            let is_read = is_ok && self.case.workload.looks.contains(&history.text(event.f));
+            if let Some(since_ms) = healed_ms[usize::from(is_read)].take_if(|_| is_ok) {
+                self.longest_recovery_ms =
+                    self.longest_recovery_ms.max(time_ms.saturating_sub(since_ms));
+            }
+            if is_main {
+                self.main_ms = time_ms;
+                self.outage_ms = self.outage_ms.max(time_ms - written_ms.unwrap_or(time_ms));
+                if is_ok && !is_read {
+                    written_ms = Some(time_ms);
+                    self.first_write_ms.get_or_insert(time_ms);
+                }
+            }
+            match Note::from_event(history, event) {
+                Some(Note::Phase(Phase::Main)) => (main_ns, is_main) = (event.time_ns, true),
+                Some(Note::Phase(_)) => is_main = false,
+                Some(Note::Died { .. }) => self.tried.deaths += 1,
+                Some(Note::Leader { .. }) => self.elections_ms.push(time_ms),
+                Some(Note::Fault(note)) if note.step == FaultStep::Installed => {
+                    *self.tried.faults.entry(note.fault).or_default() += 1;
+                }
+                Some(Note::Fault(note)) if note.is_refuted() => {
+                    self.tried.faults.entry(note.fault).and_modify(|count| *count -= 1);
+                    self.tried.faults.retain(|_, count| *count > 0);
+                }
+                Some(Note::Fault(note)) if note.step == FaultStep::Healed => {
+                    healed_ms = [Some(time_ms); 2];
+                }
+                _ => {}
+            }
+        }
+        self.tried.events = history.len() as u64;
+        self.tried.leader_changes = self.elections_ms.len().saturating_sub(1) as u64;
+        main_ns
+    }
+
+    /// Whether the run repeats exactly. For a program, a replay has confirmed that.
+    pub(super) fn replays(&self) -> bool {
+        self.case.runs_in_memory() || self.warnings.has(Reason::Repeatable)
+    }
+
+    /// The same faults as a scenario.
+    pub(super) fn recipe(&self) -> Recipe {
+        let warm_up_ms = self.first_write_ms.unwrap_or(0) / 500 * 500;
+        Recipe { warm_up_ms, ..Recipe::new(&self.case, &self.steps, self.main_ms) }
+    }
+
+    /// Makes a valid case vacuous if none of its faults took effect.
+    pub(super) fn require_faults(&mut self) {
+        if self.tried.faults.is_empty() && self.tried.outcome == CaseOutcome::Valid {
+            self.tried.outcome = CaseOutcome::Vacuous("no fault took effect".to_owned());
+        }
+    }
+
+    pub(super) fn owning(mut self, store: PathBuf) -> Self {
+        self.store = Some(store);
+        self
+    }
+
+    /// Lets the directory stay, and gives the run's path below `directory`.
+    pub(crate) fn keep(&mut self, directory: &Path) -> Option<String> {
+        self.store = None;
+        let path = self.run.as_ref()?.path();
+        Some(path.strip_prefix(directory).unwrap_or(path).display().to_string())
+    }
+}
+
+impl Drop for Observation {
+    fn drop(&mut self) {
+        // What stays is removed when the hunt is resumed.
+        let _ = self.store.as_ref().map(std::fs::remove_dir_all);
+    }
+}

@@ -1,0 +1,76 @@
+//! Runs numbered jobs in parallel, as far as the capacity allows.
+
+use super::capacity::{Capacity, Purpose};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+/// How far ordered jobs may run ahead of the slowest, which bounds the results that wait.
+const AHEAD_MAX: u64 = 256;
+
+pub(crate) struct Pool<'a, T> {
+    pub(crate) capacity: &'a Capacity,
+    pub(crate) purpose: Purpose,
+    pub(crate) jobs: Range<u64>,
+    /// Whether results are recorded by number, so that they do not depend on the threads.
+    pub(crate) is_ordered: bool,
+    /// Whether this result makes the jobs with higher numbers obsolete.
+    pub(crate) is_last: &'a (dyn Fn(&T) -> bool + Sync),
+    /// Whether no further job may begin.
+    pub(crate) is_stopped: &'a (dyn Fn() -> bool + Sync),
+}
+
+impl<T: Send> Pool<'_, T> {
+    /// `work` gets a job's number and a function that says whether the job has become obsolete. It
+    /// returns nothing only if it was stopped. Ordered results behind such a job are returned.
+    pub(crate) fn run(
+        &self,
+        work: impl Fn(u64, &dyn Fn() -> bool) -> Option<T> + Sync,
+        record: impl FnMut(u64, T) + Send,
+    ) -> BTreeMap<u64, T> {
+        let Range { start, end } = self.jobs;
+        let [next, due, limit] = [start, start, end].map(AtomicU64::new);
+        let state = Mutex::new((BTreeMap::new(), record));
+        let is_over = || (self.is_stopped)() || next.load(Relaxed) >= limit.load(Relaxed);
+        let worker = || {
+            // The checkers share work within their pool. With one pool for all, workers waited for
+            // pieces of each other's cases a quarter of the time.
+            let _own = rayon::ThreadPoolBuilder::new().num_threads(1).use_current_thread().build();
+            while let Some(_slot) = self.capacity.acquire(self.purpose, &is_over) {
+                if self.is_ordered && next.load(Relaxed) >= due.load(Relaxed) + AHEAD_MAX {
+                    std::thread::sleep(Duration::from_millis(1));
+                    continue;
+                }
+                let job = next.fetch_add(1, Relaxed);
+                let is_obsolete = || job >= limit.load(Relaxed);
+                let result = if is_obsolete() { None } else { work(job, &is_obsolete) };
+                let Some(result) = result else { return };
+                if (self.is_last)(&result) {
+                    limit.fetch_min(job + 1, Relaxed);
+                }
+                let (waiting, record) = &mut *state.lock().unwrap_or_else(PoisonError::into_inner);
+                if !self.is_ordered {
+                    record(job, result);
+                    continue;
+                }
+                waiting.insert(job, result);
+                while due.load(Relaxed) < limit.load(Relaxed)
+                    && let Some(result) = waiting.remove(&due.load(Relaxed))
+                {
+                    record(due.fetch_add(1, Relaxed), result);
+                }
+            }
+        };
+        std::thread::scope(|scope| {
+            for _ in (start..end).take(self.capacity.limit()) {
+                scope.spawn(worker);
+            }
+        });
+        let (mut waiting, _) = state.into_inner().unwrap_or_else(PoisonError::into_inner);
+        waiting.retain(|job, _| *job < limit.load(Relaxed));
+        waiting
+    }
+}

@@ -1,0 +1,80 @@
+//! Strategies propose the cases of a hunt. To add one, write a module and add it to [`STRATEGIES`].
+
+pub(crate) mod draw;
+mod events;
+pub(crate) mod swarm;
+#[cfg(test)]
+mod toy;
+
+use super::coverage::Coverage;
+use super::observation::Observation;
+use super::profile::Profile;
+use super::symptom::Cause;
+use crate::case::{CaseDraft, TestCase};
+use crate::config::PartialSpec;
+use crate::exit::Failure;
+use crate::terminal::suggest;
+use serde::{Deserialize, Serialize};
+use targets::seed::Seed;
+
+/// By default, a hunt uses the first strategy that supports its system and environment.
+const STRATEGIES: &[(&str, Create)] = &[
+    ("swarm", swarm::create),
+    ("events", events::create),
+    #[cfg(test)]
+    ("toy", toy::create),
+];
+
+/// Gets the merged settings, and those that the user has given, which hold for every case. Returns
+/// nothing for a system or an environment that the strategy does not support.
+type Create = fn(&CaseDraft, &PartialSpec) -> Result<Option<Box<dyn Strategy>>, Failure>;
+
+/// Runs and records a case of the calibration. Returns nothing if the hunt was stopped.
+pub(crate) type Measure<'a> = dyn Fn(&TestCase) -> Result<Option<Observation>, Failure> + Sync + 'a;
+
+/// What a strategy has learned. The journal stores it, so that a hunt can be resumed.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Knowledge {
+    pub(crate) profile: Option<Profile>,
+    pub(crate) coverage: Coverage,
+}
+
+pub(crate) trait Strategy: Send + Sync {
+    /// Finds out what faults the system can get, before the first case.
+    fn calibrate(&self, _measure: &Measure<'_>) -> Result<Option<Profile>, Failure> {
+        Ok(None)
+    }
+
+    /// The next case. `known` are the causes of the findings so far.
+    fn propose(
+        &self,
+        seed: Seed,
+        knowledge: &mut Knowledge,
+        known: &[Cause],
+    ) -> Result<TestCase, Failure>;
+
+    fn observe(&self, _observation: &Observation, _knowledge: &mut Knowledge) {}
+
+    /// The settings that it overrides even if the user gives them.
+    fn overridden_settings(&self) -> &'static [&'static str] {
+        &[]
+    }
+}
+
+/// The strategy of this name, or the default one.
+pub(crate) fn create(
+    name: Option<&str>,
+    base: &CaseDraft,
+    given: &PartialSpec,
+) -> Result<Box<dyn Strategy>, Failure> {
+    let mut wanted = STRATEGIES.iter().filter(|it| name.is_none_or(|name| name == it.0)).peekable();
+    let name = name.unwrap_or_default();
+    if wanted.peek().is_none() {
+        let known = STRATEGIES.iter().map(|it| it.0);
+        return Err(Failure::Usage(suggest::unknown("strategy", name, known, "docs/hunting.md")));
+    }
+    wanted.find_map(|(_, create)| create(base, given).transpose()).unwrap_or_else(|| {
+        let (system, on) = (base.system.argument, &base.spec.on);
+        Err(Failure::Usage(format!("--strategy {name} does not support {system} with --on {on}")))
+    })
+}

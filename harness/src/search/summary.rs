@@ -1,0 +1,346 @@
+//! What a hunt has found and tried: as text, JSON, a page, and scenario files.
+
+use super::finding::Finding;
+use super::journal::Journal;
+use crate::exit::{Ending, Failure};
+use crate::store::write_whole;
+use crate::terminal::output::tell;
+use crate::terminal::screen::{harmless, harmless_sentence};
+use crate::terminal::shell;
+use crate::terminal::{inert, screen};
+use checkers::reason::Reason;
+use reports::Warnings;
+use reports::hunt::{EventRow, FindingRow, HuntPage, ReasonRow};
+use serde_json::{Value, json};
+use std::path::Path;
+
+pub(crate) const PAGE: &str = "index.html";
+
+/// So many findings are printed; the page has all.
+const SHOWN_MAX: usize = 20;
+
+fn count(number: impl Into<u64>, noun: &str) -> String {
+    let number = number.into();
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// `2 d 3 h`, `4 h 12 min`, `3 min 20 s`, `7.5 s`.
+pub fn span(ns: u64) -> String {
+    let s = ns / 1_000_000_000;
+    match s {
+        0..60 => format!("{:.1} s", ns as f64 / 1e9),
+        60..3600 => format!("{} min {} s", s / 60, s % 60),
+        3600..86_400 => format!("{} h {} min", s / 3600, s % 3600 / 60),
+        _ => format!("{} d {} h", s / 86_400, s % 86_400 / 3600),
+    }
+}
+
+fn duration(ms: u64) -> String {
+    span(ms.saturating_mul(1_000_000))
+}
+
+impl Finding {
+    fn command_in(&self, directory: &Path) -> String {
+        match self.run_path(directory).filter(|_| self.replays) {
+            Some(run) => format!("tribunal replay {}", shell::path(&run)),
+            None if self.scenario.is_empty() => shell::command(&self.words),
+            None => {
+                let file = shell::path(&directory.join(self.file()));
+                format!("{} --scenario {file}", shell::command(&self.command))
+            }
+        }
+    }
+
+    fn standing(&self) -> String {
+        if self.scenario.is_empty() {
+            return format!(
+                "case {}, seed {}: violation of \"{}\"",
+                self.index, self.seed, self.claim
+            );
+        }
+        let faults = count(self.faults as u64, "fault");
+        let state = if self.is_minimized { "minimized to" } else { "not fully minimized, with" };
+        let size = self.operations.map(|it| format!(", with {}", count(it as u64, "operation")));
+        match self.rate.runs {
+            0 if self.replays => {
+                format!("{state} {faults}; a replay was identical{}", size.unwrap_or_default())
+            }
+            0 => format!("{state} {faults}; its reproduction rate was not measured"),
+            runs => format!("{state} {faults}; reproduced in {} of {runs} runs", self.rate.failed),
+        }
+    }
+
+    /// Writes its scenario, with the command that runs it.
+    pub(crate) fn write_scenario(&self, directory: &Path) -> Result<(), Failure> {
+        let text = format!(
+            "# {}: {}\n# {}\n# {}\n{}\n",
+            self.symptom.check,
+            self.sentence.replace('\n', " "),
+            self.standing(),
+            self.command_in(directory).replace('\n', " "),
+            self.scenario.join("\n")
+        );
+        write_whole(&directory.join(self.file()), text.as_bytes())
+    }
+
+    /// For the terminal.
+    pub(crate) fn text(&self, directory: &Path) -> String {
+        let (check, sentence) = (harmless(&self.symptom.check), harmless_sentence(&self.sentence));
+        let mut lines = vec![format!("finding {} ({check}): {sentence}", self.number)];
+        lines.push(harmless_sentence(&self.standing()));
+        lines.extend(self.scenario.iter().map(|step| format!("  {}", harmless_sentence(step))));
+        lines.extend(self.damage.iter().map(|why| format!("error   {}", harmless_sentence(why))));
+        let run = self.run_path(directory);
+        lines.extend(
+            run.iter().map(|run| format!("report  {}", shell::path(&run.join("report.html")))),
+        );
+        lines.push(format!("run it  {}", inert::without_controls(&self.command_in(directory))));
+        let unshrunk = run.filter(|_| self.scenario.is_empty());
+        lines.extend(unshrunk.map(|run| format!("shrink  tribunal shrink {}", shell::path(&run))));
+        lines.join("\n  ")
+    }
+}
+
+impl Journal {
+    /// A hunt without findings passes only if it got past calibration, most of its cases have tested
+    /// something, and each fault that was asked for has taken effect. This says why not.
+    fn why_unknown(&self) -> Option<String> {
+        let (valid, cases) = (self.tally.valid, self.cases_and_time());
+        let untested = self.knowledge.profile.iter().flat_map(|it| it.untested(&self.tally.faults));
+        let untested = Vec::from_iter(untested).join(", ");
+        Some(if self.unrecovered > 0 {
+            format!(
+                "the system did not recover in {} of {cases}, which no repetition has confirmed; \
+                 see the report, or hunt with -- --check recover-within=90s",
+                self.unrecovered
+            )
+        } else if self.incomplete.is_some() || !self.findings.is_empty() {
+            format!("the hunt is incomplete after {cases}")
+        } else if self.position == 0 || self.tally.cases <= self.calibration_cases {
+            format!("no case finished in {}, apart from calibration", duration(self.wall_ms))
+        } else if 2 * valid > self.tally.cases && !untested.is_empty() {
+            format!("{untested} never took effect in {cases}")
+        } else if 2 * valid <= self.tally.cases
+            || valid + self.calibration_inconclusive <= self.calibration_cases
+        {
+            format!(
+                "only {valid} had a conclusive result of {cases}; increase --run-time or --rate"
+            )
+        } else {
+            return None;
+        })
+    }
+
+    pub(crate) fn ending(&self) -> Ending {
+        if self.findings.iter().any(|finding| !finding.harness_panicked) {
+            return Ending::Invalid;
+        }
+        self.why_unknown().map_or(Ending::Valid, |_| Ending::Unknown)
+    }
+
+    /// How the command ends. A panic of the harness is no finding about the system.
+    pub(crate) fn conclude(&self, denies_warnings: bool) -> Result<Ending, Failure> {
+        match (self.ending(), self.findings.first()) {
+            (Ending::Unknown, Some(Finding { sentence, words, .. })) => Err(Failure::Internal(
+                format!("{sentence}\nrepeat with: {}", shell::command(words)),
+            )),
+            (Ending::Valid, _) if denies_warnings && !self.warnings.is_empty() => {
+                tell("tribunal: the hunt has warnings, and --deny-warnings was given");
+                Ok(Ending::Unknown)
+            }
+            (ending, _) => Ok(ending),
+        }
+    }
+
+    fn cases_and_time(&self) -> String {
+        let (cases, time) = (count(self.tally.cases, "case"), duration(self.wall_ms));
+        match self.calibration_cases {
+            0 => format!("{cases}, in {time}"),
+            some => format!("{cases} ({some} for calibration), in {time}"),
+        }
+    }
+
+    pub(crate) fn headline(&self) -> String {
+        let cases = self.cases_and_time();
+        match self.ending() {
+            Ending::Invalid => {
+                format!("{} in {cases}", count(self.distinct().len() as u64, "finding"))
+            }
+            _ => self.why_unknown().unwrap_or_else(|| format!("nothing found in {cases}")),
+        }
+    }
+
+    pub(crate) fn coded_warnings(&self) -> Warnings {
+        let mut all = Warnings::default();
+        for text in &self.warnings {
+            all.warn(
+                self.warning_codes.get(text).copied().unwrap_or(Reason::Other),
+                [text.clone()],
+            );
+        }
+        all
+    }
+
+    /// The coverage points of a simulated bundled system that were reached, and the others.
+    fn places(&self) -> (Vec<&'static str>, Vec<&'static str>) {
+        let target =
+            self.subject.build.as_ref().and(targets::catalogue::target(&self.subject.system));
+        let places = target.iter().flat_map(|target| target.places.iter().copied());
+        places.partition(|place| self.tally.places.contains_key(*place))
+    }
+
+    /// The pairs of event and action that were tried, and all that there are.
+    fn pairs(&self) -> (usize, usize) {
+        let rows = self.event_rows();
+        let tried = rows.iter().map(|row| row.tried.len()).sum();
+        (tried, tried + rows.iter().map(|row| row.untried.len()).sum::<usize>())
+    }
+
+    fn event_rows(&self) -> Vec<EventRow> {
+        let profile = self.knowledge.profile.clone().unwrap_or_default();
+        let rows = self.knowledge.coverage.events.iter().map(|(name, stats)| {
+            let mut row = EventRow::default();
+            (row.event, row.times, row.cases) = (name.clone(), stats.times, stats.cases);
+            row.first_case = stats.first_case;
+            row.tried = stats.fired.clone().into_iter().collect();
+            let actions = profile.actions_at(&stats.event, stats.while_starting).into_iter();
+            row.untried = actions.filter(|it| !stats.fired.contains_key(it)).collect();
+            row
+        });
+        rows.collect()
+    }
+
+    /// How much was tried, a sentence each.
+    fn effort(&self) -> Vec<String> {
+        let (tally, coverage, (tried, pairs)) =
+            (&self.tally, &self.knowledge.coverage, self.pairs());
+        let mut lines = vec![
+            format!(
+                "{} passed, {} failed, and {} were inconclusive",
+                count(tally.valid, "case"),
+                tally.findings,
+                tally.vacuous + tally.unknown
+            ),
+            format!(
+                "{} took effect, and {} were acknowledged",
+                count(tally.faults.values().sum::<u64>(), "fault"),
+                count(tally.acknowledged, "operation")
+            ),
+        ];
+        lines.extend(self.incomplete.iter().flat_map(|why| why.lines()).map(harmless_sentence));
+        if self.subject.build.is_some() {
+            let ((reached, missed), time) = (self.places(), span(tally.simulated_ns));
+            let (reached, all) = (reached.len(), reached.len() + missed.len());
+            lines.push(format!("{time} simulated; {reached} of {all} coverage points reached"));
+            lines.extend((reached < all).then(|| format!("never reached: {}", missed.join(", "))));
+            return lines;
+        }
+        let events = count(coverage.events.len() as u64, "event");
+        lines.push(format!("{events} seen; {tried} of {pairs} event-action pairs tried"));
+        let is_recent = |first_case: u64| 4 * (first_case + 1) > 3 * coverage.cases;
+        lines.push(match coverage.events.values().filter(|it| is_recent(it.first_case)).count() {
+            0 => "no new event appeared in the last quarter of the cases".to_owned(),
+            new => {
+                format!("new events are still appearing: {new} in the last quarter of the cases")
+            }
+        });
+        if let Some(profile) = &self.knowledge.profile {
+            lines.push(format!(
+                "faults were calibrated for a startup time of {} and a failover time of {}",
+                duration(profile.startup_ms),
+                duration(profile.failover_ms)
+            ));
+        }
+        lines.push(format!(
+            "up to {} in parallel; {} repeated findings",
+            count(self.parallel_runs as u64, "cluster"),
+            count(self.repetitions, "further run")
+        ));
+        lines
+    }
+
+    /// Why cases tested too little, the most frequent reason first.
+    fn reasons(&self) -> Vec<ReasonRow> {
+        let row = |(reason, cases): (&String, &u64)| {
+            let mut row = ReasonRow::default();
+            (row.reason, row.cases) = (reason.clone(), *cases);
+            row.report = self.examples.get(reason).map(|run| format!("{run}/report.html"));
+            row
+        };
+        let mut reasons: Vec<_> = self.tally.reasons.iter().map(row).collect();
+        reasons.sort_by_key(|row| std::cmp::Reverse(row.cases));
+        reasons
+    }
+
+    pub(crate) fn progress_line(&self) -> String {
+        let ((tried, pairs), (reached, missed)) = (self.pairs(), self.places());
+        let (covered, all) = (tried + reached.len(), pairs + reached.len() + missed.len());
+        let findings = count(self.distinct().len() as u64, "finding");
+        format!("{}: {findings}, coverage {covered} of {all}", self.cases_and_time())
+    }
+
+    /// The last screen.
+    pub(crate) fn text(&self, directory: &Path) -> String {
+        let mut text: String = self
+            .distinct()
+            .iter()
+            .take(SHOWN_MAX)
+            .map(|it| format!("\n{}\n", it.text(directory)))
+            .collect();
+        text += &screen::warnings(&self.coded_warnings());
+        let word = match self.ending() {
+            Ending::Invalid => "INVALID",
+            Ending::Valid => "VALID",
+            _ => "UNKNOWN",
+        };
+        text += &format!("\n{word}: {}\n  {}\n", self.headline(), self.effort().join("\n  "));
+        for ReasonRow { reason, cases, .. } in self.reasons().iter().take(3) {
+            text +=
+                &format!("  {} without a result: {}\n", count(*cases, "case"), harmless(reason));
+        }
+        if self.findings.iter().any(|it| !it.is_minimized && !it.scenario.is_empty()) {
+            text += "  to finish minimizing, run the hunt again with --resume\n";
+        }
+        text + &format!("\nreport  {}", directory.join(PAGE).display())
+    }
+
+    pub(crate) fn document(&self, directory: &Path) -> Value {
+        let (tried, pairs) = self.pairs();
+        json!({
+            "target": self.subject.system, "seed": self.seed, "shard": self.subject.shard.to_string(),
+            "directory": directory.display().to_string(), "wall_ms": self.wall_ms, "tally": self.tally,
+            "events": self.knowledge.coverage.events.len(), "pairs": pairs, "pairs_tried": tried,
+            "calibration": self.knowledge.profile, "findings": self.distinct(), "warnings": self.warnings,
+            "unrecovered": self.unrecovered, "warning_codes": self.warning_codes,
+            "reason_codes": self.reason_codes, "places_never_reached": self.places().1,
+            "next_position": self.position,
+        })
+    }
+
+    /// Writes the page and the scenarios.
+    pub(crate) fn write_report(&self, directory: &Path) -> Result<(), Failure> {
+        let mut page = HuntPage::default();
+        (page.system, page.headline) = (self.subject.system.clone(), self.headline());
+        (page.passed, page.effort) = (self.ending() == Ending::Valid, self.effort());
+        (page.events, page.reasons, page.cases) =
+            (self.event_rows(), self.reasons(), self.knowledge.coverage.cases);
+        page.warnings.clone_from(&self.warnings);
+        page.faults = self.tally.faults.clone().into_iter().collect();
+        for finding in self.distinct() {
+            if !finding.scenario.is_empty() {
+                finding.write_scenario(directory)?;
+            }
+            let mut row = FindingRow::default();
+            (row.number, row.standing, row.cases) =
+                (finding.number, finding.standing(), finding.cases);
+            (row.command, row.file) = (finding.command_in(Path::new("")), finding.file());
+            let report = finding.run_path(Path::new("")).map(|run| run.join("report.html"));
+            row.report = report.unwrap_or_default().display().to_string();
+            (row.check, row.sentence, row.steps) =
+                (finding.symptom.check, finding.sentence, finding.scenario);
+            page.findings.push(row);
+        }
+        let html = page.render_html().map_err(|error| Failure::Internal(error.to_string()))?;
+        write_whole(&directory.join(PAGE), html.as_bytes())
+    }
+}
