@@ -82,9 +82,7 @@ fn test_table(config: &SystemConfig, file: &str) -> Result<PartialSpec, Failure>
     }
     let mut settings =
         PartialSpec::parse(words).map_err(|why| Failure::Usage(format!("[test] {why}")))?;
-    if settings.antithesis.is_some() {
-        return Err(Failure::Usage("[test] antithesis applies only to a directory".to_owned()));
-    }
+    settings.antithesis = None;
     if let Some(Some(steps)) = &mut settings.scenario {
         let path = config.folder.join(&*steps);
         if scenarios::is_path(steps) || path.is_file() {

@@ -2,7 +2,8 @@
 
 use super::check::Checked;
 use super::stored::{self, StoredRun};
-use crate::cli::{Cli, Command, ReportArgs};
+use crate::cli::ReportArgs;
+use crate::cli::invocation::{Action, Invocation};
 use crate::exit::{Ending, Failure};
 use crate::store::{self, RunDir};
 use crate::terminal::screen::say;
@@ -10,7 +11,6 @@ use crate::terminal::shell;
 use crate::verdict::judge::{Spend, judge_run};
 use crate::verdict::report_page::Page;
 use checkers::history::trace::Trace;
-use clap::Parser;
 use reports::RunFacts;
 use std::path::Path;
 use std::time::Duration;
@@ -57,8 +57,11 @@ fn of_a_file(args: &ReportArgs) -> Result<Ending, Failure> {
         words.extend(value.iter().flat_map(|value| [flag.to_owned(), value.clone()]));
     }
     let check_command = words.iter().map(|word| shell::quoted(word)).collect::<Vec<_>>().join(" ");
-    let parsed = Cli::try_parse_from(&words).map_err(|error| Failure::Usage(error.to_string()))?;
-    let Command::Check(check) = parsed.command else { unreachable!("the words say check") };
+    let parsed =
+        Invocation::parse_words(&words).map_err(|error| Failure::Usage(error.to_string()))?;
+    let Action::Check { args: check, .. } = parsed.command else {
+        unreachable!("the words say check")
+    };
     let Checked { history, judgements, notes } = super::check::one(&check)?;
     let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let facts = RunFacts {

@@ -37,7 +37,7 @@ const SETTINGS: &[(&str, &str, &str)] = &[
     ("mix", "9,2,1", ""),
     ("nodes", "6", ""),
     ("on", "docker", ""),
-    ("op-timeout", "3ms", ""),
+    ("op-timeout", "1ms", ""),
     ("ops-per-key", "5..9", ""),
     ("progress", "plain", "suite hunt"),
     ("rate", "11", ""),
@@ -89,7 +89,9 @@ fn cases_of(
         }
         _ => {}
     }
-    Ok(vec![CaseDraft::parse(words)?.resolve()?])
+    let (case, mut said) = (CaseDraft::parse(words)?.resolve()?, reports::Warnings::default());
+    add_ignored_settings(&mut said, &case);
+    said.warnings.pop().map_or(Ok(vec![case]), |warning| Err(Failure::Usage(warning)))
 }
 
 fn hunted_cases(words: &[String], name: &str) -> Result<Vec<TestCase>, Failure> {
@@ -164,7 +166,8 @@ fn each_setting_reaches_every_case_or_is_reported_in_each_mode() {
 #[test]
 fn a_setting_of_a_simulated_run_changes_its_history_or_its_checks() {
     let run = |flag: Option<String>| {
-        let base = "raft --on sim --seed 1 --time 8s --faults kill-all --bug no-fsync".split(' ');
+        let base = "raft --on sim --seed 1 --time 30s --rate 30 --faults kill-all --bug no-fsync"
+            .split(' ');
         let given = PartialSpec::parse(flag).unwrap().over(PartialSpec::parse(base).unwrap());
         let case = CaseDraft::load(given).and_then(CaseDraft::resolve).ok()?;
         let (simulated, checked) = try_out(&case, &|| false).unwrap()?;

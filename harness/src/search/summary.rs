@@ -102,7 +102,7 @@ impl Finding {
 }
 
 impl Journal {
-    /// A hunt without findings passes only if it got past calibration, most of its cases have tested
+    /// A hunt without findings passes only if it got past calibration, most cases have tested
     /// something, and each fault that was asked for has taken effect. This says why not.
     fn why_unknown(&self) -> Option<String> {
         let (valid, cases) = (self.tally.valid, self.cases_and_time());

@@ -63,6 +63,19 @@ fn a_hunt_finds_a_stale_read_that_replays_and_shrinks_until_the_program_is_fixed
     scenario(&directory, steps, 1, "is repeatable");
     assert!(stored(&directory, "trace.txt").contains("read_ok"));
     expect(&directory, "shrink latest --runs 100", 1, "1 fault; a replay was identical");
+    let hunts = fs::read_dir(directory.path().join("store/hunts")).unwrap().flatten();
+    let shrink = hunts.map(|it| it.path()).find(|it| it.to_string_lossy().contains("/shrink-"));
+    let kept = fs::read_dir(shrink.unwrap().join("runs")).unwrap().next().unwrap().unwrap().path();
+    let record = |store| harness::store::RunDir::find(store, "latest").unwrap().record().unwrap();
+    let store = directory.path().join("store");
+    assert_eq!(record(&kept).facts.seed, record(&store).facts.seed);
+    assert!(record(&kept).operations.unwrap().len() <= 10);
+    expect(
+        &directory,
+        &format!("replay {}/latest --store again", kept.display()),
+        1,
+        "is identical",
+    );
 
     let program = directory.path().join("threaded.py");
     let fixed = fs::read_to_string(&program).unwrap().replace("== \"stale\"", "== \"fixed\"");

@@ -291,7 +291,10 @@ pub(crate) fn read(run: &RunDir) -> Warnings {
 pub(crate) fn add_ignored_settings(warnings: &mut Warnings, case: &TestCase) {
     let (spec, is_calm) = (&case.spec, case.spec.faults == ["none"]);
     let is_watched = !case.runs_in_memory() || Watch::for_case(case).is_some();
+    let in_file =
+        |key| case.system.configuration.is_some_and(|it| it.description.test.contains_key(key));
     let ignored = [
+        ("antithesis", in_file("antithesis"), "of a system file"),
         ("fault-interval", is_calm && spec.fault_interval.is_some(), "without random faults"),
         ("fault-length", is_calm && spec.fault_length.is_some(), "without random faults"),
         ("stop-on", !is_watched && spec.stop_on.is_some(), "that is checked only at its end"),

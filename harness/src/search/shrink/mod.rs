@@ -6,8 +6,8 @@
 //!            '------------------------- yes: go on with this one -----'            no: try another
 //! ```
 //!
-//! [`Shrinker`] tries candidates and keeps the best; passes propose them. [`steps`] edits the faults
-//! of processes as a scenario. Where runs repeat exactly, [`passes`] then removes single operations.
+//! [`Shrinker`] keeps the best of the candidates that passes propose. [`steps`] edits the faults
+//! of processes as a scenario. Where runs repeat exactly, [`passes`] removes single operations.
 
 mod ddmin;
 mod done;
@@ -71,7 +71,7 @@ pub(crate) struct Shrunk {
     pub(crate) changes: Vec<String>,
 }
 
-/// Shrinks a simulated case for as long as it fails this check, or else the first one that it fails.
+/// Shrinks a simulated case for as long as it fails this check, or the first one that it fails.
 /// [`Failure::Nothing`] means that it does not fail.
 pub(crate) fn shrink_in_memory(
     case: TestCase,

@@ -46,7 +46,7 @@ const TIMING_OPTIONS: [&str; 2] = ["election-timeout", "heartbeat"];
 const SETTLES_MS: [u64; 3] = [0, 200, 1000];
 
 /// Rounds over all passes, at most.
-const ROUNDS_MAX: u64 = 12;
+const ROUNDS_MAX: u64 = 16;
 
 /// What everything together should come down to: more than this a person does not want to read.
 pub(super) const OPERATIONS_GOAL: usize = 10;
@@ -54,7 +54,7 @@ pub(super) const OPERATIONS_GOAL: usize = 10;
 pub(super) const FAULTS_GOAL: usize = 3;
 
 /// How hard candidates are tried in the end, compared to the beginning.
-const EFFORT_MAX: u64 = 16;
+const EFFORT_MAX: u64 = 64;
 
 impl Shrinker<'_> {
     /// Runs the passes that the case allows, and says whether they have all finished.

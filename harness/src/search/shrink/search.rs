@@ -31,6 +31,9 @@ const ATTEMPTS_MIN: u64 = 6;
 /// and at most.
 const ATTEMPTS_MAX: u64 = 40;
 
+/// A case keeps its seed, unless it is still too large to read at this effort.
+const RESEEDING_EFFORT: u64 = 4;
+
 /// What is kept of the budget for the last pass, which makes the result easy to read.
 const RESERVE_PERCENT: u32 = 5;
 
@@ -173,7 +176,7 @@ impl<'a> Shrinker<'a> {
     ) -> (usize, Vec<(u64, Failing)>) {
         let (runner, best, symptom, is_late) =
             (self.runner, &self.best, &self.symptom, self.out_of_time());
-        // Most of a real run that has lost writes is the wait for them. The rate is measured with it.
+        // Most of a real run that has lost writes is the wait for them. Only a rate needs it.
         let is_quick =
             mode != Mode::Measure && !best.case.is_simulated() && symptom.is_of_lost_writes();
         let failing = |observed: Observation| {
@@ -236,9 +239,12 @@ impl<'a> Shrinker<'a> {
         let seed = Seed(self.original.case.seed.stream("shrink").draw());
         let affordable =
             (ATTEMPTS_NS / self.best.simulated_ns.max(1)).clamp(ATTEMPTS_MIN, ATTEMPTS_MAX);
-        let attempts = if is_in_memory { affordable * self.effort } else { self.effort };
-        let reseeds = is_in_memory
-            && self.effort >= std::env::var("RESEED").map_or(1, |it| it.parse().unwrap());
+        let reseeds = is_in_memory && self.effort >= RESEEDING_EFFORT;
+        let attempts = if is_in_memory {
+            (affordable * self.effort).div_ceil(RESEEDING_EFFORT)
+        } else {
+            self.effort
+        };
         let attempt = |best: &Found, index: u64| {
             let (number, attempt) = (index % count, index / count);
             let mut case = candidate(best, number as usize)?;
@@ -246,14 +252,6 @@ impl<'a> Shrinker<'a> {
             let mut stream = seed.stream(&format!("attempt {round} {number} {attempt}"));
             if attempt > 0 && reseeds {
                 edit::set_seed(&mut case, Seed(stream.below(SEEDS)));
-            } else if attempt > 0 {
-                case.spec.link_delay.1 += stream.below(50) as u32;
-                case.spec.sync_delay.1 += stream.below(50) as u32;
-                let shift_ms = stream.below(100);
-                for planned in &mut case.plan {
-                    planned.start_ms += shift_ms;
-                    planned.stop_ms += shift_ms;
-                }
             }
             if attempt > 0 && (attempt.is_multiple_of(2) || !reseeds) {
                 jitter(&mut case, &mut stream);
@@ -287,8 +285,15 @@ impl<'a> Shrinker<'a> {
     }
 }
 
-/// Moves scripted operations a little.
+/// Changes the delays a little, and moves faults and scripted operations.
 fn jitter(case: &mut TestCase, stream: &mut Stream) {
+    case.spec.link_delay.1 += stream.below(50) as u32;
+    case.spec.sync_delay.1 += stream.below(50) as u32;
+    let shift_ms = stream.below(100);
+    for planned in &mut case.plan {
+        planned.start_ms += shift_ms;
+        planned.stop_ms += shift_ms;
+    }
     let Some(operations) = &mut case.operations else { return };
     let ms = stream.pick(&JITTERS_MS).copied().expect("there are some");
     for op in operations.iter_mut() {

@@ -75,7 +75,7 @@ impl Strategy for Swarm {
     }
 }
 
-/// The given settings, with the options that tell a planted bug from a design that breaks its claim.
+/// The given settings, with the options that tell the bug from a design that breaks its claim.
 fn with_settings_of(target: &Target, bug: Option<&PlantedBug>, given: &PartialSpec) -> PartialSpec {
     let mut pinned = given.clone();
     if let (Some(_), Some(bug)) = (target.breaks_claim, bug) {

@@ -5,9 +5,6 @@
 use super::{
     CaseDraft, Cause, Failure, Knowledge, Observation, PartialSpec, Seed, Strategy, TestCase,
 };
-use crate::cli::invocation::Invocation;
-use crate::search::journal::Journal;
-use std::process::ExitCode;
 
 struct Toy(CaseDraft);
 
@@ -37,22 +34,29 @@ impl Strategy for Toy {
     }
 }
 
-#[test]
-fn a_toy_strategy_learns_from_observations_and_is_resumed() {
-    let store = tempfile::tempdir().unwrap();
-    let hunt = |cases: u32| {
-        let line = format!(
-            "tribunal hunt raft --strategy toy --bug no-fsync --seed 1 --threads 1 --seeds {cases} \
-             --store {}",
-            store.path().display()
-        );
-        let code = crate::commands::dispatch(
-            Invocation::parse_words(line.split(' ')).unwrap().command,
-            None,
-        );
-        let journal = Journal::read(&store.path().join("hunts/raft-1-no-fsync")).unwrap();
-        (code, Vec::from_iter(journal.tally.faults.into_keys()))
-    };
-    assert_eq!(hunt(2), (ExitCode::SUCCESS, vec![]));
-    assert_eq!(hunt(50), (ExitCode::FAILURE, vec!["kill-all".to_owned()]));
+#[cfg(test)]
+mod tests {
+    use crate::cli::invocation::Invocation;
+    use crate::search::journal::Journal;
+    use std::process::ExitCode;
+
+    #[test]
+    fn a_toy_strategy_learns_from_observations_and_is_resumed() {
+        let store = tempfile::tempdir().unwrap();
+        let hunt = |cases: u32| {
+            let line = format!(
+                "tribunal hunt raft --strategy toy --bug no-fsync --seed 1 --threads 1 \
+                 --seeds {cases} --store {}",
+                store.path().display()
+            );
+            let code = crate::commands::dispatch(
+                Invocation::parse_words(line.split(' ')).unwrap().command,
+                None,
+            );
+            let journal = Journal::read(&store.path().join("hunts/raft-1-no-fsync")).unwrap();
+            (code, Vec::from_iter(journal.tally.faults.into_keys()))
+        };
+        assert_eq!(hunt(2), (ExitCode::SUCCESS, vec![]));
+        assert_eq!(hunt(50), (ExitCode::FAILURE, vec!["kill-all".to_owned()]));
+    }
 }
