@@ -53,24 +53,6 @@ pub(crate) fn validate_faults(case: &TestCase, asked: &[String]) -> Result<(), F
     Ok(())
 }
 
-/// A run lists the faults of the catalogue and the rolling ones. Any other is supported if listed
-/// ones need all that it needs.
-fn why_unsupported<'a>(fault: &FaultType, seen: &'a EventsFile) -> Option<&'a str> {
-    let supported = || seen.supported_faults.iter().filter_map(|name| registry::find(name));
-    let lacking = fault.needs.iter().find(|need| !supported().any(|it| it.needs.contains(need)));
-    let user = lacking.and_then(|need| registry::all().iter().find(|it| it.needs.contains(need)));
-    let reason =
-        [fault].into_iter().chain(user).find_map(|it| seen.unsupported_faults.get(it.name));
-    let is_supported = match fault.entry() {
-        Some(_) => supported().any(|it| it.name == fault.name),
-        None => {
-            lacking.is_none()
-                && (!fault.is_shutdown() || supported().any(|it| it.feature == fault.feature))
-        }
-    };
-    (!is_supported).then(|| reason.map_or("the nodes do not support it", String::as_str))
-}
-
 pub(super) fn is_damage(name: &str) -> bool {
     registry::find(name).is_some_and(FaultType::damages_files)
 }
@@ -103,24 +85,25 @@ impl Profile {
         let mut dropped = BTreeMap::<&str, Vec<&str>>::new();
         for name in selection.requested() {
             let is_default = name == DEFAULT_FAULTS;
-            let is_meant =
-                |it: &FaultType| it.belongs_to(name) || is_default && it.hunted >= system;
+            let is_command = !is_default && roster.commands.contains_key(name);
+            let is_meant = |it: &FaultType| {
+                !is_command && it.belongs_to(name) || is_default && it.hunted >= system
+            };
             let (mut names, mut why) = (
                 Vec::new(),
                 "the exclusions, the number of nodes or an unknown leader leave no fault",
             );
-            if name.contains('@') || roster.commands.contains_key(name) {
+            if name.contains('@') || is_command {
                 names.push(name.as_str());
             }
             for fault in registry::all().iter().filter(|it| is_meant(it) && fits(it)) {
                 // Few environments have these, so their absence is no fault of the set-up.
                 let is_optional = fault.feature.is_some() || fault.needs.contains(&Need::Pace);
-                let Some(reason) = why_unsupported(fault, seen) else {
+                if seen.supported_faults.iter().any(|it| it == fault.name) {
                     names.push(fault.name);
-                    continue;
-                };
-                if !(is_default && is_optional || roster.commands.contains_key(name)) {
-                    why = reason;
+                } else if !(is_default && is_optional) {
+                    let reason = seen.unsupported_faults.get(fault.name);
+                    why = reason.map_or("the nodes do not support it", String::as_str);
                     dropped.entry(why).or_default().push(fault.name);
                 }
             }

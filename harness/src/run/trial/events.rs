@@ -1,9 +1,9 @@
 //! `events.json`: the events that a run has seen, and the faults that its environment supports.
 
-use crate::backends::{Nodes, Site};
+use crate::backends::{Nodes, Site, missing_feature};
 use crate::exit::Failure;
 use crate::store::RunDir;
-use nemesis::catalogue::FAULTS;
+use nemesis::registry::{self, FaultType, Feature};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use targets::events::EventCount;
@@ -36,28 +36,21 @@ pub(super) fn write(
     site: &Site,
     events: Option<Vec<EventCount>>,
 ) -> Result<(), Failure> {
-    // Simulated servers can do what local nodes can.
     let deployment =
         if let Nodes::Real { deployment, .. } = &site.nodes { Some(deployment) } else { None };
     let outlives_run = deployment.is_some_and(|it| it.outlives_run());
-    let supported = FAULTS.iter().filter(|entry| site.why_not(entry).is_none()).map(|it| it.name);
-    let restart = (deployment.is_none_or(|it| it.runs_commands())
-        && site.capabilities.process.is_ok())
-    .then_some("restart");
-    let upgrade = deployment.is_none_or(|it| it.upgrades_nodes()).then_some("upgrade");
-    let delete = deployment.is_some_and(|it| it.lacks_deletion().is_none()).then_some("delete");
-    let unsupported = FAULTS.iter().filter_map(|it| Some((it.name.to_owned(), site.why_not(it)?)));
+    let why_not = |fault: &FaultType| match (fault.entry(), deployment) {
+        (Some(entry), _) => site.why_not(entry),
+        (None, None) if fault.feature == Some(Feature::Deletion) => Some("it needs pods".into()),
+        _ => fault.missing(&site.capabilities).or_else(|| missing_feature(&**deployment?, fault)),
+    };
+    let faults = registry::all().iter().map(|fault| (fault.name.to_owned(), why_not(fault)));
     let (is_watched, events) = (events.is_some(), events.unwrap_or_default());
     let file = EventsFile {
         steps: events.iter().map(|count| count.event.in_step(count.while_starting)).collect(),
         events,
-        supported_faults: supported
-            .chain(restart)
-            .chain(upgrade)
-            .chain(delete)
-            .map(String::from)
-            .collect(),
-        unsupported_faults: unsupported.collect(),
+        supported_faults: faults.clone().filter(|it| it.1.is_none()).map(|it| it.0).collect(),
+        unsupported_faults: faults.filter_map(|(name, why)| Some((name, why?))).collect(),
         setup_warnings: setup.warnings.clone(),
         is_existing_service: outlives_run,
         // Nodes without links of their own share the ports of their machine.
