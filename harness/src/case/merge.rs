@@ -27,7 +27,7 @@ impl CaseDraft {
         if names_faults {
             of_file.scenario = None;
         }
-        let mut spec = overlay(given.clone(), of_file).complete();
+        let mut spec = overlay(given.clone(), of_file, system).complete();
         // The default of a protocol must not be refused like a fault that the user has named.
         let is_useless_default = spec.nodes == 1
             && spec.faults == ["partition"]
@@ -45,9 +45,11 @@ impl CaseDraft {
 }
 
 /// `default` among the upper faults stands for the lower ones.
-fn overlay(mut upper: PartialSpec, lower: PartialSpec) -> PartialSpec {
-    if let (Some(faults), Some(defaults)) = (&mut upper.faults, &lower.faults) {
-        *faults = nemesis::registry::expand_default(faults, defaults);
+fn overlay(mut upper: PartialSpec, lower: PartialSpec, system: SystemUnderTest) -> PartialSpec {
+    if let (Some(faults), Some(defaults)) = (&mut upper.faults, &lower.faults)
+        && let Some(config) = system.configuration
+    {
+        *faults = nemesis::registry::expand_default(faults, defaults, &config.description.faults);
     }
     upper.over(lower)
 }
@@ -56,7 +58,7 @@ fn overlay(mut upper: PartialSpec, lower: PartialSpec) -> PartialSpec {
 pub(crate) fn settings_of(system: SystemUnderTest) -> Result<PartialSpec, Failure> {
     let Some(config) = system.configuration else { return Ok(PartialSpec::default()) };
     let merged =
-        test_table(config, system.argument).and_then(|it| Ok(overlay(it, implied(config)?)));
+        test_table(config, system.argument).and_then(|it| Ok(overlay(it, implied(config)?, system)));
     merged.map_err(|failure| Failure::Usage(format!("{}: {failure}", system.argument)))
 }
 

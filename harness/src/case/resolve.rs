@@ -68,7 +68,8 @@ impl TestCase {
         let refuse = |error: &dyn std::fmt::Display, on: &str| {
             Failure::Usage(format!("--faults {}{on}: {error}", spec.faults.join(",")))
         };
-        let values = registry::expand_default(&spec.faults, &[DEFAULT_FAULTS.to_owned()]);
+        let values =
+            registry::expand_default(&spec.faults, &[DEFAULT_FAULTS.to_owned()], &roster.commands);
         let selection = roster.select_faults(&values).map_err(|error| refuse(&error, ""))?;
         let faults = selection
             .planned(roster.victims().len() as u8, &offered(supported, target))

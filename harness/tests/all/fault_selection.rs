@@ -76,3 +76,21 @@ fn a_fault_is_accepted_exactly_where_the_list_says_so() {
         }
     }
 }
+
+#[test]
+fn a_command_may_be_called_default() {
+    let directory = tempfile::tempdir().unwrap();
+    let system = "[system]\nname = 'kv'\nstart = 'true'\nnodes = 3\n[client]\n\
+                  redis = 'redis://{ip}:1'\n[faults.default]\nrun = 'true'\n[test]\nfaults = ";
+    for (of_file, flags, is_command) in [
+        ("'pause'", " --faults default", true),
+        ("'default'", "", true),
+        ("'pause'", " --faults=-kill", false),
+    ] {
+        std::fs::write(directory.path().join("kv.toml"), [system, of_file].concat()).unwrap();
+        let (code, text) =
+            tribunal(directory.path(), &words(&format!("run kv.toml --dry-run{flags}")));
+        let found = (code, text.contains(" default"), text.contains("\n  #"));
+        assert_eq!(found, (0, is_command, !is_command), "{flags}: {text}");
+    }
+}

@@ -3,6 +3,7 @@
 use super::{FaultType, display_name, find, members, names, stored_name};
 use crate::catalogue::Entry;
 use crate::plan::{PlanError, expand_where};
+use std::collections::BTreeMap;
 use targets::environment::Capabilities;
 use targets::user_input::nearest;
 
@@ -150,8 +151,16 @@ impl FaultSelection {
     }
 }
 
-/// Replaces [`DEFAULT`] in the values of `--faults`, without validating them.
-pub fn expand_default(values: &[String], defaults: &[String]) -> Vec<String> {
+/// Replaces [`DEFAULT`] in the values of `--faults`, without validating them. If one of the user's
+/// `commands` has that name, the word means the command.
+pub fn expand_default<T>(
+    values: &[String],
+    defaults: &[String],
+    commands: &BTreeMap<String, T>,
+) -> Vec<String> {
+    if commands.contains_key(DEFAULT) && values.iter().any(|value| value == DEFAULT) {
+        return values.to_vec();
+    }
     let (exclusions, mut requested): (Vec<String>, Vec<String>) =
         values.iter().cloned().partition(|value| value.starts_with('-'));
     if requested.is_empty() && !exclusions.is_empty() {
