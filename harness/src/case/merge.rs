@@ -57,8 +57,8 @@ fn overlay(mut upper: PartialSpec, lower: PartialSpec, system: SystemUnderTest) 
 /// The settings in a system's file.
 pub(crate) fn settings_of(system: SystemUnderTest) -> Result<PartialSpec, Failure> {
     let Some(config) = system.configuration else { return Ok(PartialSpec::default()) };
-    let merged =
-        test_table(config, system.argument).and_then(|it| Ok(overlay(it, implied(config)?, system)));
+    let merged = test_table(config, system.argument)
+        .and_then(|it| Ok(overlay(it, implied(config)?, system)));
     merged.map_err(|failure| Failure::Usage(format!("{}: {failure}", system.argument)))
 }
 

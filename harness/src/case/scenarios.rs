@@ -20,7 +20,8 @@ impl TestCase {
     }
 
     fn parse_scenarios(&self) -> Result<Vec<Scenario>, Failure> {
-        let (roster, time_ms) = (self.roster(), self.spec.time.as_millis() as u64);
+        let (mut roster, time_ms) = (self.roster(), self.spec.time.as_millis() as u64);
+        roster.fits_every_value = !self.is_simulated();
         let scheduled =
             schedule(&self.spec.faults, &roster, time_ms, self.plan_options(), self.seed);
         let mut scenarios = scheduled.map_err(Failure::Usage)?;

@@ -11,8 +11,8 @@ use crate::run::trial::simulated::try_out;
 use crate::store::RunDir;
 use crate::store::history_file::{self, ReadAs};
 use crate::terminal::screen::harmless_sentence;
-use crate::verdict::injected::{TimedStep, timed_steps};
-use checkers::history::notes::{FaultStep, Note, Phase};
+use crate::verdict::injected::{TimedStep, by_target, timed_steps};
+use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
 use checkers::history::{EventType, History, Process};
 use checkers::reason::Reason;
 use checkers::verdict::Judgement;
@@ -148,6 +148,12 @@ impl Observation {
         let (mut main_ns, mut written_ms, mut is_main) = (0, None, false);
         // For writes and for reads: the last heal, until one of them succeeds.
         let mut healed_ms = [None; 2];
+        let targeted = by_target(&self.case, history);
+        let names = |note: FaultNote| {
+            let values = targeted.iter().filter(|(_, ids)| ids.contains(&note.id));
+            let values = Vec::from_iter(values.map(|(value, _)| value.clone()));
+            if values.is_empty() { vec![note.fault] } else { values }
+        };
         for event in history.events() {
             let time_ms = event.time_ns.saturating_sub(main_ns) / 1_000_000;
             let is_ok = event.process != Process::NEMESIS && event.kind == EventType::Ok;
@@ -171,10 +177,14 @@ impl Observation {
                 Some(Note::Died { .. }) => self.tried.deaths += 1,
                 Some(Note::Leader { .. }) => self.elections_ms.push(time_ms),
                 Some(Note::Fault(note)) if note.step == FaultStep::Installed => {
-                    *self.tried.faults.entry(note.fault).or_default() += 1;
+                    for name in names(note) {
+                        *self.tried.faults.entry(name).or_default() += 1;
+                    }
                 }
                 Some(Note::Fault(note)) if note.is_refuted() => {
-                    self.tried.faults.entry(note.fault).and_modify(|count| *count -= 1);
+                    for name in names(note) {
+                        self.tried.faults.entry(name).and_modify(|count| *count -= 1);
+                    }
                     self.tried.faults.retain(|_, count| *count > 0);
                 }
                 Some(Note::Fault(note)) if note.step == FaultStep::Healed => {

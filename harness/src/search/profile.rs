@@ -156,9 +156,10 @@ impl Profile {
 
     /// The values of `--faults` for which the steps of their class do not count, with their faults.
     pub(super) fn needing_a_plan(&self) -> impl Iterator<Item = (&String, &Vec<String>)> {
-        self.requested.iter().filter(|(_, names)| {
+        self.requested.iter().filter(|(value, names)| {
             let verb = registry::verb(registry::class_of(&names[0]));
             verb.is_some_and(|verb| !registry::counts_for(verb.name, names, &self.faults))
+                || value.contains('@') && self.faults.len() > 1
         })
     }
 

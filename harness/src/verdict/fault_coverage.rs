@@ -186,10 +186,10 @@ struct Kind {
 }
 
 impl FaultCoverage {
-    /// `requested` are the values of `--faults`, and `unplanned` those that the plan lacks.
+    /// `requested` are the values of `--faults`, and `unplanned` those that got no turn.
     pub(crate) fn of(
         requested: &[String],
-        unplanned: &[&Entry],
+        unplanned: &[String],
         plan: &[PlannedFault],
         history: &History,
     ) -> Self {
@@ -197,9 +197,9 @@ impl FaultCoverage {
         let injections = coverage.read(plan, history);
         coverage.observed = injections.values().filter(|it| it.cause.is_none()).count();
         let mut kinds = kinds(requested, injections);
-        for entry in unplanned {
+        for name in unplanned {
             kinds
-                .entry(entry.name.to_owned())
+                .entry(name.clone())
                 .or_insert(Kind { is_default: false, cause: Some(Cause::OutOfTime) });
         }
         let has_effect = kinds.values().any(|kind| kind.cause.is_none());

@@ -1,6 +1,7 @@
 //! The faults that a run has injected, read back from its history: those of scenarios stand in no
 //! plan, and those of a plan may have been moved or have taken other nodes.
 
+use crate::case::TestCase;
 use checkers::history::History;
 use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
 use nemesis::engine::FiredTrigger;
@@ -25,6 +26,34 @@ pub(crate) fn unplanned(history: &History) -> Vec<PlannedFault> {
         })
     };
     history.events().iter().filter_map(|event| planned(Note::from_event(history, event)?)).collect()
+}
+
+/// Each `FAULT@TARGET` of a case, with the ids of the faults that were attempted for it.
+pub(crate) fn by_target(case: &TestCase, history: &History) -> BTreeMap<String, Vec<u32>> {
+    let targeted = case.spec.faults.iter().filter(|value| value.contains('@'));
+    let mut attempts = BTreeMap::from_iter(targeted.map(|value| (value.clone(), Vec::new())));
+    if attempts.is_empty() {
+        return attempts;
+    }
+    let asked = |event| match Note::from_event(history, event)? {
+        Note::Fault(note) if note.step == FaultStep::Asked => Some(note),
+        _ => None,
+    };
+    let mut notes = Vec::from_iter(history.events().iter().filter_map(asked));
+    notes.retain(|note| case.plan.iter().all(|planned| planned.id != note.id));
+    // Simulations of bundled systems do not record the step, so the order of turns has to tell.
+    let has_steps = notes.iter().any(|note| note.seen["schedule"].is_string());
+    for scenario in case.scenarios() {
+        let mut turns = scenario.turns().cycle().peekable();
+        for note in &notes {
+            let next = turns.next_if(|(_, fault, _)| !has_steps && *fault == note.fault);
+            let step = note.seen["schedule"].as_str().or(next.map(|(.., step)| step));
+            for (value, ..) in scenario.turns().filter(|(.., text)| Some(*text) == step) {
+                attempts.entry(value.to_owned()).and_modify(|ids| ids.push(note.id));
+            }
+        }
+    }
+    attempts
 }
 
 /// What the history says of one fault. Times count from the start of the main phase.

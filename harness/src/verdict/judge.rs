@@ -470,9 +470,11 @@ pub(crate) fn judge_recorded(
             &record.facts,
             fault_coverage::unplanned(&request.spec.faults, &request.faults, &record.plan),
         );
-        unplanned.retain(|it| {
-            facts.faults.iter().any(|name| name == it.name) && facts.version != "0.1.0"
-        });
+        unplanned.retain(|it| facts.faults.iter().any(|name| name == it.name));
+        let targeted = super::injected::by_target(request, history).into_iter();
+        let untried = targeted.filter(|(_, ids)| ids.is_empty()).map(|(value, _)| value);
+        let unplanned = unplanned.iter().map(|it| it.name.to_owned()).chain(untried);
+        let unplanned = Vec::from_iter(unplanned.filter(|_| facts.version != "0.1.0"));
         FaultCoverage::of(&request.spec.faults, &unplanned, &record.plan, history)
     });
     let mut judged = judge_with(history, &claims, faults.clone(), |check| {

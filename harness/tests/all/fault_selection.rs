@@ -94,3 +94,23 @@ fn a_command_may_be_called_default() {
         assert_eq!(found, (0, is_command, !is_command), "{flags}: {text}");
     }
 }
+
+#[test]
+fn each_target_needs_a_turn() {
+    let directory = tempfile::tempdir().unwrap();
+    // With this timing, a run of ten seconds has at most two turns.
+    let faults = "--faults kill-one@n1,kill-one@n2,kill-one@n3";
+    let timing = "--fault-interval 4s --fault-length 4s --rate 20";
+    for (command, expected, part) in [
+        (format!("run raft --on sim {faults} {timing} --time 10s"), 2, "did not begin"),
+        (format!("run raft --on sim {faults} {timing} --time 1m"), 0, "VALID"),
+        (format!("hunt raft --on sim --seeds 1 {faults} -- {timing} --time 10s"), 2, "never took"),
+        (format!("hunt raft --on sim --seeds 1 {faults} -- {timing} --time 1m"), 0, "1 case"),
+    ] {
+        let (code, text) = tribunal(directory.path(), &words(&command));
+        assert!(code == expected && text.contains(part), "{command}: {text}");
+    }
+    let command = "run raft --faults clock@n1,clock@n2,clock@n3 --time 5s --dry-run";
+    let (_, text) = tribunal(directory.path(), &words(command));
+    assert!(["on n1", "on n2", "on n3"].iter().all(|step| text.contains(step)), "{text}");
+}

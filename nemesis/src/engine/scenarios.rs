@@ -106,7 +106,7 @@ impl<E: Environment> Engine<E> {
             };
             let is_required = progress.scenario.latest_fault_ms.is_none()
                 || !progress.has_injected
-                || progress.scenario.has_new_damage_from(next);
+                || next < progress.scenario.required_steps;
             if is_required && rest.any(matters) {
                 self.give_up(&mut progress, "--time was over");
             } else {
@@ -142,7 +142,7 @@ impl<E: Environment> Engine<E> {
                 && is_fault
                 && progress.has_injected
                 && progress.queue.is_none()
-                && !progress.scenario.has_new_damage_from(progress.position)
+                && progress.position >= progress.scenario.required_steps
             {
                 return false;
             }

@@ -249,7 +249,7 @@ pub fn counts_for(observed: &str, wanted: &[String], allowed: &[String]) -> bool
                 && has(wanted, verb.on_one)
                 && verb.on_all.is_none_or(|all| has(wanted, all) || !has(allowed, all))
         }
-        _ => wanted.iter().map(|value| selection::without_target(value)).any(|name| {
+        _ => wanted.iter().any(|name| {
             name == observed || find(observed).is_some_and(|fault| fault.belongs_to(name))
         }),
     }

@@ -176,7 +176,7 @@ pub fn expand_default<T>(
     if expanded == [NONE] { [defaults, &exclusions].concat() } else { expanded }
 }
 
-pub(super) fn without_target(value: &str) -> &str {
+fn without_target(value: &str) -> &str {
     value.split_once('@').map_or(value, |(name, _)| name)
 }
 

@@ -50,6 +50,9 @@ pub struct Roster {
     /// Whether nodes have no way to talk but the links, as with Maelstrom. A partition then counts
     /// even if they never do.
     pub has_single_channel: bool,
+    /// Whether a random schedule is rearranged so that each value of `--faults` gets a turn. Stored
+    /// simulations replay only if theirs is not.
+    pub fits_every_value: bool,
     /// The most nodes that may be stopped or paused at once, by faults or by themselves.
     pub max_down: Option<u8>,
     /// The faults that are commands, each with its default target if it has one.
@@ -78,12 +81,16 @@ impl Roster {
 }
 
 /// Steps that are taken one after the other.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Scenario {
     pub(crate) steps: Vec<Step>,
     /// For a random schedule, the last moment at which a fault may begin. Its later steps are
     /// dropped, whereas a user's scenario has to finish.
     pub(crate) latest_fault_ms: Option<u64>,
+    /// So many of its first steps are never dropped.
+    pub(crate) required_steps: usize,
+    /// The faults that take turns in a random schedule, each with its value of `--faults`.
+    pub(crate) turns: Vec<(String, Step)>,
 }
 
 #[derive(Clone, Debug)]
@@ -277,14 +284,11 @@ impl Scenario {
         self.steps.iter().filter_map(|step| Some(step.action()?.0))
     }
 
-    /// Whether a kind of damage has its first turn at this position or later. Each was named by
-    /// the user, so a schedule that is late must not drop it.
-    pub(crate) fn has_new_damage_from(&self, position: usize) -> bool {
-        let (taken, rest) = self.steps.split_at(position);
-        rest.iter().any(|step| {
-            step.action().is_some_and(|(action, _)| action.is(FaultType::damages_files))
-                && taken.iter().all(|earlier| earlier.text != step.text)
-        })
+    /// The faults that take turns in a random schedule, in order, even those that it has no time
+    /// for: the value of `--faults`, the name in the history, and the step.
+    pub fn turns(&self) -> impl Iterator<Item = (&str, &str, &str)> + Clone {
+        let turns = self.turns.iter();
+        turns.filter_map(|(value, step)| Some((&**value, step.action()?.0.name(), &*step.text)))
     }
 
     /// Its steps that inject a fault of the registry, each with that fault.

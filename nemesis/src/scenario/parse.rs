@@ -81,7 +81,7 @@ impl Scenario {
             true => {
                 Err(ScenarioError { message: "the scenario has no steps".to_owned(), span: 0..0 })
             }
-            false => Ok(Self { steps, latest_fault_ms: None }),
+            false => Ok(Self { steps, ..Self::default() }),
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::catalogue::Class;
 use crate::plan::{MIN_MAIN_PHASE_MS, PlanError, PlanOptions, windows};
 use crate::registry::{self, FaultSelection, FaultType, Feature};
 use crate::smaller::may_be_wiped;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use targets::links::NodeId;
 use targets::seed::Seed;
 
@@ -41,7 +41,7 @@ pub fn schedule(
     }
     let selection = roster.select_faults(names).map_err(|error| format!("--faults: {error}"))?;
     let mut scheduler = Scheduler { roster, selection: &selection, seed, damaged: None };
-    let mut classes: BTreeMap<String, (Class, Vec<Step>)> = BTreeMap::new();
+    let mut classes: BTreeMap<String, (Class, Vec<(String, Step)>)> = BTreeMap::new();
     for name in selection.requested().iter().filter(|name| is_scheduled_as_scenario(name, roster)) {
         for step in scheduler.steps(name).map_err(|why| format!("--faults {name}: {why}"))? {
             let fault = step.action().and_then(|(action, _)| action.fault_type());
@@ -52,38 +52,58 @@ pub fn schedule(
                 _ => name,
             };
             let rhythm = fault.and_then(FaultType::entry).map_or(Class::Kill, |entry| entry.class);
-            classes.entry(group.to_owned()).or_insert((rhythm, Vec::new())).1.push(step);
+            let (_, turns) = classes.entry(group.to_owned()).or_insert((rhythm, Vec::new()));
+            turns.push((name.clone(), step));
         }
     }
     if !classes.is_empty() && main_phase_ms < MIN_MAIN_PHASE_MS {
         return Err(PlanError::TooShort { main_phase_ms, needs_ms: MIN_MAIN_PHASE_MS }.to_string());
     }
-    let draw = |(group, (class, mut faults)): (String, (Class, Vec<Step>))| {
+    let draw = |(group, (class, mut faults)): (String, (Class, Vec<(String, Step)>))| {
         let mut stream = seed.stream(&format!("scenario {group}"));
         let mut windows = windows(class, main_phase_ms, options, &mut stream);
-        let actions = || faults.iter().filter_map(|step| Some(step.action()?.0));
+        let actions = || faults.iter().filter_map(|(_, step)| Some(step.action()?.0));
         // A node is upgraded only once, so the upgrade has to finish.
         let is_upgrade = actions().any(|action| action.uses(Feature::Upgrade));
-        if actions().any(|it| it.is(FaultType::damages_files)) && windows.len() < faults.len() {
-            windows = split_evenly(&windows, faults.len() as u64);
-        }
+        let is_damage = actions().any(|it| it.is(FaultType::damages_files));
         stream.shuffle(&mut faults);
+        let required = if roster.fits_every_value || is_damage {
+            put_each_value_first(&mut faults)
+        } else {
+            0
+        };
+        if windows.len() < required {
+            windows = split_evenly(&windows, required as u64);
+        }
         windows.truncate(if is_upgrade { 1 } else { usize::MAX });
-        let (mut steps, mut time_ms) = (Vec::new(), 0);
+        let (mut steps, mut time_ms, mut required_steps) = (Vec::new(), 0, 0);
         let wait = |ms: u64| Step {
             text: format!("wait {}s", ms as f64 / 1000.0),
             kind: StepKind::Wait { ms },
         };
-        for ((start_ms, stop_ms), fault) in windows.iter().zip(faults.iter().cycle()) {
+        for (turn, (start_ms, stop_ms)) in windows.iter().enumerate() {
             let heal = Step { text: "heal".to_owned(), kind: StepKind::Heal };
-            steps.extend([wait(start_ms - time_ms), fault.clone(), wait(stop_ms - start_ms), heal]);
+            steps.extend([wait(start_ms - time_ms), faults[turn % faults.len()].1.clone()]);
+            if turn < required {
+                required_steps = steps.len();
+            }
+            steps.extend([wait(stop_ms - start_ms), heal]);
             time_ms = *stop_ms;
         }
         let latest_ms =
             windows.last().map(|(start_ms, stop_ms)| main_phase_ms - (stop_ms - start_ms) / 2);
-        Scenario { steps, latest_fault_ms: latest_ms.filter(|_| !is_upgrade) }
+        let latest_fault_ms = latest_ms.filter(|_| !is_upgrade);
+        Scenario { steps, latest_fault_ms, required_steps, turns: faults }
     };
     Ok(classes.into_iter().map(draw).collect())
+}
+
+/// Moves one turn of each value to the front, and returns the number of values.
+fn put_each_value_first(turns: &mut Vec<(String, Step)>) -> usize {
+    let mut values = BTreeSet::new();
+    let further = Vec::from_iter(turns.extract_if(.., |(value, _)| !values.insert(value.clone())));
+    turns.extend(further);
+    values.len()
 }
 
 /// So many windows in the time of these, so that each named fault has a turn in a short run.

@@ -227,14 +227,14 @@ impl Draw<'_> {
             names.truncate(self.stream.between(1, 3) as usize);
             faults.extend(names.into_iter().map(String::from));
         }
+        faults
+    }
+
+    fn plan(&mut self, options: &mut CaseDraft, mut faults: Vec<String>, length_ms: Option<u64>) {
         // A group with a target is expanded only by the run.
         if faults.iter().any(|name| name.contains('@')) {
             faults.extend(self.profile.selection.exclusions());
         }
-        faults
-    }
-
-    fn plan(&mut self, options: &mut CaseDraft, faults: Vec<String>, length_ms: Option<u64>) {
         let Profile { failover_ms, startup_ms, .. } = *self.profile;
         let has_script = faults.iter().filter_map(|it| registry::find(it)).any(|it| it.is_script);
         let fault_ms = self.stream.spread(failover_ms / 2, 3 * failover_ms).max(if has_script {
@@ -468,11 +468,13 @@ mod tests {
             ("kill", "kill", &[]),
             ("kill-one,kill-all", "kill", &["kill-all", "kill-one"]),
             ("partition-ring,partition-node", "partition", &["partition-ring"]),
-            ("pause@n1", "pause-one", &[]),
+            ("pause@n1", "pause-one", &["pause@n1"]),
+            ("pause@n1,pause@n2", "pause@n1", &["pause@n2"]),
         ] {
             assert_eq!(profile(faults).untested(&[(observed.to_owned(), 1)].into()), untested);
         }
         assert_eq!(cases(&profile("pause,kill-leader"), &[])[0].faults, ["kill-leader"]);
+        assert_eq!(cases(&profile("default,kill@n1"), &[])[0].faults, ["kill@n1"]);
     }
 
     fn cases(profile: &Profile, known: &[Cause]) -> Vec<crate::config::CaseSpec> {

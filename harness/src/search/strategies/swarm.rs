@@ -61,9 +61,9 @@ impl Strategy for Swarm {
         // Nothing is measured, but each fault that was asked for has to take effect in some case.
         let mut profile = Profile::default();
         for value in FaultSelection::parse(values, &[]).iter().flat_map(FaultSelection::requested) {
-            let names: Vec<String> =
-                registry::members(value).map(|it| it.name.to_owned()).collect();
-            if value != registry::DEFAULT && !names.is_empty() {
+            let mut names = Vec::from_iter(registry::members(value).map(|it| it.name.to_owned()));
+            names.extend(value.contains('@').then(|| value.clone()));
+            if !names.is_empty() {
                 profile.requested.insert(value.clone(), names);
             }
         }
