@@ -55,6 +55,13 @@ fn a_pod_that_is_unready_by_itself_uses_up_the_limit() {
 }
 
 #[test]
+fn a_step_cannot_damage_the_data_of_existing_pods() {
+    for step in ["--scenario=wipe db-0", "--scenario=corrupt-node", "--faults=corrupt@db-0"] {
+        expect("", SYSTEM, &[step], 64, "the data of existing pods");
+    }
+}
+
+#[test]
 fn a_degraded_workload_is_refused() {
     expect("degraded", SYSTEM, CALM, 10, "the StatefulSet db has 3 of 4 pods Ready");
 }

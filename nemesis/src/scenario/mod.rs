@@ -227,10 +227,21 @@ impl Action {
 
     /// The entry of the registry that says what it needs.
     fn fault_type(&self) -> Option<&'static FaultType> {
-        match self {
-            Self::Command(_) | Self::Hold => None,
-            _ => registry::find(self.as_verb().map_or_else(|| self.name(), |verb| verb.on_one)),
-        }
+        registry::find(match self {
+            Self::Command(_) | Self::Hold => return None,
+            // Its name is only a label, so guard rails have to go by its parameters.
+            Self::Exact(name, fault) => match fault {
+                Fault::Wipe { .. } => "wipe",
+                Fault::Links { link, .. } if link.corrupt_ppm > 0 => "corrupt-node",
+                Fault::ClientsCut { .. } => "clients-cut",
+                Fault::AnswersLost { .. } => "answers-node",
+                Fault::Rejoin { .. } => "rejoin",
+                Fault::ElectionStorm { .. } => "election-storm",
+                Fault::DeposedLeaders { .. } => "deposed-leaders",
+                _ => name,
+            },
+            _ => self.as_verb().map_or_else(|| self.name(), |verb| verb.on_one),
+        })
     }
 
     fn needs(&self) -> &'static [Need] {

@@ -5,10 +5,13 @@
 use super::existing_service::{SHORT, on, redis_cli, set_up};
 use super::{Staging, namespace, run, within};
 use crate::prerequisite::{Prerequisite, require};
+use nemesis::fault::{Fault, Scope};
+use nemesis::scenario::describe;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::fs;
 use std::process::{Child, Stdio};
+use targets::links::Link;
 
 impl Staging {
     pub(super) fn write(&self, file: &str, text: &str) {
@@ -93,6 +96,32 @@ fn a_port_selects_one_of_two_namesakes_and_a_valid_run_removes_its_keys() {
     assert!(code == Some(0) && redis_cli("a", "dbsize") == before, "{text}");
     assert_eq!(redis_cli("a", "get precious"), "1");
     assert!(staging.read("store/latest/nodes/n1/stderr.log").starts_with("since @"));
+}
+
+#[test]
+fn steps_need_the_same_grants_as_random_faults() {
+    let Some(mut staging) = set_up().filter(Staging::has_links) else { return };
+    staging.start_redis("a", "0.0.0.0", 6379);
+    let run = |grants: &str, step: &str| {
+        staging.write("hosts.toml", &format!("hosts = ['a']\nfaults = [{grants}]\n"));
+        staging.write("faults.txt", step);
+        staging.said(&format!("run redis.toml --on ssh:hosts.toml --scenario faults.txt {SHORT}"))
+    };
+    let link = Link { corrupt_ppm: 1000, ..Link::default() };
+    let mislabeled = describe("slow-all", &Fault::Links { on: Scope::Everywhere, link }, 100);
+    for (grants, step, reason) in [
+        ("'kill'", "wipe n1", "does not belong to the run"),
+        ("'links'", "corrupt-node", "does not grant \"corrupt\""),
+        ("'links'", &mislabeled, "does not grant \"corrupt\""),
+        ("'pause'", "kill n1", "does not grant \"kill\""),
+    ] {
+        let (code, text) = run(grants, step);
+        let text = Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(code == Some(10) && text.contains(reason), "{step}: {text}");
+        assert_eq!(redis_cli("a", "dbsize"), "0");
+    }
+    let (_, text) = run("'links', 'corrupt'", "corrupt-node for 100ms");
+    assert!(text.contains("1 requested"), "{text}");
 }
 
 #[test]
