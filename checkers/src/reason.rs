@@ -75,6 +75,8 @@ reasons! {
     SettingIgnored = "setting-ignored": "A setting has no effect in this mode."
     SlowRecovery = "slow-recovery": "In a hunt, the system took very long to recover."
     OtherBuild = "other-build": "A resumed hunt includes cases that another build ran."
+    EffectUnverified = "effect-unverified":
+        "A process was killed or paused, but no probe could show that it was the node's server."
     FaultsShortened = "faults-shortened": "Faults were shorter than `--fault-length`."
     FaultsReplaced = "faults-replaced": "Random faults were retargeted or replaced."
     FaultEndedLate = "fault-ended-late": "The environment delayed the end of a fault."

@@ -8,8 +8,11 @@ use crate::history::notes::{FaultNote, FaultStep, Note};
 use crate::history::{EventType, History};
 use crate::reason::Reason;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+/// The place that a node reaches when something other than the run has started it.
+pub const SUPERVISOR_RESTART: &str = "restarted by its supervisor";
 
 const MS: u64 = 1_000_000;
 
@@ -42,11 +45,23 @@ pub enum Probe {
     Unnecessary,
     /// It answered, so long after the fault was installed.
     Answered(Duration),
-    /// The same, but a proxy or a supervisor's new process may have answered in its place. It
-    /// counts only if no client has noticed the fault.
+    /// The same, but a proxy may have answered in its place. It counts only if no client has
+    /// noticed the fault.
     SeemedAlive(Duration),
     /// It did not answer.
     Silent,
+    /// A running node would have looked the same as a stopped one.
+    Inconclusive,
+}
+
+/// The kills and pauses of a run that cannot be taken at face value.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Doubts {
+    /// A note for each fault that missed its server, which withdraws its confirmation.
+    pub refutations: Vec<FaultNote>,
+    /// A sentence about the faults that probes neither confirm nor refute.
+    pub unverified: Option<String>,
 }
 
 /// The nodes that an `installed` note shows as stopped, each with whether it is only paused.
@@ -59,50 +74,73 @@ pub fn victims(installed: &FaultNote) -> impl Iterator<Item = (&str, bool)> {
     })
 }
 
-/// A note for each such fault that withdraws its confirmation. `probe` is given a fault's id and
-/// one of its nodes.
-pub fn refutations(history: &History, probe: &dyn Fn(u32, &str) -> Probe) -> Vec<FaultNote> {
-    let windows = windows(history);
-    let mut by_victim = BTreeMap::<(&str, &str), Vec<(&Window, (bool, Response))>>::new();
+/// `probe` is given a fault's id and one of its nodes.
+pub fn check(history: &History, probe: &dyn Fn(u32, &str) -> Probe) -> Doubts {
+    let (windows, supervised) = (windows(history), supervised_nodes(history));
+    let mut by_victim = BTreeMap::<(&str, &str), Vec<(&Window, Probe, Response)>>::new();
     for (id, window) in &windows {
         let length_ns = window.until_ns.saturating_sub(window.from_ns);
         let half = Duration::from_nanos(length_ns / 2);
         for (node, is_paused) in victims(&window.installed) {
             let state = if is_paused { "paused" } else { "killed" };
-            let probe = probe(*id, node);
+            let probe = match probe(*id, node) {
+                // The supervisor's new process may have answered.
+                Probe::Answered(after) if !is_paused && supervised.contains(node) => {
+                    Probe::SeemedAlive(after)
+                }
+                probe => probe,
+            };
             let response = match probe {
                 Probe::Unnecessary => response(history, Some(node), window),
                 Probe::Silent => Response::Silent,
                 _ if length_ns < LENGTH_NS_MIN => Response::Unclear,
                 Probe::Answered(after) if after <= half => Response::Answered,
                 Probe::SeemedAlive(after) if after <= half => response(history, None, window),
-                Probe::Answered(_) | Probe::SeemedAlive(_) => Response::Unclear,
+                _ => Response::Unclear,
             };
-            let is_probed = !matches!(probe, Probe::Unnecessary);
-            by_victim.entry((node, state)).or_default().push((window, (is_probed, response)));
+            by_victim.entry((node, state)).or_default().push((window, probe, response));
         }
     }
-    let mut notes = BTreeMap::new();
+    let (mut notes, mut unverified) = (BTreeMap::new(), Vec::new());
     for ((node, state), faults) in by_victim {
-        let count = |wanted| faults.iter().filter(|(_, response)| *response == wanted).count();
         // A closed port does not outweigh operations that succeed without the node.
-        let has_answered = |is_probed| {
-            count((is_probed, Response::Answered)) > count((is_probed, Response::Silent))
-        };
-        if !has_answered(true) && !has_answered(false) {
-            continue;
-        }
-        for (Window { installed, .. }, _) in faults {
-            let note = FaultNote {
-                step: FaultStep::Indeterminate,
-                text: format!("{node} kept answering while it was {state}"),
-                seen: json!({ "refuted": true, "reason": Reason::KeptAnswering }),
-                ..installed.clone()
-            };
-            notes.insert(note.id, note);
+        let (by_clients, by_probe): (Vec<_>, Vec<_>) =
+            faults.iter().partition(|(_, probe, _)| matches!(probe, Probe::Unnecessary));
+        let has_answered = [&by_clients, &by_probe].iter().any(|faults| {
+            let count = |wanted| faults.iter().filter(|(.., response)| *response == wanted).count();
+            count(Response::Answered) > count(Response::Silent)
+        });
+        if has_answered {
+            for (Window { installed, .. }, ..) in &faults {
+                let note = FaultNote {
+                    step: FaultStep::Indeterminate,
+                    text: format!("{node} kept answering while it was {state}"),
+                    seen: json!({ "refuted": true, "reason": Reason::KeptAnswering }),
+                    ..installed.clone()
+                };
+                notes.insert(note.id, note);
+            }
+        } else if by_probe.iter().any(|(_, probe, _)| !matches!(probe, Probe::Silent)) {
+            unverified.push(format!("{node} ({state})"));
         }
     }
-    notes.into_values().collect()
+    let unverified = (!unverified.is_empty()).then(|| {
+        format!(
+            "probes could not verify that these nodes stopped serving: {}\nmake sure that each \
+             node is the server's process or container",
+            unverified.join(", ")
+        )
+    });
+    Doubts { refutations: notes.into_values().collect(), unverified }
+}
+
+fn supervised_nodes(history: &History) -> BTreeSet<String> {
+    let events = history.notes().iter().map(|index| &history.events()[*index as usize]);
+    let nodes = events.filter_map(|event| match Note::from_event_unless_fault(history, event)? {
+        Note::Reached { node, place } if place == SUPERVISOR_RESTART => Some(node),
+        _ => None,
+    });
+    nodes.collect()
 }
 
 fn windows(history: &History) -> BTreeMap<u32, Window> {
@@ -172,12 +210,12 @@ fn response(history: &History, node: Option<&str>, window: &Window) -> Response 
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, FaultNote, FaultStep, Note, Probe, json, refutations};
+    use super::{Duration, FaultNote, FaultStep, Note, Probe, SUPERVISOR_RESTART, check, json};
     use crate::test_history::Builder;
     use std::ops::Range;
 
-    /// The refutations of a kill of n1 from 1 s to 3 s, whose reads fail during `down_ms`.
-    fn refuted(down_ms: Range<u64>, probe: Probe) -> Vec<String> {
+    /// A kill of n1 from 1 s to 3 s, whose reads fail during `down_ms`.
+    fn kill(down_ms: Range<u64>) -> Builder {
         let mut run = Builder::default();
         for ms in (0..4000).step_by(50) {
             run.at_ms(ms);
@@ -194,7 +232,21 @@ mod tests {
                 false => run.ok("n1", "read", 0, "null", "1"),
             }
         }
-        refutations(&run.history, &|_, _| probe).into_iter().map(|note| note.text).collect()
+        run
+    }
+
+    fn refuted(down_ms: Range<u64>, probe: Probe) -> Vec<String> {
+        let doubts = check(&kill(down_ms).history, &|_, _| probe);
+        doubts.refutations.into_iter().map(|note| note.text).collect()
+    }
+
+    #[test]
+    fn an_answer_after_a_supervisors_restart_leaves_a_kill_unverified() {
+        let mut run = kill(900..1000);
+        run.note(&Note::Reached { node: "n1".into(), place: SUPERVISOR_RESTART.into() });
+        let doubts = check(&run.history, &|_, _| Probe::Answered(Duration::ZERO));
+        assert!(doubts.refutations.is_empty());
+        assert!(doubts.unverified.unwrap().contains("n1 (killed)"));
     }
 
     #[test]
@@ -205,14 +257,17 @@ mod tests {
     #[test]
     fn where_another_node_may_answer_a_timely_probe_decides() {
         let (soon, late) = (Duration::from_millis(50), Duration::from_millis(1900));
-        for (down_ms, probe, refutations) in [
-            (0..0, Probe::Silent, 0),
-            (0..0, Probe::Answered(late), 0),
-            (900..1000, Probe::Answered(soon), 1),
-            (0..0, Probe::SeemedAlive(soon), 1),
-            (900..1000, Probe::SeemedAlive(soon), 0),
+        for (down_ms, probe, expected) in [
+            (0..0, Probe::Silent, (0, false)),
+            (0..0, Probe::Inconclusive, (0, true)),
+            (0..0, Probe::Answered(late), (0, true)),
+            (900..1000, Probe::Answered(soon), (1, false)),
+            (0..0, Probe::SeemedAlive(soon), (1, false)),
+            (900..1000, Probe::SeemedAlive(soon), (0, true)),
         ] {
-            assert_eq!(refuted(down_ms, probe).len(), refutations, "{probe:?}");
+            let doubts = check(&kill(down_ms).history, &|_, _| probe);
+            let found = (doubts.refutations.len(), doubts.unverified.is_some());
+            assert_eq!(found, expected, "{probe:?}");
         }
     }
 

@@ -4,6 +4,7 @@
 
 pub use crate::terminal::output::say;
 
+use crate::store::{RunDir, RunRecord};
 use crate::terminal::inert;
 use checkers::history::History;
 use checkers::history::notes::{FaultStep, Note};
@@ -67,12 +68,20 @@ pub(crate) fn warnings(warnings: &Warnings) -> String {
 
 /// The first screen: seed, target, faults, store path, and the exact command to repeat the run.
 pub fn opening(facts: &RunFacts, folder: &str, claim: &str) -> String {
+    // This released signature has no other source for the flag.
+    opening_with(facts, folder, claim, facts.repeat_command.contains(" --claim "))
+}
+
+pub(crate) fn opening_of_run(record: &RunRecord, run: &RunDir) -> String {
+    let is_imposed = record.arguments.iter().any(|word| word == "--claim");
+    opening_with(&record.facts, &run.path().display().to_string(), &record.claim, is_imposed)
+}
+
+fn opening_with(facts: &RunFacts, folder: &str, claim: &str, is_imposed: bool) -> String {
     let mut text = String::new();
     let bug = facts.bug.as_ref().map_or(String::new(), |bug| format!(", planted bug {bug}"));
     let faults = if facts.faults.is_empty() { "none".into() } else { facts.faults.join(", ") };
-    // Who asked for the promise: the command says it, also that of a stored run.
-    let claims =
-        if facts.repeat_command.contains(" --claim ") { "is checked as" } else { "claims" };
+    let claims = if is_imposed { "is checked as" } else { "claims" };
     let rows = [
         ("seed", facts.seed.to_string()),
         ("target", format!("{}{bug}: {claims} {claim}", facts.target)),

@@ -15,7 +15,7 @@ pub use checkers::history::fault_action::{FaultAction, FaultKind};
 pub use checkers::reason::Reason;
 
 /// The place that a node is said to have reached when something else than the run has started it.
-pub const SUPERVISOR_RESTART: &str = "restarted by its supervisor";
+pub const SUPERVISOR_RESTART: &str = checkers::still_answering::SUPERVISOR_RESTART;
 
 /// Begins the text of a death if only the contact with the node's host is known to be lost.
 pub const CONTACT_LOST: &str = checkers::crashes::CONTACT_LOST;

@@ -10,10 +10,11 @@ use crate::links::NodeId;
 use crate::remote_client::ClientOptions;
 use crate::system::{ClientSeat, System};
 use checkers::history::{Op, Outcome};
+use checkers::still_answering::Probe;
 use std::io::{self, Read};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const ANSWER_WITHIN: Duration = Duration::from_millis(400);
 
@@ -42,12 +43,19 @@ impl NodeProbe {
         Self { system: ExternalSystem::new(config.clone()), interface, book, network, log }
     }
 
-    /// Whether a node that should be paused or dead shows a sign of life. A remote node may be
-    /// behind a tunnel. The calling thread stays in the clients' network.
-    pub fn answers(&self, node: NodeId, is_paused: bool, is_remote: bool) -> bool {
+    /// Contacts a node that should be paused or dead since `installed`. A remote node may be behind
+    /// a proxy. The calling thread stays in the clients' network.
+    pub fn contact(
+        &self,
+        node: NodeId,
+        is_paused: bool,
+        is_remote: bool,
+        installed: Instant,
+    ) -> Probe {
         let (Some(own), Ok(())) = (self.book.find(node), self.network.enter()) else {
-            return false;
+            return Probe::Inconclusive;
         };
+        let is_tunneled = is_remote && own.ip().is_loopback();
         if is_remote && !is_paused {
             std::thread::sleep(TUNNEL_DELAY);
         }
@@ -58,18 +66,32 @@ impl NodeProbe {
         if let Some(op) =
             look(self.interface).filter(|_| is_built_in && node.0 < topology.client_nodes())
         {
-            return self.read(node, own, &op).unwrap_or(false);
+            return match self.read(node, own, &op) {
+                // A pod may be running again long before Kubernetes says so.
+                Some(true) if is_tunneled && !is_paused => Probe::SeemedAlive(installed.elapsed()),
+                Some(true) => Probe::Answered(installed.elapsed()),
+                // A paused server does not refuse.
+                Some(false) if !is_paused || installed.elapsed() >= ANSWER_WITHIN => Probe::Silent,
+                _ => Probe::Inconclusive,
+            };
         }
         let port = config.ready_ports(&topology).get(usize::from(node.0)).copied().unwrap_or(0);
         let address = SocketAddr::new(own.ip(), port);
         let is_alive = match is_paused {
-            _ if port == 0 => false,
-            // A tunnel would react in its place.
-            true => !is_remote && reacts_to_close(address).is_ok(),
-            false => holds_connection(address).unwrap_or(false),
+            _ if port == 0 => None,
+            // A tunnel reacts to a close by itself.
+            true if is_tunneled => greets(address).ok().filter(|has_greeted| *has_greeted),
+            true => Some(reacts_to_close(address).is_ok()),
+            false => Some(holds_connection(address)),
         };
         // Nodes may share an address, and that of a dead container may be given to another.
-        is_alive && self.book.all().iter().filter(|other| other.ip() == own.ip()).count() == 1
+        let is_own = self.book.all().iter().filter(|other| other.ip() == own.ip()).count() == 1;
+        match is_alive {
+            Some(false) => Probe::Silent,
+            Some(true) if is_own && is_remote => Probe::SeemedAlive(installed.elapsed()),
+            Some(true) if is_own => Probe::Answered(installed.elapsed()),
+            _ => Probe::Inconclusive,
+        }
     }
 
     /// Reads with a new client that knows no other address.
@@ -97,11 +119,13 @@ fn reacts_to_close(address: SocketAddr) -> io::Result<usize> {
 }
 
 /// A tunnel, or a server that is still exiting, accepts a connection and then closes it.
-fn holds_connection(address: SocketAddr) -> io::Result<bool> {
+fn holds_connection(address: SocketAddr) -> bool {
+    greets(address).unwrap_or_else(|error| error.kind() == io::ErrorKind::WouldBlock)
+}
+
+/// Whether the server speaks first or closes the connection; `WouldBlock` if it does neither.
+fn greets(address: SocketAddr) -> io::Result<bool> {
     let mut stream = TcpStream::connect_timeout(&address, ANSWER_WITHIN)?;
     stream.set_read_timeout(Some(TUNNEL_DELAY))?;
-    Ok(match stream.read(&mut [0]) {
-        Ok(length) => length > 0,
-        Err(error) => error.kind() == io::ErrorKind::WouldBlock,
-    })
+    Ok(stream.read(&mut [0])? > 0)
 }

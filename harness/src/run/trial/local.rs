@@ -21,6 +21,7 @@ use crate::verdict::node_logs::PatternSearch;
 use crate::verdict::report_page::StoredContext;
 use crate::verdict::watch::Watch;
 use checkers::history::notes::{Note, text_note};
+use checkers::reason::Reason;
 use nemesis::engine::{Adaptation, Engine, EngineOptions};
 use nemesis::fault::Need;
 use nemesis::ledger::{self, Ledger, Mode};
@@ -35,7 +36,7 @@ use targets::system::ClientSeat;
 const HEALED_WITHIN: Duration = Duration::from_secs(20);
 
 /// Brings the cluster up, carries the run out, and takes the cluster down again. Also gives the
-/// warnings about its teardown.
+/// warnings that the history does not show.
 pub(super) fn take_place(
     case: &TestCase,
     run: &RunDir,
@@ -44,7 +45,7 @@ pub(super) fn take_place(
     tag: &str,
     of_setup: &reports::Warnings,
     interrupts: &Interrupts,
-) -> Result<(Recorded, Vec<String>), Failure> {
+) -> Result<(Recorded, reports::Warnings), Failure> {
     let (request, guard) = (case, site.guard.as_deref());
     let history = super::create_history(run)?;
     let ledger = Ledger::open(&run.file("faults.jsonl"))
@@ -143,9 +144,10 @@ pub(super) fn take_place(
     });
     drop(health);
     let environment: Option<Box<dyn Environment>> = nemesis.join();
-    let mut warnings = steps.map(|steps| steps.tear_down()).unwrap_or_default();
+    let mut warnings = reports::Warnings::default();
+    warnings.warn(Reason::CleanupFailed, steps.into_iter().flat_map(|steps| steps.tear_down()));
     let written = super::events::write(run, of_setup, site, events.map(|hub| hub.counts()));
-    warnings.extend(written.err().map(|failure| failure.to_string()));
+    warnings.warn(Reason::Other, written.err().map(|failure| failure.to_string()));
     let mut recorded = match recorded {
         Ok(recorded) => recorded,
         Err(failure) => {
@@ -157,9 +159,9 @@ pub(super) fn take_place(
     super::assertions::record(assertions, run, &mut recorded);
     drop(environment);
     record_log_matches(search, run, &mut recorded);
-    if let Some(probes) = probes {
-        let refutations = probes.refutations(&recorded.history);
-        let notes: Vec<Note> = refutations.into_iter().map(Note::Fault).collect();
+    if let Some(doubts) = probes.map(|probes| probes.doubts(&recorded.history)) {
+        warnings.note(Reason::EffectUnverified, doubts.unverified);
+        let notes: Vec<Note> = doubts.refutations.into_iter().map(Note::Fault).collect();
         late_notes::append(run, &mut recorded, &notes, Note::to_event);
     }
     super::user_checker::record(request, run, &mut recorded, &|| interrupts.impatient());

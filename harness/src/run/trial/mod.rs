@@ -159,12 +159,12 @@ impl Trial<'_> {
         })?;
         if !request.spec.json {
             let facts = RunFacts { environment_warning: None, ..record.facts.clone() };
-            let opening = screen::opening(&facts, &run.path().display().to_string(), &record.claim);
+            let opening = screen::opening_of_run(&RunRecord { facts, ..record.clone() }, run);
             say(&(opening + &screen::warnings(&warnings)));
         }
         let guard = self.site.guard.as_deref();
         let mut programs = None;
-        let (mut recorded, of_teardown) = match &self.site.nodes {
+        let (mut recorded, of_cluster) = match &self.site.nodes {
             Nodes::Real { deployment, tag } => {
                 guard.iter().try_for_each(|guard| guard.begin(run))?;
                 let recorded = local::take_place(
@@ -187,7 +187,7 @@ impl Trial<'_> {
                     events::write(run, &of_setup, self.site, Some(seen))?;
                 }
                 programs = left;
-                (simulated.recorded, Vec::new())
+                (simulated.recorded, Warnings::default())
             }
         };
         note_what_was_recorded(&mut record, &recorded);
@@ -205,7 +205,7 @@ impl Trial<'_> {
             cancelled,
         )?;
         let mut later = warnings::of_history(self.case, &recorded, coverage);
-        later.warn(Reason::CleanupFailed, of_teardown);
+        later.append(of_cluster);
         let mut trace = None;
         if let (Some(programs), checkers::verdict::Verdict::Invalid { .. }) =
             (&programs, &judged.verdict)
@@ -309,32 +309,31 @@ fn facts(
     mut faults: Vec<String>,
     repeat_command: String,
 ) -> RunFacts {
-    let request = case;
-    let args = &request.spec;
-    for name in request.scenarios().iter().flat_map(Scenario::fault_names) {
+    let args = &case.spec;
+    for name in case.scenarios().iter().flat_map(Scenario::fault_names) {
         if !faults.iter().any(|known| known == name) {
             faults.push(name.to_owned());
         }
     }
     let own = [
-        ("rate", format!("{} operations/s", request.rate_per_s())),
+        ("rate", format!("{} operations/s", case.rate_per_s())),
         ("node choice", args.ask.clone()),
         ("operation time-out", format!("{} ms", args.op_timeout.as_millis())),
-        (checks::FACT, request.checks().describe()),
+        (checks::FACT, case.checks().describe()),
     ];
-    let options = request.options.iter().cloned().chain(own);
+    let options = case.options.iter().cloned().chain(own);
     let options =
         options.map(|(name, value)| (name.to_owned(), value)).chain(crate::store::origin::known());
     RunFacts {
         run: run.name(),
-        target: request.target.name.to_owned(),
-        bug: request.bug.map(|bug| bug.name.to_owned()),
-        workload: request.workload.name.to_owned(),
+        target: case.target.name.to_owned(),
+        bug: case.bug.map(|bug| bug.name.to_owned()),
+        workload: case.workload.name.to_owned(),
         faults,
         environment: site.name.clone(),
         environment_warning: None,
         simulated: matches!(site.nodes, Nodes::Simulated),
-        seed: request.seed.0,
+        seed: case.seed.0,
         nodes: args.nodes,
         clients: args.clients,
         main_phase_ms: args.time.as_millis() as u64,

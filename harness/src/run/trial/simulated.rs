@@ -37,8 +37,7 @@ pub(super) fn take_place(
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<(Simulated, Option<Programs>), Failure> {
-    let request = case;
-    let recorder = Recorder::new(create_history(run)?, request.spec.nodes);
+    let recorder = Recorder::new(create_history(run)?, case.spec.nodes);
     let last_look = |world: &mut dyn Simulation, programs: &Programs| {
         programs::store(run, programs)?;
         if halt.is_some() {
@@ -52,10 +51,10 @@ pub(super) fn take_place(
     let inspection = Inspection { trace_ns: None, until_ns, last_look: Some(&last_look) };
     let (mut simulated, programs) = play_caught(case, recorder, &inspection, stop, progress)?;
     if programs.is_some() {
-        let (patterns, recorded) = (request.checks().log_patterns, &mut simulated.recorded);
-        let search = PatternSearch::start(run.file("nodes"), request.spec.nodes, patterns);
+        let (patterns, recorded) = (case.checks().log_patterns, &mut simulated.recorded);
+        let search = PatternSearch::start(run.file("nodes"), case.spec.nodes, patterns);
         super::local::record_log_matches(search, run, recorded);
-        super::user_checker::record(request, run, recorded, &|| false);
+        super::user_checker::record(case, run, recorded, &|| false);
     }
     Ok((simulated, programs))
 }

@@ -5,7 +5,7 @@ use crate::backends::guard::Guard;
 use crate::case::TestCase;
 use checkers::history::History;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
-use checkers::still_answering::{self, Probe};
+use checkers::still_answering::{self, Doubts, Probe};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -63,25 +63,20 @@ impl VictimProbes {
             let Some(node) = self.nodes.get(name).copied() else { continue };
             let this = Arc::clone(self);
             targets::threads::spawn("probe", move || {
-                let result = match this.probe.answers(node, is_paused, this.is_remote) {
-                    true if this.is_remote && !is_paused => Probe::SeemedAlive(installed.elapsed()),
-                    true => Probe::Answered(installed.elapsed()),
-                    false if stops_all => Probe::Unnecessary,
-                    false => Probe::Silent,
+                let result = match this.probe.contact(node, is_paused, this.is_remote, installed) {
+                    Probe::Silent | Probe::Inconclusive if stops_all => Probe::Unnecessary,
+                    result => result,
                 };
-                this.results
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .insert((id, node), result);
+                let mut results = this.results.lock().unwrap_or_else(PoisonError::into_inner);
+                results.insert((id, node), result);
             });
         }
     }
 
-    /// See [`still_answering::refutations`].
-    pub(super) fn refutations(&self, history: &History) -> Vec<FaultNote> {
+    pub(super) fn doubts(&self, history: &History) -> Doubts {
         let results = self.results.lock().unwrap_or_else(PoisonError::into_inner);
-        still_answering::refutations(history, &|id, name| match self.nodes.get(name) {
-            Some(node) => results.get(&(id, *node)).copied().unwrap_or(Probe::Silent),
+        still_answering::check(history, &|id, name| match self.nodes.get(name) {
+            Some(node) => results.get(&(id, *node)).copied().unwrap_or(Probe::Inconclusive),
             None => Probe::Unnecessary,
         })
     }

@@ -55,29 +55,25 @@ pub(super) fn of_setup(case: &TestCase, site: &Site) -> Warnings {
 
 /// A protocol whose default fault is a partition has no default fault on one node.
 fn nothing_to_partition(case: &TestCase) -> Option<String> {
-    let (request, text) = (case, "one node cannot be partitioned, so there are no faults");
-    let has_no_faults = request.faults.is_empty() && request.scenarios().is_empty();
-    let flags = request
-        .description()
-        .filter(|_| request.spec.nodes == 1 && has_no_faults)?
-        .description
-        .flags();
+    let text = "one node cannot be partitioned, so there are no faults";
+    let has_no_faults = case.faults.is_empty() && case.scenarios().is_empty();
+    let flags =
+        case.description().filter(|_| case.spec.nodes == 1 && has_no_faults)?.description.flags();
     flags.contains(&("faults", "partition")).then(|| text.to_owned())
 }
 
 /// Faults that go beyond what the system relies on.
 fn beyond_clock_bounds(case: &TestCase) -> Option<String> {
-    let request = case;
-    let option = |name: &str| last_value(&request.options, name);
+    let option = |name: &str| last_value(&case.options, name);
     let mut beyond = planned_names(case);
     beyond.retain(|name| fault(name).is_some_and(|entry| !entry.bounded_clocks()));
-    let (system, interface) = (request.target.system, request.workload.interface);
+    let (system, interface) = (case.target.system, case.workload.interface);
     let relies = !beyond.is_empty() && system.interface_relies_on_clocks(interface, &option);
     relies.then(|| {
         format!(
             "{} assumes that clocks do not jump, and {} breaks that assumption: a violation may \
              not be a bug",
-            request.target.name,
+            case.target.name,
             beyond.join(", ")
         )
     })
@@ -183,14 +179,9 @@ pub(super) fn of_history(
     let mut found = Warnings::default();
     // A run that was stopped early cuts its faults short, and says so itself.
     if !recorded.interrupted && recorded.violation.is_none() {
-        found.warn(
-            Reason::FaultsShortened,
-            cut_short(case, &lasted_ms).map(|text| match restarts {
-                0 => text,
-                _ => "kills were much shorter than --fault-length, because of a supervisor"
-                    .to_owned(),
-            }),
-        );
+        let supervised = "kills were much shorter than --fault-length, because of a supervisor";
+        let explain = |text| if restarts == 0 { text } else { supervised.to_owned() };
+        found.warn(Reason::FaultsShortened, cut_short(case, &lasted_ms).map(explain));
         found.note(Reason::OutOfTime, dropped_faults(case, &begun));
         for (reason, text) in coverage.warnings {
             found.warn(reason, [text]);
@@ -198,46 +189,34 @@ pub(super) fn of_history(
     }
     found.warn(Reason::KeptAnswering, answering);
     found.note(Reason::FaultEndedLate, latest.map(|(_, text)| text));
-    if replaced > 0 {
-        let text = format!("random faults that were retargeted or replaced: {replaced}");
-        found.note(Reason::FaultsReplaced, [text]);
+    let count = |what: &str, count: usize| (count > 0).then(|| format!("{what}: {count}"));
+    let what = "random faults that were retargeted or replaced";
+    found.note(Reason::FaultsReplaced, count(what, replaced));
+    let what = "nodes that a supervisor restarted, which ends a kill";
+    found.note(Reason::SupervisorRestart, count(what, restarts));
+    for ((reason, why), names) in left_out {
+        found.note(reason, tally(&format!("faults skipped because {why}"), &names));
     }
-    if restarts > 0 {
-        let text = format!("nodes that a supervisor restarted, which ends a kill: {restarts}");
-        found.note(Reason::SupervisorRestart, [text]);
-    }
-    for ((reason, why), mut names) in left_out {
-        let count = names.len();
-        names.sort_unstable();
-        names.dedup();
-        let text = format!("faults skipped because {why}: {count} ({})", names.join(", "));
-        found.note(reason, [text]);
-    }
-    if !missed.is_empty() {
-        let names: BTreeSet<&str> = missed.iter().map(String::as_str).collect();
-        found.note(Reason::MissedLeader, [format!(
-            "leader faults that hit a random node because no leader was known, and do not count as \
-             observed: {} ({})",
-            missed.len(),
-            Vec::from_iter(names).join(", ")
-        )]);
-    }
+    let what = "leader faults that hit a random node because no leader was known, and do not count \
+                as observed";
+    found.note(Reason::MissedLeader, tally(what, &missed));
     // Whether a death fails the run is for the checks to decide.
-    if deaths > 0 {
-        let text = format!("nodes that crashed or were lost without an injected fault: {deaths}");
-        found.note(Reason::NodeDied, [text]);
-    }
+    let what = "nodes that crashed or were lost without an injected fault";
+    found.note(Reason::NodeDied, count(what, deaths));
     found
+}
+
+fn tally(what: &str, faults: &[String]) -> Option<String> {
+    let names = Vec::from_iter(BTreeSet::from_iter(faults.iter().map(String::as_str))).join(", ");
+    (!faults.is_empty()).then(|| format!("{what}: {} ({names})", faults.len()))
 }
 
 /// How late a fault has ended, with a sentence about it.
 fn overrun(healed: &FaultNote) -> Option<(u64, String)> {
     let (late_ms, cause) = (healed.seen["late_ms"].as_u64()?, healed.seen["waited_for"].as_str()?);
     let (id, name, late) = (healed.id, &healed.fault, seconds(late_ms));
-    Some((
-        late_ms,
-        format!("fault {id} ({name}) ended up to {late} late, after a wait for {cause}"),
-    ))
+    let text = format!("fault {id} ({name}) ended up to {late} late, after a wait for {cause}");
+    Some((late_ms, text))
 }
 
 /// The planned faults that the run ended before.

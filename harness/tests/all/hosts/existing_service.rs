@@ -195,12 +195,12 @@ fn behind_a_load_balancer_a_pause_counts_only_if_the_node_stops_answering() {
     }
 }
 
-#[test]
-fn with_a_client_program_a_kill_that_leaves_the_port_open_does_not_count() {
+/// Two servers with a client program, whose system file names another process.
+fn with_the_wrong_process(fault: &str, state: &str) {
     let Some(mut staging) = require_python().then(set_up).flatten() else { return };
-    staging.write_inventory("'a', 'b'", "'kill'");
-    // The programs' slow start is long over when the kill comes.
-    staging.write("faults.txt", "wait 8s; kill any; wait 6s; heal; end");
+    staging.write_inventory("'a', 'b'", &format!("'{fault}'"));
+    // The programs' slow start is long over when the fault comes.
+    staging.write("faults.txt", &format!("wait 8s; {fault} any; wait 6s; heal; end"));
     for (id, host) in [(1, "a"), (2, "b")] {
         let arguments = format!("correct {id} 0.0.0.0:8080 . 10.98.0.2:8080");
         staging.start_server(host, &format!("python3 {SERVERS}/kv.py {arguments}"));
@@ -216,5 +216,64 @@ fn with_a_client_program_a_kill_that_leaves_the_port_open_does_not_count() {
     staging.write("kv.toml", &system);
     let flags = "--scenario faults.txt --time 5m --rate 20 --clients 2 --op-timeout 5s";
     let (code, text) = staging.said(&format!("run kv.toml --on ssh:hosts.toml {flags}"));
+    assert!(
+        code == Some(2) && text.contains(&format!("kept answering while it was {state}")),
+        "{text}"
+    );
+}
+
+#[test]
+fn with_a_client_program_a_kill_that_leaves_the_port_open_does_not_count() {
+    with_the_wrong_process("kill", "killed");
+}
+
+#[test]
+fn with_a_client_program_a_pause_that_misses_the_server_does_not_count() {
+    with_the_wrong_process("pause", "paused");
+}
+
+#[test]
+fn a_node_without_clients_is_paused_only_if_its_port_stops_reacting() {
+    let Some(mut staging) = set_up() else { return };
+    let roles = "[host.a]\nrole = 'db'\n[host.b]\nrole = 'spare'\n";
+    staging.write("hosts.toml", &format!("hosts = ['a', 'b']\nfaults = ['pause']\n{roles}"));
+    staging.write("faults.txt", "wait 6s; pause spare; wait 4s; heal; end");
+    staging.start_redis("a", "0.0.0.0", 6379);
+    staging.start_redis("b", "0.0.0.0", 6379);
+    staging.start_server("b", "tail -f /dev/null");
+    for (spare, wanted, is_unverified) in [
+        ("runs = 'redis-server'\nready = 6379", 0, false),
+        ("runs = 'tail'\nready = 6379", 2, false),
+        ("runs = 'tail'", 0, true),
+    ] {
+        let system = format!(
+            "[system]\nname = 'redis'\n[client]\nredis = 'redis://{{ip}}:6379'\n\
+             [roles.db]\nruns = 'redis-server'\nrestart = 'true'\n\
+             [roles.spare]\nclients = false\nrestart = 'true'\n{spare}\n"
+        );
+        staging.write("redis.toml", &system);
+        let flags = "--scenario faults.txt --time 5m --rate 50 --op-timeout 5s";
+        let (code, text) = staging.said(&format!("run redis.toml --on ssh:hosts.toml {flags}"));
+        assert_eq!((code, text.contains("kept answering")), (Some(wanted), wanted == 2), "{text}");
+        assert_eq!(text.contains("probes could not verify"), is_unverified, "{text}");
+    }
+}
+
+#[test]
+fn failing_clients_do_not_hide_a_kill_that_missed() {
+    let Some(mut staging) = set_up() else { return };
+    staging.write_inventory("'a'", "'kill'");
+    staging.write("faults.txt", "wait 5s; kill any; wait 4s; heal; end");
+    staging.start_redis("a", "0.0.0.0", 6379);
+    staging.start_server("a", "sleep 600");
+    // Stands for a load balancer whose writes another fault blocks.
+    staging.start_redis("b", "0.0.0.0", 6379);
+    staging.start_server("b", "redis-cli -r -1 -i 3.5 client pause 3000 write");
+    let system = "[system]\nname = 'redis'\nruns = 'sleep'\n\
+                  restart = 'setsid -f sleep 60 >/dev/null 2>&1'\n\
+                  [client]\nredis = 'redis://10.98.0.3:6379'\n";
+    staging.write("redis.toml", system);
+    let (code, text) = staging
+        .said("run redis.toml --on ssh:hosts.toml --scenario faults.txt --time 5m --rate 50");
     assert!(code == Some(2) && text.contains("kept answering while it was killed"), "{text}");
 }
