@@ -3,6 +3,7 @@
 //!
 //! The text of a `died` note is the exit status, followed by lines of the node's log.
 
+pub use crate::compat::messages::is_clean_exit;
 use crate::history::notes::{FaultStep, Note};
 use crate::history::{Datum, Event, EventType, History, Process};
 use crate::reason::Reason;

@@ -2,6 +2,12 @@
 //! recognised only marks the nodes that it names.
 
 use checkers::history::fault_action::{FaultAction, FaultKind};
+use checkers::verdict::EvidenceOp;
+
+/// How many micro-operations evidence omits. Its released type has no field for that.
+pub(crate) fn omitted_mops(op: &EvidenceOp) -> Option<usize> {
+    op.text.strip_suffix(" more)")?.rsplit_once(" (and ")?.1.parse().ok()
+}
 
 /// What a fault did, from the texts of its request and its effect.
 pub(crate) fn action(asked: &str, observed: &str, nodes: &[String]) -> FaultAction {

@@ -353,9 +353,9 @@ fn boxes(evidence: &AnomalyEvidence, drawn: &[usize]) -> (Vec<TxnBox>, Vec<Rail>
     let mut rails = Vec::new();
     for rail in 0..count {
         let mine = || boxes.iter().filter(|one| one.rail == rail);
-        let process = mine().map(|one| one.title.as_str()).next().unwrap_or_default();
-        let label = process.split(':').next().and_then(|title| title.split_once(", "));
-        let label = label.map_or(String::new(), |(_, process)| process.to_owned());
+        let first = boxes.iter().position(|one| one.rail == rail);
+        let label = first.map(|at| format!("process {}", text::bounded(&ops[at].process, 20)));
+        let label = label.unwrap_or_default();
         let named = label.chars().count() as f64 * CHARACTER;
         let width = mine().map(|one| one.width).fold(named, f64::max);
         rails.push(Rail { x: x + width / 2.0, label });
@@ -376,9 +376,7 @@ fn measured(evidence: &AnomalyEvidence, at: usize) -> TxnBox {
     let line = |text: String| Line { y: 0.0, text };
     let mut lines: Vec<Line> =
         shown.iter().map(|mop| line(text::bounded(&mop.text, LINE_CHARS_MAX))).collect();
-    if let Some((_, more)) = op.text.rsplit_once(" (and ").filter(|(_, more)| more.len() < 24) {
-        lines.push(line(format!("and {}", text::bounded(more.trim_end_matches(')'), 24))));
-    }
+    lines.extend(crate::compat::omitted_mops(op).map(|count| line(format!("and {count} more"))));
     let outcome = if op.outcome == "ok" { String::new() } else { format!(" ({})", op.outcome) };
     let name = format!("{}{}", op_name(op), text::bounded(&outcome, 12));
     let longest = lines.iter().map(|line| line.text.chars().count()).max().unwrap_or(0);

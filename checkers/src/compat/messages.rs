@@ -3,6 +3,7 @@
 
 use crate::crashes::{CONTACT_LOST, KILLED_AGAIN, KILLED_BY_PROBE, RESTART_FAILED};
 use crate::reason::Reason;
+use crate::verdict::Evidence;
 
 const PREFIXES: [(&str, Reason); 5] = [
     (CONTACT_LOST, Reason::ContactLost),
@@ -21,4 +22,14 @@ impl Reason {
             None => Self::Other,
         }
     }
+}
+
+/// Whether the text of a node's death says that it exited with code 0.
+pub fn is_clean_exit(how: &str) -> bool {
+    how.ends_with("exit code 0")
+}
+
+/// Whether evidence, whose released types have no field for it, explains a type mismatch.
+pub(crate) fn explains_type_mismatch(evidence: &Evidence) -> bool {
+    evidence.sentence().contains(crate::provenance::TEXT_IS_NO_NUMBER)
 }

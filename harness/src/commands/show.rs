@@ -40,25 +40,21 @@ pub(super) fn show(args: &ShowArgs) -> Result<Ending, Failure> {
 }
 
 fn show_run(args: &ShowArgs) -> Result<Ending, Failure> {
-    let run = match RunDir::find(&args.store.store, &args.name) {
-        Ok(run) => run,
-        Err(failure) if failure.to_string().starts_with("no stored run") => {
-            let known = all()
-                .map(|target| target.name)
-                .chain(WORKLOADS.iter().map(|workload| workload.name))
-                .chain(registry::names())
-                .chain(CHECKERS.iter().map(|checker| checker.name));
-            let list = "tribunal list targets|workloads|faults|checkers|runs";
-            return Err(Failure::Usage(suggest::unknown("name", &args.name, known, list)));
-        }
-        Err(failure) => return Err(failure),
+    let Some(run) = RunDir::try_find(&args.store.store, &args.name)? else {
+        let known = all()
+            .map(|target| target.name)
+            .chain(WORKLOADS.iter().map(|workload| workload.name))
+            .chain(registry::names())
+            .chain(CHECKERS.iter().map(|checker| checker.name));
+        let list = "tribunal list targets|workloads|faults|checkers|runs";
+        return Err(Failure::Usage(suggest::unknown("name", &args.name, known, list)));
     };
     let StoredRun { record, history, damage } = stored::load(&run)?;
     let judged = judge_run(&record, &history, Spend::time(CHECK_BUDGET), || false)?;
     if args.json {
         return print_json(&describe::judged(&run, &record, &judged));
     }
-    let mut text = screen::opening(&record.facts, &run.path().display().to_string(), &record.claim);
+    let mut text = screen::opening_of_run(&record, &run);
     if let Some(damage) = damage {
         let _ = writeln!(text, "\nNOTE: {damage}");
     }

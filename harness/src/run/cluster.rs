@@ -233,7 +233,7 @@ fn did_not_start(run: &RunDir, node: NodeId, how: &str) -> Failure {
         )),
         false => log_end(&log_of(run, node)),
     };
-    let hint = match how.ends_with("exit code 0") {
+    let hint = match checkers::crashes::is_clean_exit(how) {
         true => ", which suggests that it daemonized: a node must stay in the foreground",
         false => "",
     };

@@ -10,7 +10,6 @@ use crate::terminal::screen::harmless_sentence;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use targets::external::clients::PROGRAM_CANNOT_START;
 use targets::external::greeting::await_answers;
 use targets::remote_client::ClientOptions;
 use targets::system::ClientSeat;
@@ -32,8 +31,7 @@ pub(crate) fn greet(
     let Some(silence) = silence.map_err(Failure::SetUp)? else {
         return Ok(());
     };
-    let hint = match silence.why.starts_with(PROGRAM_CANNOT_START) && request.spec.compose.is_some()
-    {
+    let hint = match silence.has_no_client && request.spec.compose.is_some() {
         true => {
             Some("client programs run in the container specified by `image` in [system]".to_owned())
         }

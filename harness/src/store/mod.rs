@@ -147,12 +147,18 @@ impl RunDir {
 
     /// The folder of a run by name; see the module's head.
     pub fn find(store: &Path, name: &str) -> Result<Self, Failure> {
+        let (path, flag) = (store.display(), shell::store(store));
+        let missing = format!("no stored run {name:?} in {path}\nsee: tribunal list runs{flag}");
+        Self::try_find(store, name)?.ok_or(Failure::Usage(missing))
+    }
+
+    pub(crate) fn try_find(store: &Path, name: &str) -> Result<Option<Self>, Failure> {
         let direct = Path::new(name);
         let candidates = [direct.to_owned(), store.join(name)];
         for candidate in &candidates {
             if candidate.join("run.json").is_file() {
                 let path = fs::canonicalize(candidate).unwrap_or_else(|_| candidate.clone());
-                return Ok(Self(path));
+                return Ok(Some(Self(path)));
             }
         }
         if direct.join("history.jsonl").is_file() {
@@ -166,12 +172,8 @@ impl RunDir {
             .filter(|run| run.time().starts_with(name) || run.name().starts_with(name))
             .collect();
         match <[Self; 1]>::try_from(matches) {
-            Ok([run]) => Ok(run),
-            Err(matches) if matches.is_empty() => Err(Failure::Usage(format!(
-                "no stored run {name:?} in {}\nsee: tribunal list runs{}",
-                store.display(),
-                shell::store(store)
-            ))),
+            Ok([run]) => Ok(Some(run)),
+            Err(matches) if matches.is_empty() => Ok(None),
             Err(matches) => Err(Failure::Usage(format!(
                 "{name:?} is ambiguous: it matches {} runs, such as {} and {}\nsee: tribunal list \
                  runs{}",

@@ -463,7 +463,7 @@ pub(crate) fn judge_recorded(
         answers_within_ms: simulated.and_then(TestCase::answers_within_ms),
         settings: &settings,
     };
-    let faults = request.as_ref().map(|request| {
+    let faults = request.map(|request| {
         // The records of hunted and shrunk cases list only their planned faults. Runs of version
         // 0.1.0 keep their verdicts.
         let (facts, mut unplanned) = (
@@ -490,7 +490,7 @@ pub(crate) fn judge_recorded(
         judged =
             with_more(judged, run_checks::judge(request, &record.plan, script, &checks, history));
     }
-    let is_held = request.as_ref().is_some_and(|request| request.spec.claim.is_some());
+    let is_held = request.is_some_and(|request| request.spec.claim.is_some());
     Ok((if is_held { held(judged) } else { judged }, faults.unwrap_or_default()))
 }
 
@@ -505,15 +505,14 @@ fn held(mut judged: HistoryVerdict) -> HistoryVerdict {
 /// Judges a simulated run that was not stored, within a budget that is counted and not timed: the
 /// same on every machine, and without a thread that watches the clock.
 pub(crate) fn judge_in_memory(case: &TestCase, history: &History) -> HistoryVerdict {
-    let request = case;
     let (settings, faults) =
-        (request.settings(), FaultCoverage::of(&request.spec.faults, &[], &case.plan, history));
-    let claims = claims_of(request, &settings);
+        (case.settings(), FaultCoverage::of(&case.spec.faults, &[], &case.plan, history));
+    let claims = claims_of(case, &settings);
     let judged = judge_with(history, &claims, Some(faults), |check| check(&Budget::default()));
     let script = case.operations.as_deref();
-    let more = run_checks::judge(request, &case.plan, script, &request.checks(), history);
+    let more = run_checks::judge(case, &case.plan, script, &case.checks(), history);
     let judged = with_more(judged, more);
-    if request.spec.claim.is_some() { held(judged) } else { judged }
+    if case.spec.claim.is_some() { held(judged) } else { judged }
 }
 
 fn judge_within(

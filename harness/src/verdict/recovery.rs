@@ -66,7 +66,7 @@ fn has_unsurvivable_fault(request: &TestCase, history: &History) -> bool {
 }
 
 fn has_restarted_nodes(note: &FaultNote) -> bool {
-    note.action().is_some_and(|it| {
+    note.action().filter(|_| note.fault != "hold").is_some_and(|it| {
         it.stops_nodes || matches!(it.kind, FaultKind::Crash | FaultKind::Power | FaultKind::Disk)
     })
 }

@@ -38,6 +38,20 @@ pub(super) fn of_fault(name: &str, fault: &Fault, nodes: u8) -> FaultAction {
     action
 }
 
+/// A user's command, whose effect is unknown.
+pub(super) fn of_command(node: NodeId) -> FaultAction {
+    let mut action = FaultAction::default();
+    (action.nodes, action.is_gradual) = (vec![node.to_string()], true);
+    action
+}
+
+/// An operation that is held at an event.
+pub(super) fn of_hold(node: NodeId) -> FaultAction {
+    let mut action = FaultAction::default();
+    (action.nodes, action.kind) = (vec![node.to_string()], FaultKind::Disk);
+    action
+}
+
 fn kind_of(fault: &Fault) -> FaultKind {
     match fault {
         Fault::Partition(_)

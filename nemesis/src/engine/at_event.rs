@@ -109,7 +109,9 @@ impl<E: Environment> Engine<E> {
         let fired_ms = *waiting.fired_ms.get_or_insert(self.now_ms);
         if matches!(waiting.step.action, Action::Hold) && waiting.holding.is_none() {
             let (id, text) = (self.next_id(), format!("hold {node} {}", waiting.step.when));
-            self.report_command(id, "hold", Step::Asked, text, self.evidence(waiting, node));
+            let mut seen = self.evidence(waiting, node);
+            super::action::record(&super::action::of_hold(node), &mut seen);
+            self.report_command(id, "hold", Step::Asked, text, seen);
             let text = format!("the operation of {node} is held");
             self.report_command(id, "hold", Step::Installed, text, Value::Null);
             waiting.holding = Some(id);

@@ -6,7 +6,7 @@
 
 use super::at_event::step_evidence;
 use super::nodes::NodeState;
-use super::{Engine, Happened, Step};
+use super::{Engine, Happened, Step, action};
 use crate::ledger::{EntryId, Undo, UndoCommand};
 use serde_json::Value;
 use std::sync::mpsc::{Receiver, TryRecvError};
@@ -69,7 +69,9 @@ impl<E: Environment> Engine<E> {
         seen: Value,
     ) {
         let text = format!("{name} on {node}");
-        self.report_command(id, name, Step::Asked, text.clone(), step_evidence(&text, seen));
+        let mut seen = step_evidence(&text, seen);
+        action::record(&action::of_command(node), &mut seen);
+        self.report_command(id, name, Step::Asked, text.clone(), seen);
         let Some(runner) = &self.runner else {
             return self.report_command(
                 id,

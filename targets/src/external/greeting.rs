@@ -26,12 +26,14 @@ pub struct Silence {
     pub f: &'static str,
     /// The last error.
     pub why: String,
+    /// Whether the client program could not be started.
+    pub has_no_client: bool,
 }
 
 impl Silence {
     /// What is wrong with the node, as a clause that [`Self::why`] can follow.
     pub fn summary(&self) -> String {
-        let Self { node, f, why } = self;
+        let Self { node, f, why, .. } = self;
         match is_for_good(why) {
             true => format!("{node} is running, but the client cannot use it"),
             false => format!(
@@ -89,15 +91,14 @@ pub fn await_answers(
                 }
             }
             let (node, why) = last.filter(|_| !(served && silent.is_empty()))?;
+            let has_no_client = why.starts_with(PROGRAM_CANNOT_START);
             // Neither a certificate nor a password changes by being looked at again.
-            if Instant::now() > deadline
-                || is_for_good(&why)
-                || why.starts_with(PROGRAM_CANNOT_START)
-            {
+            if Instant::now() > deadline || is_for_good(&why) || has_no_client {
                 return Some(Silence {
                     node: *silent.first().unwrap_or(&node),
                     f: op.f,
                     why: why.into(),
+                    has_no_client,
                 });
             }
             tokio::time::sleep(ASK_EVERY).await;

@@ -44,15 +44,14 @@ pub(super) struct EveryNode {
 
 impl EveryNode {
     pub(super) fn new(case: &TestCase, history: &History) -> Self {
-        let request = case;
         let requirements =
-            run_checks::requirements_after(request, &case.plan, &request.checks(), history)
+            run_checks::requirements_after(case, &case.plan, &case.checks(), history)
                 .filter(|required| required.awaits_durability || required.awaits_convergence);
         Self {
             requirements,
             state: None,
-            waits_while_settling: [EVENTUAL, "convergence"].contains(&request.claim),
-            round_ns_max: request.spec.time.as_nanos() as u64 + ROUND_EXTRA_NS,
+            waits_while_settling: [EVENTUAL, "convergence"].contains(&case.claim),
+            round_ns_max: case.spec.time.as_nanos() as u64 + ROUND_EXTRA_NS,
             read_back: None,
             pause_ns: 0,
             late_rounds: 0,
