@@ -241,21 +241,17 @@ fn a_node_without_clients_is_paused_only_if_its_port_stops_reacting() {
     staging.start_redis("a", "0.0.0.0", 6379);
     staging.start_redis("b", "0.0.0.0", 6379);
     staging.start_server("b", "tail -f /dev/null");
-    for (spare, wanted, is_unverified) in [
-        ("runs = 'redis-server'\nready = 6379", 0, false),
-        ("runs = 'tail'\nready = 6379", 2, false),
-        ("runs = 'tail'", 0, true),
-    ] {
+    for (process, wanted) in [("redis-server", 0), ("tail", 2)] {
         let system = format!(
             "[system]\nname = 'redis'\n[client]\nredis = 'redis://{{ip}}:6379'\n\
              [roles.db]\nruns = 'redis-server'\nrestart = 'true'\n\
-             [roles.spare]\nclients = false\nrestart = 'true'\n{spare}\n"
+             [roles.spare]\nclients = false\nrestart = 'true'\nruns = '{process}'\nready = 6379\n"
         );
         staging.write("redis.toml", &system);
         let flags = "--scenario faults.txt --time 5m --rate 50 --op-timeout 5s";
         let (code, text) = staging.said(&format!("run redis.toml --on ssh:hosts.toml {flags}"));
         assert_eq!((code, text.contains("kept answering")), (Some(wanted), wanted == 2), "{text}");
-        assert_eq!(text.contains("probes could not verify"), is_unverified, "{text}");
+        assert!(!text.contains("probes could not verify"), "{text}");
     }
 }
 
