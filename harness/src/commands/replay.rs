@@ -113,7 +113,7 @@ fn replay_simulated(
     let (kept, has_halted) =
         keep_until(case, store, &original.origin, (args.trace, halt), Some(&interrupts))?;
     let StoredTrial { run, record, simulated, sentence, report, failures, ending } = &kept;
-    say(&screen::opening_of_run(record, run));
+    say(&record.opening(run));
     let mut next = vec![("report", report.clone())];
     if args.trace {
         next.push(("trace", run.file("trace.txt").display().to_string()));

@@ -54,7 +54,7 @@ fn show_run(args: &ShowArgs) -> Result<Ending, Failure> {
     if args.json {
         return print_json(&describe::judged(&run, &record, &judged));
     }
-    let mut text = screen::opening_of_run(&record, &run);
+    let mut text = record.opening(&run);
     if let Some(damage) = damage {
         let _ = writeln!(text, "\nNOTE: {damage}");
     }

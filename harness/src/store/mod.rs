@@ -70,6 +70,12 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
+    pub(crate) fn opening(&self, run: &RunDir) -> String {
+        let is_imposed = self.arguments.iter().any(|word| word == "--claim");
+        let path = run.path().display().to_string();
+        crate::terminal::screen::opening_with(&self.facts, &path, &self.claim, is_imposed)
+    }
+
     /// Whether a release made it that checked only the consistency model. It keeps its verdict.
     pub(crate) fn predates_checks(&self) -> bool {
         self.facts.options.iter().all(|(name, _)| name != crate::config::checks::FACT)

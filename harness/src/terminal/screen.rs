@@ -4,7 +4,6 @@
 
 pub use crate::terminal::output::say;
 
-use crate::store::{RunDir, RunRecord};
 use crate::terminal::inert;
 use checkers::history::History;
 use checkers::history::notes::{FaultStep, Note};
@@ -72,12 +71,12 @@ pub fn opening(facts: &RunFacts, folder: &str, claim: &str) -> String {
     opening_with(facts, folder, claim, facts.repeat_command.contains(" --claim "))
 }
 
-pub(crate) fn opening_of_run(record: &RunRecord, run: &RunDir) -> String {
-    let is_imposed = record.arguments.iter().any(|word| word == "--claim");
-    opening_with(&record.facts, &run.path().display().to_string(), &record.claim, is_imposed)
-}
-
-fn opening_with(facts: &RunFacts, folder: &str, claim: &str, is_imposed: bool) -> String {
+pub(crate) fn opening_with(
+    facts: &RunFacts,
+    folder: &str,
+    claim: &str,
+    is_imposed: bool,
+) -> String {
     let mut text = String::new();
     let bug = facts.bug.as_ref().map_or(String::new(), |bug| format!(", planted bug {bug}"));
     let faults = if facts.faults.is_empty() { "none".into() } else { facts.faults.join(", ") };

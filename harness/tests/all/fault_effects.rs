@@ -180,7 +180,8 @@ fn a_report_knows_what_faults_did_whatever_their_wording() {
 
 #[test]
 fn the_pause_of_a_node_without_a_port_counts_with_a_note() {
-    let Some(store) = system("correct", BYSTANDER) else { return };
+    let spare = "[roles.spare]\nstart = 'sleep 600'\nclients = false";
+    let Some(store) = system("correct", spare) else { return };
     let run = "run --time 5m --scenario 'wait 3s; pause spare; wait 1s; end'";
     let codes = &document(&store, run, 0)["codes"];
     let is_unverified = |it: &Value| it["code"] == "effect-unverified";

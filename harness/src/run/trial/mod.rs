@@ -159,7 +159,7 @@ impl Trial<'_> {
         })?;
         if !request.spec.json {
             let facts = RunFacts { environment_warning: None, ..record.facts.clone() };
-            let opening = screen::opening_of_run(&RunRecord { facts, ..record.clone() }, run);
+            let opening = RunRecord { facts, ..record.clone() }.opening(run);
             say(&(opening + &screen::warnings(&warnings)));
         }
         let guard = self.site.guard.as_deref();
