@@ -37,8 +37,7 @@ impl CaseDraft {
         }
         // The file's timing belongs to the faults that were overridden.
         if spec.faults == ["none"] {
-            spec.fault_interval = given.fault_interval.flatten();
-            spec.fault_length = given.fault_length.flatten();
+            (spec.fault_interval, spec.fault_length) = timing;
         }
         Ok(Self { system, spec })
     }

@@ -101,6 +101,9 @@ pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure
     journal.incomplete = why.map(|why| format!("the hunt was stopped: {why}"));
     let failure = failure.or(journal.write(&path).and_then(|()| journal.write_report(&path)).err());
     announce(&journal.text(&path));
+    if cancelled() {
+        announce("the hunt was interrupted; continue it with --resume");
+    }
     if args.json {
         let endings = [
             (journal.incomplete.is_some(), "broken"),

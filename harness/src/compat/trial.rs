@@ -57,6 +57,7 @@ impl Environment {
 }
 
 /// Holds a trial of what was asked, in this process.
+#[expect(clippy::needless_pass_by_value, reason = "the signature is released")]
 pub fn hold(request: Request, run: &RunDir, environment: Environment) -> Result<Ending, Failure> {
     trial::run_test(&request.to_case(), run, &environment.into_site())
 }

@@ -194,10 +194,12 @@ mod tests {
     #[test]
     fn the_later_setting_counts_and_patterns_add_up() {
         let checks = parse(
-            "--check all=false --check crashes=true --check log-pattern=a=b --check log-pattern=c",
+            "--check all=false --check crashes=true --check log-pattern=a=b \
+             --check log-pattern=c --check converge-within=1250ms",
         );
         let checks = checks.unwrap();
         assert_eq!((checks.describe().as_str(), checks.log_patterns.len()), ("crashes", 2));
+        assert_eq!(checks.converge_within.as_millis(), 1250);
         assert_eq!(checks.log_patterns[0].as_str(), "a=b");
     }
 

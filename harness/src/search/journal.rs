@@ -171,7 +171,8 @@ impl Journal {
     /// Adds a failing case or the finding of another shard. Returns it if it is a duplicate.
     pub(crate) fn add(&mut self, new: Finding) -> Option<Finding> {
         if new.scenario.is_empty() && new.replays {
-            let is_known = self.findings.iter().any(|it| it.seed == new.seed);
+            let is_known =
+                self.findings.iter().any(|it| it.seed == new.seed && it.sentence == new.sentence);
             return if is_known || self.findings.len() >= CASES_MAX {
                 Some(new)
             } else {

@@ -3,8 +3,9 @@
 use super::capacity::{Capacity, Purpose};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::atomic::AtomicU64;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -34,7 +35,13 @@ impl<T: Send> Pool<'_, T> {
         let Range { start, end } = self.jobs;
         let [next, due, limit] = [start, start, end].map(AtomicU64::new);
         let state = Mutex::new((BTreeMap::new(), record));
-        let is_over = || (self.is_stopped)() || next.load(Relaxed) >= limit.load(Relaxed);
+        // No ordered result can be recorded behind a job that has none.
+        let is_closed = AtomicBool::new(false);
+        let is_over = || {
+            is_closed.load(Relaxed)
+                || (self.is_stopped)()
+                || next.load(Relaxed) >= limit.load(Relaxed)
+        };
         let worker = || {
             // The checkers share work within their pool. With one pool for all, workers waited for
             // pieces of each other's cases a quarter of the time.
@@ -47,7 +54,10 @@ impl<T: Send> Pool<'_, T> {
                 let job = next.fetch_add(1, Relaxed);
                 let is_obsolete = || job >= limit.load(Relaxed);
                 let result = if is_obsolete() { None } else { work(job, &is_obsolete) };
-                let Some(result) = result else { return };
+                let Some(result) = result else {
+                    is_closed.fetch_or(self.is_ordered, Relaxed);
+                    continue;
+                };
                 if (self.is_last)(&result) {
                     limit.fetch_min(job + 1, Relaxed);
                 }
@@ -66,7 +76,12 @@ impl<T: Send> Pool<'_, T> {
         };
         std::thread::scope(|scope| {
             for _ in (start..end).take(self.capacity.limit()) {
-                scope.spawn(worker);
+                scope.spawn(|| {
+                    if let Err(panic) = catch_unwind(AssertUnwindSafe(worker)) {
+                        is_closed.store(true, Relaxed);
+                        resume_unwind(panic);
+                    }
+                });
             }
         });
         let (mut waiting, _) = state.into_inner().unwrap_or_else(PoisonError::into_inner);

@@ -13,7 +13,7 @@ pub(super) fn of_fault(name: &str, fault: &Fault, nodes: u8) -> FaultAction {
     (action.kind, action.nodes) = (kind_of(fault), names(&fault.named_nodes()));
     match fault {
         Fault::Partition(Shape::Split { one, other }) => {
-            action.sides = Some([names(one), names(other)])
+            action.sides = Some([names(one), names(other)]);
         }
         Fault::Partition(shape) => {
             let cuts = shape.cuts(nodes).into_iter();
@@ -24,7 +24,7 @@ pub(super) fn of_fault(name: &str, fault: &Fault, nodes: u8) -> FaultAction {
             action.nodes = (0..nodes).map(|node| NodeId(node).to_string()).collect();
         }
         Fault::Rejoin { .. } | Fault::ElectionStorm { .. } | Fault::DeposedLeaders { .. } => {
-            action.has_unrecorded_steps = true
+            action.has_unrecorded_steps = true;
         }
         // The engine undoes these as kills.
         Fault::Kill { .. } if ["flip-bit", "truncate"].contains(&name) => {

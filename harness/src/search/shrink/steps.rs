@@ -46,7 +46,8 @@ const NEAREST: usize = 3;
 
 impl Shrinker<'_> {
     pub(super) fn minimize_steps(&mut self) {
-        if self.guess() || self.adopt_first(&[self.recipe.clone()], 4) {
+        let whole = self.recipe.clone();
+        if self.guess() || self.adopt_first(&[whole], 4) {
             self.remove_faults();
             if !self.recipe.is_compact {
                 self.adopt_first(&[Recipe { is_compact: true, ..self.recipe.clone() }], 2);

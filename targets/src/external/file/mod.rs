@@ -102,7 +102,8 @@ impl SystemFile {
 
     /// Whether steps or clients set something up once, which the nodes then have to keep.
     pub fn has_setup(&self) -> bool {
-        !self.cluster.setup.is_empty() || self.driver().is_ok_and(|it| it.creates_schema())
+        !self.cluster.setup.is_empty()
+            || self.driver().is_ok_and(super::clients::ClientDriver::creates_schema)
     }
 
     fn runs_in_pods(&self) -> bool {
