@@ -23,6 +23,7 @@ impl CaseDraft {
     }
 
     pub(crate) fn merge(system: SystemUnderTest, given: PartialSpec) -> Result<Self, Failure> {
+        let timing = (given.fault_interval.flatten(), given.fault_length.flatten());
         let (mut of_file, names_faults) = (settings_of(system)?, given.faults.is_some());
         if names_faults {
             of_file.scenario = None;
