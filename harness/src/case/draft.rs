@@ -47,18 +47,18 @@ impl CaseDraft {
         let simulated = system.configuration.filter(|_| environment.is_simulated());
         let capabilities = simulated
             .map_or_else(|| environment.capabilities(), SystemConfig::simulated_capabilities);
-        let request = TestCase::validate(Self { system, spec }, &capabilities)?;
+        let case = TestCase::validate(Self { system, spec }, &capabilities)?;
         if environment.is_simulated()
             && !system.target.system.is_a_program()
-            && !request.checks().log_patterns.is_empty()
+            && !case.checks().log_patterns.is_empty()
         {
             return Err(Failure::Usage(
                 "--check log-pattern: simulated logs are not searched for a bundled system"
                     .to_owned(),
             ));
         }
-        request.check_steps(|fault| request.why_never(fault)).map_err(Failure::Usage)?;
-        Ok(request)
+        case.check_steps(|fault| case.why_never(fault)).map_err(Failure::Usage)?;
+        Ok(case)
     }
 
     /// Lets the backend accept the system and the flags, and set what it decides.

@@ -5,6 +5,7 @@
 //! | a user's that has no way to find its leader | left out, with a note | refused |
 //! | any other | not observed if it found no leader | `unknown` if none of that name did |
 
+use crate::backends::not_injected;
 use crate::case::{TestCase, stands_for};
 use crate::exit::Failure;
 use checkers::reason::Reason;
@@ -13,20 +14,20 @@ use reports::Warnings;
 
 /// Removes the faults that need a leader from a request whose system never reports one, and says
 /// what was left out.
-pub(crate) fn leave_out(request: &mut TestCase) -> Result<Warnings, Failure> {
+pub(crate) fn leave_out(case: &mut TestCase) -> Result<Warnings, Failure> {
     let mut said = Warnings::default();
-    if !request.target.system.is_a_program() || request.finds_leader() {
+    if !case.target.system.is_a_program() || case.finds_leader() {
         return Ok(said);
     }
     let (left_out, kept): (Vec<&'static Entry>, Vec<&'static Entry>) =
-        request.faults.iter().partition(|entry| entry.needs_leader());
+        case.faults.iter().partition(|entry| entry.needs_leader());
     if left_out.is_empty() {
         return Ok(said);
     }
-    let mut named = request.missing_claims(|entry| !entry.needs_leader());
+    let mut named = case.missing_claims(|entry| !entry.needs_leader());
     named.retain(|name| left_out.iter().any(|entry| stands_for(name, entry)));
-    let why = format!("the leader of {} is not known", request.target.name);
-    if !named.is_empty() && !request.spec.allow_missing_faults {
+    let why = format!("the leader of {} is not known", case.target.name);
+    if !named.is_empty() && !case.spec.allow_missing_faults {
         let text = format!(
             "--faults {} is not supported: {why}, so it would hit a random node\nadd [leader] \
              (docs/system-file.md), or use a fault such as kill-one\nto continue without it: \
@@ -36,9 +37,9 @@ pub(crate) fn leave_out(request: &mut TestCase) -> Result<Warnings, Failure> {
         return Err(if kept.is_empty() { Failure::Nothing(text) } else { Failure::SetUp(text) });
     }
     let names: Vec<&str> = left_out.iter().map(|entry| entry.name).collect();
-    let text = format!("{why}\nnot injected for that reason: {}", names.join(", "));
+    let text = not_injected(&why, &names);
     let add = if named.is_empty() { Warnings::note } else { Warnings::warn };
     add(&mut said, Reason::NoLeader, [text]);
-    request.faults = kept;
+    case.faults = kept;
     Ok(said)
 }

@@ -28,7 +28,7 @@ impl CaseDraft {
         if names_faults {
             of_file.scenario = None;
         }
-        let mut spec = overlay(given.clone(), of_file, system).complete();
+        let mut spec = overlay(given, of_file, system).complete();
         // The default of a protocol must not be refused like a fault that the user has named.
         let is_useless_default = spec.nodes == 1
             && spec.faults == ["partition"]

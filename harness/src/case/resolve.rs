@@ -88,7 +88,7 @@ impl TestCase {
         of_services(&spec, &options)?;
         of_another_workload(&spec, workload)?;
         let seed = Seed(*spec.seed.get_or_insert_with(random_seed));
-        let mut request = Self {
+        let mut case = Self {
             spec,
             seed,
             target,
@@ -106,14 +106,14 @@ impl TestCase {
             origin: None,
         };
         // Whatever these refuse must be refused before anything is started.
-        request.parse_checks().map_err(|error| Failure::Usage(error.to_string()))?;
-        request.check_scenarios(&offered(supported, target), &selection)?;
-        request.choice()?;
-        request.phases()?;
-        if let Ok(operations) = UserOperations::of(&request.settings()) {
-            request.workload = operations.describe(workload);
+        case.parse_checks().map_err(|error| Failure::Usage(error.to_string()))?;
+        case.check_scenarios(&offered(supported, target), &selection)?;
+        case.choice()?;
+        case.phases()?;
+        if let Ok(operations) = UserOperations::of(&case.settings()) {
+            case.workload = operations.describe(workload);
         }
-        Ok(request)
+        Ok(case)
     }
 
     /// What the workload is asked for.
@@ -163,8 +163,26 @@ impl TestCase {
         let names: Vec<String> = offered.iter().map(|entry| entry.name.to_owned()).collect();
         let (victims, main_phase_ms) = (self.roster().victims(), self.spec.time.as_millis() as u64);
         let mut stream = self.seed.stream("fault plan");
-        plan_among(&names, &victims, main_phase_ms, self.plan_options(), &mut stream)
-            .map_err(|error| Failure::Usage(format!("--time and --faults: {error}")))
+        let mut draw = |names: &[String]| {
+            plan_among(names, &victims, main_phase_ms, self.plan_options(), &mut stream)
+                .map_err(|error| Failure::Usage(format!("--time and --faults: {error}")))
+        };
+        let mut plan = draw(&names)?;
+        // A simulation is not extended, so a named fault takes a window from a group in its class.
+        let is_named = |name: &str| self.spec.faults.iter().any(|value| value == name);
+        for entry in offered.iter().filter(|entry| self.is_simulated() && is_named(entry.name)) {
+            let is_spare = |name: &str| {
+                !is_named(name)
+                    && offered.iter().any(|it| it.name == name && it.class == entry.class)
+            };
+            if plan.iter().all(|planned| planned.fault != entry.name)
+                && let Some(spare) = plan.iter_mut().rfind(|planned| is_spare(&planned.fault))
+                && let Some(drawn) = draw(&[entry.name.to_owned()])?.pop()
+            {
+                (spare.fault, spare.does) = (drawn.fault, drawn.does);
+            }
+        }
+        Ok(plan)
     }
 
     pub(super) fn plan_options(&self) -> PlanOptions {

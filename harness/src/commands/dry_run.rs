@@ -12,14 +12,14 @@ use targets::links::NodeId;
 pub(super) fn dry_run(mut spec: TestCase) -> Result<Ending, Failure> {
     let words = spec.portable_words();
     let preview = spec.environment.backend.preview(spec.environment.argument(), spec.system)?;
-    let request = &mut spec;
-    request.install_node_names();
-    let mut warnings = leader_faults::leave_out(request)?;
-    add_ignored_settings(&mut warnings, request);
-    let json = request.spec.json.then(|| "--json has no effect in a dry run".to_owned());
+    let case = &mut spec;
+    case.install_node_names();
+    let mut warnings = leader_faults::leave_out(case)?;
+    add_ignored_settings(&mut warnings, case);
+    let json = case.spec.json.then(|| "--json has no effect in a dry run".to_owned());
     warnings.warn(Reason::SettingIgnored, json);
-    let services = request.environment.backend.preview_services(&request.spec, &mut warnings)?;
-    let (roster, client_nodes) = (request.roster(), request.client_nodes());
+    let services = case.environment.backend.preview_services(&case.spec, &mut warnings)?;
+    let (roster, client_nodes) = (case.roster(), case.client_nodes());
     let yes_or_no = |is_so: bool| if is_so { "yes" } else { "no" }.to_owned();
     let row = |(node, label): (NodeId, &targets::node_names::NodeLabel)| {
         let (has_clients, has_faults) = (node.0 < client_nodes, !roster.spared.contains(&node));
@@ -28,9 +28,9 @@ pub(super) fn dry_run(mut spec: TestCase) -> Result<Ending, Failure> {
     let nodes: Vec<_> = (0..).map(NodeId).zip(&roster.labels).map(row).collect();
     say(&listing(["node", "role", "clients", "faults"], &nodes));
     preview.iter().chain(&services).for_each(|text| say(&format!("\n{text}")));
-    let plan = crate::verdict::fault_coverage::plan_with_named_faults(request, &request.faults)?;
-    let scenarios = request.scenarios();
-    let (seed, seconds) = (request.seed.0, request.spec.time.as_secs_f64());
+    let plan = crate::verdict::fault_coverage::plan_with_named_faults(case, &case.faults)?;
+    let scenarios = case.scenarios();
+    let (seed, seconds) = (case.seed.0, case.spec.time.as_secs_f64());
     say(&format!("\nfaults for seed {seed}, over {seconds} s:"));
     for planned in &plan {
         say(&format!("  {planned}"));
@@ -46,7 +46,7 @@ pub(super) fn dry_run(mut spec: TestCase) -> Result<Ending, Failure> {
         screen::warnings(&warnings),
         shell::command(&words)
     ));
-    if request.spec.deny_warnings && !warnings.warnings.is_empty() {
+    if case.spec.deny_warnings && !warnings.warnings.is_empty() {
         tell("tribunal: the dry run has warnings, and --deny-warnings was given");
         return Ok(Ending::Unknown);
     }

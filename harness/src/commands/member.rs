@@ -14,7 +14,7 @@ use targets::node::NodeConfig;
 
 /// Runs the node until it is killed or cannot go on.
 pub(super) fn member(args: &MemberArgs) -> Result<Ending, Failure> {
-    let request = request(args)?;
+    let case = resolve_case(args)?;
     let me = args.nodes.iter().position(|address| is_here(*address)).ok_or_else(|| {
         let known: Vec<String> = args.nodes.iter().map(ToString::to_string).collect();
         Failure::SetUp(format!("--nodes {}: none of these is a local address", known.join(",")))
@@ -23,16 +23,16 @@ pub(super) fn member(args: &MemberArgs) -> Result<Ending, Failure> {
         me: NodeId(me as u8),
         nodes: args.nodes.iter().map(|address| SocketAddr::new(*address, NODE_PORT)).collect(),
         data_dir: args.data.clone(),
-        seed: request.seed,
-        protocol: request.target.name.to_owned(),
-        options: request.config,
+        seed: case.seed,
+        protocol: case.target.name.to_owned(),
+        options: case.config,
     };
-    let ended = request.target.system.run(Path::new("--set"), config);
+    let ended = case.target.system.run(Path::new("--set"), config);
     ended.map(|()| Ending::Valid).map_err(|error| Failure::SetUp(error.to_string()))
 }
 
 /// What a run of such a cluster would ask of its nodes.
-fn request(args: &MemberArgs) -> Result<TestCase, Failure> {
+fn resolve_case(args: &MemberArgs) -> Result<TestCase, Failure> {
     let mut options =
         CaseDraft { system: SystemUnderTest::find(&args.target)?, spec: Default::default() };
     let nodes = node_count(&args.nodes.len().to_string());

@@ -64,13 +64,13 @@ pub(super) fn replay(
     replay_real(args, &original)
 }
 
-fn halt_of(flags: &ReplayFlags, spec: &TestCase) -> Result<Option<Halt>, Failure> {
+fn halt_of(flags: &ReplayFlags, case: &TestCase) -> Result<Option<Halt>, Failure> {
     let Some(at) = flags.until else { return Ok(None) };
-    if !spec.environment.is_simulated() || !spec.system.target.system.is_a_program() {
+    if !case.environment.is_simulated() || !case.system.target.system.is_a_program() {
         let hint = "only your own programs in the simulator can be stopped; see also --trace";
         return Err(Failure::Usage(format!("--until: {hint}")));
     }
-    let names = spec.node_names();
+    let names = case.node_names();
     let find = |name: &String| {
         let position = names.iter().position(|known| known == name);
         let unknown = || format!("--debug {name}: the nodes are {}", names.join(", "));
@@ -274,8 +274,8 @@ pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, TestCase), Failure> {
         )));
     }
     mention_other_build(run, &record);
-    let spec = TestCase::of_run(run, &record)?;
-    Ok((record, spec))
+    let case = TestCase::of_run(run, &record)?;
+    Ok((record, case))
 }
 
 /// Says so if another version or commit has recorded the run.

@@ -54,19 +54,19 @@ pub(crate) fn run_with(
 }
 
 fn prepare(draft: CaseDraft, script: Option<&Path>) -> Result<(TestCase, RunDir), Failure> {
-    let mut spec = draft.resolve_unplanned()?;
+    let mut case = draft.resolve_unplanned()?;
     if let Some(path) = script {
         let parsed = std::fs::read(path).and_then(|json| Ok(serde_json::from_slice(&json)?));
-        (spec.origin, spec.plan, spec.operations) =
+        (case.origin, case.plan, case.operations) =
             parsed.map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))?;
     }
-    needs::check_installed(spec.system, &spec.environment)?;
-    if let Some(claim) = spec.missing_claims(|_| true).first() {
+    needs::check_installed(case.system, &case.environment)?;
+    if let Some(claim) = case.missing_claims(|_| true).first() {
         return Err(Failure::Usage(format!(
             "--faults {claim} has no effect on a cluster of {} nodes: increase --nodes",
-            spec.spec.nodes
+            case.spec.nodes
         )));
     }
-    let run = spec.run_dir()?;
-    Ok((spec, run))
+    let run = case.run_dir()?;
+    Ok((case, run))
 }

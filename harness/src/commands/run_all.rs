@@ -27,10 +27,10 @@ pub(super) fn run_all(options: &CaseDraft) -> Result<Ending, Failure> {
     let interrupts = Interrupts::for_command()?;
     let mut rows = Vec::new();
     let mut ending = Ending::Valid;
-    for spec in specs {
-        let workload = spec.workload.name;
+    for case in specs {
+        let workload = case.workload.name;
         let output = Output::Terminal;
-        let execution = executor::execute(&spec, output, &|| interrupts.interrupted());
+        let execution = executor::execute(&case, output, &|| interrupts.interrupted());
         let one = execution.map_err(|error| Failure::SetUp(format!("{workload}: {error}")))?.ending;
         let word = match one {
             Ending::Valid => "valid",

@@ -14,23 +14,22 @@ pub(super) fn scenario(name: &str, store: &Path) -> Result<Ending, Failure> {
     if record.arguments.is_empty() {
         return Err(Failure::Usage(format!("{} has no recorded command line", run.name())));
     }
-    let mut spec = TestCase::of_run(&run, &record)?;
-    let request = &mut spec;
-    request.install_node_names();
-    let written = request.spec.scenario.as_deref().filter(|_| request.spec.faults == ["none"]);
+    let mut case = TestCase::of_run(&run, &record)?;
+    case.install_node_names();
+    let written = case.spec.scenario.as_deref().filter(|_| case.spec.faults == ["none"]);
     let steps = match written {
         Some(steps) => steps.split(';').map(|step| step.trim().to_owned()).collect(),
         None => {
             let loaded = history_file::load(&run.history()?, ReadAs::default())?;
-            injected::as_steps(&loaded.reading.history, &record.plan, &request.node_names())
+            injected::as_steps(&loaded.reading.history, &record.plan, &case.node_names())
         }
     };
     if steps.is_empty() {
         return Err(Failure::Nothing(format!("{} injected no fault", run.name())));
     }
-    request.spec.faults = vec!["none".to_owned()];
-    request.spec.scenario = Some("faults.txt".to_owned());
-    let command = shell::command(&spec.portable_words());
+    case.spec.faults = vec!["none".to_owned()];
+    case.spec.scenario = Some("faults.txt".to_owned());
+    let command = shell::command(&case.portable_words());
     output::say(&format!(
         "# The faults of {}. Save this as faults.txt, and run:\n# {command}\n{}",
         run.name(),

@@ -198,3 +198,13 @@ fn a_setting_that_another_one_makes_pointless_is_a_warning() {
         assert!(said.warnings.concat().starts_with(warning), "{flags}: {said:?}");
     }
 }
+
+#[test]
+fn a_named_fault_gets_a_window_beside_a_group_of_its_class() {
+    for seed in 0..50 {
+        let line = format!("raft --on sim --faults mixed,kill-all,partition-ring --seed {seed}");
+        let plan = CaseDraft::parse(line.split(' ')).unwrap().resolve().unwrap().plan;
+        let has = |name| plan.iter().any(|planned| planned.fault == name);
+        assert!(has("kill-all") && has("partition-ring"), "{line}");
+    }
+}

@@ -47,21 +47,21 @@ pub struct Cluster {
 /// system up, unless the run is `interrupted`. Nodes get disks that can fail and clocks that can
 /// skew only if a fault `needs` them.
 pub(crate) fn start_with(
-    request: &TestCase,
+    case: &TestCase,
     run: &RunDir,
     deployment: &dyn Deployment,
     tag: &str,
     needs: &dyn Fn(Need) -> bool,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<(Cluster, Option<ClusterSteps>), Failure> {
-    check_support(request, deployment)?;
+    check_support(case, deployment)?;
     let program = std::env::current_exe().map_err(|error| {
         Failure::SetUp(format!("cannot determine the path of this executable: {error}"))
     })?;
-    let (nodes, file) = (request.spec.nodes, node_file(request));
-    let mut spec = ClusterSpec::new(nodes, folder(run)?, program, file, request.seed);
+    let (nodes, file) = (case.spec.nodes, node_file(case));
+    let mut spec = ClusterSpec::new(nodes, folder(run)?, program, file, case.seed);
     spec.args = vec!["node".into()];
-    spec.node_specs = node_specs(request);
+    spec.node_specs = node_specs(case);
     spec.environment = vec![(sweep::RUN_TAG.into(), tag.into())];
     let mut environment =
         deployment.build(spec).map_err(|error| Failure::SetUp(error.to_string()))?;
@@ -72,48 +72,48 @@ pub(crate) fn start_with(
     if needs(Need::Disk) && capabilities.disk.is_ok() {
         environment.add_disks().map_err(|error| Failure::SetUp(error.to_string()))?;
     }
-    if request.watches_events() {
+    if case.watches_events() {
         environment.watch_events(&run.file("nodes"));
     }
-    environment.ask_for_members(request.target.system);
-    if let Some(beside) = request.target.system.beside(environment.address_book()) {
+    environment.ask_for_members(case.target.system);
+    if let Some(beside) = case.target.system.beside(environment.address_book()) {
         let network = environment.clients_network();
         threads::spawn("beside", move || network.enter().map(|()| beside()));
     }
-    let steps = ClusterSteps::new(request, run, &environment);
-    let all: Vec<NodeId> = (0..request.spec.nodes).map(NodeId).collect();
+    let steps = ClusterSteps::new(case, run, &environment);
+    let all: Vec<NodeId> = (0..case.spec.nodes).map(NodeId).collect();
     for started in environment.start_together(&all) {
         started.map_err(|error| Failure::SetUp(error.to_string()))?;
     }
-    let elects = request.target.elects && deployment.announces_leader();
-    let news = await_cluster(&mut environment, elects, request, run, interrupted)?;
-    steps.iter().try_for_each(|steps| steps.set_up(request, run, interrupted))?;
+    let elects = case.target.elects && deployment.announces_leader();
+    let news = await_cluster(&mut environment, elects, case, run, interrupted)?;
+    steps.iter().try_for_each(|steps| steps.set_up(case, run, interrupted))?;
     let addresses = environment.addresses().into();
     let network = environment.clients_network();
     Ok((Cluster { environment, addresses, network, news }, steps))
 }
 
 /// Refuses steps that the environment cannot take, before anything starts.
-fn check_support(request: &TestCase, deployment: &dyn Deployment) -> Result<(), Failure> {
-    let (scenarios, capabilities) = (request.scenarios(), deployment.capabilities());
-    let has_commands = request.description().is_some_and(|it| it.description.has_commands());
+fn check_support(case: &TestCase, deployment: &dyn Deployment) -> Result<(), Failure> {
+    let (scenarios, capabilities) = (case.scenarios(), deployment.capabilities());
+    let has_commands = case.description().is_some_and(|it| it.description.has_commands());
     let refusal = if has_commands && !deployment.runs_commands() {
         "this environment does not support commands on nodes".to_owned()
     } else if let Some((step, why)) =
         scenarios.iter().find_map(|it| it.unsupported_step(&capabilities))
     {
-        request.refuse_step(step, &why)
+        case.refuse_step(step, &why)
     } else {
-        return request
+        return case
             .check_steps(|fault| crate::backends::missing_feature(deployment, fault))
             .map_err(Failure::SetUp);
     };
     Err(Failure::SetUp(refusal))
 }
 
-fn node_specs(request: &TestCase) -> Vec<NodeSpec> {
-    let Some(config) = request.description() else { return Vec::new() };
-    let (file, topology) = (&config.description, config.description.topology(request.spec.nodes));
+fn node_specs(case: &TestCase) -> Vec<NodeSpec> {
+    let Some(config) = case.description() else { return Vec::new() };
+    let (file, topology) = (&config.description, config.description.topology(case.spec.nodes));
     let spec = |(node, ready_port): (&TopologyNode, u16)| {
         let mut spec = NodeSpec::default();
         spec.image = file.image_of(&node.role, false);
@@ -140,11 +140,11 @@ pub(crate) fn on_fresh_keys(
 }
 
 /// Removes what the nodes wrote to their disks, unless it shall be kept.
-pub(crate) fn remove_data(request: &TestCase, run: &RunDir) {
-    if request.spec.keep_data {
+pub(crate) fn remove_data(case: &TestCase, run: &RunDir) {
+    if case.spec.keep_data {
         return;
     }
-    for node in (0..request.spec.nodes).map(NodeId) {
+    for node in (0..case.spec.nodes).map(NodeId) {
         // A folder that stays is a nuisance, and no reason to lose the verdict.
         for directory in ["data", CONFIG_DIRECTORY] {
             let _ = fs::remove_dir_all(run.file("nodes").join(node.to_string()).join(directory));
@@ -159,12 +159,12 @@ fn folder(run: &RunDir) -> Result<PathBuf, Failure> {
 }
 
 /// Says what stands in a node's file.
-fn node_file(request: &TestCase) -> NodeFile {
-    let options = request.config.clone();
-    let seed = request.seed;
-    let protocol = match request.target.system.is_a_program() {
+fn node_file(case: &TestCase) -> NodeFile {
+    let options = case.config.clone();
+    let seed = case.seed;
+    let protocol = match case.target.system.is_a_program() {
         true => targets::external::PROTOCOL.to_owned(),
-        false => request.target.name.to_owned(),
+        false => case.target.name.to_owned(),
     };
     Box::new(move |me, addresses| {
         let config = NodeConfig {
@@ -185,7 +185,7 @@ fn node_file(request: &TestCase) -> NodeFile {
 fn await_cluster(
     environment: &mut RealCluster,
     elects: bool,
-    request: &TestCase,
+    case: &TestCase,
     run: &RunDir,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Vec<NodeNews>, Failure> {
@@ -208,7 +208,7 @@ fn await_cluster(
             let what = if silent.is_some() { "it is not ready" } else { "there is no leader" };
             let mut how = format!("{what} after {SERVING_WITHIN:?}");
             if let Some((node, spec)) =
-                silent.and_then(|at| Some((at, node_specs(request).into_iter().nth(at)?)))
+                silent.and_then(|at| Some((at, node_specs(case).into_iter().nth(at)?)))
             {
                 let address = SocketAddr::new(environment.addresses()[node].ip(), spec.ready_port);
                 how += &format!(

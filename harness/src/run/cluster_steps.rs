@@ -31,8 +31,8 @@ pub(crate) struct ClusterSteps {
 impl ClusterSteps {
     /// To be called before the nodes start, whose logs may name the leader. Nothing for a bundled
     /// system.
-    pub(crate) fn new(request: &TestCase, run: &RunDir, cluster: &RealCluster) -> Option<Self> {
-        let config = request.description()?;
+    pub(crate) fn new(case: &TestCase, run: &RunDir, cluster: &RealCluster) -> Option<Self> {
+        let config = case.description()?;
         let file = config.description.clone();
         let operator = Arc::new(Operator::new(config, cluster, &run.file("commands.log")));
         let leader = LeaderWatch::new(&operator, cluster.announcer(), &run.file("nodes"));
@@ -42,7 +42,7 @@ impl ClusterSteps {
     /// Sets the cluster up, waits until it is ready, and begins to look for its leader.
     pub(crate) fn set_up(
         &self,
-        request: &TestCase,
+        case: &TestCase,
         run: &RunDir,
         interrupted: &dyn Fn() -> bool,
     ) -> Result<(), Failure> {
@@ -59,15 +59,10 @@ impl ClusterSteps {
             return Ok(());
         }
         let (addresses, log) = (self.book.all().into(), run.file("clients.log"));
-        let (interface, options) = (request.workload.interface, ClientOptions::default());
+        let (interface, options) = (case.workload.interface, ClientOptions::default());
         let seat = ClientSeat { interface, addresses: &addresses, options, log: &log, tap: None };
         let client = || {
-            request
-                .target
-                .system
-                .followers(&seat, &self.book, 1)?
-                .pop()
-                .ok_or("no client".to_owned())
+            case.target.system.followers(&seat, &self.book, 1)?.pop().ok_or("no client".to_owned())
         };
         self.leader.probe(&self.operator, &client).map_err(Failure::SetUp)
     }

@@ -20,18 +20,18 @@ use targets::system::ClientSeat;
 /// # Errors
 /// The node that does not, with what came instead.
 pub(crate) fn greet(
-    request: &TestCase,
+    case: &TestCase,
     addresses: &Arc<[SocketAddr]>,
     log: &Path,
 ) -> Result<(), Failure> {
-    let interface = request.workload.interface;
-    let options = ClientOptions { op_timeout: request.spec.op_timeout, ..Default::default() };
+    let interface = case.workload.interface;
+    let options = ClientOptions { op_timeout: case.spec.op_timeout, ..Default::default() };
     let seat = ClientSeat { interface, addresses, options, log, tap: None };
-    let silence = await_answers(request.target.system, seat, request.client_nodes());
+    let silence = await_answers(case.target.system, seat, case.client_nodes());
     let Some(silence) = silence.map_err(Failure::SetUp)? else {
         return Ok(());
     };
-    let hint = match silence.has_no_client && request.spec.compose.is_some() {
+    let hint = match silence.has_no_client && case.spec.compose.is_some() {
         true => {
             Some("client programs run in the container specified by `image` in [system]".to_owned())
         }
@@ -42,6 +42,6 @@ pub(crate) fn greet(
         "{}: {}{hint}\nto see its responses: tribunal try {}",
         silence.summary(),
         harmless_sentence(&silence.why),
-        crate::terminal::shell::quoted(&request.spec.target),
+        crate::terminal::shell::quoted(&case.spec.target),
     )))
 }

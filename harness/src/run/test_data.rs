@@ -33,13 +33,13 @@ enum RemovalError {
 /// Removes the data of a valid run. Otherwise it gives a note that says where they are.
 pub(crate) fn remove_if(
     is_valid: bool,
-    request: &TestCase,
+    case: &TestCase,
     history: &History,
     addresses: &Arc<[SocketAddr]>,
     log: &Path,
 ) -> Option<String> {
-    let why = match is_valid && !request.spec.keep_data {
-        true => remove(request, history, addresses, log).err()?.to_string(),
+    let why = match is_valid && !case.spec.keep_data {
+        true => remove(case, history, addresses, log).err()?.to_string(),
         false => "they are removed only after a valid run without --keep-data".to_owned(),
     };
     let why = crate::terminal::screen::harmless_sentence(&why);
@@ -48,17 +48,17 @@ pub(crate) fn remove_if(
 
 /// Each key is tried on one node after the other, as only some accept writes.
 fn remove(
-    request: &TestCase,
+    case: &TestCase,
     history: &History,
     addresses: &Arc<[SocketAddr]>,
     log: &Path,
 ) -> Result<(), RemovalError> {
-    let file = request.description().map(|config| config.description);
+    let file = case.description().map(|config| config.description);
     if !file.is_some_and(|file| file.driver().is_ok_and(|driver| driver.removes_keys(&file.client)))
     {
         return Err(RemovalError::Unsupported);
     }
-    let interface = request.workload.interface;
+    let interface = case.workload.interface;
     let mut keys = BTreeSet::new();
     for event in history.events().iter().filter(|event| event.kind == EventType::Invoke) {
         let named = interface.keys(
@@ -72,7 +72,7 @@ fn remove(
         ClientSeat { interface, addresses, options: ClientOptions::default(), log, tap: None };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|error| RemovalError::Failed(error.to_string()))?.block_on(async {
-        let mut clients = request.target.system.clients(&seat, 1).map_err(RemovalError::Failed)?;
+        let mut clients = case.target.system.clients(&seat, 1).map_err(RemovalError::Failed)?;
         let mut node = 0;
         for key in keys {
             let (op, began) = (Op { f: REMOVE, key, value: Datum::Nil }, Instant::now());
@@ -82,7 +82,7 @@ fn remove(
                 if began.elapsed() > PATIENCE {
                     return Err(RemovalError::Failed(why.into_owned()));
                 }
-                node = (node + 1) % request.client_nodes();
+                node = (node + 1) % case.client_nodes();
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         }

@@ -20,6 +20,7 @@ use crate::run::trial::simulated::keep;
 use crate::store::RunDir;
 use crate::terminal::progress::Progress;
 use crate::terminal::screen::harmless_sentence;
+use crate::terminal::shell;
 use checkers::reason::Reason;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -308,7 +309,14 @@ impl Search<'_> {
     fn record(&self, position: Option<u64>, observed: &mut Observation) {
         let journal = &mut *self.journal();
         journal.position = journal.position.max(position.map_or(0, |position| position + 1));
-        journal.unrecovered += u64::from(self.is_in_memory && observed.has_not_recovered());
+        if self.is_in_memory && observed.has_not_recovered() {
+            journal.unrecovered += 1;
+            let command = shell::command(&observed.case.portable_words());
+            journal.add_warning(Reason::NotRecovered, &format!("a node stayed down in: {command}"));
+        }
+        if observed.has_reason(Reason::SetupMayBeLost) {
+            journal.add_warning(Reason::SetupMayBeLost, Reason::SetupMayBeLost.meaning());
+        }
         journal.count_case(observed, &self.runner.directory);
         self.hunt.strategy.observe(observed, &mut journal.knowledge);
         for text in &observed.events.setup_warnings {

@@ -140,7 +140,14 @@ impl Observation {
 
     /// Whether the system stayed down after its faults, which no check has called a violation.
     pub(super) fn has_not_recovered(&self) -> bool {
-        !self.has_failed() && self.judgements.iter().any(|it| it.has_reason(Reason::NotRecovered))
+        // A simulated bundled system has no recovery check, and no excuse for a silent node.
+        let is_node_silent =
+            self.case.runs_in_memory() && self.has_reason(Reason::NodeUnresponsive);
+        !self.has_failed() && (is_node_silent || self.has_reason(Reason::NotRecovered))
+    }
+
+    pub(super) fn has_reason(&self, reason: Reason) -> bool {
+        self.judgements.iter().any(|it| it.has_reason(reason))
     }
 
     /// Counts what the history has, and gives the start of its main phase.

@@ -60,19 +60,18 @@ pub(super) fn is_damage(name: &str) -> bool {
 impl Profile {
     /// From a run without faults. `asked` are the values of `--faults`.
     pub(crate) fn new(
-        request: &TestCase,
+        case: &TestCase,
         asked: &[String],
         seen: &EventsFile,
         has_leader: bool,
     ) -> Result<Self, Failure> {
-        let roster = request.roster();
+        let roster = case.roster();
         let victims = roster.victims().len();
         let selection = roster.select_faults(asked).map_err(|it| Failure::Usage(it.to_string()))?;
         let fits = |fault: &FaultType| {
             usize::from(fault.min_nodes) <= victims
                 && (has_leader || !fault.needs_leader())
-                && (!fault.needs.contains(&Need::Members)
-                    || request.target.system.changes_members())
+                && (!fault.needs.contains(&Need::Members) || case.target.system.changes_members())
                 && (fault.feature != Some(Feature::Upgrade) || !roster.upgradable.is_empty())
                 && !selection.excludes(fault.name)
         };
@@ -112,11 +111,11 @@ impl Profile {
                     roster.commands.keys().map(String::as_str).filter(|it| !selection.excludes(it)),
                 );
             }
-            if names.is_empty() && !request.spec.allow_missing_faults {
+            if names.is_empty() && !case.spec.allow_missing_faults {
                 return Err(Failure::SetUp(format!(
                     "--faults {name}: not supported with --on {} and {victims} nodes: {why}\nsee: \
                      tribunal list faults, tribunal doctor",
-                    request.environment
+                    case.environment
                 )));
             }
             let names: Vec<String> = names.into_iter().map(String::from).collect();

@@ -42,13 +42,13 @@ pub(crate) struct Recipe {
 }
 
 impl Recipe {
-    pub(crate) fn new(spec: &TestCase, steps: &[TimedStep], main_ms: u64) -> Self {
-        let mut args = spec.spec.clone();
-        args.seed = args.seed.filter(|_| spec.is_simulated());
+    pub(crate) fn new(case: &TestCase, steps: &[TimedStep], main_ms: u64) -> Self {
+        let mut args = case.spec.clone();
+        args.seed = args.seed.filter(|_| case.is_simulated());
         (args.fault_interval, args.fault_length) = (None, None);
         args.faults = vec!["none".to_owned()];
         args.stop_on = Some(StopOn::Violation);
-        let options = CaseDraft { system: spec.system, spec: args };
+        let options = CaseDraft { system: case.system, spec: args };
         Self {
             options,
             steps: steps.to_vec(),
@@ -189,8 +189,8 @@ mod tests {
             step("kill n2", 6000, 500),
             step("kill n3", 20_000, 200),
         ];
-        let spec = CaseDraft::parse(["raft"]).unwrap().resolve().unwrap();
-        let recipe = Recipe { is_compact: true, ..Recipe::new(&spec, &steps, 30_000) };
+        let case = CaseDraft::parse(["raft"]).unwrap().resolve().unwrap();
+        let recipe = Recipe { is_compact: true, ..Recipe::new(&case, &steps, 30_000) };
         assert_eq!(
             recipe.lines().join("; "),
             "wait 1s; isolate n1 for 3s; wait 1s; kill n2 for 0.5s; wait 2s; heal; wait 1s; \

@@ -106,45 +106,45 @@ impl<'a> Runner<'a> {
     /// Executes a repetition; the caller has a slot.
     pub(crate) fn repeat(
         &self,
-        spec: &TestCase,
+        case: &TestCase,
         stop: &dyn Fn() -> bool,
     ) -> Result<Observation, AttemptError> {
         let number = self.repetitions.fetch_add(1, Ordering::Relaxed);
-        self.run(spec, &format!("repeat-{}-{number}", spec.seed.0), stop)
+        self.run(case, &format!("repeat-{}-{number}", case.seed.0), stop)
     }
 
     /// Executes a repetition even after the deadline.
-    pub(super) fn repeat_to_the_end(&self, spec: &TestCase) -> Result<Observation, AttemptError> {
+    pub(super) fn repeat_to_the_end(&self, case: &TestCase) -> Result<Observation, AttemptError> {
         let number = self.repetitions.fetch_add(1, Ordering::Relaxed);
-        let name = format!("repeat-{}-{number}", spec.seed.0);
-        self.run_in(spec, self.directory.join(RUNS).join(name), &|| self.is_aborted())
+        let name = format!("repeat-{}-{number}", case.seed.0);
+        self.run_in(case, self.directory.join(RUNS).join(name), &|| self.is_aborted())
     }
 
     /// Executes a run in the directory of this name; the caller has a slot.
     pub(crate) fn run(
         &self,
-        spec: &TestCase,
+        case: &TestCase,
         name: &str,
         stop: &dyn Fn() -> bool,
     ) -> Result<Observation, AttemptError> {
-        if spec.runs_in_memory() {
-            let observed = Observation::simulate(spec.clone(), &|| self.is_stopped() || stop());
+        if case.runs_in_memory() {
+            let observed = Observation::simulate(case.clone(), &|| self.is_stopped() || stop());
             return observed.map_err(AttemptError::Broken)?.ok_or(AttemptError::Interrupted);
         }
         let store = self.directory.join(RUNS).join(name);
         let is_spared = OnceCell::new();
-        let is_late = || self.is_stopped() && !is_spared.get_or_init(|| is_stalled(spec, &store));
-        self.run_in(spec, store.clone(), &|| self.is_aborted() || stop() || is_late())
+        let is_late = || self.is_stopped() && !is_spared.get_or_init(|| is_stalled(case, &store));
+        self.run_in(case, store.clone(), &|| self.is_aborted() || stop() || is_late())
     }
 
     fn run_in(
         &self,
-        spec: &TestCase,
+        case: &TestCase,
         store: PathBuf,
         stop: &dyn Fn() -> bool,
     ) -> Result<Observation, AttemptError> {
         let output = Output::Logged { store: &store, log: "log.txt" };
-        let observed = match executor::execute(spec, output, stop) {
+        let observed = match executor::execute(case, output, stop) {
             Ok(execution) => {
                 let observed = execution.run.clone().and_then(|run| Observation::read(run).ok());
                 if let Some(run) = execution.run.filter(|run| events::read(run).is_exclusive)
@@ -216,11 +216,11 @@ fn message(last_lines: &[String]) -> String {
 }
 
 /// Whether the run that is under way in this store is in an outage that no fault explains.
-fn is_stalled(spec: &TestCase, store: &Path) -> bool {
+fn is_stalled(case: &TestCase, store: &Path) -> bool {
     let outages = || {
         let file = RunDir::all(store).pop()?.history().ok()?;
         let history = history_file::load(&file, ReadAs::default()).ok()?.reading.history;
-        Some(crate::verdict::recovery::expectation(spec, &history)?.outages(&history))
+        Some(crate::verdict::recovery::expectation(case, &history)?.outages(&history))
     };
     outages().iter().flatten().any(|outage| outage.fault_free_time() >= STALLED_AFTER)
 }

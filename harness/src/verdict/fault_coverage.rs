@@ -26,15 +26,15 @@ const ADDED_AFTER_MS: u64 = 1000;
 /// The plan of a run. On real nodes, whose main phase can be extended, every named fault gets a
 /// window. A hunt's cases, which record events, name more faults than are meant to fit.
 pub(crate) fn plan_with_named_faults(
-    request: &TestCase,
+    case: &TestCase,
     offered: &[&'static Entry],
 ) -> Result<Vec<PlannedFault>, Failure> {
-    let mut plan = request.draw_plan(offered)?;
-    if request.is_simulated() || request.spec.events {
+    let mut plan = case.draw_plan(offered)?;
+    if case.is_simulated() || case.spec.events {
         return Ok(plan);
     }
-    for entry in unplanned(&request.spec.faults, offered, &plan) {
-        let Some(first) = request.draw_plan(&[entry])?.into_iter().next() else { continue };
+    for entry in unplanned(&case.spec.faults, offered, &plan) {
+        let Some(first) = case.draw_plan(&[entry])?.into_iter().next() else { continue };
         let of_class = plan
             .iter()
             .filter(|it| catalogue::fault(&it.fault).is_some_and(|it| it.class == entry.class));

@@ -39,18 +39,11 @@ pub(crate) fn by_target(case: &TestCase, history: &History) -> BTreeMap<String, 
         Note::Fault(note) if note.step == FaultStep::Asked => Some(note),
         _ => None,
     };
-    let mut notes = Vec::from_iter(history.events().iter().filter_map(asked));
-    notes.retain(|note| case.plan.iter().all(|planned| planned.id != note.id));
-    // Simulations of bundled systems do not record the step, so the order of turns has to tell.
-    let has_steps = notes.iter().any(|note| note.seen["schedule"].is_string());
-    for scenario in case.scenarios() {
-        let mut turns = scenario.turns().cycle().peekable();
-        for note in &notes {
-            let next = turns.next_if(|(_, fault, _)| !has_steps && *fault == note.fault);
-            let step = note.seen["schedule"].as_str().or(next.map(|(.., step)| step));
-            for (value, ..) in scenario.turns().filter(|(.., text)| Some(*text) == step) {
-                attempts.entry(value.to_owned()).and_modify(|ids| ids.push(note.id));
-            }
+    let scenarios = case.scenarios();
+    for note in history.events().iter().filter_map(asked) {
+        let turns = scenarios.iter().flat_map(nemesis::scenario::Scenario::turns);
+        for (value, _) in turns.filter(|(_, step)| note.seen["schedule"] == *step) {
+            attempts.entry(value.to_owned()).and_modify(|ids| ids.push(note.id));
         }
     }
     attempts

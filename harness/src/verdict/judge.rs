@@ -253,20 +253,20 @@ fn judge_vacuity(
 }
 
 /// Whether a run has exercised its workload, whatever became of its faults.
-pub(crate) fn workload_vacuity(request: &TestCase, history: &History) -> Judgement {
-    let settings = request.settings();
-    judge_vacuity(history, &claims_of(request, &settings), Some(FaultCoverage::default()))
+pub(crate) fn workload_vacuity(case: &TestCase, history: &History) -> Judgement {
+    let settings = case.settings();
+    judge_vacuity(history, &claims_of(case, &settings), Some(FaultCoverage::default()))
 }
 
 /// For a run whose faults are judged by [`FaultCoverage`].
-fn claims_of<'a>(request: &TestCase, settings: &'a Settings) -> RunClaims<'a> {
+fn claims_of<'a>(case: &TestCase, settings: &'a Settings) -> RunClaims<'a> {
     RunClaims {
-        target: request.target.name,
-        claim: request.claim,
-        workload: request.workload,
+        target: case.target.name,
+        claim: case.claim,
+        workload: case.workload,
         final_reads: true,
         faults_planned: 0,
-        answers_within_ms: request.answers_within_ms(),
+        answers_within_ms: case.answers_within_ms(),
         settings,
     }
 }
@@ -434,28 +434,28 @@ pub fn judge_run(
     cancelled: impl Fn() -> bool + Sync,
 ) -> Result<HistoryVerdict, Failure> {
     // The earliest records do not say how the run was asked for.
-    let request = match record.arguments[..] {
+    let case = match record.arguments[..] {
         [] => None,
         _ => Some(TestCase::of_record(record)?),
     };
-    judge_recorded(request.as_ref(), record, history, spend, cancelled).map(|(judged, _)| judged)
+    judge_recorded(case.as_ref(), record, history, spend, cancelled).map(|(judged, _)| judged)
 }
 
 /// The same for a caller that has the case of the record, with what became of the faults.
 pub(crate) fn judge_recorded(
-    request: Option<&TestCase>,
+    case: Option<&TestCase>,
     record: &RunRecord,
     history: &History,
     spend: Spend,
     cancelled: impl Fn() -> bool + Sync,
 ) -> Result<(HistoryVerdict, FaultCoverage), Failure> {
-    let simulated = request.filter(|_| record.facts.simulated);
-    let settings = request.map(TestCase::settings).unwrap_or_default();
+    let simulated = case.filter(|_| record.facts.simulated);
+    let settings = case.map(TestCase::settings).unwrap_or_default();
     let claims = RunClaims {
         target: &record.facts.target,
         claim: &record.claim,
-        workload: match &request {
-            Some(request) if are_used_by(request.workload) => request.workload,
+        workload: match &case {
+            Some(case) if are_used_by(case.workload) => case.workload,
             _ => case::workload(&record.facts.workload)?,
         },
         final_reads: true,
@@ -463,34 +463,33 @@ pub(crate) fn judge_recorded(
         answers_within_ms: simulated.and_then(TestCase::answers_within_ms),
         settings: &settings,
     };
-    let faults = request.map(|request| {
+    let faults = case.map(|case| {
         // The records of hunted and shrunk cases list only their planned faults. Runs of version
         // 0.1.0 keep their verdicts.
         let (facts, mut unplanned) = (
             &record.facts,
-            fault_coverage::unplanned(&request.spec.faults, &request.faults, &record.plan),
+            fault_coverage::unplanned(&case.spec.faults, &case.faults, &record.plan),
         );
         unplanned.retain(|it| facts.faults.iter().any(|name| name == it.name));
-        let targeted = super::injected::by_target(request, history).into_iter();
+        let targeted = super::injected::by_target(case, history).into_iter();
         let untried = targeted.filter(|(_, ids)| ids.is_empty()).map(|(value, _)| value);
         let unplanned = unplanned.iter().map(|it| it.name.to_owned()).chain(untried);
         let unplanned = Vec::from_iter(unplanned.filter(|_| facts.version != "0.1.0"));
-        FaultCoverage::of(&request.spec.faults, &unplanned, &record.plan, history)
+        FaultCoverage::of(&case.spec.faults, &unplanned, &record.plan, history)
     });
     let mut judged = judge_with(history, &claims, faults.clone(), |check| {
         judge_within(spend, &cancelled, check)
     });
-    if let Some(request) = &request {
+    if let Some(case) = &case {
         let checks = match record.predates_checks() {
             true => Checks::none(),
-            false => request.checks(),
+            false => case.checks(),
         };
-        run_checks::excuse_backlog(&mut judged.judgements, request, &record.plan, &checks, history);
+        run_checks::excuse_backlog(&mut judged.judgements, case, &record.plan, &checks, history);
         let script = record.operations.as_deref();
-        judged =
-            with_more(judged, run_checks::judge(request, &record.plan, script, &checks, history));
+        judged = with_more(judged, run_checks::judge(case, &record.plan, script, &checks, history));
     }
-    let is_held = request.is_some_and(|request| request.spec.claim.is_some());
+    let is_held = case.is_some_and(|case| case.spec.claim.is_some());
     Ok((if is_held { held(judged) } else { judged }, faults.unwrap_or_default()))
 }
 

@@ -15,53 +15,41 @@ pub(crate) const SUSPECTED_AFTER: Duration = Duration::from_secs(30);
 /// leases or failure detectors of 30 s.
 pub(crate) const CONFIRMED_AFTER: Duration = Duration::from_secs(90);
 
-/// After these faults a correct system may refuse service until an operator repairs it.
-const UNSURVIVABLE: [&str; 9] = [
-    "corrupt-all",
-    "corrupt-node",
-    "disk-corrupt",
-    "disk-errors",
-    "disk-full",
-    "disk-lies",
-    "flip-bit",
-    "truncate",
-    "wipe",
-];
-
 /// What is expected of the run with this history; nothing if it need not recover.
-pub(crate) fn expectation(request: &TestCase, history: &History) -> Option<Expectation> {
-    let (workload, is_simulated) = (request.workload, request.is_simulated());
+pub(crate) fn expectation(case: &TestCase, history: &History) -> Option<Expectation> {
+    let (workload, is_simulated) = (case.workload, case.is_simulated());
     // The liveness check holds a simulated bundled system to a much shorter deadline.
-    if is_simulated && !request.target.system.is_a_program()
+    if is_simulated && !case.target.system.is_a_program()
         || workloads::catalogue::runs_test_commands(workload)
     {
         return None;
     }
-    let checks = request.checks();
-    if !checks.enforces(CHECKER) || has_unsurvivable_fault(request, history) {
+    let checks = case.checks();
+    if !checks.enforces(CHECKER) || has_unsurvivable_fault(case, history) {
         return None;
     }
     let mut expected = Expectation::default();
-    (expected.reads, expected.nodes) = (workload.looks, request.client_nodes().into());
+    (expected.reads, expected.nodes) = (workload.looks, case.client_nodes().into());
     expected.accepts_refusals = matches!(workload.interface, Interface::Lock | Interface::Commands);
     expected.is_binding = is_simulated || checks.recover_within.is_some();
     let by_default = if is_simulated { CONFIRMED_AFTER } else { SUSPECTED_AFTER };
     expected.deadline = checks.recover_within.unwrap_or(by_default);
     expected.may_have_lost_setup = !checks.enforces("durability")
         && checks.recover_within.is_none()
-        && request.description().is_some_and(|config| config.description.has_setup())
+        && case.description().is_some_and(|config| config.description.has_setup())
         && fault_notes(history).any(|note| has_restarted_nodes(&note));
     Some(expected)
 }
 
-fn has_unsurvivable_fault(request: &TestCase, history: &History) -> bool {
-    let file = request.description().map(|config| config.description.clone());
+fn has_unsurvivable_fault(case: &TestCase, history: &History) -> bool {
+    let file = case.description().map(|config| config.description.clone());
     let is_never_undone = |name: &str| {
         file.as_ref().is_some_and(|file| file.faults.contains_key(name) && !file.has_undo(name))
     };
     fault_notes(history).any(|note| {
         matches!(note.step, FaultStep::Installed | FaultStep::Indeterminate)
-            && (UNSURVIVABLE.contains(&note.fault.as_str()) || is_never_undone(&note.fault))
+            && (nemesis::registry::find(&note.fault).is_some_and(|it| it.may_need_repair)
+                || is_never_undone(&note.fault))
     })
 }
 

@@ -73,10 +73,10 @@ impl Page<'_> {
     fn context(&self) -> RunContext {
         let mut context = RunContext::default();
         // This also registers the secrets that are masked in the excerpts.
-        if let Ok(request) = TestCase::of_run(self.run, self.record) {
-            context.nodes = request.node_names();
-            context.key_pattern = key_pattern(&request);
-            context.lost_writes = self.lost_writes(&request);
+        if let Ok(case) = TestCase::of_run(self.run, self.record) {
+            context.nodes = case.node_names();
+            context.key_pattern = key_pattern(&case);
+            context.lost_writes = self.lost_writes(&case);
         }
         let stored = StoredContext::read(self.run);
         context.first_key = stored.as_ref().map_or(0, |stored| stored.first_key);
@@ -85,7 +85,7 @@ impl Page<'_> {
         context
     }
 
-    fn lost_writes(&self, request: &TestCase) -> Vec<usize> {
+    fn lost_writes(&self, case: &TestCase) -> Vec<usize> {
         let has_losses = self.judgements.iter().any(|judgement| {
             judgement.checker == "durability"
                 && matches!(judgement.verdict, Verdict::Invalid { .. })
@@ -95,13 +95,13 @@ impl Page<'_> {
         }
         let plan =
             [&self.record.plan[..], &crate::verdict::injected::unplanned(self.history)].concat();
-        let requirements = run_checks::requirements(request, &plan, &request.checks());
+        let requirements = run_checks::requirements(case, &plan, &case.checks());
         let state = requirements.map(|requirements| FinalState::of(self.history, requirements));
         state.map(|state| state.lost_write_events()).unwrap_or_default()
     }
 }
 
-fn key_pattern(request: &TestCase) -> Option<String> {
-    let file = request.description()?.description;
-    file.driver().ok()?.key_pattern(&file.client, request.workload.interface)
+fn key_pattern(case: &TestCase) -> Option<String> {
+    let file = case.description()?.description;
+    file.driver().ok()?.key_pattern(&file.client, case.workload.interface)
 }

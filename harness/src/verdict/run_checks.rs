@@ -24,31 +24,31 @@ const UNLIMITED_RATE_PER_S: u32 = 1000;
 
 /// A judgement for each check that applies to the run's workload.
 pub(crate) fn judge(
-    request: &TestCase,
+    case: &TestCase,
     plan: &[PlannedFault],
     script: Option<&[ScriptedOp]>,
     checks: &Checks,
     history: &History,
 ) -> Vec<Judgement> {
-    let (target, workload) = (request.target.name, request.workload);
+    let (target, workload) = (case.target.name, case.workload);
     let plan = &[plan, &crate::verdict::injected::unplanned(history)].concat();
     let mut judgements = Vec::new();
     let state =
-        requirements_after(request, plan, checks, history).map(|it| FinalState::of(history, it));
+        requirements_after(case, plan, checks, history).map(|it| FinalState::of(history, it));
     if let Some(state) = &state {
         judgements.extend([state.durability(target, history), state.convergence(target, history)]);
     }
-    judgements.push(crashes::check(target, history, &disk_faults(plan, &request.node_names())));
+    judgements.push(crashes::check(target, history, &disk_faults(plan, &case.node_names())));
     // Test commands return no values, and run for as long as they like.
     if !workloads::catalogue::runs_test_commands(workload) {
         let recovery_ms = checks.recover_within.map(|time| time.as_millis() as u64);
         judgements.push(integrity::check(history));
-        let planned = script.map_or_else(|| planned_operations(request), |ops| ops.len() as u64);
+        let planned = script.map_or_else(|| planned_operations(case), |ops| ops.len() as u64);
         let is_custom = workloads::user_operations::are_used_by(workload);
         let check = if is_custom { progress::check_with_conflicts } else { progress::check };
         judgements.push(check(target, history, workload.looks, planned, recovery_ms));
     }
-    let recovery = crate::verdict::recovery::expectation(request, history);
+    let recovery = crate::verdict::recovery::expectation(case, history);
     judgements.extend(recovery.map(|expected| expected.check(target, history, state.as_ref())));
     for judgement in judgements.iter_mut().filter(|one| !checks.enforces(&one.checker)) {
         relax(judgement);
@@ -59,14 +59,14 @@ pub(crate) fn judge(
 /// Under a model that only promises convergence, withdraws the violations that a backlog explains.
 pub(crate) fn excuse_backlog(
     judgements: &mut [Judgement],
-    request: &TestCase,
+    case: &TestCase,
     plan: &[PlannedFault],
     checks: &Checks,
     history: &History,
 ) {
-    if [workloads::eventual::EVENTUAL, "convergence"].contains(&request.claim)
+    if [workloads::eventual::EVENTUAL, "convergence"].contains(&case.claim)
         && judgements.iter().any(|one| matches!(one.verdict, Verdict::Invalid { .. }))
-        && let Some(requirements) = requirements_after(request, plan, checks, history)
+        && let Some(requirements) = requirements_after(case, plan, checks, history)
     {
         let state = FinalState::of(history, requirements);
         judgements.iter_mut().for_each(|judgement| state.excuse_backlog(judgement));
@@ -75,26 +75,26 @@ pub(crate) fn excuse_backlog(
 
 /// What the final state of a run must be like; nothing if its workload has none to read back.
 pub(crate) fn requirements(
-    request: &TestCase,
+    case: &TestCase,
     plan: &[PlannedFault],
     checks: &Checks,
 ) -> Option<Requirements> {
-    let model = read_back::data_model(request.workload.interface)?;
+    let model = read_back::data_model(case.workload.interface)?;
     let skews_clocks = |planned: &PlannedFault| {
         matches!(planned.does, Fault::Clocks { .. } | Fault::WallClocks { .. })
     };
     let mut requirements = Requirements::new(model);
     requirements.write_order = match model {
-        DataModel::Register if TOTAL_ORDER.contains(&request.claim) => WriteOrder::RealTime,
+        DataModel::Register if TOTAL_ORDER.contains(&case.claim) => WriteOrder::RealTime,
         DataModel::Register if plan.iter().any(skews_clocks) => WriteOrder::Arbitrary,
         DataModel::Register => WriteOrder::PerNode,
         _ => WriteOrder::RealTime,
     };
-    requirements.reads_are_current = CURRENT_READS.contains(&request.claim);
+    requirements.reads_are_current = CURRENT_READS.contains(&case.claim);
     requirements.deadline_ms = checks.converge_within.as_millis() as u64;
-    requirements.timeout_ms = request.spec.op_timeout.as_millis() as u64 * 9 / 10;
-    requirements.nodes = request.node_names();
-    requirements.nodes.truncate(request.client_nodes().into());
+    requirements.timeout_ms = case.spec.op_timeout.as_millis() as u64 * 9 / 10;
+    requirements.nodes = case.node_names();
+    requirements.nodes.truncate(case.client_nodes().into());
     requirements.awaits_durability = checks.enforces("durability");
     requirements.awaits_convergence = checks.enforces("convergence");
     Some(requirements)
@@ -102,21 +102,20 @@ pub(crate) fn requirements(
 
 /// The same after the faults of a history, which decide whether every node has to rejoin.
 pub(crate) fn requirements_after(
-    request: &TestCase,
+    case: &TestCase,
     plan: &[PlannedFault],
     checks: &Checks,
     history: &History,
 ) -> Option<Requirements> {
-    let mut requirements = requirements(request, plan, checks)?;
-    let recovery =
-        crate::verdict::recovery::expectation(request, history).filter(|it| it.is_binding);
+    let mut requirements = requirements(case, plan, checks)?;
+    let recovery = crate::verdict::recovery::expectation(case, history).filter(|it| it.is_binding);
     requirements.rejoin_ms = recovery.map_or(0, |expected| expected.deadline.as_millis() as u64);
     Some(requirements)
 }
 
-fn planned_operations(request: &TestCase) -> u64 {
-    let rate_per_s = request.settings().rate_per_s.unwrap_or(UNLIMITED_RATE_PER_S);
-    u64::from(rate_per_s) * request.spec.time.as_millis() as u64 / 1000
+fn planned_operations(case: &TestCase) -> u64 {
+    let rate_per_s = case.settings().rate_per_s.unwrap_or(UNLIMITED_RATE_PER_S);
+    u64::from(rate_per_s) * case.spec.time.as_millis() as u64 / 1000
 }
 
 pub(crate) fn disk_faults(plan: &[PlannedFault], names: &[String]) -> Vec<DiskFault> {

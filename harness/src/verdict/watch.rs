@@ -76,33 +76,32 @@ impl From<Live> for Watch {
 
 impl Watch {
     /// Who looks on at this run; nobody if it is to go on to its end.
-    pub(crate) fn for_case(request: &TestCase) -> Option<Self> {
-        let StopOn::Violation = request.spec.stop_on?;
+    pub(crate) fn for_case(case: &TestCase) -> Option<Self> {
+        let StopOn::Violation = case.spec.stop_on?;
         // What is illegal in real time may be legal under a weaker promise.
-        if Consistency::from_name(request.claim).is_some() || request.claim == EVENTUAL {
+        if Consistency::from_name(case.claim).is_some() || case.claim == EVENTUAL {
             return None;
         }
-        let questions = (request.workload.questions)(&request.settings());
+        let questions = (case.workload.questions)(&case.settings());
         let live = questions.iter().filter_map(|question| question.watch(BYTES_MAX)).collect();
         let is_asked_again =
             |question: &Question| question.watch(0).is_none() && question.holds_of_the_whole();
         let questions: Vec<Question> = questions.into_iter().filter(is_asked_again).collect();
         let again = (!questions.is_empty()).then(|| Again {
-            asked: Asked { questions, model: request.claim },
+            asked: Asked { questions, model: case.claim },
             due: EVENTS_MIN,
-            beside: !request.is_simulated(),
+            beside: !case.is_simulated(),
             running: None,
         });
         Some(Self { live, again, crashes: None })
     }
 
     /// The same for a run on real nodes, which a crash ends as well.
-    pub(crate) fn with_crashes(request: &TestCase, plan: &[PlannedFault]) -> Option<Self> {
-        request.spec.stop_on?;
-        let crashes = Crashes { plan: plan.to_vec(), nodes: request.node_names() };
-        let crashes = request.checks().enforces("crashes").then_some(crashes);
-        let (live, again) =
-            Self::for_case(request).map(|it| (it.live, it.again)).unwrap_or_default();
+    pub(crate) fn with_crashes(case: &TestCase, plan: &[PlannedFault]) -> Option<Self> {
+        case.spec.stop_on?;
+        let crashes = Crashes { plan: plan.to_vec(), nodes: case.node_names() };
+        let crashes = case.checks().enforces("crashes").then_some(crashes);
+        let (live, again) = Self::for_case(case).map(|it| (it.live, it.again)).unwrap_or_default();
         Some(Self { live, again, crashes })
     }
 

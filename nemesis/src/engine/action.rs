@@ -1,6 +1,7 @@
 //! Describes a fault as data, for the history.
 
 use crate::fault::{Fault, MemberPlay, Scope};
+use crate::registry::{self, FaultType};
 use crate::shape::Shape;
 use serde_json::{Value, json};
 use targets::environment::{FaultAction, FaultKind};
@@ -27,10 +28,10 @@ pub(super) fn of_fault(name: &str, fault: &Fault, nodes: u8) -> FaultAction {
             action.has_unrecorded_steps = true;
         }
         // The engine undoes these as kills.
-        Fault::Kill { .. } if ["flip-bit", "truncate"].contains(&name) => {
+        Fault::Kill { .. } if registry::find(name).is_some_and(FaultType::damages_files) => {
             (action.kind, action.stops_nodes) = (FaultKind::Disk, true);
         }
-        Fault::Kill { .. } if ["restart", "upgrade", "delete"].contains(&name) => {
+        Fault::Kill { .. } if registry::find(name).is_some_and(FaultType::is_shutdown) => {
             (action.kind, action.stops_nodes, action.is_gradual) = (FaultKind::Other, true, true);
         }
         _ => {}

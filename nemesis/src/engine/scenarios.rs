@@ -323,7 +323,6 @@ impl<E: Environment> Engine<E> {
         self.begin_action(id, action, nodes, stop_ms, seen);
         // A step of a random schedule has to take effect only once.
         if progress.scenario.latest_fault_ms.is_some()
-            && (self.schedule.is_some() || self.roster.is_users_system)
             && let Some(super::Happened::Fault { seen, .. }) = self.happened.get_mut(first_report)
         {
             seen["schedule"] = progress.scenario.steps[progress.position].text.as_str().into();

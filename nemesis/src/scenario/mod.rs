@@ -296,10 +296,9 @@ impl Scenario {
     }
 
     /// The faults that take turns in a random schedule, in order, even those that it has no time
-    /// for: the value of `--faults`, the name in the history, and the step.
-    pub fn turns(&self) -> impl Iterator<Item = (&str, &str, &str)> + Clone {
-        let turns = self.turns.iter();
-        turns.filter_map(|(value, step)| Some((&**value, step.action()?.0.name(), &*step.text)))
+    /// for: the value of `--faults`, and the step.
+    pub fn turns(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.turns.iter().map(|(value, step)| (value.as_str(), step.text.as_str()))
     }
 
     /// Its steps that inject a fault of the registry, each with that fault.

@@ -31,8 +31,8 @@ pub(super) struct Attempt {
 
 /// Executes the run of a test, with a new seed unless it has one.
 pub(super) fn attempt(options: &CaseDraft, store: &Path, cancelled: &dyn Fn() -> bool) -> Attempt {
-    let spec = match options.clone().resolve() {
-        Ok(spec) => spec,
+    let case = match options.clone().resolve() {
+        Ok(case) => case,
         Err(failure) => {
             // The index links this file. The reason is in the results in any case.
             let _ = fs::create_dir_all(store)
@@ -42,7 +42,7 @@ pub(super) fn attempt(options: &CaseDraft, store: &Path, cancelled: &dyn Fn() ->
     };
     let output = Output::Logged { store, log: LOG };
     let Execution { ending, tried, run, last_lines } =
-        match executor::execute(&spec, output, cancelled) {
+        match executor::execute(&case, output, cancelled) {
             Ok(execution) => execution,
             Err(ExecutionError::Exited { code, last_lines }) => {
                 let may_pass = code.is_none_or(|code| PASSING.contains(&code));
@@ -69,7 +69,7 @@ pub(super) fn attempt(options: &CaseDraft, store: &Path, cancelled: &dyn Fn() ->
         may_pass: ending == Ending::Unknown,
         why: tried.and_then(|tried| why_not_valid(tried.outcome)),
         report: has_report.then(|| format!("{}/report.html", run.name())),
-        repeat_command: Some(shell::command(&spec.portable_words())),
+        repeat_command: Some(shell::command(&case.portable_words())),
         warnings,
     }
 }

@@ -16,13 +16,13 @@ const RUN_TIME: Duration = Duration::from_secs(10);
 pub(super) fn compare_two_runs(system: SystemUnderTest) -> Result<Ending, Failure> {
     let mut spec = settings_of(system)?.complete();
     (spec.on, spec.time, spec.scenario) = (Selection::simulator().to_string(), RUN_TIME, None);
-    let mut request = CaseDraft { system, spec }.resolve_unplanned()?;
-    request.faults.retain(|fault| !fault.needs_leader());
-    request.install_node_names();
-    let case = request.planned()?;
+    let mut case = CaseDraft { system, spec }.resolve_unplanned()?;
+    case.faults.retain(|fault| !fault.needs_leader());
+    case.install_node_names();
+    let case = case.planned()?;
     let interrupts = Interrupts::for_command()?;
-    let (request, began) = (&case, Instant::now());
-    say(&format!("simulating {} twice, with seed {}", request.target.name, request.seed.0));
+    let began = Instant::now();
+    say(&format!("simulating {} twice, with seed {}", case.target.name, case.seed.0));
     let stop = || interrupts.interrupted();
     let (Some(one), Some(other)) = (play(&case, None, &stop)?, play(&case, None, &stop)?) else {
         return Ok(Ending::Interrupted);

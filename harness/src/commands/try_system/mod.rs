@@ -93,26 +93,26 @@ fn prepare(args: &TryArgs, environment: Option<Selection>) -> Result<Tried, Fail
 }
 
 fn talk(tried: &Tried, site: &Site) -> Result<Ending, Failure> {
-    let Tried { spec: request, run, asks } = tried;
+    let Tried { spec: case, run, asks } = tried;
     let Nodes::Real { deployment, tag } = &site.nodes else {
         return Err(Failure::Internal("`tribunal try` requires real processes".to_owned()));
     };
-    say(&format!("starting {} nodes of {}", request.spec.nodes, request.target.name));
+    say(&format!("starting {} nodes of {}", case.spec.nodes, case.target.name));
     let begun = Instant::now();
     let explained = Cell::new(false);
     let explain = || {
         if begun.elapsed() > WAITS_IN_SILENCE && !explained.replace(true) {
-            explain_wait(request, run);
+            explain_wait(case, run);
         }
         crate::backends::signals::is_pending_within(Duration::ZERO)
     };
     let (Cluster { mut environment, addresses, network, .. }, steps) =
-        cluster::start_with(request, run, &**deployment, tag, &|_| false, &explain)?;
+        cluster::start_with(case, run, &**deployment, tag, &|_| false, &explain)?;
     if crate::backends::signals::is_pending_within(Duration::ZERO) {
         return Ok(Ending::Interrupted);
     }
     say(&format!("all nodes are ready after {:.1} s", begun.elapsed().as_secs_f64()));
-    let clients = Clients { request, asks, deployment: &**deployment, addresses, run, network };
+    let clients = Clients { case, asks, deployment: &**deployment, addresses, run, network };
     let ending = examine(&clients, &mut environment, steps.as_ref());
     for failed in steps.iter().flat_map(ClusterSteps::tear_down) {
         say(&format!("WARNING: {failed}"));
@@ -126,7 +126,7 @@ fn examine(
     environment: &mut RealCluster,
     steps: Option<&ClusterSteps>,
 ) -> Result<Ending, Failure> {
-    let Clients { request, run, .. } = *clients;
+    let Clients { case, run, .. } = *clients;
     let ready = Instant::now();
     let mut findings = clients.talk(Talk::all_nodes)?;
     std::thread::sleep(GOES_WITHIN.saturating_sub(ready.elapsed()));
@@ -146,7 +146,7 @@ fn examine(
     say(&leader.map_or("\nno leader is known: leader faults need [leader]".to_owned(), |it| {
         format!("\nthe leader is {it}")
     }));
-    let candidates = request.roster().candidates;
+    let candidates = case.roster().candidates;
     if let [first, _, ..] = candidates[..] {
         let victim = leader.unwrap_or(first);
         environment.kill(victim).map_err(|error| Failure::SetUp(error.to_string()))?;
@@ -154,15 +154,15 @@ fn examine(
         // Teardown steps may need it.
         let _ = environment.start(victim);
     }
-    let file = crate::terminal::shell::quoted(&request.spec.target);
+    let file = crate::terminal::shell::quoted(&case.spec.target);
     say(&format!("\nthe responses match the system file. To test it: tribunal run {file}"));
     Ok(Ending::Valid)
 }
 
 /// What is known of nodes that are not ready yet.
-fn explain_wait(request: &TestCase, run: &RunDir) {
+fn explain_wait(case: &TestCase, run: &RunDir) {
     say("the nodes are not ready yet; waiting up to one minute in total");
-    for node in (0..request.spec.nodes).map(NodeId) {
+    for node in (0..case.spec.nodes).map(NodeId) {
         if let Some(end) = log_end(&cluster::log_of(run, node)) {
             say(&format!("{node}: {end}"));
         }
@@ -171,7 +171,7 @@ fn explain_wait(request: &TestCase, run: &RunDir) {
 
 /// Where clients are, and what they need to know.
 struct Clients<'a> {
-    request: &'a TestCase,
+    case: &'a TestCase,
     asks: &'a SystemFile,
     deployment: &'a dyn Deployment,
     addresses: Arc<[SocketAddr]>,
@@ -182,11 +182,11 @@ struct Clients<'a> {
 impl<'a> Clients<'a> {
     /// Lets a client talk in the network of clients, which only a thread of its own can enter.
     fn talk<T: Send>(&self, about: impl FnOnce(Talk<'a>) -> T + Send) -> Result<T, Failure> {
-        let Self { request, asks, deployment, addresses, run, network } = self;
+        let Self { case, asks, deployment, addresses, run, network } = self;
         std::thread::scope(|scope| {
             let talk = scope.spawn(|| {
                 network.enter().map_err(|error| Failure::SetUp(error.to_string()))?;
-                Ok(about(Talk::begin(request, asks, *deployment, addresses, run)?))
+                Ok(about(Talk::begin(case, asks, *deployment, addresses, run)?))
             });
             talk.join().unwrap_or_else(|_| Err(Failure::Internal("the client panicked".into())))
         })

@@ -35,7 +35,7 @@ pub(crate) fn execute(
 }
 
 fn run_logged(
-    spec: &TestCase,
+    case: &TestCase,
     store: &Path,
     log: &str,
     stop: &dyn Fn() -> bool,
@@ -43,8 +43,8 @@ fn run_logged(
     // The caller reads the warnings, and decides what they mean.
     let (progress, json, deny_warnings) = (Progress::None, false, false);
     let settings =
-        CaseSpec { store: store.to_owned(), progress, json, deny_warnings, ..spec.spec.clone() };
-    let command = command(spec, &settings)?;
+        CaseSpec { store: store.to_owned(), progress, json, deny_warnings, ..case.spec.clone() };
+    let command = command(case, &settings)?;
     let before = RunDir::all(store);
     let execution = await_logged(command, store, log, stop)?;
     let is_new = |run: &RunDir| before.iter().all(|old| old.path() != run.path());

@@ -8,13 +8,13 @@ use targets::links::NodeId;
 use targets::sim::{FaultCommands, ServerOptions};
 
 pub(super) fn server_options(case: &TestCase) -> ServerOptions {
-    let (request, mut options) = (case, ServerOptions::default());
+    let mut options = ServerOptions::default();
     let needs_leader = |name: &str| {
         nemesis::catalogue::fault(name).is_some_and(nemesis::catalogue::Entry::needs_leader)
     };
-    options.watches_events = request.watches_events();
-    options.follows_leader = request.spec.ask.contains("leader")
-        || !request.scenarios().is_empty()
+    options.watches_events = case.watches_events();
+    options.follows_leader = case.spec.ask.contains("leader")
+        || !case.scenarios().is_empty()
         || case.plan.iter().any(|planned| needs_leader(&planned.fault));
     options
 }

@@ -118,38 +118,38 @@ fn simulate(
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<(Simulated, Option<Programs>), Failure> {
-    let (request, args) = (case, &case.spec);
+    let args = &case.spec;
     let calm = Calm { link_delay_us: args.link_delay, sync_us: args.sync_delay, ..Calm::default() };
     let spec = SimulationSpec {
         nodes: args.nodes,
         clients: args.clients,
-        interface: request.workload.interface,
-        config: request.config.clone(),
-        seed: request.seed,
+        interface: case.workload.interface,
+        config: case.config.clone(),
+        seed: case.seed,
         calm,
         op_timeout: args.op_timeout,
     };
-    let world = request.target.system.simulate(spec);
-    let is_program = request.target.system.is_a_program();
+    let world = case.target.system.simulate(spec);
+    let is_program = case.target.system.is_a_program();
     let failure = if is_program { Failure::SetUp } else { Failure::Internal };
     let mut world = world.map_err(|error| failure(error.to_string()))?;
     let (news, commands) = match world.servers() {
         Some(servers) => {
             progress.phase("set-up", 0);
             servers.set_up(server_options(case), stop);
-            let file = request.description().map(|config| config.description.clone());
+            let file = case.description().map(|config| config.description.clone());
             (
                 Vec::new(),
                 file.map(|file| SimulatedCommands { file, start: servers.fault_commands() }),
             )
         }
-        None => (bring_up(&mut *world, request.target.elects)?, None),
+        None => (bring_up(&mut *world, case.target.elects)?, None),
     };
     let start_ns = world.now_ns();
     if let Some((from_ns, to_ns)) = inspection.trace_ns {
         world.keep_trace((start_ns + from_ns, start_ns.saturating_add(to_ns)));
     }
-    let stream = request.seed.stream("nemesis engine");
+    let stream = case.seed.stream("nemesis engine");
     let ledger = Ledger::in_memory();
     let calm_delay = Duration::from_micros(args.link_delay.1.into());
     let mut options = EngineOptions { calm_delay, ..EngineOptions::default() };
@@ -158,7 +158,7 @@ fn simulate(
     }
     let mut engine = Engine::new(world, case.plan.clone(), ledger, stream, options)
         .map_err(|error| Failure::Internal(error.to_string()))?;
-    engine.follow(request.scenarios(), request.roster(), commands.map(|it| Box::new(it) as _));
+    engine.follow(case.scenarios(), case.roster(), commands.map(|it| Box::new(it) as _));
     engine.hear(news);
     let scheduler = case.scheduler()?;
     let mut stage = Stage {
@@ -167,8 +167,8 @@ fn simulate(
         main_ns: if scheduler.is_prepared() { u64::MAX } else { 0 },
         scheduler,
         recorder: recorder.watched(match is_program {
-            true => Watch::with_crashes(request, &case.plan),
-            false => Watch::for_case(request),
+            true => Watch::with_crashes(case, &case.plan),
+            false => Watch::for_case(case),
         }),
         until_ns: inspection.until_ns.unwrap_or(u64::MAX),
         is_program,

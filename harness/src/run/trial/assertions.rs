@@ -11,24 +11,23 @@ use targets::external::SystemConfig;
 use targets::external::assertions::{Assertions, services_without_output};
 
 /// Starts to collect, before the nodes start. Bundled systems have no such assertions.
-pub(super) fn start(request: &TestCase, run: &RunDir) -> Result<Option<Assertions>, Failure> {
-    if !request.target.system.is_a_program() {
+pub(super) fn start(case: &TestCase, run: &RunDir) -> Result<Option<Assertions>, Failure> {
+    if !case.target.system.is_a_program() {
         return Ok(None);
     }
-    let Ok(system) = SystemConfig::deserialize(&request.config) else { return Ok(None) };
+    let Ok(system) = SystemConfig::deserialize(&case.config) else { return Ok(None) };
     let nodes = run.file("nodes");
-    Assertions::start(&system, request.spec.nodes, |node| nodes.join(node.to_string()))
+    Assertions::start(&system, case.spec.nodes, |node| nodes.join(node.to_string()))
         .map(Some)
         .map_err(|error| Failure::SetUp(format!("assertions cannot be collected: {error}")))
 }
 
 /// Names the services whose assertions cannot be collected, if test commands check the system.
-pub(super) fn warning(request: &TestCase) -> Option<String> {
-    if !workloads::catalogue::runs_test_commands(request.workload) {
+pub(super) fn warning(case: &TestCase) -> Option<String> {
+    if !workloads::catalogue::runs_test_commands(case.workload) {
         return None;
     }
-    let SystemConfig { folder, description, .. } =
-        SystemConfig::deserialize(&request.config).ok()?;
+    let SystemConfig { folder, description, .. } = SystemConfig::deserialize(&case.config).ok()?;
     // An engine that does not answer ends the run with a better message.
     let mut silent = services_without_output(&folder.join(description.system.compose?)).ok()?;
     silent.retain(|service| description.system.services.contains(service));

@@ -46,36 +46,35 @@ pub(super) fn take_place(
     of_setup: &reports::Warnings,
     interrupts: &Interrupts,
 ) -> Result<(Recorded, reports::Warnings), Failure> {
-    let (request, guard) = (case, site.guard.as_deref());
+    let guard = site.guard.as_deref();
     let history = super::create_history(run)?;
     let ledger = Ledger::open(&run.file("faults.jsonl"))
         .map_err(|error| Failure::SetUp(error.to_string()))?;
-    let scenarios = request.scenarios();
+    let scenarios = case.scenarios();
     let needs = |need: Need| {
         case.plan.iter().any(|planned| planned.does.needs().contains(&need))
             || scenarios.iter().any(|scenario| scenario.needs(need))
-            || need == Need::Disk && request.spec.events
+            || need == Need::Disk && case.spec.events
     };
     let interrupted = || interrupts.interrupted();
-    let assertions = super::assertions::start(request, run)?;
-    let patterns = request.checks().log_patterns;
-    let search = PatternSearch::start(run.file("nodes"), request.spec.nodes, patterns);
-    let started = cluster::start_with(request, run, deployment, tag, &needs, &interrupted);
+    let assertions = super::assertions::start(case, run)?;
+    let patterns = case.checks().log_patterns;
+    let search = PatternSearch::start(run.file("nodes"), case.spec.nodes, patterns);
+    let started = cluster::start_with(case, run, deployment, tag, &needs, &interrupted);
     // Configuration files may hold secrets.
     let (Cluster { environment, addresses, network, news }, steps) =
-        started.inspect_err(|_| cluster::remove_data(request, run))?;
+        started.inspect_err(|_| cluster::remove_data(case, run))?;
     let events = environment.events();
     let balanced = guard.and_then(Guard::balanced_addresses);
     let book = balanced.clone().map_or_else(|| environment.address_book(), Into::into);
-    let probes =
-        VictimProbes::new(request, guard, deployment, &environment, run.file("clients.log"));
+    let probes = VictimProbes::new(case, guard, deployment, &environment, run.file("clients.log"));
     let addresses = balanced.unwrap_or(addresses);
-    let stream = request.seed.stream("nemesis engine");
+    let stream = case.seed.stream("nemesis engine");
     let serving_deadline = HEALED_WITHIN + deployment.restart_delay();
     let options = EngineOptions { serving_deadline, ..EngineOptions::default() };
     let mut engine = Engine::new(environment, case.plan.clone(), ledger, stream, options)
         .map_err(|error| Failure::SetUp(error.to_string()))?;
-    let mut roster = request.roster();
+    let mut roster = case.roster();
     guard.iter().for_each(|guard| guard.limit(&mut roster));
     engine.follow(scenarios, roster, steps.as_ref().map(ClusterSteps::command_runner));
     engine.hear(news);
@@ -98,28 +97,28 @@ pub(super) fn take_place(
         Some(interrupts.clone()),
     )
     .map_err(|error| Failure::SetUp(format!("the nemesis thread cannot start: {error}")))?;
-    let options = ClientOptions { op_timeout: request.spec.op_timeout, ..Default::default() };
+    let options = ClientOptions { op_timeout: case.spec.op_timeout, ..Default::default() };
     let log = run.file("clients.log");
     let seat = ClientSeat {
-        interface: request.workload.interface,
+        interface: case.workload.interface,
         addresses: &addresses,
         options,
         log: &log,
         tap: None,
     };
-    let clients = request.target.system.followers(&seat, &book, request.spec.clients);
+    let clients = case.target.system.followers(&seat, &book, case.spec.clients);
     let clients =
         cluster::on_fresh_keys(clients.map_err(Failure::SetUp)?, seat.interface, deployment);
     let conductor = RealRun {
         case,
         scheduler: case.scheduler()?,
         clients,
-        recorder: Recorder::new(history, request.spec.nodes)
-            .watched(Watch::with_crashes(request, &case.plan)),
+        recorder: Recorder::new(history, case.spec.nodes)
+            .watched(Watch::with_crashes(case, &case.plan)),
         reports,
         nemesis: &nemesis,
         interrupts,
-        progress: Progress::new(request.spec.progress),
+        progress: Progress::new(case.spec.progress),
     };
     // The driver has a thread of its own because it lives in the clients' network namespace.
     let aborted = interrupts.clone();
@@ -127,8 +126,8 @@ pub(super) fn take_place(
     let recorded = std::thread::scope(|scope| {
         let driver = std::thread::Builder::new().name("driver".into()).spawn_scoped(scope, || {
             network.enter().map_err(|error| Failure::SetUp(error.to_string()))?;
-            if request.target.system.is_a_program() {
-                greeting::greet(request, &addresses, &log)?;
+            if case.target.system.is_a_program() {
+                greeting::greet(case, &addresses, &log)?;
             }
             steps.iter().try_for_each(|steps| steps.await_leader(&interrupted).map(drop))?;
             let (clock, origin_unix_us) =
@@ -152,7 +151,7 @@ pub(super) fn take_place(
         Ok(recorded) => recorded,
         Err(failure) => {
             drop(environment);
-            cluster::remove_data(request, run);
+            cluster::remove_data(case, run);
             return Err(failure);
         }
     };
@@ -164,10 +163,10 @@ pub(super) fn take_place(
         let notes: Vec<Note> = doubts.refutations.into_iter().map(Note::Fault).collect();
         late_notes::append(run, &mut recorded, &notes, Note::to_event);
     }
-    super::user_checker::record(request, run, &mut recorded, &|| interrupts.impatient());
+    super::user_checker::record(case, run, &mut recorded, &|| interrupts.impatient());
     let left = ledger::replay(&run.file("faults.jsonl"), Mode::Check);
     recorded.healed &= left.is_ok_and(|replay| !replay.leaves_faults());
-    cluster::remove_data(request, run);
+    cluster::remove_data(case, run);
     Ok((recorded, warnings))
 }
 

@@ -44,21 +44,21 @@ use reports::{RunFacts, Warnings};
 use std::fs::File;
 
 /// Runs a test in this process, without the faults that the site does not support.
-pub(crate) fn run_test(spec: &TestCase, run: &RunDir, site: &Site) -> Result<Ending, Failure> {
-    if spec.origin.is_some() {
-        return Trial::of_plan(spec, run, site).hold();
+pub(crate) fn run_test(case: &TestCase, run: &RunDir, site: &Site) -> Result<Ending, Failure> {
+    if case.origin.is_some() {
+        return Trial::of_plan(case, run, site).hold();
     }
-    let mut request = spec.clone();
-    let of_leaders = leader_faults::leave_out(&mut request)?;
-    let request = &request;
+    let mut case = case.clone();
+    let of_leaders = leader_faults::leave_out(&mut case)?;
+    let case = &case;
     let is_supported = |entry: &Entry| site.why_not(entry).is_none();
     let (offered, missing): (Vec<&'static Entry>, Vec<&'static Entry>) =
-        request.faults.iter().copied().partition(|entry| is_supported(entry));
-    let claims = request.missing_claims(is_supported);
+        case.faults.iter().copied().partition(|entry| is_supported(entry));
+    let claims = case.missing_claims(is_supported);
     // Even `mixed` claims some fault: without any, a pass would say nothing about faults.
     let is_none_left = offered.is_empty() && !missing.is_empty();
-    if (is_none_left || !claims.is_empty()) && !request.spec.allow_missing_faults {
-        let on = match spec.environment.to_string().as_str() {
+    if (is_none_left || !claims.is_empty()) && !case.spec.allow_missing_faults {
+        let on = match case.environment.to_string().as_str() {
             "local" | "sim" => String::new(),
             environment => format!(" --on {}", shell::quoted(environment)),
         };
@@ -78,8 +78,8 @@ pub(crate) fn run_test(spec: &TestCase, run: &RunDir, site: &Site) -> Result<End
         let text = format!("--faults {claims} is not available: {why}\n{hint}");
         return Err(Failure::SetUp(text));
     }
-    let plan = crate::verdict::fault_coverage::plan_with_named_faults(request, &offered)?;
-    let case = TestCase { plan, ..request.clone() };
+    let plan = crate::verdict::fault_coverage::plan_with_named_faults(case, &offered)?;
+    let case = TestCase { plan, ..case.clone() };
     let mut warnings = warnings::of_site(site, &missing);
     warnings.append(of_leaders);
     warnings::add_ignored_settings(&mut warnings, &case);
@@ -140,7 +140,7 @@ struct Trial<'a> {
 
 impl Trial<'_> {
     fn hold(&self) -> Result<Ending, Failure> {
-        let (run, request) = (self.run, self.case);
+        let (run, case) = (self.run, self.case);
         let interrupts = match self.site.nodes {
             Nodes::Real { .. } => Interrupts::listen_in(run.path()),
             Nodes::Simulated => Interrupts::listen(),
@@ -152,12 +152,12 @@ impl Trial<'_> {
         warnings.append(of_setup.clone());
         let mut record = self.record(&warnings);
         // Nothing has begun yet: what cannot be written now is no loss of control.
-        run.write_record_with_case(&record, Some(&request.stored_spec())).map_err(|failure| {
+        run.write_record_with_case(&record, Some(&case.stored_spec())).map_err(|failure| {
             Failure::SetUp(format!(
                 "{failure}\nfree some space, or choose another directory with --store DIR"
             ))
         })?;
-        if !request.spec.json {
+        if !case.spec.json {
             let facts = RunFacts { environment_warning: None, ..record.facts.clone() };
             let opening = RunRecord { facts, ..record.clone() }.opening(run);
             say(&(opening + &screen::warnings(&warnings)));
@@ -180,7 +180,7 @@ impl Trial<'_> {
             }
             Nodes::Simulated => {
                 let stop = || interrupts.interrupted();
-                let mut progress = Progress::new(request.spec.progress);
+                let mut progress = Progress::new(case.spec.progress);
                 let (simulated, left) =
                     simulated::take_place(self.case, run, None, &stop, &mut progress)?;
                 if let Some(seen) = left.as_ref().and_then(|it| it.events.clone()) {
@@ -198,10 +198,10 @@ impl Trial<'_> {
         }
         let cancelled = || interrupts.impatient();
         let (judged, coverage) = judge::judge_recorded(
-            Some(request),
+            Some(case),
             &record,
             &recorded.history,
-            Spend::time(request.spec.check_budget),
+            Spend::time(case.spec.check_budget),
             cancelled,
         )?;
         let mut later = warnings::of_history(self.case, &recorded, coverage);
@@ -225,7 +225,7 @@ impl Trial<'_> {
             let removal = |addresses| {
                 crate::run::test_data::remove_if(
                     is_valid,
-                    request,
+                    case,
                     &recorded.history,
                     &addresses,
                     &run.file("clients.log"),
@@ -240,12 +240,12 @@ impl Trial<'_> {
         // A breach is no wish of the user's, so a suite must not take the run for skipped.
         recorded.interrupted &= interrupts.breach().is_none();
         later.warn(Reason::StoppedEarly, interrupts.breach().and(failure.clone()));
-        if !request.spec.json && !later.is_empty() {
+        if !case.spec.json && !later.is_empty() {
             say(screen::warnings(&later).trim_start());
         }
         add_warnings(&mut record.facts, &later, self.site);
         warnings.append(later);
-        let is_denied = request.spec.deny_warnings && !warnings.warnings.is_empty();
+        let is_denied = case.spec.deny_warnings && !warnings.warnings.is_empty();
         let denial =
             is_denied.then(|| "the run has warnings, and --deny-warnings was given".to_owned());
         conclude(
@@ -255,25 +255,25 @@ impl Trial<'_> {
             (&judged, trace.as_ref()),
             &warnings,
             failure.or(denial),
-            request.spec.json,
+            case.spec.json,
         )
     }
 
     fn record(&self, warnings: &Warnings) -> RunRecord {
-        let request = self.case;
-        let arguments = request.words();
-        let repeat = repeat_command(&arguments, self.run, request.origin.as_deref());
+        let case = self.case;
+        let arguments = case.words();
+        let repeat = repeat_command(&arguments, self.run, case.origin.as_deref());
         let mut facts = facts(self.case, self.run, self.site, self.faults.clone(), repeat);
         add_warnings(&mut facts, warnings, self.site);
         RunRecord {
             format: FORMAT,
             facts,
-            claim: request.claim.to_owned(),
+            claim: case.claim.to_owned(),
             plan: self.case.plan.clone(),
             arguments,
             operations: self.case.operations.clone(),
-            origin: request.origin.clone(),
-            system: request.target.system.is_a_program().then(|| request.config.clone()),
+            origin: case.origin.clone(),
+            system: case.target.system.is_a_program().then(|| case.config.clone()),
             final_reads: false,
             verdict: None,
             exit_code: None,

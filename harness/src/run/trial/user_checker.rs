@@ -46,16 +46,16 @@ enum CheckerError {
 
 /// Does nothing for a system without a `[workload]`.
 pub(super) fn record(
-    request: &TestCase,
+    case: &TestCase,
     run: &RunDir,
     recorded: &mut Recorded,
     cancelled: &dyn Fn() -> bool,
 ) {
-    let Some(config) = request.description() else { return };
+    let Some(config) = case.description() else { return };
     let Some(workload) = &config.description.workload else { return };
     let words = workload.checker.words().unwrap_or_default();
     let result =
-        check(&words, &config.folder, run, &recorded.history, request.spec.check_budget, cancelled);
+        check(&words, &config.folder, run, &recorded.history, case.spec.check_budget, cancelled);
     let result =
         result.unwrap_or_else(|error| CheckerResult::missing(format!("the checker {error}")));
     late_notes::append(run, recorded, &[result], CheckerResult::to_event);

@@ -28,22 +28,22 @@ pub(super) struct VictimProbes {
 impl VictimProbes {
     /// Nothing for a bundled system, whose process is known, and for test commands.
     pub(super) fn new(
-        request: &TestCase,
+        case: &TestCase,
         guard: Option<&dyn Guard>,
         deployment: &dyn Deployment,
         cluster: &RealCluster,
         log: PathBuf,
     ) -> Option<Arc<Self>> {
-        let config = request
+        let config = case
             .description()
-            .filter(|_| !workloads::catalogue::runs_test_commands(request.workload))?;
+            .filter(|_| !workloads::catalogue::runs_test_commands(case.workload))?;
         let is_program = config.description.driver().ok()?.starts_processes();
         let is_balanced = guard.and_then(Guard::balanced_addresses).is_some();
         let is_indirect =
-            |node: &NodeId| is_program || is_balanced || node.0 >= request.client_nodes();
-        let nodes = request.node_names().into_iter().zip((0..).map(NodeId));
+            |node: &NodeId| is_program || is_balanced || node.0 >= case.client_nodes();
+        let nodes = case.node_names().into_iter().zip((0..).map(NodeId));
         Some(Arc::new(Self {
-            probe: NodeProbe::new(&config, request.workload.interface, cluster, log),
+            probe: NodeProbe::new(&config, case.workload.interface, cluster, log),
             nodes: nodes.filter(|(_, node)| is_indirect(node)).collect(),
             is_self_contained: is_program
                 && !is_balanced

@@ -4,6 +4,7 @@
 //! Both are stored in `warnings.json`, from which a suite takes them.
 
 use super::{assertions, by_reason, planned_names};
+use crate::backends::not_injected;
 use crate::backends::{Nodes, Site};
 use crate::case::{TestCase, last_value};
 use crate::exit::Failure;
@@ -28,7 +29,7 @@ pub(super) fn of_site(site: &Site, dropped: &[&'static Entry]) -> Warnings {
     let add = if dropped.is_empty() { Warnings::note } else { Warnings::warn };
     add(&mut found, Reason::EnvironmentLimit, site.warning.clone());
     for (why, names) in dropped {
-        let text = format!("{why}\nnot injected for that reason: {}", names.join(", "));
+        let text = not_injected(&why, &names);
         found.warn(Reason::Unsupported, [text]);
     }
     found

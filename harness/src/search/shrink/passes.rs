@@ -411,8 +411,8 @@ impl Shrinker<'_> {
     /// No waiting before the final reads, and links and disks that always take as long. Nodes that
     /// only have to agree in the end keep the time that they have for it.
     fn calm(&mut self) {
-        let request = &self.best.case;
-        let (settle, has_to_wait) = (request.spec.settle, request.claim == EVENTUAL);
+        let case = &self.best.case;
+        let (settle, has_to_wait) = (case.spec.settle, case.claim == EVENTUAL);
         let settles = SETTLES_MS.map(Duration::from_millis).into_iter();
         let shorter = settles.filter(|shorter| *shorter < settle && !has_to_wait);
         let with = |settle| edit::with_args(&self.best.case, |args| args.settle = settle);

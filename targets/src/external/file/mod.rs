@@ -102,8 +102,7 @@ impl SystemFile {
 
     /// Whether steps or clients set something up once, which the nodes then have to keep.
     pub fn has_setup(&self) -> bool {
-        !self.cluster.setup.is_empty()
-            || self.driver().is_ok_and(ClientDriver::creates_schema)
+        !self.cluster.setup.is_empty() || self.driver().is_ok_and(ClientDriver::creates_schema)
     }
 
     fn runs_in_pods(&self) -> bool {
