@@ -9,10 +9,10 @@ use crate::terminal::shell;
 use checkers::reason::Reason;
 use targets::links::NodeId;
 
-pub(super) fn dry_run(mut spec: TestCase) -> Result<Ending, Failure> {
-    let words = spec.portable_words();
-    let preview = spec.environment.backend.preview(spec.environment.argument(), spec.system)?;
-    let case = &mut spec;
+pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
+    let case = &mut case;
+    let words = case.portable_words();
+    let preview = case.environment.backend.preview(case.environment.argument(), case.system)?;
     case.install_node_names();
     let mut warnings = leader_faults::leave_out(case)?;
     add_ignored_settings(&mut warnings, case);

@@ -1,6 +1,6 @@
 //! `tribunal shrink`: from a failing run to one that a person can read, stored as a run of its own.
 //!
-//! A run on real nodes is never the same twice, so it is shrunk with retries, into a scenario.
+//! A run of processes, real or simulated, becomes a scenario like the finding of a hunt.
 
 use super::hunt::default_time;
 use super::replay;
