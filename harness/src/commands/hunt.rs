@@ -115,7 +115,7 @@ pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure
             PartialSpec { on: None, bug: None, seed: None, ..settings.given.clone() }.words();
         let mut document = journal.document(&path);
         document["ended"] = json!(endings.iter().find(|it| it.0).map_or("time", |it| it.1));
-        document["pinned"] = pinned.iter().map(|it| it.replace("--time", "--run-time")).collect();
+        document["pinned"] = json!(as_hunt_flags(&pinned));
         (document["bug"], document["notes"]) = (json!(base.spec.bug), json!(note.as_slice()));
         document["threads"] = json!(runner.capacity.limit());
         say_json(&document);
@@ -174,6 +174,11 @@ fn identifying_flags(mut given: PartialSpec, is_in_memory: bool) -> Vec<String> 
     given.time = given.time.filter(|_| is_in_memory);
     (given.seed, given.deny_warnings) = (None, None);
     given.target.iter().cloned().chain(given.words()).collect()
+}
+
+/// The length of a run has another flag in a hunt.
+fn as_hunt_flags(words: &[String]) -> Vec<String> {
+    words.iter().map(|word| if word == "--time" { "--run-time" } else { word }.to_owned()).collect()
 }
 
 impl Settings {
@@ -286,8 +291,8 @@ impl Settings {
             }
             false => Some(format!(
                 "it used different flags:\n  stored     {}\n  requested  {}",
-                shell::command(&stored.flags),
-                shell::command(&asked.flags)
+                shell::command(&as_hunt_flags(&stored.flags)),
+                shell::command(&as_hunt_flags(&asked.flags))
             )),
         };
         if let Some(why) = difference {

@@ -206,7 +206,7 @@ fn with_the_wrong_process(fault: &str, state: &str) {
         staging.start_server(host, &format!("python3 {SERVERS}/kv.py {arguments}"));
         staging.start_server(host, "sleep 600");
         let connect = "python3 -c __import__('socket').create_connection(('127.0.0.1',8080))";
-        assert!(within(30, || on(host, connect).output().unwrap().status.success()));
+        assert!(within(30, || on(host, connect).output().is_ok_and(|it| it.status.success())));
     }
     let system = format!(
         "[system]\nname = 'kv'\nruns = 'sleep'\nready = 8080\n\
