@@ -39,12 +39,12 @@ pub(super) fn with_args(case: &TestCase, change: impl FnOnce(&mut CaseSpec)) -> 
     let mut args = case.spec.clone();
     args.seed = Some(case.seed.0);
     change(&mut args);
-    let case = TestCase::validate(
+    let changed = TestCase::validate(
         crate::case::CaseDraft { system: case.system, spec: args },
         &Capabilities::ALL,
     )
     .ok()?;
-    Some(TestCase { plan: case.plan.clone(), operations: case.operations.clone(), ..case })
+    Some(TestCase { plan: case.plan.clone(), operations: case.operations.clone(), ..changed })
 }
 
 /// The case with these faults, numbered anew.

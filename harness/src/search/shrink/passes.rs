@@ -75,7 +75,10 @@ impl Shrinker<'_> {
         // A script has no preparation, without which a correct system could fail.
         let case = &self.best.case;
         let is_prepared = case.phases().is_ok_and(|phases| phases.are_prepared());
-        if !is_prepared {
+        // Without a steady load, an outage seems longer than it is.
+        let needs_load =
+            [checkers::recovery::CHECKER, "progress"].contains(&&*self.best.judgement.checker);
+        if !is_prepared && !needs_load {
             self.pass(Self::script);
         }
         if self.best.case.operations.is_none() {
