@@ -54,13 +54,25 @@ pub enum Probe {
     Inconclusive,
 }
 
+/// Whether the processes that faults hit are a node's server, apart from what probes show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Identity {
+    /// They own its port.
+    Confirmed,
+    /// The run started them, or the node has no port to serve.
+    Assumed,
+    /// They may be other processes, so a fault counts only if a probe verifies it.
+    Doubtful,
+}
+
 /// The kills and pauses of a run that cannot be taken at face value.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Doubts {
-    /// A note for each fault that missed its server, which withdraws its confirmation.
+    /// A note for each fault that may have missed its server, which withdraws its confirmation.
     pub refutations: Vec<FaultNote>,
-    /// A sentence about the faults that probes neither confirm nor refute.
+    /// A sentence about the faults that count although nothing confirms them.
     pub unverified: Option<String>,
 }
 
@@ -75,7 +87,11 @@ pub fn victims(installed: &FaultNote) -> impl Iterator<Item = (&str, bool)> {
 }
 
 /// `probe` is given a fault's id and one of its nodes.
-pub fn check(history: &History, probe: &dyn Fn(u32, &str) -> Probe) -> Doubts {
+pub fn check(
+    history: &History,
+    probe: &dyn Fn(u32, &str) -> Probe,
+    identity: &dyn Fn(&str) -> Identity,
+) -> Doubts {
     let (windows, supervised) = (windows(history), supervised_nodes(history));
     let mut by_victim = BTreeMap::<(&str, &str), Vec<(&Window, Probe, Response)>>::new();
     for (id, window) in &windows {
@@ -95,6 +111,10 @@ pub fn check(history: &History, probe: &dyn Fn(u32, &str) -> Probe) -> Doubts {
                 Probe::Silent => Response::Silent,
                 _ if length_ns < LENGTH_NS_MIN => Response::Unclear,
                 Probe::Answered(after) if after <= half => Response::Answered,
+                // The server is dead, so its successor or a proxy has answered.
+                Probe::SeemedAlive(_) if !is_paused && identity(node) == Identity::Confirmed => {
+                    Response::Unclear
+                }
                 Probe::SeemedAlive(after) if after <= half => response(history, None, window),
                 _ => Response::Unclear,
             };
@@ -110,17 +130,19 @@ pub fn check(history: &History, probe: &dyn Fn(u32, &str) -> Probe) -> Doubts {
             let count = |wanted| faults.iter().filter(|(.., response)| *response == wanted).count();
             count(Response::Answered) > count(Response::Silent)
         });
+        let mut undecided = by_probe.iter().filter(|(_, probe, _)| !matches!(probe, Probe::Silent));
         if has_answered {
+            let text = format!("{node} kept answering while it was {state}");
             for (Window { installed, .. }, ..) in &faults {
-                let note = FaultNote {
-                    step: FaultStep::Indeterminate,
-                    text: format!("{node} kept answering while it was {state}"),
-                    seen: json!({ "refuted": true, "reason": Reason::KeptAnswering }),
-                    ..installed.clone()
-                };
-                notes.insert(note.id, note);
+                notes.insert(installed.id, withdrawal(installed, Reason::KeptAnswering, &text));
             }
-        } else if by_probe.iter().any(|(_, probe, _)| !matches!(probe, Probe::Silent)) {
+        } else if identity(node) == Identity::Doubtful {
+            let text = format!("nothing shows that the {state} processes serve the port of {node}");
+            for (Window { installed, .. }, ..) in undecided {
+                let note = withdrawal(installed, Reason::EffectUnverified, &text);
+                notes.entry(note.id).or_insert(note);
+            }
+        } else if identity(node) == Identity::Assumed && undecided.next().is_some() {
             unverified.push(format!("{node} ({state})"));
         }
     }
@@ -132,6 +154,11 @@ pub fn check(history: &History, probe: &dyn Fn(u32, &str) -> Probe) -> Doubts {
         )
     });
     Doubts { refutations: notes.into_values().collect(), unverified }
+}
+
+fn withdrawal(installed: &FaultNote, reason: Reason, text: &str) -> FaultNote {
+    let seen = json!({ "refuted": true, "reason": reason });
+    FaultNote { step: FaultStep::Indeterminate, text: text.to_owned(), seen, ..installed.clone() }
 }
 
 fn supervised_nodes(history: &History) -> BTreeSet<String> {
@@ -210,7 +237,10 @@ fn response(history: &History, node: Option<&str>, window: &Window) -> Response 
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, FaultNote, FaultStep, Note, Probe, SUPERVISOR_RESTART, check, json};
+    use super::{
+        Duration, FaultNote, FaultStep, Identity, Note, Probe, Reason, SUPERVISOR_RESTART, check,
+        json,
+    };
     use crate::test_history::Builder;
     use std::ops::Range;
 
@@ -236,7 +266,7 @@ mod tests {
     }
 
     fn refuted(down_ms: Range<u64>, probe: Probe) -> Vec<String> {
-        let doubts = check(&kill(down_ms).history, &|_, _| probe);
+        let doubts = check(&kill(down_ms).history, &|_, _| probe, &|_| Identity::Assumed);
         doubts.refutations.into_iter().map(|note| note.text).collect()
     }
 
@@ -244,9 +274,27 @@ mod tests {
     fn an_answer_after_a_supervisors_restart_leaves_a_kill_unverified() {
         let mut run = kill(900..1000);
         run.note(&Note::Reached { node: "n1".into(), place: SUPERVISOR_RESTART.into() });
-        let doubts = check(&run.history, &|_, _| Probe::Answered(Duration::ZERO));
+        let doubts =
+            check(&run.history, &|_, _| Probe::Answered(Duration::ZERO), &|_| Identity::Assumed);
         assert!(doubts.refutations.is_empty());
         assert!(doubts.unverified.unwrap().contains("n1 (killed)"));
+    }
+
+    #[test]
+    fn an_undecided_fault_of_an_existing_service_counts_only_if_it_hit_the_owner_of_the_port() {
+        let (soon, unverified) = (Duration::from_millis(50), Some(Reason::EffectUnverified));
+        for (down_ms, probe, identity, expected) in [
+            (0..0, Probe::Silent, Identity::Doubtful, None),
+            (0..0, Probe::Inconclusive, Identity::Doubtful, unverified),
+            (900..1000, Probe::SeemedAlive(soon), Identity::Doubtful, unverified),
+            (0..0, Probe::Inconclusive, Identity::Confirmed, None),
+            (0..0, Probe::SeemedAlive(soon), Identity::Confirmed, None),
+            (0..0, Probe::Answered(soon), Identity::Confirmed, Some(Reason::KeptAnswering)),
+        ] {
+            let doubts = check(&kill(down_ms).history, &|_, _| probe, &|_| identity);
+            let reason = doubts.refutations.first().and_then(FaultNote::reason);
+            assert_eq!((reason, doubts.unverified), (expected, None), "{probe:?} {identity:?}");
+        }
     }
 
     #[test]
@@ -265,7 +313,7 @@ mod tests {
             (0..0, Probe::SeemedAlive(soon), (1, false)),
             (900..1000, Probe::SeemedAlive(soon), (0, true)),
         ] {
-            let doubts = check(&kill(down_ms).history, &|_, _| probe);
+            let doubts = check(&kill(down_ms).history, &|_, _| probe, &|_| Identity::Assumed);
             let found = (doubts.refutations.len(), doubts.unverified.is_some());
             assert_eq!(found, expected, "{probe:?}");
         }

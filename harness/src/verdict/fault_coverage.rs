@@ -77,7 +77,8 @@ enum Cause {
     Unconfirmed(String),
     NoClientTraffic,
     NoTraffic,
-    KeptAnswering(String),
+    /// A kill or a pause that missed the server, or may have.
+    MissedServer(Reason, String),
 }
 
 impl Cause {
@@ -92,7 +93,9 @@ impl Cause {
             reason if note.was_left_out() => Self::LeftOut(reason, text),
             Reason::NoTraffic if is_of_clients => Self::NoClientTraffic,
             Reason::NoTraffic => Self::NoTraffic,
-            Reason::KeptAnswering => Self::KeptAnswering(text),
+            reason @ (Reason::KeptAnswering | Reason::EffectUnverified) => {
+                Self::MissedServer(reason, text)
+            }
             Reason::MissedLeader => Self::MissedLeader,
             Reason::Unconfirmed => Self::Unconfirmed(text),
             _ if entry.is_some_and(is_script) => Self::NoLeader,
@@ -103,12 +106,13 @@ impl Cause {
     fn reason(&self) -> Reason {
         match self {
             Self::OutOfTime => Reason::OutOfTime,
-            Self::Skipped(reason, _) | Self::LeftOut(reason, _) => *reason,
+            Self::Skipped(reason, _) | Self::LeftOut(reason, _) | Self::MissedServer(reason, _) => {
+                *reason
+            }
             Self::NoLeader => Reason::NoLeader,
             Self::MissedLeader => Reason::MissedLeader,
             Self::Unconfirmed(_) => Reason::Unconfirmed,
             Self::NoClientTraffic | Self::NoTraffic => Reason::NoTraffic,
-            Self::KeptAnswering(_) => Reason::KeptAnswering,
         }
     }
 
@@ -116,7 +120,7 @@ impl Cause {
     fn cannot_apply(&self) -> bool {
         !matches!(
             self,
-            Self::OutOfTime | Self::Skipped(..) | Self::Unconfirmed(_) | Self::KeptAnswering(_)
+            Self::OutOfTime | Self::Skipped(..) | Self::Unconfirmed(_) | Self::MissedServer(..)
         )
     }
 
@@ -155,7 +159,11 @@ impl Cause {
                 "add what they talk to, such as their database, as a role with `clients = false`, \
                  or check which network they use",
             ),
-            Self::KeptAnswering(why) => (
+            Self::MissedServer(Reason::EffectUnverified, why) => (
+                format!("could not be verified: {why}"),
+                "make sure that `runs` names the process or container that listens on that port",
+            ),
+            Self::MissedServer(_, why) => (
                 format!("had no effect: {why}"),
                 "make sure that the node is the process or container that serves the clients",
             ),

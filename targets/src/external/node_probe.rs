@@ -4,7 +4,8 @@ use super::greeting::look;
 use super::{ExternalSystem, SystemConfig, is_missing_key};
 use crate::address_book::AddressBook;
 use crate::client::Client;
-use crate::environments::cluster::{ClientsNetwork, RealCluster};
+use crate::environments::cluster::shell::{NodeShell, PortCheck};
+use crate::environments::cluster::{ClientsNetwork, NODE_PORT, RealCluster};
 use crate::interfaces::Interface;
 use crate::links::NodeId;
 use crate::remote_client::ClientOptions;
@@ -14,6 +15,7 @@ use checkers::still_answering::Probe;
 use std::io::{self, Read};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 const ANSWER_WITHIN: Duration = Duration::from_millis(400);
@@ -28,6 +30,7 @@ pub struct NodeProbe {
     interface: Interface,
     book: AddressBook,
     network: ClientsNetwork,
+    shells: Vec<Option<Arc<dyn NodeShell>>>,
     log: PathBuf,
 }
 
@@ -40,7 +43,39 @@ impl NodeProbe {
         log: PathBuf,
     ) -> Self {
         let (book, network) = (cluster.address_book(), cluster.clients_network());
-        Self { system: ExternalSystem::new(config.clone()), interface, book, network, log }
+        let (system, shells) = (ExternalSystem::new(config.clone()), cluster.shells());
+        Self { system, interface, book, network, shells, log }
+    }
+
+    /// The port at which a node is contacted, if it has one.
+    pub fn port(&self, node: NodeId) -> Option<u16> {
+        let config = self.system.config();
+        let topology = config.description.topology(self.book.nodes() as u8);
+        let port = match self.book.find(node)?.port() {
+            // An inventory gives a host's own port, which may not be that of a load balancer.
+            own if own != NODE_PORT && self.read_for(node).is_some() => own,
+            _ => *config.ready_ports(&topology).get(usize::from(node.0))?,
+        };
+        (port != 0).then_some(port)
+    }
+
+    /// Whether the node's agent confirms that faults hit the server on that port.
+    pub fn owns_port(&self, node: NodeId) -> bool {
+        self.agent_confirms(node, PortCheck::Owned)
+    }
+
+    fn agent_confirms(&self, node: NodeId, check: PortCheck) -> bool {
+        let shell = self.shells.get(usize::from(node.0)).and_then(Option::as_ref);
+        shell.zip(self.port(node)).is_some_and(|(shell, port)| shell.confirms(port, check))
+    }
+
+    /// The read that tests a node, if a built-in client can send one.
+    fn read_for(&self, node: NodeId) -> Option<Op> {
+        let description = &self.system.config().description;
+        // A client program may know the other nodes by itself.
+        let is_built_in = description.driver().is_ok_and(|it| !it.starts_processes());
+        let has_clients = node.0 < description.topology(self.book.nodes() as u8).client_nodes();
+        look(self.interface).filter(|_| is_built_in && has_clients)
     }
 
     /// Contacts a node that should be paused or dead since `installed`. A remote node may be behind
@@ -59,13 +94,7 @@ impl NodeProbe {
         if is_remote && !is_paused {
             std::thread::sleep(TUNNEL_DELAY);
         }
-        let config = self.system.config();
-        let topology = config.description.topology(self.book.nodes() as u8);
-        // A client program may know the other nodes by itself.
-        let is_built_in = config.description.driver().is_ok_and(|it| !it.starts_processes());
-        if let Some(op) =
-            look(self.interface).filter(|_| is_built_in && node.0 < topology.client_nodes())
-        {
+        if let Some(op) = self.read_for(node) {
             return match self.read(node, own, &op) {
                 // A pod may be running again long before Kubernetes says so.
                 Some(true) if is_tunneled && !is_paused => Probe::SeemedAlive(installed.elapsed()),
@@ -75,11 +104,13 @@ impl NodeProbe {
                 _ => Probe::Inconclusive,
             };
         }
-        let port = config.ready_ports(&topology).get(usize::from(node.0)).copied().unwrap_or(0);
+        let Some(port) = self.port(node) else { return Probe::Inconclusive };
         let address = SocketAddr::new(own.ip(), port);
         let is_alive = match is_paused {
-            _ if port == 0 => None,
             // A tunnel reacts to a close by itself.
+            true if is_tunneled && self.agent_confirms(node, PortCheck::Unresponsive) => {
+                Some(false)
+            }
             true if is_tunneled => greets(address).ok().filter(|has_greeted| *has_greeted),
             true => Some(reacts_to_close(address).is_ok()),
             false => Some(holds_connection(address)),
@@ -111,7 +142,7 @@ impl NodeProbe {
 }
 
 /// The kernel accepts connections for a paused server, but neither greets nor closes them.
-fn reacts_to_close(address: SocketAddr) -> io::Result<usize> {
+pub(crate) fn reacts_to_close(address: SocketAddr) -> io::Result<usize> {
     let mut stream = TcpStream::connect_timeout(&address, ANSWER_WITHIN)?;
     stream.set_read_timeout(Some(ANSWER_WITHIN))?;
     stream.shutdown(Shutdown::Write)?;

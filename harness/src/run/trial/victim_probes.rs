@@ -5,8 +5,8 @@ use crate::backends::guard::Guard;
 use crate::case::TestCase;
 use checkers::history::History;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
-use checkers::still_answering::{self, Doubts, Probe};
-use std::collections::BTreeMap;
+use checkers::still_answering::{self, Doubts, Identity, Probe};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
@@ -22,6 +22,10 @@ pub(super) struct VictimProbes {
     is_self_contained: bool,
     /// Whether supervisors, tunnels or a service mesh may be involved.
     is_remote: bool,
+    /// Whether the user has named the processes, which the run did not start.
+    is_existing_service: bool,
+    /// The nodes whose agents have confirmed that faults hit their servers.
+    confirmed: Mutex<BTreeSet<NodeId>>,
     results: Mutex<BTreeMap<(u32, NodeId), Probe>>,
 }
 
@@ -42,15 +46,39 @@ impl VictimProbes {
         let is_indirect =
             |node: &NodeId| is_program || is_balanced || node.0 >= case.client_nodes();
         let nodes = case.node_names().into_iter().zip((0..).map(NodeId));
-        Some(Arc::new(Self {
+        let probes = Arc::new(Self {
             probe: NodeProbe::new(&config, case.workload.interface, cluster, log),
             nodes: nodes.filter(|(_, node)| is_indirect(node)).collect(),
             is_self_contained: is_program
                 && !is_balanced
                 && deployment.unlisted_services().is_empty(),
             is_remote: guard.is_some(),
+            is_existing_service: guard.is_some() && deployment.outlives_run(),
+            confirmed: Mutex::default(),
             results: Mutex::default(),
-        }))
+        });
+        // Before any fault, because a pod's agent dies with its container.
+        for node in probes.nodes.values().copied().filter(|_| probes.is_remote) {
+            let this = Arc::clone(&probes);
+            targets::threads::spawn("probe", move || this.ask_agent(node));
+        }
+        Some(probes)
+    }
+
+    fn ask_agent(&self, node: NodeId) {
+        if self.identity(node) != Identity::Confirmed && self.probe.owns_port(node) {
+            self.confirmed.lock().unwrap_or_else(PoisonError::into_inner).insert(node);
+        }
+    }
+
+    fn identity(&self, node: NodeId) -> Identity {
+        if self.confirmed.lock().unwrap_or_else(PoisonError::into_inner).contains(&node) {
+            Identity::Confirmed
+        } else if self.is_existing_service && self.probe.port(node).is_some() {
+            Identity::Doubtful
+        } else {
+            Identity::Assumed
+        }
     }
 
     /// Probes the victims of a fault that was just installed, in the background.
@@ -69,15 +97,20 @@ impl VictimProbes {
                 };
                 let mut results = this.results.lock().unwrap_or_else(PoisonError::into_inner);
                 results.insert((id, node), result);
+                drop(results);
+                this.ask_agent(node);
             });
         }
     }
 
     pub(super) fn doubts(&self, history: &History) -> Doubts {
         let results = self.results.lock().unwrap_or_else(PoisonError::into_inner);
-        still_answering::check(history, &|id, name| match self.nodes.get(name) {
+        let probe = |id, name: &str| match self.nodes.get(name) {
             Some(node) => results.get(&(id, *node)).copied().unwrap_or(Probe::Inconclusive),
             None => Probe::Unnecessary,
+        };
+        still_answering::check(history, &probe, &|name| {
+            self.nodes.get(name).map_or(Identity::Assumed, |node| self.identity(*node))
         })
     }
 }

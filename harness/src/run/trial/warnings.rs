@@ -146,7 +146,7 @@ pub(super) fn of_history(
     let history = &recorded.history;
     let (mut installed_ns, mut lasted_ms) = (BTreeMap::new(), BTreeMap::new());
     let (mut missed, mut deaths, mut begun) = (Vec::new(), 0, BTreeSet::new());
-    let mut restarts = 0;
+    let (mut restarts, mut unverified) = (0, BTreeSet::new());
     let (mut replaced, mut answering, mut latest) = (0, BTreeSet::new(), None);
     let mut left_out = BTreeMap::<_, Vec<String>>::new();
     for event in history.events() {
@@ -157,6 +157,9 @@ pub(super) fn of_history(
             }
             Some(Note::Fault(note)) if note.reason() == Some(Reason::KeptAnswering) => {
                 answering.insert(crate::terminal::screen::harmless(&note.text));
+            }
+            Some(Note::Fault(note)) if note.reason() == Some(Reason::EffectUnverified) => {
+                unverified.insert(crate::terminal::screen::harmless(&note.text));
             }
             Some(Note::Fault(note)) if note.missed_leader() => missed.push(note.fault),
             Some(Note::Fault(note)) if note.step == FaultStep::Installed => {
@@ -189,6 +192,7 @@ pub(super) fn of_history(
         }
     }
     found.warn(Reason::KeptAnswering, answering);
+    found.warn(Reason::EffectUnverified, unverified);
     found.note(Reason::FaultEndedLate, latest.map(|(_, text)| text));
     let count = |what: &str, count: usize| (count > 0).then(|| format!("{what}: {count}"));
     let what = "random faults that were retargeted or replaced";

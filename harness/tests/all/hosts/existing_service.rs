@@ -273,3 +273,31 @@ fn failing_clients_do_not_hide_a_kill_that_missed() {
         .said("run redis.toml --on ssh:hosts.toml --scenario faults.txt --time 5m --rate 50");
     assert!(code == Some(2) && text.contains("kept answering while it was killed"), "{text}");
 }
+
+#[test]
+fn through_a_tunnel_a_pause_counts_only_if_the_host_confirms_it() {
+    let Some(mut staging) = set_up() else { return };
+    let config = staging.folder.path().join("config");
+    writeln!(fs::File::options().append(true).open(config).unwrap(), "Host b\n ProxyJump a")
+        .unwrap();
+    let roles = "[host.a]\nrole = 'db'\n[host.b]\nrole = 'spare'\n";
+    staging.write("hosts.toml", &format!("hosts = ['a', 'b']\nfaults = ['pause']\n{roles}"));
+    staging.start_redis("a", "0.0.0.0", 6379);
+    staging.start_redis("b", "0.0.0.0", 6379);
+    staging.start_server("b", "tail -f /dev/null");
+    // The short pause is over before any connection could time out.
+    for (process, length, wanted) in [("redis-server", "50ms", 0), ("tail", "1s", 2)] {
+        let system = format!(
+            "[system]\nname = 'redis'\n[client]\nredis = 'redis://{{ip}}:6379'\n\
+             [roles.db]\nruns = 'redis-server'\nrestart = 'true'\n\
+             [roles.spare]\nclients = false\nrestart = 'true'\nruns = '{process}'\nready = 6379\n"
+        );
+        staging.write("redis.toml", &system);
+        staging.write("faults.txt", &format!("wait 2s; pause spare; wait {length}; heal; end"));
+        let flags = "--scenario faults.txt --time 5m --rate 50 --op-timeout 5s";
+        let (code, text) = staging.said(&format!("run redis.toml --on ssh:hosts.toml {flags}"));
+        assert!(code == Some(wanted) && text.contains("through an SSH tunnel"), "{text}");
+        assert_eq!(text.contains("could not be verified"), wanted == 2, "{text}");
+        assert!(!text.contains("probes could not verify"), "{text}");
+    }
+}

@@ -50,6 +50,15 @@ impl NodeCommand {
     }
 }
 
+/// What an agent can confirm about a port of its node.
+#[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize)]
+pub(crate) enum PortCheck {
+    /// The processes that faults hit listen on it, or killing them has closed it.
+    Owned,
+    /// It accepts a connection and then ignores it, as a paused server does.
+    Unresponsive,
+}
+
 /// Runs commands on one node.
 pub(crate) trait NodeShell: std::fmt::Debug + Send + Sync {
     /// Waits for the command. Gives why it failed, if it did, and what it printed.
@@ -75,6 +84,11 @@ pub(crate) trait NodeShell: std::fmt::Debug + Send + Sync {
 
     /// The command of a fault begins or has ended.
     fn note_fault(&self, _is_running: bool) {}
+
+    /// False also if the node has no agent, or that cannot tell.
+    fn confirms(&self, _port: u16, _check: PortCheck) -> bool {
+        false
+    }
 
     /// The node's container, if that outlives the run.
     fn lasting_container(&self) -> Option<String> {

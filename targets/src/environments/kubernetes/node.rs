@@ -10,7 +10,7 @@ use super::shared::{Expected, PodNode, Shared, lock};
 use crate::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
 use crate::environments::cluster::output::NewsDesk;
 use crate::environments::cluster::process::Place;
-use crate::environments::cluster::shell::{NodeCommand, NodeShell};
+use crate::environments::cluster::shell::{NodeCommand, NodeShell, PortCheck};
 use crate::environments::linux::clock::Which;
 use crate::environments::ssh::run_command;
 use crate::threads;
@@ -267,6 +267,11 @@ impl NodeShell for PodShell {
 
     fn note_fault(&self, is_running: bool) {
         self.shared.set_fault(FaultKind::Command(self.node.id), is_running);
+    }
+
+    fn confirms(&self, port: u16, check: PortCheck) -> bool {
+        let attached = self.node.state().processes.clone();
+        attached.is_some_and(|it| it.agent.confirms(self.node.selected.own_port(port), check))
     }
 
     fn data_directory(&self) -> String {

@@ -3,6 +3,7 @@
 
 use super::container::Container;
 use super::links::Helper;
+use super::listener::Listeners;
 use super::log_file::FollowedFile;
 use super::logs::NodeLog;
 use super::policy::Policy;
@@ -15,13 +16,14 @@ use super::{command, discovery, survey};
 use crate::environment::{EnvironmentError, NodeEvent};
 use crate::environments::cluster::output::NewsDesk;
 use crate::environments::cluster::process::{self, Node, Place, Program};
-use crate::environments::cluster::shell::NodeCommand;
+use crate::environments::cluster::shell::{NodeCommand, PortCheck};
 use crate::environments::linux::clock::{self, Which};
 use crate::environments::linux::nursery::Nursery;
 use crate::environments::ssh::{self as hosts, Facts, LEASE, Ready};
 use crate::node::parse_status;
 use crate::threads;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io::{self, Read, Write};
 use std::net::SocketAddr;
@@ -231,6 +233,7 @@ struct Seat {
     desk: Arc<NewsDesk>,
     probes: Probes,
     log: NodeLog,
+    closed_by_kill: BTreeSet<u16>,
 }
 
 enum Occupant {
@@ -263,6 +266,9 @@ impl Occupant {
 impl Agent {
     /// Nothing if the answer comes later.
     fn obey(&mut self, id: u64, order: Order) -> Result<Option<Answer>, String> {
+        if let (Order::CheckPort(port, _), Some(policy)) = (&order, &self.policy) {
+            policy.check_ports([*port]).map_err(|error| error.to_string())?;
+        }
         Ok(Some(match order {
             Order::Now => Answer::Now(now_ns()),
             Order::Begin(part) => Answer::Begun(self.begin(*part)?),
@@ -280,6 +286,10 @@ impl Agent {
             Order::Run { words, environment, timeout } => {
                 let seat = self.seat.as_mut().ok_or(NOT_BEGUN)?;
                 seat.run(id, NodeCommand { words, environment, timeout, directory: home() })?;
+                return Ok(None);
+            }
+            Order::CheckPort(port, PortCheck::Unresponsive) => {
+                self.seat.as_ref().ok_or(NOT_BEGUN)?.check_unresponsive(id, port)?;
                 return Ok(None);
             }
             order => self.obey_in_run(order)?,
@@ -306,7 +316,20 @@ impl Agent {
             Order::Kill => {
                 // Its own nodes a run may end at any time.
                 granted(grants.kill || matches!(seat.node, Occupant::Own(_)), "\"kill\"")?;
-                seat.node.place().kill().map(Answer::Process).map_err(failed)
+                let before = Listeners::now();
+                let seen = seat.node.place().kill().map_err(failed)?;
+                seat.closed_by_kill.extend(before.closed_ports());
+                Ok(Answer::Process(seen))
+            }
+            Order::CheckPort(port, PortCheck::Owned) => {
+                let pids = seat.node.pids();
+                // The helper is root, and so sees the sockets of other users.
+                let as_root = |it: &mut Helper| it.ports(&pids).is_ok_and(|it| it.contains(&port));
+                Ok(Answer::Confirmed(
+                    seat.closed_by_kill.contains(&port)
+                        || discovery::listening_ports(&pids).contains(&port)
+                        || self.helper.as_mut().is_some_and(as_root),
+                ))
             }
             Order::Terminate => {
                 granted(grants.kill, "\"kill\"")?;
@@ -381,6 +404,7 @@ impl Agent {
             | Order::Begin(_)
             | Order::Survey(_)
             | Order::Recover(_)
+            | Order::CheckPort(_, PortCheck::Unresponsive)
             | Order::Run { .. } => {
                 unreachable!("they need no seat, or answer later")
             }
@@ -432,7 +456,7 @@ impl Agent {
             helper.guard(&part)?;
         }
         let desk = Arc::new(NewsDesk::new(nodes, parse_status));
-        self.seat = Some(Seat { part, node, desk, probes, log });
+        self.seat = Some(Seat { part, node, desk, probes, log, closed_by_kill: BTreeSet::new() });
         Ok(folder.join("data").to_string_lossy().into_owned())
     }
 
@@ -476,6 +500,18 @@ impl Seat {
                 Err("commands need the grant \"commands\", and an installed agent never runs them")
             }
         }
+    }
+
+    /// Answers the order with this id later, because only a timeout confirms it.
+    fn check_unresponsive(&self, id: u64, port: u16) -> Result<(), String> {
+        let of_service = self.part.running.as_ref().map(|it| (it.address.ip(), port).into());
+        let address = Listeners::now().address_of(port).or(of_service);
+        threads::try_spawn("port check", move || {
+            let error = address.and_then(|it| crate::external::reacts_to_close(it).err());
+            let is_ignored = error.is_some_and(|it| it.kind() == io::ErrorKind::WouldBlock);
+            say(&Said::Answer { id, answer: Ok(Answer::Confirmed(is_ignored)) });
+        })
+        .map_err(|error| error.to_string())
     }
 
     /// Starts a command, which answers the order with this id when it ends.

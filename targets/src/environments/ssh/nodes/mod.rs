@@ -25,6 +25,7 @@ mod discovery;
 pub(crate) mod keeper;
 mod line;
 pub(crate) mod links;
+mod listener;
 mod log_file;
 mod logs;
 pub(crate) mod network;

@@ -4,6 +4,7 @@
 use super::line::Line;
 use super::words::{Answer, Order, Part, PodPart};
 use crate::environment::{Clock, ProcessSeen};
+use crate::environments::cluster::shell::PortCheck;
 use crate::environments::linux::clock::Which;
 use crate::environments::ssh::{Grants, LEASE, Ready, greeting};
 use crate::links::NodeId;
@@ -115,6 +116,10 @@ impl PodAgent {
             Ok(Answer::Ahead(ahead_ns)) => ahead_ns,
             _ => None,
         }
+    }
+
+    pub(crate) fn confirms(&self, port: u16, check: PortCheck) -> bool {
+        matches!(self.line.ask(Order::CheckPort(port, check)), Ok(Answer::Confirmed(true)))
     }
 
     fn process(&self, order: Order) -> Result<ProcessSeen, String> {

@@ -111,7 +111,10 @@ impl Policy {
         }
     }
 
-    fn check_ports(&self, ports: impl IntoIterator<Item = u16>) -> Result<(), PolicyError> {
+    pub(super) fn check_ports(
+        &self,
+        ports: impl IntoIterator<Item = u16>,
+    ) -> Result<(), PolicyError> {
         match ports.into_iter().find(|port| !self.ports.contains(port)) {
             Some(port) => {
                 Err(PolicyError::Forbidden(format!("port {port}, only {:?}", self.ports)))

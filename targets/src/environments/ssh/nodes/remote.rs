@@ -6,7 +6,7 @@ use crate::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
 use crate::environments::cluster::log;
 use crate::environments::cluster::output::NewsDesk;
 use crate::environments::cluster::process::Place;
-use crate::environments::cluster::shell::{NodeCommand, NodeShell};
+use crate::environments::cluster::shell::{NodeCommand, NodeShell, PortCheck};
 use crate::environments::linux::clock::Which;
 use crate::links::NodeId;
 use std::net::SocketAddr;
@@ -55,6 +55,10 @@ impl NodeShell for RemoteShell {
                 })?
             });
         (result, output)
+    }
+
+    fn confirms(&self, port: u16, check: PortCheck) -> bool {
+        matches!(self.line.ask(Order::CheckPort(port, check)), Ok(Answer::Confirmed(true)))
     }
 
     fn data_directory(&self) -> String {

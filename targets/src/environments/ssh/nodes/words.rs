@@ -1,6 +1,7 @@
 //! What a controller and a host say to each other: a line of JSON each.
 
 use crate::environment::{Clock, LinkCounters, NodeEvent, ProcessSeen};
+use crate::environments::cluster::shell::PortCheck;
 use crate::environments::ssh::{Grants, Host, Hosts, Running};
 use crate::links::{Link, NodeId};
 use crate::seed::Seed;
@@ -88,6 +89,7 @@ pub(super) enum Order {
     Heard {
         round: u64,
     },
+    CheckPort(u16, PortCheck),
     Log,
     /// The run is over: a node of the run's own ends, and a service goes on.
     End,
@@ -223,6 +225,7 @@ pub(super) enum Said {
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Answer {
     Done,
+    Confirmed(bool),
     Process(ProcessSeen),
     Ahead(Option<i64>),
     Remark(Option<String>),
