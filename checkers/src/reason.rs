@@ -77,6 +77,7 @@ reasons! {
     OtherBuild = "other-build": "A resumed hunt includes cases that another build ran."
     EffectUnverified = "effect-unverified":
         "A process was killed or paused, but no probe could show that it was the node's server."
+    DamagedNodeDown = "damaged-node-down": "A node refuses to run with its damaged files."
     FaultsShortened = "faults-shortened": "Faults were shorter than `--fault-length`."
     FaultsReplaced = "faults-replaced": "Random faults were retargeted or replaced."
     FaultEndedLate = "fault-ended-late": "The environment delayed the end of a fault."

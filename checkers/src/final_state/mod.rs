@@ -65,6 +65,8 @@ pub struct Requirements {
     pub awaits_convergence: bool,
     /// How long reading goes on for a node that has stopped serving, if that exceeds the deadline.
     pub rejoin_ms: u64,
+    /// The nodes that need not answer. What they do answer is checked.
+    pub excused_nodes: Vec<String>,
 }
 
 impl Requirements {
@@ -80,6 +82,7 @@ impl Requirements {
             awaits_durability: true,
             awaits_convergence: true,
             rejoin_ms: 0,
+            excused_nodes: Vec::new(),
         }
     }
 }
@@ -245,7 +248,8 @@ impl FinalState {
     /// because replicas of many systems do, unless fewer nodes serve than did at the start.
     fn missing_nodes(&self) -> Vec<usize> {
         let has_shrunk = self.has_fewer_serving_nodes();
-        let is_missing = |node: &NodeState| !node.has_answered && (node.times_out || has_shrunk);
+        let is_missing =
+            |node: &NodeState| !self.is_accounted_for(node) && (node.times_out || has_shrunk);
         (0..self.nodes.len()).filter(|node| is_missing(&self.nodes[*node])).collect()
     }
 
@@ -253,7 +257,11 @@ impl FinalState {
         let spans = || self.nodes.iter().filter_map(|node| node.served_ns);
         let at_once = |(at, _)| spans().filter(|(from, to)| (*from..=*to).contains(&at)).count();
         let expected = spans().map(at_once).max().unwrap_or(0);
-        self.nodes.iter().filter(|node| node.has_answered).count() < expected
+        self.nodes.iter().filter(|node| self.is_accounted_for(node)).count() < expected
+    }
+
+    fn is_accounted_for(&self, node: &NodeState) -> bool {
+        node.has_answered || self.requirements.excused_nodes.contains(&node.name)
     }
 
     /// Why nothing can be said about the final state, if that is so.

@@ -141,6 +141,9 @@ impl Cause {
             Self::MissedLeader => {
                 ("only hit random nodes, because no leader was known".to_owned(), leaderless)
             }
+            Self::LeftOut(Reason::DamagedNodeDown, why) => {
+                (format!("{was} skipped: {why}"), "test it in a run of its own")
+            }
             Self::Skipped(_, why) | Self::LeftOut(_, why) => {
                 (format!("{was} skipped: {why}"), "change that, or request other faults")
             }
@@ -189,7 +192,7 @@ enum Origin {
 
 /// What has to take effect once.
 struct Kind {
-    is_default: bool,
+    is_optional: bool,
     cause: Option<Cause>,
 }
 
@@ -208,13 +211,13 @@ impl FaultCoverage {
         for name in unplanned {
             kinds
                 .entry(name.clone())
-                .or_insert(Kind { is_default: false, cause: Some(Cause::OutOfTime) });
+                .or_insert(Kind { is_optional: false, cause: Some(Cause::OutOfTime) });
         }
         let has_effect = kinds.values().any(|kind| kind.cause.is_none());
         let mut groups = BTreeMap::<(bool, Cause), Vec<String>>::new();
-        for (name, Kind { is_default, cause }) in kinds {
+        for (name, Kind { is_optional, cause }) in kinds {
             let Some(cause) = cause else { continue };
-            let is_warning = is_default && has_effect && cause.cannot_apply();
+            let is_warning = is_optional && has_effect && cause.cannot_apply();
             groups.entry((is_warning, cause)).or_default().push(name);
         }
         for ((is_warning, cause), names) in groups {
@@ -267,16 +270,20 @@ fn kinds(requested: &[String], injections: BTreeMap<u32, Injection>) -> BTreeMap
         if matches!(cause, None | Some(Cause::MissedLeader)) {
             effective.extend(entry.map(|entry| entry.class.name()));
         }
-        let (label, is_default) = match (origin, entry) {
+        let (label, is_optional) = match (origin, entry) {
             (Origin::Scenario, _) => (format!("fault {id} ({})", harmless(&name)), false),
-            (Origin::Schedule(step), _) => (step, false),
+            // Random damage has one victim, which earlier damage may have stopped for good.
+            (Origin::Schedule(step), _) => {
+                (step, matches!(cause, Some(Cause::LeftOut(Reason::DamagedNodeDown, _))))
+            }
             (Origin::Plan, Some(entry)) if !requested.contains(&name) => {
                 let mut groups = requested.iter().filter(|it| *it != "mixed" && *it != "all");
                 (entry.class.name().to_owned(), !groups.any(|group| stands_for(group, entry)))
             }
             (Origin::Plan, _) => (name, false),
         };
-        let kind = kinds.entry(label).or_insert(Kind { is_default, cause: Some(Cause::OutOfTime) });
+        let kind =
+            kinds.entry(label).or_insert(Kind { is_optional, cause: Some(Cause::OutOfTime) });
         kind.cause = kind.cause.take().zip(cause).map(|(one, other)| one.max(other));
     }
     for class in effective {

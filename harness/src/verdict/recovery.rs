@@ -1,10 +1,14 @@
 //! Which runs have to serve again after their faults, and how soon. Pure.
 
 use crate::case::TestCase;
-use checkers::history::History;
 use checkers::history::fault_action::FaultKind;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
+use checkers::history::{EventType, History};
 use checkers::recovery::{CHECKER, Expectation};
+use nemesis::fault::Fault;
+use nemesis::registry::FaultType;
+use serde::Deserialize;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use targets::catalogue::Interface;
 
@@ -39,6 +43,39 @@ pub(crate) fn expectation(case: &TestCase, history: &History) -> Option<Expectat
         && case.description().is_some_and(|config| config.description.has_setup())
         && fault_notes(history).any(|note| has_restarted_nodes(&note));
     Some(expected)
+}
+
+/// The nodes that exited after their files were damaged, and have answered nothing since.
+pub(crate) fn stopped_by_damage(case: &TestCase, history: &History) -> Vec<String> {
+    let events = history.events();
+    let Some(died) = history.symbols.get("died") else { return Vec::new() };
+    let deaths = (0..events.len()).filter(|index| events[*index].f == died);
+    let exit = |index: usize| match Note::from_event(history, &events[index])? {
+        Note::Died { node, .. } => Some((node, index)),
+        _ => None,
+    };
+    let mut last_exits: BTreeMap<String, usize> = deaths.filter_map(exit).collect();
+    last_exits.retain(|node, exit| {
+        let name = history.symbols.get(node);
+        !events[*exit..].iter().any(|it| it.kind == EventType::Ok && it.node == name)
+            && was_damaged(case, history, node, *exit)
+    });
+    last_exits.into_keys().collect()
+}
+
+/// Whether a file of the node was damaged before the event with this index.
+fn was_damaged(case: &TestCase, history: &History, node: &str, before: usize) -> bool {
+    let (names, mut requested) = (case.node_names(), Vec::new());
+    history.events()[..before].iter().any(|event| {
+        let Some(Note::Fault(note)) = Note::from_event(history, event) else { return false };
+        if nemesis::registry::find(&note.fault).is_some_and(FaultType::damages_files)
+            && let Ok(Fault::Wipe { on }) = Fault::deserialize(&note.seen["does"])
+            && on.iter().any(|it| names.get(usize::from(it.0)).is_some_and(|name| name == node))
+        {
+            requested.push(note.id);
+        }
+        note.step == FaultStep::Installed && requested.contains(&note.id)
+    })
 }
 
 fn has_unsurvivable_fault(case: &TestCase, history: &History) -> bool {

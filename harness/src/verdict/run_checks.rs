@@ -4,6 +4,7 @@
 use crate::case::TestCase;
 use crate::config::checks::Checks;
 use crate::store::scripted::ScriptedOp;
+use crate::verdict::recovery::stopped_by_damage;
 use checkers::crashes::{self, DiskFault};
 use checkers::final_state::{DataModel, FinalState, Requirements, WriteOrder};
 use checkers::history::History;
@@ -41,7 +42,9 @@ pub(crate) fn judge(
     judgements.push(crashes::check(target, history, &disk_faults(plan, &case.node_names())));
     // Test commands return no values, and run for as long as they like.
     if !workloads::catalogue::runs_test_commands(workload) {
-        let recovery_ms = checks.recover_within.map(|time| time.as_millis() as u64);
+        let deadline =
+            checks.recover_within.filter(|_| stopped_by_damage(case, history).is_empty());
+        let recovery_ms = deadline.map(|time| time.as_millis() as u64);
         judgements.push(integrity::check(history));
         let planned = script.map_or_else(|| planned_operations(case), |ops| ops.len() as u64);
         let is_custom = workloads::user_operations::are_used_by(workload);
@@ -109,6 +112,7 @@ pub(crate) fn requirements_after(
 ) -> Option<Requirements> {
     let mut requirements = requirements(case, plan, checks)?;
     let recovery = crate::verdict::recovery::expectation(case, history).filter(|it| it.is_binding);
+    requirements.excused_nodes = stopped_by_damage(case, history);
     requirements.rejoin_ms = recovery.map_or(0, |expected| expected.deadline.as_millis() as u64);
     Some(requirements)
 }

@@ -187,3 +187,33 @@ fn the_pause_of_a_node_without_a_port_counts_with_a_note() {
     let is_unverified = |it: &Value| it["code"] == "effect-unverified";
     assert!(codes.as_array().unwrap().iter().any(is_unverified), "{codes}");
 }
+
+/// A front end that replaces its file when it finds it damaged, and then never starts again.
+fn with_strict_front(mode: &str) -> Option<TempDir> {
+    let directory = system("correct", "[roles.front]\nstart = 'sh front.sh {ip} {data}'")?;
+    let script = format!(
+        "[ -e $2/seal ] || printf intact > $2/seal\n\
+         printf intact | cmp -s - $2/seal || {{ printf broken > $2/seal; exit 1; }}\n\
+         [ {mode} = correct ] || printf spare > $2/spare\n\
+         exec python3 -S {SERVERS}/fragile.py {mode} $1 $2 store\n"
+    );
+    std::fs::write(directory.path().join("front.sh"), script).unwrap();
+    Some(directory)
+}
+
+#[test]
+fn a_damaged_node_is_excused_only_if_it_exits() {
+    let Some(strict) = with_strict_front("correct") else { return };
+    let run = |on: &str, step: &str| {
+        format!("run --on {on} --time 5m --ask random --scenario 'wait 3s; {step}; heal; end'")
+    };
+    let damage = "flip-bit front in seal";
+    for on in ["sim", "local"] {
+        expect(&strict, &run(on, damage), 0, "front exited after its files were damaged");
+        expect(&strict, "check latest", 0, "VALID");
+    }
+    let twice = format!("{damage}; heal; truncate front");
+    expect(&strict, &run("sim", &twice), 2, "refuses to run with its damaged files");
+    let Some(wedged) = with_strict_front("down") else { return };
+    expect(&wedged, &run("sim", "flip-bit front in spare"), 2, "no final read succeeded on front");
+}

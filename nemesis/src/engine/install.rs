@@ -93,7 +93,6 @@ impl<E: Environment> Engine<E> {
             misses_leader: false,
             was_moved: false,
             failed_disk: None,
-            damaged: None,
             reported: false,
             is_confirmed: false,
             traffic_baseline: None,

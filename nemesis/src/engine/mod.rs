@@ -242,8 +242,6 @@ struct Active {
     was_moved: bool,
     /// The node for which a file operation has failed.
     failed_disk: Option<NodeId>,
-    /// The node whose file was damaged.
-    damaged: Option<NodeId>,
     /// Whether it has been reported as installed or indeterminate.
     reported: bool,
     /// Whether it has been reported as installed.
@@ -317,6 +315,8 @@ pub struct Engine<E> {
     stopping: Vec<restart::Stopping>,
     active: Vec<Active>,
     nodes: Vec<NodeState>,
+    /// For each node with damaged files, how often it has exited since the last damage.
+    exits_after_damage: Vec<Option<u8>>,
     /// For each node, the ledger's entry of a process that could outlive the run.
     orphans: Vec<Option<EntryId>>,
     leader: Option<(NodeId, u64)>,
@@ -375,6 +375,7 @@ impl<E: Environment> Engine<E> {
             schedule: None,
             active: Vec::new(),
             nodes: vec![NodeState::Up; nodes],
+            exits_after_damage: vec![None; nodes],
             orphans: vec![None; nodes],
             leader: None,
             elected: Vec::new(),
@@ -410,6 +411,7 @@ impl<E: Environment> Engine<E> {
         }
         self.look_at_clocks();
         self.revive_due();
+        self.restart_damaged();
         // First, while the news are fresh: the others may wait for probes.
         self.run_scripts();
         if self.schedule.is_some() {

@@ -68,11 +68,8 @@ impl<E: Environment> Engine<E> {
             NodeState::Dead { by } | NodeState::Starting { by } => by,
             NodeState::Up | NodeState::Paused { .. } => None,
         });
-        // A node may refuse to start with a damaged file, which an operator would then restore.
-        if self.active.iter().any(|active| active.damaged == Some(node)) {
-            self.environment.restore_file(node);
-        }
-        self.gone(node, by);
+        self.repair_after_exit(node);
+        self.gone(node, by.filter(|_| !self.is_beyond_repair(node)));
     }
 
     pub(super) fn gone(&mut self, node: NodeId, by: Option<u32>) {

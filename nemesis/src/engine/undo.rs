@@ -95,7 +95,8 @@ impl<E: Environment> Engine<E> {
             matches!(state, NodeState::Dead { by: None } | NodeState::Starting { by: None })
         };
         let is_ours = !self.roster.is_existing_service;
-        self.all_nodes().filter(|node| is_ours && stray(self.state(*node))).collect()
+        let repairable = self.all_nodes().filter(|node| !self.is_beyond_repair(*node));
+        repairable.filter(|node| is_ours && stray(self.state(*node))).collect()
     }
 
     fn bring_back_the_dead(&mut self) {
@@ -287,7 +288,10 @@ impl<E: Environment> Engine<E> {
             words.push(format!("back: {}", list(&back)));
         }
         let elsewhere = others.iter().filter(|node| !left.contains(node));
-        words.extend(elsewhere.map(|node| format!("{node} belongs to another fault now")));
+        words.extend(elsewhere.map(|node| match self.is_beyond_repair(*node) {
+            true => super::damage::refusal(*node),
+            false => format!("{node} belongs to another fault now"),
+        }));
         if clear && !self.active[index].touched_machines.is_empty() {
             words.push("set right".to_owned());
         }

@@ -193,6 +193,9 @@ pub(super) fn of_history(
     }
     found.warn(Reason::KeptAnswering, answering);
     found.warn(Reason::EffectUnverified, unverified);
+    let stopped = crate::verdict::recovery::stopped_by_damage(case, history).into_iter();
+    let excuse = |node| format!("{node} exited after its files were damaged, and need not serve");
+    found.note(Reason::DamagedNodeDown, stopped.map(excuse));
     found.note(Reason::FaultEndedLate, latest.map(|(_, text)| text));
     let count = |what: &str, count: usize| (count > 0).then(|| format!("{what}: {count}"));
     let what = "random faults that were retargeted or replaced";
