@@ -88,6 +88,11 @@ impl TestCase {
         self.is_simulated() && !self.target.system.is_a_program()
     }
 
+    /// Whether its clients can pad values. Only a run shows which sizes the system accepts.
+    pub(crate) fn supports_value_size(&self) -> bool {
+        self.system.configuration.is_some_and(|it| it.with_value_size(Some((1, 1))).is_ok())
+    }
+
     /// The same run in another environment, whose flags alone are kept.
     pub(crate) fn move_to(&mut self, environment: Selection) -> Result<(), Failure> {
         let spec = &mut self.spec;

@@ -29,6 +29,7 @@ impl TestCase {
     pub(crate) fn validate(draft: CaseDraft, supported: &Capabilities) -> Result<Self, Failure> {
         let environment = draft.environment()?;
         let CaseDraft { system, mut spec } = draft;
+        let system = system.with_value_size(spec.value_size)?;
         let target = system.target;
         let workload = match spec.workload.as_str() {
             DEFAULT_WORKLOAD => default_workload(target)?,

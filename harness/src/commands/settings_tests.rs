@@ -50,6 +50,7 @@ const SETTINGS: &[(&str, &str, &str)] = &[
     ("store", "elsewhere", "suite hunt"),
     ("sync-delay", "3000us..3000us", "local"),
     ("time", "4321ms", ""),
+    ("value-size", "16..8192", "bundled"),
     ("workload", "monotonic", ""),
 ];
 
@@ -196,6 +197,25 @@ fn a_setting_that_another_one_makes_pointless_is_a_warning() {
         let mut said = reports::Warnings::default();
         add_ignored_settings(&mut said, &case);
         assert!(said.warnings.concat().starts_with(warning), "{flags}: {said:?}");
+    }
+}
+
+#[test]
+fn a_value_size_can_be_set_and_removed_exactly_where_it_is_supported() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("kv.toml");
+    let counter = SYSTEM.replace("nodes = 3", "serves = 'counter'");
+    let maelstrom = "[system]\nname = 'kv'\nstart = './kv'\nspeaks = 'maelstrom'";
+    for (system, is_supported) in [(SYSTEM, true), (&counter, false), (maelstrom, false)] {
+        std::fs::write(&file, system).unwrap();
+        let mut case = CaseDraft::parse(file.to_str()).unwrap().resolve().unwrap();
+        assert_eq!(case.supports_value_size(), is_supported, "{system}");
+        case.spec.value_size = Some((9, 99));
+        let padded = case.draft().resolve();
+        assert_eq!(padded.is_ok(), is_supported, "{system}");
+        let mut draft = padded.unwrap_or(case).draft();
+        draft.spec.value_size = None;
+        assert_eq!(draft.resolve().unwrap().system.configuration.unwrap().value_size(), None);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::checks::CheckSetting;
 use super::spec::{CaseSpec, DEFAULT_STORE, PartialSpec};
-use super::values::service_names;
+use super::values::{service_names, size_range};
 use crate::exit::Failure;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
@@ -72,6 +72,9 @@ impl PartialSpec {
                 let refuse = |error| Failure::Usage(format!("--set {option}: {error}"));
                 let setting = setting.parse::<CheckSetting>().map_err(refuse)?;
                 typed.checks.get_or_insert_default().push(setting);
+            } else if let Some(sizes) = option.strip_prefix("value-size=") {
+                let refuse = |error| Failure::Usage(format!("--set {option}: {error}"));
+                typed.value_size = Some(Some(size_range(sizes).map_err(refuse)?));
             } else if let Some(steps) = option.strip_prefix("scenario=") {
                 typed.scenario = Some(Some(steps.to_owned()));
             } else if option == "events=on" {
@@ -82,6 +85,7 @@ impl PartialSpec {
         }
         // A complete case has "no scenario" and "no events" as values, which must not win.
         self.scenario.take_if(|steps| steps.is_none());
+        self.value_size.take_if(|sizes| sizes.is_none());
         self.events.take_if(|records| !*records);
         Ok(self.over(typed))
     }
@@ -149,6 +153,7 @@ impl CaseSpec {
             ("keys", each(self.keys)),
             ("ops-per-key", vec![format!("{}..{}", self.ops_per_key.0, self.ops_per_key.1)]),
             ("mix", vec![format!("{},{},{}", self.mix.0, self.mix.1, self.mix.2)]),
+            ("value-size", each(self.value_size.map(|(min, max)| format!("{min}..{max}")))),
             ("bug", each(&self.bug)),
             ("claim", each(&self.claim)),
             ("set", each(&self.options)),

@@ -1,7 +1,9 @@
 //! The settings of a case. A new setting is one field here, and one line of [`CaseSpec::flags`].
 
 use super::checks::{self, CheckSetting};
-use super::values::{Fabric, StopOn, clients, count_range, duration, mix, node_count, us_range};
+use super::values::{
+    Fabric, StopOn, clients, count_range, duration, mix, node_count, size_range, us_range,
+};
 use crate::exit::Failure;
 use crate::terminal::Progress;
 use clap::{Args, FromArgMatches};
@@ -122,6 +124,10 @@ settings! {
     #[arg(long, default_value = "2,1,1", value_parser = mix, value_name = "READ,WRITE,CAS")]
     #[arg(help_heading = "Workload")]
     mix: (u32, u32, u32),
+    /// Pad written values to this many bytes, at most 524288, so that the system's files grow
+    #[arg(long, value_parser = size_range, value_name = "BYTES|MIN..MAX")]
+    #[arg(help_heading = "Workload")]
+    value_size: Option<(u32, u32)>,
     /// Enable this planted bug in the target (tribunal show TARGET)
     #[arg(long, help_heading = "Cluster")]
     bug: Option<String>,

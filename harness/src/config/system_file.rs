@@ -78,6 +78,18 @@ impl SystemUnderTest {
         }
     }
 
+    /// The same system with clients that pad values as `--value-size` says.
+    pub(crate) fn with_value_size(self, sizes: Option<(u32, u32)>) -> Result<Self, Failure> {
+        if self.configuration.and_then(SystemConfig::value_size) == sizes {
+            return Ok(self);
+        }
+        let refuse = |why: &dyn std::fmt::Display| {
+            Failure::Usage(format!("--value-size does not apply to {}: {why}", self.argument))
+        };
+        let config = self.configuration.ok_or_else(|| refuse(&"bundled systems store integers"))?;
+        Self::described(self.argument, config.with_value_size(sizes).map_err(|why| refuse(&why))?)
+    }
+
     /// How a user's system starts.
     pub(crate) fn start(self) -> Option<&'static Start> {
         Some(&self.configuration?.description.system)

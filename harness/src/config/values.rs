@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
+use targets::external::clients::VALUE_BYTES_MAX;
 
 /// Where stored runs are.
 #[derive(Clone, Debug, Args)]
@@ -118,6 +119,16 @@ pub(crate) fn count_range(text: &str) -> Result<(u32, u32), String> {
         number.ok_or_else(|| hint.to_owned())
     };
     range(text, one)
+}
+
+/// Reads `16..8192`, in bytes.
+pub(crate) fn size_range(text: &str) -> Result<(u32, u32), String> {
+    range(text, |text| {
+        let size = text.parse().ok().filter(|size| (1..=VALUE_BYTES_MAX as u32).contains(size));
+        size.ok_or_else(|| {
+            format!("expected 1 to {VALUE_BYTES_MAX} bytes, such as 4096 or 16..8192")
+        })
+    })
 }
 
 /// Reads `100us..400us`, in microseconds.

@@ -54,5 +54,6 @@ mod try_system;
 mod tutorial;
 mod untrusted_text;
 mod user_workload;
+mod value_size;
 mod workloads;
 mod your_system;

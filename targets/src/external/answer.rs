@@ -78,7 +78,10 @@ impl Table {
         }
         let given =
             extract(rule.result.as_deref().unwrap_or("{body}"), op, (&text, json.as_ref()), header);
-        success(interface, op, given.map(|given| value(&decode(given))).as_ref(), &text)
+        let decoded = given.clone().map(decode);
+        // Padding would push the damage out of the evidence.
+        let shown = decoded.as_deref().filter(|_| decoded != given).unwrap_or(&text);
+        success(interface, op, decoded.as_deref().map(value).as_ref(), shown)
     }
 
     /// What the lists say of an answer.

@@ -201,6 +201,7 @@ fn own_client(operator: &Operator) -> Result<AnyClient, String> {
             log: Path::new(""),
             tap: None,
             count: 1,
+            value_size: None,
         };
         file.driver()?.connect(&connection)
     };

@@ -92,6 +92,9 @@ pub struct SystemConfig {
     /// The templates of `{file:PATH}`, since a node may not have the description's directory.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     files: BTreeMap<String, String>,
+    /// The range of the sizes that clients pad values to, in bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    value_size: Option<(u32, u32)>,
     /// The description and the templates as they are written, if they have settings that vary.
     #[serde(skip)]
     written: Option<Box<(SystemFile, BTreeMap<String, String>)>>,
@@ -122,6 +125,7 @@ impl SystemConfig {
             description,
             ready_headers: StorableHeaders::new(),
             files: BTreeMap::new(),
+            value_size: None,
             written,
         }
     }
@@ -134,9 +138,30 @@ impl SystemConfig {
         };
         Self {
             files: files.iter().map(fill).collect(),
+            value_size: self.value_size,
             written: self.written.clone(),
             ..Self::new(self.folder.clone(), description.with_settings(chosen))
         }
+    }
+
+    /// The range of the sizes that clients pad values to, unless `[client]` decides.
+    pub fn value_size(&self) -> Option<(u32, u32)> {
+        self.value_size
+    }
+
+    /// The same with another [`Self::value_size`].
+    ///
+    /// # Errors
+    /// Its clients cannot pad values, or not to that size.
+    pub fn with_value_size(&self, value_size: Option<(u32, u32)>) -> Result<Self, ConfigError> {
+        if let Some((min, max)) = value_size {
+            let file = &self.description;
+            clients::Encoding::check_padding(&file.client, file.interface()?, file.driver()?)?;
+            if min.max(max) as usize > clients::VALUE_BYTES_MAX {
+                return Err(format!("the limit is {} bytes", clients::VALUE_BYTES_MAX).into());
+            }
+        }
+        Ok(Self { value_size, ..self.clone() })
     }
 
     /// Sets the number of nodes of a role, under every setting of `[vary]`.
@@ -343,8 +368,18 @@ impl System for ExternalSystem {
         let ClientSeat { interface, options, log, tap, .. } = *seat;
         let SystemConfig { folder, description, .. } = &self.0;
         let (system, client) = (&description.system, &description.whole_client());
-        let connection =
-            Connection { folder, system, client, interface, book, options, log, tap, count };
+        let connection = Connection {
+            folder,
+            system,
+            client,
+            interface,
+            book,
+            options,
+            log,
+            tap,
+            count,
+            value_size: self.0.value_size,
+        };
         let clients = description.driver().and_then(|driver| driver.connect(&connection));
         let clients = clients.map_err(|error| error.to_string())?;
         Ok(clients.into_iter().map(MaskingClient::wrap).collect())

@@ -42,6 +42,8 @@ pub struct Connection<'a> {
     pub tap: Option<&'a Tap>,
     /// How many clients the run wants.
     pub count: u32,
+    /// The range of `--value-size`.
+    pub(crate) value_size: Option<(u32, u32)>,
 }
 
 impl Connection<'_> {

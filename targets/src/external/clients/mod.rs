@@ -31,6 +31,7 @@ pub use commands::CommandClient;
 pub use config::{ClientConfig, Key};
 pub use connection::{Connection, login_refused};
 pub(super) use encoding::Encoding;
+pub use encoding::VALUE_BYTES_MAX;
 pub use error::ConfigError;
 pub use http::HttpClient;
 pub(super) use http::{HttpProbe, StorableHeaders, storable_headers};

@@ -133,7 +133,7 @@ impl ClientDriver for Driver {
         connection: &Connection<'_>,
     ) -> std::result::Result<Vec<AnyClient>, ConfigError> {
         let address = connection.client.get(self.name()).unwrap_or_default();
-        let (syncs, encoding) = (syncs(connection.client), Encoding::of(connection.client));
+        let (syncs, encoding) = (syncs(connection.client), Encoding::of_run(connection));
         Ok(wire::clients(ZooKeeper { address, syncs, encoding }, None, connection))
     }
 }

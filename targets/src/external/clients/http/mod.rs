@@ -169,7 +169,7 @@ impl Plan {
         let node = |me| address(&base, Seat::new(me, &addresses));
         let nodes = (0..addresses.len()).map(node).collect::<Result<_, _>>()?;
         let (book, tls) = (book.clone(), tls_of(folder, client)?);
-        let (encoding, tap) = (Encoding::of(client), tap.cloned());
+        let (encoding, tap) = (Encoding::of_run(connection), tap.cloned());
         Ok(Self { interface, tables, encoding, headers, book, nodes, tls, tap })
     }
 

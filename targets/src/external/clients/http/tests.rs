@@ -64,6 +64,7 @@ fn read(server: SocketAddr) -> Outcome {
         log: Path::new("/dev/null"),
         tap: None,
         count: 1,
+        value_size: None,
     };
     let mut clients = DRIVER.connect(&connection).expect("the file is valid");
     let op = Op { f: "read", key: Some(3), value: Datum::Nil };

@@ -20,7 +20,6 @@ use crate::client::{AnyClient, Client};
 use crate::environments::cluster::log;
 use crate::external::answer::{oversized, program_outcome, silence};
 use crate::external::description::{self, Start};
-use crate::external::exact_json;
 use crate::external::seat::Seat;
 use crate::interfaces::Interface;
 use crate::links::NodeId;
@@ -28,7 +27,6 @@ use crate::remote_client::ClientOptions;
 use crate::tap::Tap;
 use checkers::history::{Op, Outcome};
 use process::Process;
-use std::borrow::Cow;
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -87,7 +85,7 @@ impl ClientDriver for Driver {
         let Connection { folder, client, interface, book, options, log, tap, .. } = *connection;
         let plan = Arc::new(Plan {
             interface,
-            encoding: Encoding::of(client),
+            encoding: Encoding::of_run(connection),
             words: words(client)?,
             folder: folder.to_owned(),
             book: book.clone(),
@@ -149,7 +147,7 @@ impl ProgramClient {
 
 impl Client for ProgramClient {
     async fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
-        let interface = self.plan.interface;
+        let (interface, encoding) = (self.plan.interface, &self.plan.encoding);
         let process = match self.process(usize::from(node.0)) {
             Ok(process) => process,
             Err(error) => {
@@ -162,17 +160,12 @@ impl Client for ProgramClient {
                 tap.note(text(line.trim_ascii_end()), text(answer));
             }
         };
-        match process.ask(op, &self.plan.encoding, self.options.op_timeout, shown).await {
+        match process.ask(op, encoding, self.options.op_timeout, shown).await {
             Ok(heard) if heard.is_oversized => oversized(interface, op, &heard.line),
-            Ok(heard) => match self.plan.encoding.decode(&heard.line) {
-                Cow::Owned(line) => program_outcome(
-                    interface,
-                    op,
-                    &exact_json::parse(&line).unwrap_or(heard.said),
-                    &line,
-                ),
-                Cow::Borrowed(line) => program_outcome(interface, op, &heard.said, line),
-            },
+            Ok(mut heard) => {
+                heard.said.get_mut("value").into_iter().for_each(|it| encoding.decode_json(it));
+                program_outcome(interface, op, &heard.said, &encoding.decode(&heard.line))
+            }
             Err(why) => silence(interface, op, why.to_owned()),
         }
     }

@@ -108,7 +108,7 @@ impl ClientDriver for Driver {
         let tls = is_encrypted(client).then(|| Tls::new(folder, client)).transpose()?;
         let follows_moved = client.get("follow-moved").unwrap_or_default();
         Ok(wire::clients(
-            Redis { address, follows_moved, encoding: Encoding::of(client) },
+            Redis { address, follows_moved, encoding: Encoding::of_run(connection) },
             tls,
             connection,
         ))
