@@ -91,3 +91,19 @@ fn a_try_names_the_mistake_of_each_broken_server_and_client() {
         }
     });
 }
+
+#[test]
+fn a_client_program_that_cannot_start_is_not_tried_again() {
+    if !require_python_servers() {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let system = "[system]\nname = 'web'\nnodes = 1\nready = 8080\n\
+                  start = 'python3 -m http.server --bind {ip} 8080'\n\
+                  [client]\nprogram = ['./no-such-client']\n";
+    fs::write(directory.path().join("tribunal.toml"), system).unwrap();
+    let began = std::time::Instant::now();
+    let (code, text) = crate::support::tribunal(directory.path(), &["run", "--faults", "none"]);
+    assert!(code == 10 && text.contains("the client program cannot start"), "{text}");
+    assert!(began.elapsed().as_secs() < 30, "it waited for the greeting's deadline");
+}

@@ -1,6 +1,6 @@
 //! The first requests to a user's system: a port that is open does not mean that a node answers.
 
-use super::clients::{PROGRAM_CANNOT_START, is_for_good};
+use super::clients::is_for_good;
 use super::is_missing_key;
 use crate::client::Client;
 use crate::interfaces::Interface;
@@ -84,14 +84,16 @@ pub fn await_answers(
                 if !tap.take().is_empty() {
                     silent.retain(|other| *other != node);
                 }
+                let has_no_client = tap.take_no_client();
                 match outcome {
                     Outcome::Ok(_) => served = true,
                     Outcome::Fail(why) if is_missing_key(&why) => served = true,
-                    Outcome::Fail(why) | Outcome::Info(why) => last = Some((node, why)),
+                    Outcome::Fail(why) | Outcome::Info(why) => {
+                        last = Some((node, why, has_no_client))
+                    }
                 }
             }
-            let (node, why) = last.filter(|_| !(served && silent.is_empty()))?;
-            let has_no_client = why.starts_with(PROGRAM_CANNOT_START);
+            let (node, why, has_no_client) = last.filter(|_| !(served && silent.is_empty()))?;
             // Neither a certificate nor a password changes by being looked at again.
             if Instant::now() > deadline || is_for_good(&why) || has_no_client {
                 return Some(Silence {

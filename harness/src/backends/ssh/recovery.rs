@@ -107,13 +107,11 @@ impl VisitedHost {
             Instant::now(),
         );
         loop {
-            match hosts::reach_with(&wanted, &self.settings) {
-                Err(why)
-                    if why.contains(hosts::HOST_IN_USE) && began.elapsed() < LOCK_FREE_WITHIN =>
-                {
+            match hosts::connect(&wanted, &self.settings) {
+                Err(hosts::ReachError::InUse(_)) if began.elapsed() < LOCK_FREE_WITHIN => {
                     std::thread::sleep(LOOK_EVERY);
                 }
-                result => return result,
+                result => return result.map_err(|error| error.to_string()),
             }
         }
     }

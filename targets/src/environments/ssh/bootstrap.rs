@@ -5,7 +5,7 @@ use super::client::Known;
 use super::command_transport::CommandTransport;
 use super::session::{LoginError, SessionTransport};
 use super::transport::{Transport, Tunnel};
-use super::{Host, HostSettings, POLICY_FLAG, Wanted};
+use super::{Host, HostSettings, POLICY_FLAG, ReachError, Wanted, greeting};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use sha2::{Digest, Sha256};
@@ -40,7 +40,7 @@ struct Program {
     packed: OnceLock<Vec<u8>>,
 }
 
-pub(super) fn reach(wanted: &Wanted, settings: &HostSettings) -> Result<Host, String> {
+pub(super) fn reach(wanted: &Wanted, settings: &HostSettings) -> Result<Host, ReachError> {
     let (transport, is_direct) = choose_transport(&wanted.name, settings)?;
     let program = program()?;
     let installed = settings.agent.as_ref().map(|(agent, _)| quote(agent));
@@ -54,13 +54,15 @@ pub(super) fn reach(wanted: &Wanted, settings: &HostSettings) -> Result<Host, St
         let ours = std::env::consts::ARCH;
         return Err(format!(
             "the host is {machine}, but this binary is for {ours}; build one for the host"
-        ));
+        )
+        .into());
     }
     let command = match &settings.agent {
         Some(_) if there != "there" => {
             return Err(format!(
                 "{path} is missing or is a different build; install a copy of this binary"
-            ));
+            )
+            .into());
         }
         Some((agent, policy)) => {
             let sudo = "$([ \"$(id -u)\" = 0 ] || echo sudo -n)";
@@ -90,16 +92,17 @@ pub(super) fn reach(wanted: &Wanted, settings: &HostSettings) -> Result<Host, St
     // A greeting of the shell may lack the end of its line.
     let wire = transport.start(&format!("echo; exec {command} 2>&1"), tunnel);
     let wire = wire.map_err(|error| error.to_string())?;
-    let host = Host::new(&Wanted { address, ..wanted.clone() }, wire, near);
-    let mut host =
-        host.map_err(|why| match why.contains("Permission denied") && settings.agent.is_none() {
-            true => {
-                "its home directory is mounted noexec: install this binary on the host, and set \
-                 `agent` in the inventory"
-                    .to_owned()
-            }
-            false => why,
-        })?;
+    let ready = greeting(&wire).map_err(|error| match error {
+        ReachError::Failed(why)
+            if why.contains("Permission denied") && settings.agent.is_none() =>
+        {
+            let why = "its home directory is mounted noexec: install this binary on the host, and \
+                       set `agent` in the inventory";
+            ReachError::Failed(why.to_owned())
+        }
+        error => error,
+    })?;
+    let mut host = Host::greeted(&Wanted { address, ..wanted.clone() }, wire, near, ready)?;
     // sudo does not pass the variable on.
     host.ready.connection = Some(connection).filter(|it| !it.is_empty());
     host.settings = settings.clone();

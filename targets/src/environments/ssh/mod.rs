@@ -49,8 +49,33 @@ use std::time::{Duration, SystemTime};
 /// How long a controller may be silent before a host undoes everything.
 pub const LEASE: Duration = Duration::from_secs(10);
 
-/// How an agent refuses a second run. Released agents send it too, so it is part of the protocol.
+/// How the message of [`ReachError::InUse`] describes the refusal.
 pub const HOST_IN_USE: &str = "another run holds this host";
+
+/// Why a host has no agent for this run.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReachError {
+    /// The agent of another run holds the host, and may end soon.
+    #[error("{0}")]
+    InUse(String),
+    /// Anything else.
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl From<String> for ReachError {
+    fn from(why: String) -> Self {
+        Self::Failed(why)
+    }
+}
+
+/// What an agent sends instead of [`Ready`], before it exits with a message for the user.
+#[derive(Serialize, Deserialize)]
+#[serde(tag = "refused", rename_all = "kebab-case")]
+enum Refusal {
+    InUse,
+}
 
 /// The longest first line that is read; what a login prints before it is passed over.
 const GREETING_BYTES_MAX: usize = 1 << 20;
@@ -187,7 +212,16 @@ impl Host {
         wire: UnixStream,
         tunnel: Option<SocketAddr>,
     ) -> Result<Self, String> {
-        let ready = greeting(&wire)?;
+        let ready = greeting(&wire).map_err(|error| error.to_string())?;
+        Self::greeted(wanted, wire, tunnel, ready)
+    }
+
+    fn greeted(
+        wanted: &Wanted,
+        wire: UnixStream,
+        tunnel: Option<SocketAddr>,
+        ready: Ready,
+    ) -> Result<Self, String> {
         let seen = ready.ends().map(|[_, server]| server.ip());
         let address = match (wanted.address, seen) {
             (Some(address), _) => address,
@@ -285,15 +319,17 @@ impl Hosts {
 }
 
 /// Reads lines until one says that the agent is ready. Whatever a login prints comes before.
-fn greeting(mut wire: &UnixStream) -> Result<Ready, String> {
+fn greeting(mut wire: &UnixStream) -> Result<Ready, ReachError> {
     let failed = |error: io::Error| format!("no response from its agent: {error}");
     wire.set_read_timeout(Some(Duration::from_secs(20))).map_err(failed)?;
     let (mut line, mut said, mut byte) = (Vec::new(), String::new(), [0]);
+    let mut is_in_use = false;
     for _ in 0..GREETING_BYTES_MAX {
         if wire.read(&mut byte).map_err(failed)? == 0 {
             let said = said.trim();
             let what = if said.is_empty() { "nothing" } else { said };
-            return Err(format!("its agent exited with: {what}"));
+            let why = format!("its agent exited with: {what}");
+            return Err(if is_in_use { ReachError::InUse(why) } else { ReachError::Failed(why) });
         }
         if byte[0] != b'\n' {
             line.push(byte[0]);
@@ -305,10 +341,13 @@ fn greeting(mut wire: &UnixStream) -> Result<Ready, String> {
             wire.set_read_timeout(None).map_err(failed)?;
             return Ok(ready);
         }
-        said = text;
+        match serde_json::from_str(&text) {
+            Ok(Refusal::InUse) => is_in_use = true,
+            Err(_) => said = text,
+        }
         line.clear();
     }
-    Err("its agent did not report that it is ready".to_owned())
+    Err("its agent did not report that it is ready".to_owned().into())
 }
 
 /// This machine's wall clock, in milliseconds since 1970.
@@ -354,8 +393,16 @@ pub fn steps(wanted: &Wanted) -> Vec<String> {
 /// # Errors
 /// What was refused, and what to do.
 #[cfg(feature = "ssh")]
-pub fn reach_with(wanted: &Wanted, settings: &HostSettings) -> Result<Host, String> {
+pub fn connect(wanted: &Wanted, settings: &HostSettings) -> Result<Host, ReachError> {
     bootstrap::reach(wanted, settings)
+}
+
+/// As [`connect`], with the error as text.
+///
+/// # Errors
+/// What was refused, and what to do.
+pub fn reach_with(wanted: &Wanted, settings: &HostSettings) -> Result<Host, String> {
+    connect(wanted, settings).map_err(|error| error.to_string())
 }
 
 /// The same with the default settings.
@@ -371,14 +418,15 @@ pub fn reach(wanted: &Wanted) -> Result<Host, String> {
 /// # Errors
 /// Always.
 #[cfg(not(feature = "ssh"))]
-pub fn reach_with(_: &Wanted, _: &HostSettings) -> Result<Host, String> {
+pub fn connect(_: &Wanted, _: &HostSettings) -> Result<Host, ReachError> {
     Err("this binary was built without SSH support; rebuild it with the default features"
-        .to_owned())
+        .to_owned()
+        .into())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Grants, Host, Wanted};
+    use super::{Grants, HOST_IN_USE, Host, ReachError, Refusal, Wanted, greeting};
     use std::io::Write;
     use std::os::unix::net::UnixStream;
 
@@ -405,6 +453,19 @@ mod tests {
             (host.clients().unwrap().to_string(), host.ssh_port()),
             ("10.0.0.9".into(), 2222)
         );
+    }
+
+    #[test]
+    fn a_host_is_in_use_by_its_refusal_and_not_by_its_message() {
+        let refusal = serde_json::to_string(&Refusal::InUse).unwrap();
+        for (first, message, is_in_use) in [(&*refusal, "busy", true), ("", HOST_IN_USE, false)] {
+            let (near, mut far) = UnixStream::pair().unwrap();
+            writeln!(far, "{first}\n{message}").unwrap();
+            drop(far);
+            let error = greeting(&near).unwrap_err();
+            assert_eq!(matches!(error, ReachError::InUse(_)), is_in_use);
+            assert!(error.to_string().ends_with(message), "{error}");
+        }
     }
 
     #[test]

@@ -183,6 +183,7 @@ fn lock(name: &[u8], connection: Option<&str>) -> Result<UnixListener, String> {
             let mut who = String::new();
             let asked = UnixStream::connect_addr(&address);
             let _ = asked.and_then(|stream| stream.take(1000).read_to_string(&mut who));
+            say(&hosts::Refusal::InUse);
             Err(format!("{}: started by {who}", crate::environments::ssh::HOST_IN_USE))
         }
         Err(error) => Err(refuse(error)),

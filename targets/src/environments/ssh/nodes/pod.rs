@@ -25,7 +25,7 @@ pub(crate) struct PodAgent {
 impl PodAgent {
     /// Waits for the agent at the other end to say that it is ready.
     pub(crate) fn greet(name: &str, wire: UnixStream) -> Result<Self, String> {
-        let ready = greeting(&wire)?;
+        let ready = greeting(&wire).map_err(|error| error.to_string())?;
         // No order starts anything in a pod, so none takes long.
         let line = wire
             .set_write_timeout(Some(LEASE))

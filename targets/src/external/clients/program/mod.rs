@@ -151,6 +151,9 @@ impl Client for ProgramClient {
         let process = match self.process(usize::from(node.0)) {
             Ok(process) => process,
             Err(error) => {
+                if let Some(tap) = &self.plan.tap {
+                    tap.note_no_client();
+                }
                 return Outcome::Fail(format!("{}: {error}", super::PROGRAM_CANNOT_START).into());
             }
         };
