@@ -1,6 +1,7 @@
 //! How many clusters run at once. A starved node misses its time-outs, so another run is admitted
 //! only while the machine has CPU time and memory to spare.
 
+use super::workers::Workers;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -19,7 +20,10 @@ const FREE_MEMORY_KIB_MIN: u64 = 1 << 20;
 const SAMPLE_EVERY: Duration = Duration::from_millis(400);
 
 #[derive(Debug)]
-pub(crate) struct Capacity(Mutex<State>);
+pub(crate) struct Capacity {
+    state: Mutex<State>,
+    pub(super) workers: Workers,
+}
 
 #[derive(Debug)]
 struct State {
@@ -51,7 +55,7 @@ pub(crate) struct Slot<'a>(&'a Capacity, Purpose);
 
 impl Capacity {
     pub(crate) fn new(fixed: Option<usize>) -> Self {
-        Self(Mutex::new(State {
+        let state = Mutex::new(State {
             fixed,
             cases: 0,
             repetitions: 0,
@@ -62,11 +66,12 @@ impl Capacity {
             sampled: Instant::now(),
             ticks: cpu_ticks().unwrap_or_default(),
             busy: None,
-        }))
+        });
+        Self { state, workers: Workers::default() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn admit_only_one(&self) {

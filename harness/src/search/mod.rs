@@ -29,5 +29,6 @@ pub(crate) mod strategies;
 pub(crate) mod summary;
 mod symptom;
 pub mod tally;
+mod workers;
 
 pub(crate) use capacity::{Capacity, Purpose};

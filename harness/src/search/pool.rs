@@ -43,9 +43,6 @@ impl<T: Send> Pool<'_, T> {
                 || next.load(Relaxed) >= limit.load(Relaxed)
         };
         let worker = || {
-            // The checkers share work within their pool. With one pool for all, workers waited for
-            // pieces of each other's cases a quarter of the time.
-            let _own = rayon::ThreadPoolBuilder::new().num_threads(1).use_current_thread().build();
             while let Some(_slot) = self.capacity.acquire(self.purpose, &is_over) {
                 if self.is_ordered && next.load(Relaxed) >= due.load(Relaxed) + AHEAD_MAX {
                     std::thread::sleep(Duration::from_millis(1));
@@ -74,14 +71,10 @@ impl<T: Send> Pool<'_, T> {
                 }
             }
         };
-        std::thread::scope(|scope| {
-            for _ in (start..end).take(self.capacity.limit()) {
-                scope.spawn(|| {
-                    if let Err(panic) = catch_unwind(AssertUnwindSafe(worker)) {
-                        is_closed.store(true, Relaxed);
-                        resume_unwind(panic);
-                    }
-                });
+        self.capacity.workers.run((start..end).take(self.capacity.limit()).count(), &|| {
+            if let Err(panic) = catch_unwind(AssertUnwindSafe(worker)) {
+                is_closed.store(true, Relaxed);
+                resume_unwind(panic);
             }
         });
         let (mut waiting, _) = state.into_inner().unwrap_or_else(PoisonError::into_inner);
