@@ -72,13 +72,7 @@ impl Shrinker<'_> {
 
     /// A run of a program takes seconds, so it gets only the passes that remove most.
     fn passes_for_programs(&mut self) {
-        // A script has no preparation, without which a correct system could fail.
-        let case = &self.best.case;
-        let is_prepared = case.phases().is_ok_and(|phases| phases.are_prepared());
-        // Without a steady load, an outage seems longer than it is.
-        let needs_load =
-            [checkers::recovery::CHECKER, "progress"].contains(&&*self.best.judgement.checker);
-        if !is_prepared && !needs_load {
+        if can_be_scripted(&self.best.case, &self.best.judgement.checker) {
             self.pass(Self::script);
         }
         if self.best.case.operations.is_none() {
@@ -523,5 +517,33 @@ impl Size {
         let words: Vec<String> =
             changed.map(|(what, before, after)| format!("{what} {before} -> {after}")).collect();
         (!words.is_empty()).then(|| words.join(", "))
+    }
+}
+
+/// Whether a script may replace the generated operations of a program that fails this check.
+fn can_be_scripted(case: &TestCase, check: &str) -> bool {
+    // A script has no preparation, without which a correct system could fail.
+    let is_prepared = case.phases().is_ok_and(|phases| phases.are_prepared());
+    // Without a steady load, an outage seems longer than it is.
+    let needs_load = [checkers::recovery::CHECKER, "progress"].contains(&check);
+    !is_prepared && !needs_load
+}
+
+#[cfg(test)]
+mod tests {
+    use super::can_be_scripted;
+    use crate::case::{CaseDraft, workload};
+
+    #[test]
+    fn operations_stay_generated_after_a_preparation_and_for_an_outage() {
+        let mut case = CaseDraft::parse(["raft"]).unwrap().resolve().unwrap();
+        let checks = ["linearizable", "progress", "recovery"];
+        assert_eq!(checks.map(|check| can_be_scripted(&case, check)), [true, false, false]);
+        case.workload = workload("commands").unwrap();
+        for (command, is_scripted) in [("first_setup", false), ("anytime_check", true)] {
+            let commands = format!(r#"["main/parallel_driver_a", "main/{command}"]"#);
+            case.workload_options = vec![("commands", commands)];
+            assert_eq!(can_be_scripted(&case, "assertions"), is_scripted, "{command}");
+        }
     }
 }
