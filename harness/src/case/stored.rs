@@ -5,15 +5,15 @@ use crate::config::checks::CheckSetting;
 use crate::config::system_file::SystemUnderTest;
 use crate::config::{CaseSpec, PartialSpec};
 use crate::exit::Failure;
-use crate::store::{RunDir, RunRecord};
+use crate::store::RunRecord;
 use serde::Deserialize;
 use targets::environment::Capabilities;
 use targets::external::SystemConfig;
 
 impl TestCase {
     /// The case of a stored run. It needs neither the system's file nor the environment.
-    pub(crate) fn of_run(run: &RunDir, record: &RunRecord) -> Result<Self, Failure> {
-        run.case_spec().map_or_else(|| Self::of_record(record), |spec| Self::restore(spec, record))
+    pub(crate) fn of_stored(record: &RunRecord, spec: Option<CaseSpec>) -> Result<Self, Failure> {
+        spec.map_or_else(|| Self::of_record(record), |spec| Self::restore(spec, record))
     }
 
     /// The same from the command line in the record, which is all that version 0.1.0 stored.

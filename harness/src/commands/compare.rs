@@ -5,7 +5,7 @@ use crate::cli::CompareArgs;
 use crate::exit::{Ending, Failure};
 use crate::store::{RunDir, write_whole};
 use crate::terminal::screen::{listing, say};
-use crate::verdict::judge::{Spend, judge_run};
+use crate::verdict::judge::Spend;
 use reports::{Comparison, Side};
 use std::time::Duration;
 
@@ -15,9 +15,9 @@ const CHECK_BUDGET: Duration = Duration::from_secs(300);
 /// Prints the figures, and writes the page if a place is given.
 pub(super) fn compare(args: &CompareArgs) -> Result<Ending, Failure> {
     let read = |name: &str| -> Result<_, Failure> {
-        let StoredRun { record, history, .. } =
-            stored::load(&RunDir::find(&args.store.store, name)?)?;
-        let judged = judge_run(&record, &history, Spend::time(CHECK_BUDGET), || false)?;
+        let run = RunDir::find(&args.store.store, name)?;
+        let StoredRun { record, history, judged, .. } =
+            stored::load(&run, |_| Spend::time(CHECK_BUDGET))?;
         Ok((record.facts, history, judged.judgements))
     };
     let runs = [read(&args.first)?, read(&args.second)?];

@@ -256,7 +256,7 @@ fn find(args: &ReplayArgs) -> Result<Original, Failure> {
 /// The record of a stored run, and its specification. Says so if it may differ from what was
 /// recorded.
 pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, TestCase), Failure> {
-    let record = run.record()?;
+    let (record, spec) = run.record_and_case()?;
     if record.arguments.is_empty() {
         return Err(Failure::Usage(format!(
             "{} was recorded by an earlier version, which did not store the data needed for a \
@@ -274,7 +274,7 @@ pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, TestCase), Failure> {
         )));
     }
     mention_other_build(run, &record);
-    let case = TestCase::of_run(run, &record)?;
+    let case = TestCase::of_stored(&record, spec)?;
     Ok((record, case))
 }
 

@@ -8,7 +8,7 @@ use crate::exit::{Ending, Failure};
 use crate::store::{self, RunDir};
 use crate::terminal::screen::say;
 use crate::terminal::shell;
-use crate::verdict::judge::{Spend, judge_run};
+use crate::verdict::judge::Spend;
 use crate::verdict::report_page::Page;
 use checkers::history::trace::Trace;
 use reports::RunFacts;
@@ -30,8 +30,8 @@ pub(super) fn report(args: &ReportArgs) -> Result<Ending, Failure> {
         )));
     }
     let run = RunDir::find(&args.store.store, &args.run)?;
-    let StoredRun { mut record, history, damage } = stored::load(&run)?;
-    let judged = judge_run(&record, &history, Spend::time(CHECK_BUDGET), || false)?;
+    let StoredRun { mut record, history, damage, judged } =
+        stored::load(&run, |_| Spend::time(CHECK_BUDGET))?;
     record.facts.history_damage = damage;
     let trace = trace(&run)?;
     let path = args.output.clone().unwrap_or_else(|| run.file("report.html"));

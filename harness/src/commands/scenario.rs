@@ -10,11 +10,11 @@ use std::path::Path;
 
 pub(super) fn scenario(name: &str, store: &Path) -> Result<Ending, Failure> {
     let run = RunDir::find(store, name)?;
-    let record = run.record()?;
+    let (record, spec) = run.record_and_case()?;
     if record.arguments.is_empty() {
         return Err(Failure::Usage(format!("{} has no recorded command line", run.name())));
     }
-    let mut case = TestCase::of_run(&run, &record)?;
+    let mut case = TestCase::of_stored(&record, spec)?;
     case.install_node_names();
     let written = case.spec.scenario.as_deref().filter(|_| case.spec.faults == ["none"]);
     let steps = match written {

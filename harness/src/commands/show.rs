@@ -9,7 +9,7 @@ use crate::store::RunDir;
 use crate::terminal::screen::{self, say};
 use crate::terminal::suggest;
 use crate::verdict::describe;
-use crate::verdict::judge::{CHECKERS, Spend, judge_run, with_article};
+use crate::verdict::judge::{CHECKERS, Spend, with_article};
 use nemesis::registry::{self, display_name, stored_name};
 use std::fmt::Write;
 use std::time::Duration;
@@ -49,8 +49,8 @@ fn show_run(args: &ShowArgs) -> Result<Ending, Failure> {
         let list = "tribunal list targets|workloads|faults|checkers|runs";
         return Err(Failure::Usage(suggest::unknown("name", &args.name, known, list)));
     };
-    let StoredRun { record, history, damage } = stored::load(&run)?;
-    let judged = judge_run(&record, &history, Spend::time(CHECK_BUDGET), || false)?;
+    let StoredRun { record, history, damage, judged } =
+        stored::load(&run, |_| Spend::time(CHECK_BUDGET))?;
     if args.json {
         return print_json(&describe::judged(&run, &record, &judged));
     }

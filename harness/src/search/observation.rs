@@ -93,7 +93,8 @@ impl Observation {
 
     /// Reads a run that has a verdict.
     pub(crate) fn read(run: RunDir) -> Result<Self, Failure> {
-        let case = TestCase::of_run(&run, &run.record()?)?;
+        let (record, spec) = run.record_and_case()?;
+        let case = TestCase::of_stored(&record, spec)?;
         let judgements = run.judgements().ok_or_else(|| {
             Failure::Nothing(format!("{} has no verdict: tribunal check {0}", run.name()))
         })?;

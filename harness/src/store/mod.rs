@@ -238,6 +238,11 @@ impl RunDir {
 
     /// What was asked and found.
     pub fn record(&self) -> Result<RunRecord, Failure> {
+        Ok(self.record_and_case()?.0)
+    }
+
+    /// The same with the settings of its case, which version 0.1.0 did not store.
+    pub(crate) fn record_and_case(&self) -> Result<(RunRecord, Option<CaseSpec>), Failure> {
         let path = self.file("run.json");
         let text = fs::read_to_string(&path).map_err(|error| {
             Failure::Usage(format!("{} cannot be read: {error}", path.display()))
@@ -251,8 +256,8 @@ impl RunDir {
             ))
         };
         // The format is looked at alone first: a newer record may have any shape.
-        let format =
-            serde_json::from_str::<serde_json::Value>(&text).map_err(bad)?["format"].as_u64();
+        let fields: serde_json::Value = serde_json::from_str(&text).map_err(bad)?;
+        let format = fields["format"].as_u64();
         if format != Some(FORMAT.into()) {
             return Err(Failure::Usage(format!(
                 "{} has format {}, but this version of tribunal reads format {FORMAT}\nuse the \
@@ -261,7 +266,9 @@ impl RunDir {
                 format.map_or("none".to_owned(), |format| format.to_string()),
             )));
         }
-        serde_json::from_str(&text).map_err(bad)
+        // Only the text can give an error its line.
+        let record = RunRecord::deserialize(&fields).or_else(|_| serde_json::from_str(&text));
+        Ok((record.map_err(bad)?, CaseSpec::deserialize(&fields["case"]).ok()))
     }
 
     /// The field that decides the run and was changed since the record was written, if there is
@@ -277,15 +284,8 @@ impl RunDir {
 
     /// Writes what was asked and found: completely, or not at all.
     pub fn write_record(&self, record: &RunRecord) -> Result<(), Failure> {
-        let is_same_case = self.record().is_ok_and(|stored| stored.arguments == record.arguments);
-        self.write_record_with_case(record, self.case_spec().filter(|_| is_same_case).as_ref())
-    }
-
-    /// The settings in `run.json`, which version 0.1.0 did not store.
-    pub(crate) fn case_spec(&self) -> Option<CaseSpec> {
-        let text = fs::read(self.file("run.json")).ok()?;
-        CaseSpec::deserialize(&serde_json::from_slice::<serde_json::Value>(&text).ok()?["case"])
-            .ok()
+        let stored = self.record_and_case().ok().filter(|it| it.0.arguments == record.arguments);
+        self.write_record_with_case(record, stored.and_then(|(_, case)| case).as_ref())
     }
 
     pub(crate) fn write_record_with_case(

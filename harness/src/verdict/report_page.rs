@@ -72,8 +72,9 @@ impl Page<'_> {
 
     fn context(&self) -> RunContext {
         let mut context = RunContext::default();
+        let spec = self.run.record_and_case().ok().and_then(|(_, spec)| spec);
         // This also registers the secrets that are masked in the excerpts.
-        if let Ok(case) = TestCase::of_run(self.run, self.record) {
+        if let Ok(case) = TestCase::of_stored(self.record, spec) {
             context.nodes = case.node_names();
             context.key_pattern = key_pattern(&case);
             context.lost_writes = self.lost_writes(&case);

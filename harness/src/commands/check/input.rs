@@ -8,7 +8,7 @@ use crate::commands::stored::{self, StoredRun};
 use crate::exit::Failure;
 use crate::store::RunDir;
 use crate::store::history_file::{self, STANDARD_INPUT};
-use crate::verdict::judge::{Question, judge_run};
+use crate::verdict::judge::Question;
 use checkers::linearizable::Semantics;
 use checkers::verdict::Verdict;
 use std::path::Path;
@@ -119,7 +119,7 @@ fn judge_file(
 
 /// Judges a stored run as when it was made: against its target's claim, and with the vacuity gate.
 fn as_recorded(args: &CheckArgs, input: &str, run: &RunDir) -> Result<Answer, Failure> {
-    let StoredRun { record, history, damage } = stored::load(run)?;
-    let verdict = judge_run(&record, &history, question::spend(args, history.len()), || false)?;
-    Ok(Answer::new(input, None, damage.into_iter().collect(), verdict))
+    let StoredRun { damage, judged, .. } =
+        stored::load(run, |events| question::spend(args, events))?;
+    Ok(Answer::new(input, None, damage.into_iter().collect(), judged))
 }
