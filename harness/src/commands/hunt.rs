@@ -49,6 +49,8 @@ pub(super) struct Settings {
     given: PartialSpec,
     /// What all cases have in common.
     base: TestCase,
+    /// Of the system's file, before a backend or a setting has changed the description.
+    checksum: u32,
     pub(super) strategy: Box<dyn Strategy>,
     stops_on_violation: bool,
     cases_max: u64,
@@ -64,7 +66,7 @@ pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure
     let _lock = directory::lock(&path)?;
     let (mut journal, note) = settings.open(args, &path, new)?;
     settings.warnings.iter().for_each(|it| _ = journal.add_warning(Reason::SettingIgnored, it));
-    journal.incomplete = None;
+    journal.start();
     journal.write(&path).map_err(|failure| Failure::SetUp(failure.to_string()))?;
 
     let interrupts = Interrupts::for_command()?;
@@ -99,6 +101,7 @@ pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure
     }
     let why = halted.map(|(_, why)| why.clone()).or(failure.as_ref().map(Failure::to_string));
     journal.incomplete = why.map(|why| format!("the hunt was stopped: {why}"));
+    journal.is_unfinished = cancelled();
     let failure = failure.or(journal.write(&path).and_then(|()| journal.write_report(&path)).err());
     announce(&journal.text(&path));
     if cancelled() {
@@ -212,8 +215,8 @@ impl Settings {
             common.on.get_or_insert_with(|| Selection::simulator().to_string());
         }
         let draft = CaseDraft::merge(system, common)?;
-        let strategy = strategies::create(flags.strategy.as_deref(), &draft, &given)?;
-        let base = draft.resolve()?;
+        let base = draft.clone().resolve()?;
+        let strategy = strategies::create(flags.strategy.as_deref(), &draft, &base, &given)?;
 
         let mut ignored = [&["store", "progress", "json"], strategy.overridden_settings()].concat();
         ignored.extend(base.runs_in_memory().then_some("check_budget"));
@@ -226,7 +229,8 @@ impl Settings {
         }
         let stops_on_violation =
             flags.stop_on.is_some() || base.runs_in_memory() && !args.keep_going;
-        Ok(Self { given, base, strategy, stops_on_violation, cases_max, warnings })
+        let checksum = system.configuration.map(SystemConfig::fingerprint).unwrap_or_default();
+        Ok(Self { given, base, checksum, strategy, stops_on_violation, cases_max, warnings })
     }
 
     fn has_same_flags(&self, stored: &Subject, new: &Subject) -> bool {
@@ -238,11 +242,10 @@ impl Settings {
     fn locate(&self, args: &HuntArgs) -> Result<(PathBuf, Journal), Failure> {
         let (base, store, is_in_memory) =
             (&self.base, &args.store.store, self.base.runs_in_memory());
-        let described = SystemUnderTest::find(&args.target)?.configuration;
         let subject = Subject {
             system: base.target.name.to_owned(),
             flags: identifying_flags(self.given.clone(), is_in_memory),
-            checksum: described.map(SystemConfig::fingerprint).unwrap_or_default(),
+            checksum: self.checksum,
             shard: args.shard,
             build: is_in_memory.then(build_id::build).transpose()?,
         };

@@ -339,7 +339,8 @@ impl Maker<'_> {
             options: Some(options),
             ..PartialSpec::default()
         };
-        let strategy = strategies::create(None, &CaseDraft::merge(system, given.clone())?, &given)?;
+        let draft = CaseDraft::merge(system, given.clone())?;
+        let strategy = strategies::create(None, &draft, &draft.clone().resolve()?, &given)?;
         let threads = self.args.threads.map(usize::from);
         let mut runner = Runner::new(Default::default(), self.environment, threads, self.cancelled);
         runner.deadline =

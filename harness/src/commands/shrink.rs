@@ -41,7 +41,10 @@ pub(super) fn shrink(args: &ShrinkArgs, has_budget: bool) -> Result<Ending, Fail
     let mut show = |now: &Standing| progress.line(began.elapsed().as_nanos() as u64, || live(now));
     say(&format!("shrinking {}\n", run.name()));
     if !case.runs_in_memory() || !record.facts.simulated {
-        let path = store.join("hunts").join(format!("shrink-{}", run.time()));
+        let (hunts, name) = (store.join("hunts"), format!("shrink-{}", run.time()));
+        // An earlier result stays where the command in its scenario expects it.
+        let path = Some(hunts.join(&name)).filter(|path| !path.exists());
+        let path = path.unwrap_or_else(|| directory::first_unused(&hunts, &format!("{name}-")));
         let runner = Runner::new(path, &case.environment, None, &cancelled);
         let text = shrink_to_finding(&case, run, &runner, budget, &mut show);
         progress.finish();
@@ -79,7 +82,6 @@ fn shrink_to_finding(
     let (mut original, path) = (Observation::read(run)?, &runner.directory);
     let mut finding = Finding::new(&mut original, path).ok_or(nothing)?;
     let _lock = directory::lock(path)?;
-    directory::set_aside(path)?;
     // A run of an earlier release does not say whether its nodes are shared.
     let may_be_shared = case.environment.argument().is_some() || case.spec.compose.is_some();
     if original.events.is_exclusive || may_be_shared && original.events.supported_faults.is_empty()

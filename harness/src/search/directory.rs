@@ -44,8 +44,7 @@ pub(crate) fn lock(directory: &Path) -> Result<Flock<File>, Failure> {
 
 /// Moves what an earlier hunt has left into a new subdirectory, and gives its path.
 pub(crate) fn set_aside(directory: &Path) -> Result<PathBuf, Failure> {
-    let mut names = (1_u64..).map(|number| directory.join(format!("{EARLIER}{number}")));
-    let aside = names.find(|path| !path.exists()).expect("numbers do not end");
+    let aside = first_unused(directory, EARLIER);
     for entry in Vec::from_iter(fs::read_dir(directory).into_iter().flatten().flatten()) {
         let name = entry.file_name();
         if name != LOCK && !name.to_string_lossy().starts_with(EARLIER) {
@@ -54,7 +53,22 @@ pub(crate) fn set_aside(directory: &Path) -> Result<PathBuf, Failure> {
                 .map_err(|error| cannot_use(directory, &error))?;
         }
     }
+    // The commands in its scenarios and on its page name the directory.
+    if let Ok(journal) = Journal::read(&aside) {
+        journal.write_report(&aside)?;
+    }
     Ok(aside)
+}
+
+pub(super) fn is_set_aside(directory: &Path) -> bool {
+    let number = directory.file_name().and_then(|name| name.to_str()?.strip_prefix(EARLIER));
+    number.is_some_and(|number| number.parse::<u64>().is_ok())
+}
+
+/// The first of `PREFIX1`, `PREFIX2` and so on that `parent` does not contain.
+pub(crate) fn first_unused(parent: &Path, prefix: &str) -> PathBuf {
+    let mut paths = (1_u64..).map(|number| parent.join(format!("{prefix}{number}")));
+    paths.find(|path| !path.exists()).expect("numbers do not end")
 }
 
 /// Removes the directory of a hunt that never ran a case, unless something else is in it.

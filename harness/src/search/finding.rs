@@ -1,5 +1,6 @@
 //! A failing case of a hunt, and the run that shows it.
 
+use super::directory::is_set_aside;
 use super::observation::Observation;
 use super::recipe::{Rate, Recipe};
 use super::runner::RUNS;
@@ -85,12 +86,18 @@ impl Finding {
     /// The directory of its run. That of a bundled simulation is in the hunt's store.
     pub(crate) fn run_path(&self, directory: &Path) -> Option<PathBuf> {
         let run = self.run.as_deref()?;
-        let is_below = Path::new(run).components().all(|it| matches!(it, Component::Normal(_)));
-        Some(match directory.parent().filter(|parent| parent.ends_with("hunts")) {
-            _ if store_of(run).is_some() || !is_below => directory.join(run),
+        if !self.is_run_in_store() {
+            return Some(directory.join(run));
+        }
+        let hunt = directory.parent().filter(|_| is_set_aside(directory)).unwrap_or(directory);
+        Some(match hunt.parent().filter(|parent| parent.ends_with("hunts")) {
             Some(hunts) => hunts.with_file_name(run),
-            None => directory.join("../..").join(run),
+            None => hunt.join("../..").join(run),
         })
+    }
+
+    pub(super) fn is_run_in_store(&self) -> bool {
+        self.run.as_deref().is_some_and(|run| store_of(run).is_none() && stays_below(run))
     }
 
     /// Takes a better scenario, and gives the run that it no longer needs.
@@ -123,6 +130,11 @@ impl Finding {
     pub(crate) fn file(&self) -> String {
         format!("finding-{}.txt", self.number)
     }
+}
+
+/// Whether a path stays below the directory that it is joined to.
+pub(super) fn stays_below(path: &str) -> bool {
+    Path::new(path).components().all(|it| matches!(it, Component::Normal(_)))
 }
 
 /// The directory below `runs` that holds a run; nothing for a path that leads elsewhere.

@@ -20,7 +20,6 @@ use crate::run::trial::simulated::keep;
 use crate::store::RunDir;
 use crate::terminal::progress::Progress;
 use crate::terminal::screen::harmless_sentence;
-use crate::terminal::shell;
 use checkers::reason::Reason;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -175,7 +174,7 @@ impl Search<'_> {
             let run = RunDir::all(&store).pop();
             let is_case = !entry.file_name().to_string_lossy().starts_with("repeat-");
             match run.filter(|_| is_case).and_then(|run| Observation::read(run).ok()) {
-                Some(observed) if observed.has_failed() || observed.has_not_recovered() => {
+                Some(observed) if observed.has_failed() || observed.has_stayed_down() => {
                     self.record(None, &mut self.follow_up(observed.owning(store)));
                 }
                 _ if is_needed => {}
@@ -279,14 +278,15 @@ impl Search<'_> {
 
     /// Decides what it means if the system did not recover. A failing repetition replaces the case.
     fn follow_up(&self, observed: Observation) -> Observation {
+        if observed.has_stayed_down() && self.runner.has_shared_nodes() {
+            let why = "the service has not recovered from its faults, so it gets no more";
+            self.runner.halt(Ending::Unknown, why.to_owned());
+        }
         if !observed.has_not_recovered() || self.is_in_memory {
             return observed;
         }
         let is_known = |it: &Finding| it.symptom.check == checkers::recovery::CHECKER;
-        if self.runner.has_shared_nodes() {
-            let why = "the service has not recovered from its faults, so it gets no more";
-            self.runner.halt(Ending::Unknown, why.to_owned());
-        } else if !self.journal().findings.iter().any(is_known) {
+        if !self.runner.has_shared_nodes() && !self.journal().findings.iter().any(is_known) {
             self.announce(
                 "the system did not recover in one case; repeating it with a longer wait".into(),
             );
@@ -309,14 +309,6 @@ impl Search<'_> {
     fn record(&self, position: Option<u64>, observed: &mut Observation) {
         let journal = &mut *self.journal();
         journal.position = journal.position.max(position.map_or(0, |position| position + 1));
-        if self.is_in_memory && observed.has_not_recovered() {
-            journal.unrecovered += 1;
-            let command = shell::command(&observed.case.portable_words());
-            journal.add_warning(Reason::NotRecovered, &format!("a node stayed down in: {command}"));
-        }
-        if observed.has_reason(Reason::SetupMayBeLost) {
-            journal.add_warning(Reason::SetupMayBeLost, Reason::SetupMayBeLost.meaning());
-        }
         journal.count_case(observed, &self.runner.directory);
         self.hunt.strategy.observe(observed, &mut journal.knowledge);
         for text in &observed.events.setup_warnings {

@@ -10,12 +10,14 @@ use crate::exit::Failure;
 use crate::search::shard::Shard;
 use crate::search::tally::Tally;
 use crate::store::write_whole;
+use crate::terminal::shell;
 use checkers::reason::Reason;
 use checkers::verdict::unknown_reasons;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
 
 pub(super) const FILE: &str = "findings.json";
 const FORMAT: u32 = 1;
@@ -81,6 +83,16 @@ pub(crate) struct Journal {
     /// Why the hunt cannot pass, whatever its cases: it was aborted, or a shard is missing.
     #[serde(default)]
     pub(crate) incomplete: Option<String>,
+    /// When it was last started or resumed, in ms since the Unix epoch; 0 for version 0.1.0. The
+    /// time of the file does not survive a copy.
+    #[serde(default)]
+    pub(crate) started_ms: u64,
+    /// Whether it is running, or was interrupted or killed.
+    #[serde(default)]
+    pub(crate) is_unfinished: bool,
+    /// The directories from which `merge` took only the findings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) earlier_hunts: Vec<String>,
     last_number: usize,
 }
 
@@ -105,8 +117,17 @@ impl Journal {
             examples: BTreeMap::new(),
             unrecovered: 0,
             warnings: Vec::new(),
+            started_ms: 0,
+            is_unfinished: false,
+            earlier_hunts: Vec::new(),
             last_number: 0,
         }
+    }
+
+    /// The hunt starts or resumes now.
+    pub(crate) fn start(&mut self) {
+        self.started_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
+        (self.incomplete, self.is_unfinished) = (None, true);
     }
 
     /// The journal in a directory, in either format.
@@ -139,11 +160,17 @@ impl Journal {
 
     /// Counts a case. The first run of each reason for `unknown` stays in `directory`.
     pub(crate) fn count_case(&mut self, observed: &mut Observation, directory: &Path) {
+        // A repetition in memory would only be the same again.
+        if observed.case.runs_in_memory() && observed.has_not_recovered() {
+            self.unrecovered += 1;
+            let command = shell::command(&observed.case.portable_words());
+            self.add_warning(Reason::NotRecovered, &format!("a node stayed down in: {command}"));
+        }
         let known = self.tally.reasons.clone();
         self.tally.add(&observed.tried);
         let new = self.tally.reasons.keys().find(|reason| !known.contains_key(*reason));
         if let Some(reason) = new
-            && (self.examples.len() < EXAMPLES_MAX || observed.has_not_recovered())
+            && (self.examples.len() < EXAMPLES_MAX || observed.has_stayed_down())
         {
             self.examples.extend(observed.keep(directory).map(|run| (reason.clone(), run)));
         }
@@ -255,7 +282,6 @@ impl Journal {
         self.knowledge.coverage.merge(other.knowledge.coverage);
         self.position += other.position;
         self.calibration_inconclusive += other.calibration_inconclusive;
-        self.incomplete = self.incomplete.take().or(other.incomplete);
         self.wall_ms = self.wall_ms.max(other.wall_ms);
         self.calibration_cases += other.calibration_cases;
         self.unrecovered += other.unrecovered;

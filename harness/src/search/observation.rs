@@ -147,7 +147,12 @@ impl Observation {
         !self.has_failed() && (is_node_silent || self.has_reason(Reason::NotRecovered))
     }
 
-    pub(super) fn has_reason(&self, reason: Reason) -> bool {
+    /// The same, even if a lost schema may be the cause, which no repetition can decide.
+    pub(super) fn has_stayed_down(&self) -> bool {
+        self.has_not_recovered() || !self.has_failed() && self.has_reason(Reason::SetupMayBeLost)
+    }
+
+    fn has_reason(&self, reason: Reason) -> bool {
         self.judgements.iter().any(|it| it.has_reason(reason))
     }
 

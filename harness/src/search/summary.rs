@@ -1,5 +1,6 @@
 //! What a hunt has found and tried: as text, JSON, a page, and scenario files.
 
+use super::directory::is_set_aside;
 use super::finding::Finding;
 use super::journal::Journal;
 use crate::exit::{Ending, Failure};
@@ -18,6 +19,10 @@ pub(crate) const PAGE: &str = "index.html";
 
 /// So many findings are printed; the page has all.
 const SHOWN_MAX: usize = 20;
+
+/// Random settings leave some cases of any system inconclusive. In a very short hunt, so many can
+/// be the majority by chance.
+const INCONCLUSIVE_BY_CHANCE: u64 = 3;
 
 fn count(number: impl Into<u64>, noun: &str) -> String {
     let number = number.into();
@@ -102,9 +107,20 @@ impl Finding {
 }
 
 impl Journal {
+    pub(super) fn has_searched(&self) -> bool {
+        self.position > 0 && self.tally.cases > self.calibration_cases
+    }
+
+    pub(super) fn is_mostly_inconclusive(&self) -> bool {
+        let inconclusive = self.tally.cases.saturating_sub(self.tally.valid);
+        // The valid cases of a calibration already give a short hunt that allowance.
+        let allowance = if self.calibration_cases == 0 { INCONCLUSIVE_BY_CHANCE } else { 0 };
+        inconclusive >= self.tally.valid && inconclusive > allowance
+    }
+
     /// A hunt without findings passes only if it got past calibration, most cases have tested
     /// something, and each fault that was asked for has taken effect. This says why not.
-    fn why_unknown(&self) -> Option<String> {
+    pub(super) fn why_unknown(&self) -> Option<String> {
         let (valid, cases) = (self.tally.valid, self.cases_and_time());
         let untested = self.knowledge.profile.iter().flat_map(|it| it.untested(&self.tally.faults));
         let untested = Vec::from_iter(untested).join(", ");
@@ -114,17 +130,24 @@ impl Journal {
                  see the report, or hunt with -- --check recover-within=90s",
                 self.unrecovered
             )
+        } else if let Some(down) = self.reason_codes.get(&Reason::SetupMayBeLost) {
+            format!(
+                "the system stayed down after a crash in {down} of {cases}; if a crash erases its \
+                 schema, create that at every start, or else hunt with -- --check \
+                 recover-within=90s"
+            )
         } else if self.incomplete.is_some() || !self.findings.is_empty() {
             format!("the hunt is incomplete after {cases}")
-        } else if self.position == 0 || self.tally.cases <= self.calibration_cases {
+        } else if !self.has_searched() {
             format!("no case finished in {}, apart from calibration", duration(self.wall_ms))
-        } else if 2 * valid > self.tally.cases && !untested.is_empty() {
+        } else if !self.is_mostly_inconclusive() && !untested.is_empty() {
             format!("{untested} never took effect in {cases}")
-        } else if 2 * valid <= self.tally.cases
+        } else if self.is_mostly_inconclusive()
             || valid + self.calibration_inconclusive <= self.calibration_cases
         {
             format!(
-                "only {valid} had a conclusive result of {cases}; increase --run-time or --rate"
+                "only {valid} of {} had a conclusive result; increase --run-time or --rate",
+                self.cases()
             )
         } else {
             return None;
@@ -152,12 +175,16 @@ impl Journal {
         }
     }
 
-    fn cases_and_time(&self) -> String {
-        let (cases, time) = (count(self.tally.cases, "case"), duration(self.wall_ms));
+    fn cases(&self) -> String {
+        let cases = count(self.tally.cases, "case");
         match self.calibration_cases {
-            0 => format!("{cases}, in {time}"),
-            some => format!("{cases} ({some} for calibration), in {time}"),
+            0 => cases,
+            some => format!("{cases} ({some} for calibration)"),
         }
+    }
+
+    fn cases_and_time(&self) -> String {
+        format!("{}, in {}", self.cases(), duration(self.wall_ms))
     }
 
     pub(crate) fn headline(&self) -> String {
@@ -228,6 +255,13 @@ impl Journal {
             ),
         ];
         lines.extend(self.incomplete.iter().flat_map(|why| why.lines()).map(harmless_sentence));
+        if let Some(last) = self.earlier_hunts.last() {
+            lines.push(format!(
+                "only findings were taken from {}, such as {}; name a directory to count its cases",
+                count(self.earlier_hunts.len() as u64, "earlier hunt"),
+                harmless_sentence(last)
+            ));
+        }
         if self.subject.build.is_some() {
             let ((reached, missed), time) = (self.places(), span(tally.simulated_ns));
             let (reached, all) = (reached.len(), reached.len() + missed.len());
@@ -333,8 +367,11 @@ impl Journal {
             let mut row = FindingRow::default();
             (row.number, row.standing, row.cases) =
                 (finding.number, finding.standing(), finding.cases);
-            (row.command, row.file) = (finding.command_in(Path::new("")), finding.file());
-            let report = finding.run_path(Path::new("")).map(|run| run.join("report.html"));
+            // Paths on the page are relative to it.
+            let is_deeper = is_set_aside(directory) && finding.is_run_in_store();
+            let here = Path::new(if is_deeper { ".." } else { "" });
+            (row.command, row.file) = (finding.command_in(here), finding.file());
+            let report = finding.run_path(here).map(|run| run.join("report.html"));
             row.report = report.unwrap_or_default().display().to_string();
             (row.check, row.sentence, row.steps) =
                 (finding.symptom.check, finding.sentence, finding.scenario);
@@ -344,3 +381,7 @@ impl Journal {
         write_whole(&directory.join(PAGE), html.as_bytes())
     }
 }
+
+#[cfg(test)]
+#[path = "summary_tests.rs"]
+mod tests;

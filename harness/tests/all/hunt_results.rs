@@ -6,6 +6,7 @@ use crate::support::{tribunal, words};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
+use std::process::{Command, Stdio};
 
 #[track_caller]
 fn expect(directory: &Path, line: &str, code: i32, part: &str) {
@@ -49,6 +50,104 @@ fn simulated_shards_merge_to_the_whole_hunt() {
     expect(path, "merge half --out again", 2, "missing: 2/2");
     expect(path, "merge a b a --out all", 0, "VALID: nothing found in 8 cases");
     assert_eq!(journal(path, "all")["tally"], journal(path, "store/hunts/raft-1")["tally"]);
+}
+
+const QUICK: &str = "hunt raft --faults none --run-time 2s --rate 100 --nodes 3";
+
+#[test]
+fn an_earlier_or_different_hunt_does_not_stand_in_for_a_missing_shard() {
+    for (old, new, second) in [
+        ("--seed 1", "--seed 2", "a"),
+        ("--seed 1", "--seed 2", "b"),
+        ("--seed 1", "--seed 1 --fresh --clients 3", "b"),
+    ] {
+        let directory = tempfile::tempdir().unwrap();
+        let (path, merge) = (directory.path(), format!("merge a {second} --out all"));
+        let hunt = |flags: String| expect(path, &format!("{QUICK} --seeds 4 {flags}"), 0, "VALID");
+        hunt(format!("{old} --shard 1/2 --store a"));
+        hunt(format!("{old} --shard 2/2 --store {second}"));
+        hunt(format!("{new} --shard 1/2 --store a"));
+        expect(path, &merge, 2, "missing: 2/2");
+        hunt(format!("{new} --shard 2/2 --store {second}"));
+        expect(path, &merge, 0, "nothing found in 4 cases");
+    }
+}
+
+fn edit_journal(directory: &Path, hunt: &str, field: &str, value: impl Into<Value>) {
+    let mut stored = journal(directory, hunt);
+    stored[field] = value.into();
+    fs::write(directory.join(hunt).join("findings.json"), stored.to_string()).unwrap();
+}
+
+#[test]
+fn shards_with_seeds_of_their_own_are_matched_by_time() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path();
+    for (seed, shard, started_ms, code) in
+        [(1, 1, 10, 2), (2, 2, 12, 0), (3, 1, 92, 2), (4, 2, 90, 0)]
+    {
+        let flags = format!("--seeds 4 --seed {seed} --shard {shard}/2 --store {shard}");
+        expect(path, &format!("{QUICK} {flags}"), 0, "VALID");
+        let hunt = format!("{shard}/hunts/raft-{seed}-shard-{shard}-of-2");
+        edit_journal(path, &hunt, "started_ms", started_ms);
+        let phrase = if code == 0 { "nothing found in 4 cases" } else { "missing: 2/2" };
+        expect(path, &format!("merge 1 {} --out all", seed.min(2)), code, phrase);
+    }
+}
+
+#[test]
+fn other_hunts_neither_outvote_a_vacuous_hunt_nor_spoil_a_later_one() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path();
+    expect(path, &format!("{QUICK} --seed 1 --seeds 9"), 0, "VALID");
+    expect(path, "hunt raft --seed 2 --seeds 2 --rate 1 --run-time 1s", 2, "only 0 of 2 cases");
+    for inputs in ["store", "store/hunts/raft-1 store/hunts/raft-2"] {
+        expect(path, &format!("merge {inputs} --out all"), 2, "only 0 of 2 cases");
+    }
+    expect(path, &format!("{QUICK} --seed 3 --seeds 2"), 0, "VALID");
+    edit_journal(path, "store/hunts/raft-1", "incomplete", "the hunt was stopped");
+    expect(path, "merge store --out all", 0, "2 earlier hunts");
+    expect(path, "merge store store/hunts/raft-1 --out all", 2, "the hunt was stopped");
+}
+
+#[test]
+fn a_killed_hunt_passes_merge_only_once_it_is_resumed() {
+    let directory = tempfile::tempdir().unwrap();
+    let (path, hunt) = (directory.path(), format!("{QUICK} --seed 1 --threads 1"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+    command.args(words(&hunt)).current_dir(path).stdout(Stdio::null());
+    let mut child = command.spawn().unwrap();
+    let has_cases = || {
+        path.join("store/hunts/raft-1/findings.json").exists()
+            && journal(path, "store/hunts/raft-1")["tally"]["valid"] != 0
+    };
+    while !has_cases() && child.try_wait().unwrap().is_none() {
+        std::thread::sleep(std::time::Duration::from_millis(50));
+    }
+    child.kill().unwrap();
+    child.wait().unwrap();
+    expect(path, "merge store --out all", 2, "was interrupted");
+    expect(path, &format!("{hunt} --time 100ms"), 0, "VALID");
+    expect(path, "merge store --out all", 0, "VALID");
+}
+
+#[test]
+fn one_inconclusive_case_does_not_fail_a_hunt_of_two() {
+    let directory = tempfile::tempdir().unwrap();
+    expect(directory.path(), "hunt raft --seed 1 --seeds 4 --shard 1/2", 0, "nothing found in 2");
+}
+
+#[test]
+fn a_hunt_that_was_set_aside_still_leads_to_its_run() {
+    let directory = tempfile::tempdir().unwrap();
+    let (path, aside) = (directory.path(), "store/hunts/raft-1-stale-read/before-1");
+    let hunt = "hunt raft --bug stale-read --seed 1 --seeds 99 --run-time 5s --fresh";
+    expect(path, hunt, 1, "1 finding");
+    expect(path, hunt, 1, aside);
+    let run = journal(path, aside)["findings"][0]["run"].as_str().unwrap().to_owned();
+    let page = fs::read_to_string(path.join(aside).join("index.html")).unwrap();
+    assert!(page.contains(&format!("\"./../../../{run}/report.html")), "{page}");
+    expect(path, &format!("merge {aside} --out all"), 1, "tribunal replay all/runs/");
 }
 
 #[test]

@@ -54,6 +54,8 @@ fn a_hunt_finds_a_planted_bug_without_a_hint_and_merges_with_a_missing_shard() {
     assert!(tribunal(directory.path(), &words(fresh)).1.contains("before-1"));
     assert!(hunt.join("before-1").join(run).join("history.jsonl").exists());
     assert!(!hunt.join("finding-1.txt").exists());
+    let scenario = fs::read_to_string(hunt.join("before-1/finding-1.txt")).unwrap();
+    assert!(scenario.contains("/before-1/finding-1.txt"), "{scenario}");
 }
 
 #[test]

@@ -24,21 +24,21 @@ struct Events {
 
 pub(super) fn create(
     base: &CaseDraft,
+    case: &TestCase,
     given: &PartialSpec,
 ) -> Result<Option<Box<dyn Strategy>>, Failure> {
-    let case = base.clone().resolve()?;
     if case.runs_in_memory() {
         return Ok(None);
     }
     let faults = given.faults.clone().unwrap_or_else(|| vec![DEFAULT_FAULTS.to_owned()]);
-    validate_faults(&case, &faults)?;
+    validate_faults(case, &faults)?;
     let mut options = base.clone();
     (options.spec.events, options.spec.stop_on) = (true, Some(StopOn::Violation));
     let of_file = base.system.configuration.iter().flat_map(|it| it.description.test.keys());
     let pinned: BTreeSet<String> =
         of_file.cloned().chain(given.names().into_iter().map(String::from)).collect();
     // Final reads that are repeated until the nodes agree need no fixed wait before them.
-    let awaits_nodes = run_checks::requirements(&case, &[], &case.checks())
+    let awaits_nodes = run_checks::requirements(case, &[], &case.checks())
         .is_some_and(|it| it.awaits_convergence && it.awaits_durability);
     let settle_after_steps =
         if awaits_nodes && !pinned.contains("settle") { SHORT_SETTLE } else { base.spec.settle };

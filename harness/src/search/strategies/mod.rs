@@ -25,9 +25,9 @@ const STRATEGIES: &[(&str, Create)] = &[
     ("toy", toy::create),
 ];
 
-/// Gets the merged settings, and those that the user has given, which hold for every case. Returns
-/// nothing for a system or an environment that the strategy does not support.
-type Create = fn(&CaseDraft, &PartialSpec) -> Result<Option<Box<dyn Strategy>>, Failure>;
+/// Gets the merged settings, their case, and the settings that the user has given, which hold for
+/// every case. Returns nothing for a system or an environment that the strategy does not support.
+type Create = fn(&CaseDraft, &TestCase, &PartialSpec) -> Result<Option<Box<dyn Strategy>>, Failure>;
 
 /// Runs and records a case of the calibration. Returns nothing if the hunt was stopped.
 pub(crate) type Measure<'a> = dyn Fn(&TestCase) -> Result<Option<Observation>, Failure> + Sync + 'a;
@@ -65,6 +65,7 @@ pub(crate) trait Strategy: Send + Sync {
 pub(crate) fn create(
     name: Option<&str>,
     base: &CaseDraft,
+    case: &TestCase,
     given: &PartialSpec,
 ) -> Result<Box<dyn Strategy>, Failure> {
     let mut wanted = STRATEGIES.iter().filter(|it| name.is_none_or(|name| name == it.0)).peekable();
@@ -73,7 +74,7 @@ pub(crate) fn create(
         let known = STRATEGIES.iter().map(|it| it.0);
         return Err(Failure::Usage(suggest::unknown("strategy", name, known, "docs/hunting.md")));
     }
-    wanted.find_map(|(_, create)| create(base, given).transpose()).unwrap_or_else(|| {
+    wanted.find_map(|(_, create)| create(base, case, given).transpose()).unwrap_or_else(|| {
         let (system, on) = (base.system.argument, &base.spec.on);
         Err(Failure::Usage(format!("--strategy {name} does not support {system} with --on {on}")))
     })

@@ -45,9 +45,10 @@ struct Swarm {
 
 pub(super) fn create(
     base: &CaseDraft,
+    case: &TestCase,
     given: &PartialSpec,
 ) -> Result<Option<Box<dyn Strategy>>, Failure> {
-    if !base.clone().resolve()?.runs_in_memory() {
+    if !case.runs_in_memory() {
         return Ok(None);
     }
     // One case is not enough: whether there is time for faults matters only to one that has some.

@@ -11,6 +11,7 @@ struct Toy(CaseDraft);
 #[expect(clippy::unnecessary_wraps, reason = "the table has this signature")]
 pub(super) fn create(
     base: &CaseDraft,
+    _: &TestCase,
     _: &PartialSpec,
 ) -> Result<Option<Box<dyn Strategy>>, Failure> {
     Ok(Some(Box::new(Toy(base.clone()))))
