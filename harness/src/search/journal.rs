@@ -132,7 +132,8 @@ impl Journal {
 
     /// The journal in a directory, in either format.
     pub(crate) fn file_in(directory: &Path) -> Option<PathBuf> {
-        [FILE, migrate::FILE].into_iter().map(|name| directory.join(name)).find(|it| it.exists())
+        let files = [FILE, migrate::FILE].map(|name| directory.join(name));
+        files.into_iter().find(|it| it.exists() && !migrate::is_blank(it))
     }
 
     pub(crate) fn read(directory: &Path) -> Result<Self, Failure> {

@@ -1,11 +1,13 @@
 //! Reads `hunt.jsonl`, the journal that version 0.1.0 wrote for simulated bundled systems.
 
 use super::coverage::Coverage;
+use super::journal::Subject;
 use super::shard::Shard;
 use super::tally::Tally;
 use serde::Deserialize;
 use serde::de::Error as _;
 use serde_json::{Error, Map, Value, json};
+use std::path::Path;
 
 pub(super) const FILE: &str = "hunt.jsonl";
 
@@ -34,6 +36,30 @@ enum Line {
     },
 }
 
+/// What a hunt with these pinned flags hunts.
+pub(crate) fn subject(
+    target: &str,
+    bug: Option<&str>,
+    pinned: &[String],
+    shard: Shard,
+    build: String,
+) -> Subject {
+    let mut flags = vec![target.to_owned()];
+    flags.extend(bug.map(|bug| format!("--bug={bug}")));
+    flags.extend(pinned.iter().map(|word| word.replace("--run-time", "--time")));
+    Subject { system: target.to_owned(), flags, checksum: 0, shard, build: Some(build) }
+}
+
+/// Whether this is such a journal, of a hunt that was killed before its first line was whole.
+pub(super) fn is_blank(file: &Path) -> bool {
+    file.ends_with(FILE) && std::fs::read(file).is_ok_and(|bytes| !bytes.contains(&b'\n'))
+}
+
+/// Whether this is such a journal, and its last line is incomplete.
+pub(crate) fn is_torn(file: &Path) -> bool {
+    file.ends_with(FILE) && std::fs::read(file).is_ok_and(|bytes| !bytes.ends_with(b"\n"))
+}
+
 /// The same journal as the contents of `findings.json`. A torn last line is dropped.
 pub(super) fn from_lines(bytes: &[u8]) -> Result<Value, Error> {
     let mut journal = json!({
@@ -45,14 +71,10 @@ pub(super) fn from_lines(bytes: &[u8]) -> Result<Value, Error> {
     for line in lines.filter(|line| line.ends_with(b"\n") && !line.trim_ascii().is_empty()) {
         match serde_json::from_slice(line)? {
             Line::Began { format, build, target, bug, seed, shard, pinned } => {
-                let mut flags = vec![target.clone()];
-                flags.extend(bug.map(|bug| format!("--bug={bug}")));
-                flags.extend(pinned.iter().map(|word| word.replace("--run-time", "--time")));
+                let (shard, build) =
+                    (shard.parse().map_err(Error::custom)?, build.unwrap_or_default());
                 (journal["format"], journal["seed"]) = (json!(format), json!(seed));
-                journal["subject"] = json!({
-                    "system": target, "flags": flags, "build": build.unwrap_or_default(),
-                    "checksum": 0, "shard": shard.parse::<Shard>().map_err(Error::custom)?,
-                });
+                journal["subject"] = json!(subject(&target, bug.as_deref(), &pinned, shard, build));
             }
             Line::Progress { wall_ms, reach } => {
                 journal["wall_ms"] = json!(wall_ms);

@@ -17,7 +17,7 @@ pub(crate) mod journal;
 pub mod matrix;
 pub(crate) mod matrix_coverage;
 pub(crate) mod merge;
-mod migrate;
+pub(crate) mod migrate;
 pub(crate) mod observation;
 pub(crate) mod pool;
 pub(crate) mod profile;

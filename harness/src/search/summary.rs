@@ -315,6 +315,11 @@ impl Journal {
 
     /// The last screen.
     pub(crate) fn text(&self, directory: &Path) -> String {
+        format!("{}\nreport  {}", self.results(directory), directory.join(PAGE).display())
+    }
+
+    /// The findings, the verdict, and what was tried.
+    pub(crate) fn results(&self, directory: &Path) -> String {
         let mut text: String = self
             .distinct()
             .iter()
@@ -335,7 +340,7 @@ impl Journal {
         if self.findings.iter().any(|it| !it.is_minimized && !it.scenario.is_empty()) {
             text += "  to finish minimizing, run the hunt again with --resume\n";
         }
-        text + &format!("\nreport  {}", directory.join(PAGE).display())
+        text
     }
 
     pub(crate) fn document(&self, directory: &Path) -> Value {

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
 use crate::support::{tribunal, words};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -163,7 +163,6 @@ fn stop_on_overrides_keep_going_and_warnings_are_denied_on_both_sides() {
 
 #[test]
 fn a_journal_in_the_released_format_merges_and_resumes() {
-    use harness::hunt::journal::{Began, Journal};
     use harness::hunt::{HuntProgress, HuntSpec, Shard, attempt::attempt, hunt, swarm::Pinned};
     let directory = tempfile::tempdir().unwrap();
     let (path, target) = (directory.path(), targets::catalogue::target("raft").unwrap());
@@ -183,10 +182,16 @@ fn a_journal_in_the_released_format_merges_and_resumes() {
         keep_going: true,
     };
     let ended = hunt(&spec, HuntProgress::default(), &attempt, &mut |_| Ok(()), &|| false).unwrap();
-    let mut old = Journal::open(&path.join("store"), Began::of(&spec, "old"), false).unwrap();
-    assert!(ended.findings.iter().all(|finding| old.found(finding).unwrap()));
-    old.progress(&ended.reach, ended.wall).unwrap();
-    drop(old);
+    let mut lines = vec![json!({
+        "line": "began", "format": 1, "version": "0.1.0", "build": "old", "target": "raft",
+        "bug": "stale-read", "seed": 7, "shard": "1/1", "pinned": spec.pinned.words(),
+    })];
+    lines.extend(ended.findings.iter().map(|it| json!({ "line": "found", "finding": it })));
+    lines.push(json!({ "line": "progress", "wall_ms": 1, "reach": ended.reach }));
+    let old = path.join("store/hunts/raft-7-stale-read");
+    fs::create_dir_all(&old).unwrap();
+    fs::write(old.join("hunt.jsonl"), String::from_iter(lines.iter().map(|it| format!("{it}\n"))))
+        .unwrap();
 
     expect(path, "merge store --out all", 1, "in 10 cases");
     let hunt = "hunt raft --bug stale-read --nodes 5 --run-time 3s --keep-going --seeds 12";

@@ -1,21 +1,6 @@
-//! The journal of a hunt: what makes it go on after `kill -9` where it was.
+//! The journal of a hunt, which lets it resume after `kill -9`.
 //!
-//! ```text
-//!   store/hunts/raft-7-forget-vote/
-//!     lock          held by whoever hunts here
-//!     hunt.jsonl    {"line":"began", ...}        what is hunted, and by which build
-//!                   {"line":"progress", ...}     every two seconds: counters, next position
-//!                   {"line":"found", ...}        before it is announced
-//!                   {"line":"stored", ...}       where the run of a finding is
-//!     before-1.jsonl                             what another build did, set aside
-//! ```
-//!
-//! Every line is on disk before the next thing happens. What was being tried when the process died
-//! is tried again, and comes to the same. A torn last line is dropped. A journal that has grown is
-//! written anew: its last progress line says what all earlier ones said.
-//!
-//! A journal speaks for the build that wrote it. What was not found by one build may be found by
-//! the next, so another build begins anew and sets the journal aside.
+//! It is the `findings.json` of `tribunal hunt`. The `hunt.jsonl` of version 0.1.0 is still read.
 
 // The former name, for programs that were written with it.
 #[doc(no_inline)]
@@ -24,20 +9,16 @@ pub use self::StoredFinding as Kept;
 pub use crate::store::build_id::build;
 
 use super::{FINDINGS_MAX, Finding, HuntProgress, HuntSpec};
+use crate::config::PartialSpec;
 use crate::exit::Failure;
-use crate::store::write_whole;
-use nix::fcntl::{Flock, FlockArg};
+use crate::search::journal::{self as current, Subject};
+use crate::search::{directory, finding, migrate};
+use nix::fcntl::Flock;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
-use std::io::Write;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-
-/// The version of the journal's lines.
-const FORMAT: u32 = 1;
-/// A journal that is longer is written anew.
-const LENGTH_BYTES_MAX: u64 = 4 << 20;
 
 /// What is hunted. A journal goes on only with the same.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,7 +39,7 @@ impl Began {
     /// What this hunt is, by this [`build`].
     pub fn of(spec: &HuntSpec, build: &str) -> Self {
         Self {
-            format: FORMAT,
+            format: 1,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             build: build.to_owned(),
             target: spec.target.name.to_owned(),
@@ -72,37 +53,14 @@ impl Began {
     /// `raft-7-forget-vote-shard-3-of-8`.
     pub fn folder(&self) -> String {
         let bug = self.bug.as_ref().map_or(String::new(), |bug| format!("-{bug}"));
-        format!("{}-{}{bug}{}", self.target, self.seed, suffix(&self.shard))
-    }
-
-    /// Whether both hunt the same, whoever does.
-    fn hunts_the_same(&self, other: &Self) -> bool {
-        let Self { format, version, build, .. } = self.clone();
-        Self { format, version, build, ..other.clone() } == *self
-    }
-
-    /// In words, for whoever has to compare two.
-    fn words(&self) -> String {
-        let bug = self.bug.as_ref().map_or(String::new(), |bug| format!(" --bug {bug}"));
-        let pinned: String = self.pinned.iter().map(|word| format!(" {word}")).collect();
+        let shard = format!("-shard-{}", self.shard.replace('/', "-of-"));
         format!(
-            "tribunal {} hunt {}{bug} --seed {} --shard {}{pinned}",
-            self.version, self.target, self.seed, self.shard
+            "{}-{}{bug}{}",
+            self.target,
+            self.seed,
+            if self.shard == "1/1" { "" } else { &shard }
         )
     }
-}
-
-fn suffix(shard: &str) -> String {
-    if shard == "1/1" { String::new() } else { format!("-shard-{}", shard.replace('/', "-of-")) }
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(tag = "line", rename_all = "kebab-case")]
-enum Line {
-    Began(Began),
-    Progress { wall_ms: u64, reach: HuntProgress },
-    Found { finding: Finding },
-    Stored { index: u64, run: String },
 }
 
 /// What was found, and where its run is stored, if it is.
@@ -123,17 +81,28 @@ impl StoredFinding {
     pub fn unstored(finding: Finding) -> Self {
         Self { finding, run: None, damage: Vec::new() }
     }
+
+    fn of(current: &finding::Finding) -> Self {
+        Self { run: current.run.clone(), ..Self::unstored(Finding::of(current.clone())) }
+    }
+
+    pub(super) fn to_current(&self) -> finding::Finding {
+        let (Self { finding: old, run, damage }, mut new) =
+            (self.clone(), finding::Finding::default());
+        (new.index, new.seed, new.words) = (old.index, old.seed, old.words);
+        (new.symptom.check, new.checker) = (old.checker.clone(), old.checker);
+        (new.claim, new.sentence) = (old.claim, old.sentence);
+        (new.evidence_ops, new.harness_panicked) = (old.evidence_ops, old.harness_panicked);
+        finding::Finding { run, damage, cases: 1, replays: true, ..new }
+    }
 }
 
 /// The journal of a hunt that goes on.
 #[derive(Debug)]
 pub struct Journal {
-    began: Began,
-    path: PathBuf,
-    file: File,
-    length_bytes: u64,
+    current: current::Journal,
+    folder: PathBuf,
     reach: HuntProgress,
-    wall_ms: u64,
     /// By number of the case.
     findings: BTreeMap<u64, StoredFinding>,
     /// Says that the end of the journal was lost or that all of it was set aside, if so.
@@ -142,73 +111,62 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Opens the journal of this hunt in the store, or begins one. `fresh` forgets an earlier one.
+    /// Opens the journal of this hunt in the store, or begins one. An earlier one is set aside with
+    /// `fresh`, or if another build wrote it.
     pub fn open(store: &Path, began: Began, fresh: bool) -> Result<Self, Failure> {
         let folder = store.join("hunts").join(began.folder());
-        let refused = |error: std::io::Error| {
-            Failure::SetUp(format!(
-                "cannot use the hunt directory {}: {error}\nchoose a writable directory with \
-                 --store DIR",
-                folder.display()
-            ))
+        let lock = directory::lock(&folder)?;
+        let Began { target, bug, pinned, shard, build, seed, .. } = began;
+        let shard = shard.parse().map_err(Failure::Usage)?;
+        let subject = migrate::subject(&target, bug.as_deref(), &pinned, shard, build);
+        let (mut current, mut note) = (current::Journal::new(subject, seed), None);
+        let file = current::Journal::file_in(&folder).filter(|_| !fresh);
+        let flags = |it: &Subject| {
+            PartialSpec::parse(&it.flags).map_or_else(|_| it.flags.clone(), |it| it.words())
         };
-        fs::create_dir_all(&folder).map_err(refused)?;
-        let lock = File::create(folder.join("lock")).map_err(refused)?;
-        let lock = Flock::lock(lock, FlockArg::LockExclusiveNonblock).map_err(|_| {
-            let folder = folder.display();
-            Failure::SetUp(format!("another hunt is running in {folder}: use another --seed"))
-        })?;
-        let path = folder.join("hunt.jsonl");
-        if fresh && path.exists() {
-            fs::remove_file(&path).map_err(refused)?;
+        match file.as_ref().map(|_| current::Journal::read(&folder)).transpose()? {
+            None => drop(directory::set_aside(&folder)?),
+            Some(stored) if flags(&stored.subject) != flags(&current.subject) => {
+                let [stored, asked] = [stored, current].map(|it| it.subject.flags.join(" "));
+                return Err(Failure::Usage(format!(
+                    "{} contains the hunt `{stored}`, not `{asked}`\nstart over with another seed \
+                     or --fresh",
+                    folder.display()
+                )));
+            }
+            Some(stored) if stored.subject.build != current.subject.build => {
+                let aside = directory::set_aside(&folder)?;
+                note = Some(format!("the hunt of a different build is now in {}", aside.display()));
+            }
+            Some(stored) => {
+                let is_torn = file.is_some_and(|file| migrate::is_torn(&file));
+                (current, note) =
+                    (stored, is_torn.then(|| "the last line was truncated".to_owned()));
+            }
         }
-        let note = set_aside(&path, &began)?;
-        let file = OpenOptions::new().create(true).append(true).open(&path).map_err(refused)?;
-        let mut journal = Self {
-            began,
-            path,
-            file,
-            length_bytes: 0,
-            reach: HuntProgress::default(),
-            wall_ms: 0,
-            findings: BTreeMap::new(),
-            note,
-            _lock: lock,
-        };
-        journal.read()?;
-        if journal.length_bytes == 0 {
-            // Nothing has begun yet: a disk that is full already is no loss of control.
-            journal.append(&Line::Began(journal.began.clone())).map_err(|failure| {
-                let hint = "free some space, or choose another directory with --store DIR";
-                Failure::SetUp(format!("{failure}\n{hint}"))
-            })?;
-        }
-        Ok(journal)
+        current.start();
+        // This interface is not told how a hunt ends.
+        current.is_unfinished = false;
+        current.write(&folder).map_err(|failure| Failure::SetUp(failure.to_string()))?;
+        let reach = HuntProgress { position: current.position, tally: current.tally.clone() };
+        let findings =
+            current.findings.iter().map(|it| (it.index, StoredFinding::of(it))).collect();
+        Ok(Self { current, folder, reach, findings, note, _lock: lock })
     }
 
     /// The hunts of a store whose folder could be that of this one with another seed, latest first,
     /// as seeds.
     pub fn seeds(store: &Path, began: &Began) -> Vec<u64> {
-        let folder = |seed| Began { seed, ..began.clone() }.folder();
-        let mut found = Vec::new();
-        let entries = fs::read_dir(store.join("hunts")).into_iter().flatten();
-        for entry in entries.filter_map(Result::ok) {
-            let name = entry.file_name().to_string_lossy().into_owned();
-            let seed = name.split('-').nth(1).and_then(|seed| seed.parse::<u64>().ok());
-            let changed = fs::metadata(entry.path().join("hunt.jsonl")).and_then(|m| m.modified());
-            if let (Some(seed), Ok(changed)) = (seed, changed)
-                && folder(seed) == name
-            {
-                found.push((changed, seed));
-            }
-        }
-        found.sort_unstable();
-        found.into_iter().rev().map(|(_, seed)| seed).collect()
+        let seed_of = |folder: PathBuf| {
+            let seed = current::Journal::read(&folder).ok()?.seed;
+            folder.ends_with(Began { seed, ..began.clone() }.folder()).then_some(seed)
+        };
+        directory::all_in(store).into_iter().rev().filter_map(seed_of).collect()
     }
 
     /// The folder.
     pub fn folder(&self) -> &Path {
-        self.path.parent().expect("the journal lies in a folder")
+        &self.folder
     }
 
     /// Where the hunt was.
@@ -218,7 +176,7 @@ impl Journal {
 
     /// How long it has taken so far.
     pub fn wall(&self) -> Duration {
-        Duration::from_millis(self.wall_ms)
+        Duration::from_millis(self.current.wall_ms)
     }
 
     /// What was found so far, in order of cases.
@@ -228,13 +186,9 @@ impl Journal {
 
     /// How far the hunt is, after so much time in all.
     pub fn progress(&mut self, reach: &HuntProgress, wall: Duration) -> Result<(), Failure> {
-        self.wall_ms = wall.as_millis() as u64;
-        self.reach = reach.clone();
-        self.append(&Line::Progress { wall_ms: self.wall_ms, reach: reach.clone() })?;
-        if self.length_bytes > LENGTH_BYTES_MAX {
-            self.rewrite()?;
-        }
-        Ok(())
+        (self.current.wall_ms, self.reach) = (wall.as_millis() as u64, reach.clone());
+        (self.current.position, self.current.tally) = (reach.position, reach.tally.clone());
+        self.current.write(&self.folder)
     }
 
     /// Something was found. False if it had been found before. It is known even if it cannot be
@@ -244,9 +198,11 @@ impl Journal {
             return Ok(false);
         }
         if self.findings.len() < FINDINGS_MAX {
-            self.findings.insert(finding.index, StoredFinding::unstored(finding.clone()));
+            let new = StoredFinding::unstored(finding.clone());
+            self.current.add(new.to_current());
+            self.findings.insert(finding.index, new);
+            self.current.write(&self.folder)?;
         }
-        self.append(&Line::Found { finding: finding.clone() })?;
         Ok(true)
     }
 
@@ -263,126 +219,11 @@ impl Journal {
         if let Some(kept) = self.findings.get_mut(&index) {
             kept.run = Some(run.to_owned());
         }
-        self.append(&Line::Stored { index, run: run.to_owned() })
-    }
-
-    fn read(&mut self) -> Result<(), Failure> {
-        let bytes = fs::read(&self.path).map_err(|error| self.lost(&error))?;
-        let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-        if whole < bytes.len() {
-            let torn = bytes.len() - whole;
-            self.note = Some(format!("the last line was truncated: its {torn} bytes were dropped"));
-            self.file.set_len(whole as u64).map_err(|error| self.lost(&error))?;
+        if let Some(current) = self.current.findings.iter_mut().find(|it| it.index == index) {
+            current.run = Some(run.to_owned());
         }
-        for (number, line) in bytes[..whole].split(|byte| *byte == b'\n').enumerate() {
-            if line.is_empty() {
-                continue;
-            }
-            let line = serde_json::from_slice(line).map_err(|error| {
-                let (path, number) = (self.path.display(), number + 1);
-                Failure::Usage(format!(
-                    "{path}:{number}: invalid line in the hunt journal: {error}\nstart over with \
-                     --fresh"
-                ))
-            })?;
-            self.take(line)?;
-        }
-        self.length_bytes = whole as u64;
-        Ok(())
+        self.current.write(&self.folder)
     }
-
-    fn take(&mut self, line: Line) -> Result<(), Failure> {
-        match line {
-            Line::Began(began) if began != self.began => {
-                return Err(Failure::Usage(format!(
-                    "{} contains a different hunt:\n  stored     {}\n  requested  {}\nresume with \
-                     the same flags, start over with --fresh, or use another --seed",
-                    self.folder().display(),
-                    began.words(),
-                    self.began.words()
-                )));
-            }
-            Line::Began(_) => {}
-            Line::Progress { wall_ms, reach } => {
-                (self.wall_ms, self.reach) = (wall_ms, reach);
-            }
-            Line::Found { finding } => {
-                self.findings.insert(finding.index, StoredFinding::unstored(finding));
-            }
-            Line::Stored { index, run } => {
-                if let Some(kept) = self.findings.get_mut(&index) {
-                    kept.run = Some(run);
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn append(&mut self, line: &Line) -> Result<(), Failure> {
-        let bytes = encoded(line)?;
-        let written = self.file.write_all(&bytes).and_then(|()| self.file.sync_data());
-        if let Err(error) = written {
-            // Half a line at the end of the file would spoil the next one.
-            let _ = self.file.set_len(self.length_bytes);
-            return Err(self.lost(&error));
-        }
-        self.length_bytes += bytes.len() as u64;
-        Ok(())
-    }
-
-    fn rewrite(&mut self) -> Result<(), Failure> {
-        let mut bytes = encoded(&Line::Began(self.began.clone()))?;
-        for StoredFinding { finding, run, .. } in self.findings.values() {
-            bytes.extend(encoded(&Line::Found { finding: finding.clone() })?);
-            if let Some(run) = run {
-                let line = Line::Stored { index: finding.index, run: run.clone() };
-                bytes.extend(encoded(&line)?);
-            }
-        }
-        let progress = Line::Progress { wall_ms: self.wall_ms, reach: self.reach.clone() };
-        bytes.extend(encoded(&progress)?);
-        write_whole(&self.path, &bytes)?;
-        let file = OpenOptions::new().append(true).open(&self.path);
-        self.file = file.map_err(|error| self.lost(&error))?;
-        self.length_bytes = bytes.len() as u64;
-        Ok(())
-    }
-
-    fn lost(&self, error: &std::io::Error) -> Failure {
-        Failure::ControlLost(format!("{} cannot be written: {error}", self.path.display()))
-    }
-}
-
-/// Renames the journal if another build has written it, and says so.
-fn set_aside(path: &Path, began: &Began) -> Result<Option<String>, Failure> {
-    // The first line only: of the others this build may not know what they mean.
-    let text = fs::read(path).unwrap_or_default();
-    let first = text.split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
-    let before = match serde_json::from_slice::<Line>(first) {
-        Ok(Line::Began(before)) if before.build != began.build => before,
-        _ => return Ok(None),
-    };
-    if !before.hunts_the_same(began) {
-        // Refused in a moment, with both in words.
-        return Ok(None);
-    }
-    let free = (1_u64..).map(|number| path.with_file_name(format!("before-{number}.jsonl")));
-    let aside = free.into_iter().find(|aside| !aside.exists()).expect("numbers do not end");
-    fs::rename(path, &aside).map_err(|error| {
-        Failure::SetUp(format!("{} cannot be renamed: {error}", path.display()))
-    })?;
-    let aside = aside.file_name().unwrap_or_default().to_string_lossy();
-    Ok(Some(format!(
-        "the earlier hunt used a different build, so this one starts over; the earlier findings \
-         remain in {aside}, and their runs in the store"
-    )))
-}
-
-fn encoded(line: &Line) -> Result<Vec<u8>, Failure> {
-    let mut bytes = serde_json::to_vec(line)
-        .map_err(|error| Failure::Internal(format!("hunt.jsonl: {error}")))?;
-    bytes.push(b'\n');
-    Ok(bytes)
 }
 
 #[cfg(test)]

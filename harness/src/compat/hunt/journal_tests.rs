@@ -1,11 +1,11 @@
 //! Tests of the journal: what is on disk is enough to go on.
 
-use super::{Began, Journal, LENGTH_BYTES_MAX};
+use super::{Began, Journal, StoredFinding};
 use crate::hunt::swarm::Pinned;
-use crate::hunt::{Finding, HuntProgress, HuntSpec, Shard};
+use crate::hunt::{EndReason, Finding, HuntProgress, HuntResult, HuntSpec, Shard, screen};
 use crate::search::tally::Tally;
+use serde_json::json;
 use std::fs;
-use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 use targets::catalogue::target;
@@ -46,11 +46,27 @@ fn open(store: &Path) -> Journal {
 }
 
 fn file(store: &Path) -> std::path::PathBuf {
-    store.join("hunts/raft-7/hunt.jsonl")
+    store.join("hunts/raft-7/findings.json")
+}
+
+/// A `hunt.jsonl` of version 0.1.0, with one finding.
+fn released_lines() -> String {
+    let mut began = json!(Began::of(&spec(), "b1"));
+    began["line"] = json!("began");
+    let progress = |at| json!({ "line": "progress", "wall_ms": 1, "reach": reach(at) });
+    let found = json!({ "line": "found", "finding": finding(1) });
+    format!("{began}\n{}\n{found}\n{}\n", progress(1), progress(2))
+}
+
+fn released_store(lines: &str) -> tempfile::TempDir {
+    let store = tempfile::tempdir().expect("a folder");
+    fs::create_dir_all(store.path().join("hunts/raft-7")).expect("created");
+    fs::write(store.path().join("hunts/raft-7/hunt.jsonl"), lines).expect("written");
+    store
 }
 
 #[test]
-fn a_hunt_goes_on_where_it_was_and_a_torn_line_is_dropped_with_a_note() {
+fn a_hunt_goes_on_where_it_was() {
     let store = tempfile::tempdir().expect("a folder");
     let mut journal = open(store.path());
     journal.progress(&reach(12), Duration::from_secs(3)).expect("written");
@@ -59,31 +75,28 @@ fn a_hunt_goes_on_where_it_was_and_a_torn_line_is_dropped_with_a_note() {
     journal.stored(12, "raft-register/x").expect("written");
     assert!(journal.found(&finding(13)).expect("written"));
     drop(journal);
-    let mut torn = fs::OpenOptions::new().append(true).open(file(store.path())).expect("there");
-    torn.write_all(b"{\"line\":\"progress\",\"wall").expect("written");
-    drop(torn);
 
     let journal = open(store.path());
-    assert!(journal.note.as_ref().is_some_and(|note| note.contains("truncated")));
     assert_eq!(journal.reach(), &reach(12));
     assert_eq!(journal.wall(), Duration::from_secs(3));
     let runs: Vec<_> = journal.findings().map(|kept| kept.run.as_deref()).collect();
     assert_eq!(runs, [Some("raft-register/x"), None]);
-    drop(journal);
+    assert_eq!(journal.findings().last(), Some(&StoredFinding::unstored(finding(13))));
+}
+
+#[test]
+fn a_torn_line_is_dropped_with_a_note() {
+    let store = released_store(&(released_lines() + "{\"line\":\"progress\",\"wall"));
+    assert!(open(store.path()).note.is_some_and(|note| note.contains("truncated")));
+    assert_eq!(open(store.path()).reach(), &reach(2));
     assert_eq!(open(store.path()).note, None, "what was torn is gone");
 }
 
 #[test]
 fn every_cut_of_a_journal_can_be_gone_on_from() {
-    let store = tempfile::tempdir().expect("a folder");
-    let mut journal = open(store.path());
-    journal.progress(&reach(1), Duration::from_secs(1)).expect("written");
-    journal.found(&finding(1)).expect("written");
-    journal.progress(&reach(2), Duration::from_secs(2)).expect("written");
-    drop(journal);
-    let bytes = fs::read(file(store.path())).expect("there");
-    for length in 0..=bytes.len() {
-        fs::write(file(store.path()), &bytes[..length]).expect("written");
+    let lines = released_lines();
+    for length in 0..=lines.len() {
+        let store = released_store(&lines[..length]);
         let journal = open(store.path());
         // A position is never ahead of what was found below it.
         assert!(journal.reach().position < 2 || journal.findings().count() == 1, "{length}");
@@ -118,9 +131,13 @@ fn another_build_begins_anew_and_what_the_first_found_is_set_aside() {
         let began = Began::of(&spec(), &format!("another {number}"));
         let mut journal = Journal::open(store.path(), began.clone(), false).expect("anew");
         assert_eq!((journal.reach(), journal.findings().count()), (&HuntProgress::default(), 0));
-        let aside = format!("before-{number}.jsonl");
+        let aside = format!("before-{number}");
         assert!(journal.note.as_ref().is_some_and(|note| note.contains(&aside)));
-        assert_eq!(fs::read(store.path().join("hunts/raft-7").join(aside)).expect("kept"), before);
+        assert_eq!(
+            fs::read(store.path().join("hunts/raft-7").join(aside).join("findings.json"))
+                .expect("kept"),
+            before
+        );
         journal.progress(&reach(2), Duration::from_secs(1)).expect("written");
         drop(journal);
         let again = Journal::open(store.path(), began, false).expect("it goes on");
@@ -130,15 +147,12 @@ fn another_build_begins_anew_and_what_the_first_found_is_set_aside() {
     let pinned = Pinned { nodes: Some(3), ..Pinned::default() };
     let other = Began::of(&HuntSpec { pinned, ..spec() }, "b9");
     Journal::open(store.path(), other, false).expect_err("another hunt");
-    assert!(!store.path().join("hunts/raft-7/before-3.jsonl").exists());
+    assert!(!store.path().join("hunts/raft-7/before-3").exists());
 }
 
 #[test]
 fn a_journal_from_before_builds_were_written_down_is_one_of_another_build() {
-    let store = tempfile::tempdir().expect("a folder");
-    drop(open(store.path()));
-    let text = fs::read_to_string(file(store.path())).expect("there");
-    fs::write(file(store.path()), text.replace("\"build\":\"b1\",", "")).expect("written");
+    let store = released_store(&released_lines().replace("\"build\":\"b1\",", ""));
     assert!(open(store.path()).note.is_some_and(|note| note.contains("different build")));
 }
 
@@ -147,25 +161,19 @@ fn two_hunters_do_not_share_a_folder() {
     let store = tempfile::tempdir().expect("a folder");
     let _held = open(store.path());
     let refused = Journal::open(store.path(), Began::of(&spec(), "b1"), false);
-    assert!(refused.expect_err("it is held").to_string().contains("another hunt is running"));
+    assert!(refused.expect_err("it is held").to_string().contains("another process"));
 }
 
 #[test]
-fn a_journal_that_has_grown_is_written_anew_and_says_the_same() {
-    let store = tempfile::tempdir().expect("a folder");
-    let mut journal = open(store.path());
-    journal.found(&finding(3)).expect("written");
-    journal.stored(3, "raft-register/x").expect("written");
-    let mut long = reach(9);
-    long.tally.reasons.insert("x".repeat(100_000), 1);
-    for _ in 0..LENGTH_BYTES_MAX / 100_000 + 2 {
-        journal.progress(&long, Duration::from_secs(1)).expect("written");
-    }
-    drop(journal);
-    assert!(fs::metadata(file(store.path())).expect("there").len() < LENGTH_BYTES_MAX);
-    let journal = open(store.path());
-    assert_eq!(journal.reach(), &long);
-    assert_eq!(journal.findings().filter(|kept| kept.run.is_some()).count(), 1);
+fn the_closing_screen_has_the_findings_and_the_places_never_reached() {
+    let (wall, why) = (Duration::ZERO, EndReason::Cases);
+    let ended = HuntResult { reach: reach(5), findings: Vec::new(), why, wall };
+    let text = screen::closing(&spec(), &ended, &[], wall);
+    assert!(text.contains("nothing found in 5 cases") && text.contains("never reached"), "{text}");
+    let stored =
+        StoredFinding { run: Some("raft/x".into()), ..StoredFinding::unstored(finding(3)) };
+    let text = screen::closing(&spec(), &ended, &[&stored], wall);
+    assert!(text.contains("INVALID") && text.contains("tribunal replay raft/x"), "{text}");
 }
 
 #[test]

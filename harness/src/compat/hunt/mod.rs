@@ -68,6 +68,14 @@ pub struct Finding {
     pub words: Vec<String>,
 }
 
+impl Finding {
+    fn of(current: finding::Finding) -> Self {
+        let finding::Finding { index, seed, evidence_ops, harness_panicked, .. } = current;
+        let finding::Finding { checker, claim, sentence, words, .. } = current;
+        Self { index, seed, checker, claim, sentence, evidence_ops, harness_panicked, words }
+    }
+}
+
 /// Where a hunt is: what was counted so far, and which position of the shard comes next.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HuntProgress {
@@ -163,12 +171,7 @@ pub fn hunt(
         let tried = attempt(&words, &|| is_obsolete() || is_stopped()).transpose()?;
         let found =
             tried.iter().find_map(|it| finding::Finding::of_outcome(&it.outcome, spec.target.name));
-        let found = found.map(|it| {
-            let finding::Finding {
-                checker, claim, sentence, evidence_ops, harness_panicked, ..
-            } = it;
-            Finding { index, seed, checker, claim, sentence, evidence_ops, harness_panicked, words }
-        });
+        let found = found.map(|it| Finding { index, seed, words, ..Finding::of(it) });
         Some((tried, found))
     };
     let pool = Pool {
