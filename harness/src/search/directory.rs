@@ -7,6 +7,7 @@
 //!     before-1/        an earlier hunt with the same seed
 //! ```
 
+use super::finding::EARLIER;
 use super::journal::{FILE, Journal};
 use super::runner::RUNS;
 use crate::exit::Failure;
@@ -15,7 +16,6 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 const LOCK: &str = "lock";
-const EARLIER: &str = "before-";
 
 /// The directories of the hunts in a store, the latest last.
 pub(crate) fn all_in(store: &Path) -> Vec<PathBuf> {
@@ -58,11 +58,6 @@ pub(crate) fn set_aside(directory: &Path) -> Result<PathBuf, Failure> {
         journal.write_report(&aside)?;
     }
     Ok(aside)
-}
-
-pub(super) fn is_set_aside(directory: &Path) -> bool {
-    let number = directory.file_name().and_then(|name| name.to_str()?.strip_prefix(EARLIER));
-    number.is_some_and(|number| number.parse::<u64>().is_ok())
 }
 
 /// The first of `PREFIX1`, `PREFIX2` and so on that `parent` does not contain.

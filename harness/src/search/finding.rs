@@ -1,6 +1,5 @@
 //! A failing case of a hunt, and the run that shows it.
 
-use super::directory::is_set_aside;
 use super::observation::Observation;
 use super::recipe::{Rate, Recipe};
 use super::runner::RUNS;
@@ -12,6 +11,9 @@ use std::path::{Component, Path, PathBuf};
 
 /// The check of a case in which a bundled system or the harness panicked.
 pub(crate) const PANIC: &str = "panic";
+
+/// How the subdirectory of a hunt that was set aside begins.
+pub(super) const EARLIER: &str = "before-";
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -130,6 +132,12 @@ impl Finding {
     pub(crate) fn file(&self) -> String {
         format!("finding-{}.txt", self.number)
     }
+}
+
+/// Whether a hunt was moved here, one level further from the runs in its store.
+pub(super) fn is_set_aside(directory: &Path) -> bool {
+    let number = directory.file_name().and_then(|name| name.to_str()?.strip_prefix(EARLIER));
+    number.is_some_and(|number| number.parse::<u64>().is_ok())
 }
 
 /// Whether a path stays below the directory that it is joined to.

@@ -1,5 +1,7 @@
 //! The state of a hunt, which `findings.json` holds whole.
 
+pub(crate) use super::subject::Subject;
+
 use super::coverage::add_counts;
 use super::finding::{Finding, store_of};
 use super::migrate;
@@ -7,7 +9,6 @@ use super::observation::Observation;
 use super::strategies::Knowledge;
 use super::symptom::Cause;
 use crate::exit::Failure;
-use crate::search::shard::Shard;
 use crate::search::tally::Tally;
 use crate::store::write_whole;
 use crate::terminal::shell;
@@ -34,20 +35,6 @@ const CASES_MAX: usize = 1000;
 const EXAMPLES_MAX: usize = 8;
 
 const WARNINGS_MAX: usize = 20;
-
-/// What is hunted. A journal goes on only with the same.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Subject {
-    pub(crate) system: String,
-    /// The flags of its cases.
-    pub(crate) flags: Vec<String>,
-    /// Of the system's description.
-    pub(crate) checksum: u32,
-    pub(crate) shard: Shard,
-    /// For cases that run in memory, the build of which the system is a part.
-    #[serde(default)]
-    pub(crate) build: Option<String>,
-}
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Journal {
@@ -297,7 +284,8 @@ impl Journal {
 
 #[cfg(test)]
 mod tests {
-    use super::{Cause, Finding, Journal, PENDING_MAX, Shard, Subject, store_of};
+    use super::{Cause, Finding, Journal, PENDING_MAX, Subject, store_of};
+    use crate::search::shard::Shard;
     use serde_json::json;
 
     fn failing(crash: Option<&str>, faults: &[&str]) -> Finding {

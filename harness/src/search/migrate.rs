@@ -1,8 +1,8 @@
 //! Reads `hunt.jsonl`, the journal that version 0.1.0 wrote for simulated bundled systems.
 
 use super::coverage::Coverage;
-use super::journal::Subject;
 use super::shard::Shard;
+use super::subject::Subject;
 use super::tally::Tally;
 use serde::Deserialize;
 use serde::de::Error as _;

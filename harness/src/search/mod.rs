@@ -26,6 +26,7 @@ pub(crate) mod runner;
 pub mod shard;
 pub(crate) mod shrink;
 pub(crate) mod strategies;
+mod subject;
 pub(crate) mod summary;
 mod symptom;
 pub mod tally;

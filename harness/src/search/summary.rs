@@ -1,7 +1,6 @@
 //! What a hunt has found and tried: as text, JSON, a page, and scenario files.
 
-use super::directory::is_set_aside;
-use super::finding::Finding;
+use super::finding::{Finding, is_set_aside};
 use super::journal::Journal;
 use crate::exit::{Ending, Failure};
 use crate::store::write_whole;
