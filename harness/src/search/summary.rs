@@ -135,7 +135,7 @@ impl Journal {
                  schema, create that at every start, or else hunt with -- --check \
                  recover-within=90s"
             )
-        } else if self.incomplete.is_some() || !self.findings.is_empty() {
+        } else if self.incomplete.is_some() || self.is_unfinished || !self.findings.is_empty() {
             format!("the hunt is incomplete after {cases}")
         } else if !self.has_searched() {
             format!("no case finished in {}, apart from calibration", duration(self.wall_ms))
@@ -242,7 +242,7 @@ impl Journal {
             (&self.tally, &self.knowledge.coverage, self.pairs());
         let mut lines = vec![
             format!(
-                "{} passed, {} failed, and {} were inconclusive",
+                "{} passed, {} failed, and {} had no result",
                 count(tally.valid, "case"),
                 tally.findings,
                 tally.vacuous + tally.unknown

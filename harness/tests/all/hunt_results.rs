@@ -111,11 +111,23 @@ fn other_hunts_neither_outvote_a_vacuous_hunt_nor_spoil_a_later_one() {
 }
 
 #[test]
-fn a_killed_hunt_passes_merge_only_once_it_is_resumed() {
+fn a_killed_hunt_passes_only_once_it_is_resumed() {
+    assert_eq!(stop_and_resume("-KILL").status.code(), None);
+}
+
+#[test]
+fn an_interrupted_hunt_passes_only_once_it_is_resumed() {
+    let output = stop_and_resume("-INT");
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.code() == Some(13) && text.contains("UNKNOWN: "), "{text}");
+}
+
+/// Returns the output of the hunt that got the signal.
+fn stop_and_resume(signal: &str) -> std::process::Output {
     let directory = tempfile::tempdir().unwrap();
     let (path, hunt) = (directory.path(), format!("{QUICK} --seed 1 --threads 1"));
     let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-    command.args(words(&hunt)).current_dir(path).stdout(Stdio::null());
+    command.args(words(&hunt)).current_dir(path).stdout(Stdio::piped());
     let mut child = command.spawn().unwrap();
     let has_cases = || {
         path.join("store/hunts/raft-1/findings.json").exists()
@@ -124,11 +136,14 @@ fn a_killed_hunt_passes_merge_only_once_it_is_resumed() {
     while !has_cases() && child.try_wait().unwrap().is_none() {
         std::thread::sleep(std::time::Duration::from_millis(50));
     }
-    child.kill().unwrap();
-    child.wait().unwrap();
+    assert!(
+        Command::new("kill").args([signal, &child.id().to_string()]).status().unwrap().success()
+    );
+    let output = child.wait_with_output().unwrap();
     expect(path, "merge store --out all", 2, "was interrupted");
     expect(path, &format!("{hunt} --time 100ms"), 0, "VALID");
     expect(path, "merge store --out all", 0, "VALID");
+    output
 }
 
 #[test]
