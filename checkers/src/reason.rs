@@ -86,6 +86,9 @@ reasons! {
     StoppedEarly = "stopped-early": "A guard rail stopped the run."
     CleanupFailed = "cleanup-failed": "A teardown step, or restoring the environment, failed."
     TestData = "test-data": "Test data was removed from an existing service, or left there."
+    CrashStates = "crash-states": "The disk model of a run, and the crash states that it checked."
+    CrashState = "crash-state": "What a power failure of an invalid run left on the disk."
+    DiskLimit = "disk-limit": "A disk reached a limit, so some crash states were not possible."
     Repeatable = "repeatable": "A replay of the violation was identical."
     NotRepeatable = "not-repeatable": "A replay of the violation differed or failed."
 

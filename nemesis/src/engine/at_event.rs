@@ -149,7 +149,12 @@ impl<E: Environment> Engine<E> {
                 Action::Named(fault, path) if !path.is_empty() => {
                     format!("{} in {path}", fault.name)
                 }
-                action => format!("{}{}", action.verb(), if step.hits_all { " all" } else { "" }),
+                action => format!(
+                    "{}{}{}",
+                    action.verb(),
+                    if step.hits_all { " all" } else { "" },
+                    action.keeping()
+                ),
             },
             victim,
         };

@@ -304,6 +304,8 @@ pub struct Engine<E> {
     /// The last number of the plan. Faults of scenarios get later ones.
     planned_ids: u32,
     last_id: u32,
+    /// What the power failures of steps keep, by fault.
+    survivors: std::collections::BTreeMap<u32, targets::persistence::Survivors>,
     scenarios: Vec<scenarios::Progress>,
     /// Whether a scenario has ended the main phase.
     is_ended: bool,
@@ -364,6 +366,7 @@ impl<E: Environment> Engine<E> {
             plan_end_ms: plan.iter().map(|planned| planned.stop_ms).max().unwrap_or(0),
             planned_ids,
             last_id: planned_ids,
+            survivors: Default::default(),
             scenarios: Vec::new(),
             is_ended: false,
             lost: None,

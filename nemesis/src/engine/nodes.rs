@@ -89,7 +89,11 @@ impl<E: Environment> Engine<E> {
 
     /// Kills a node, and takes the power from its disk.
     pub(super) fn take_by_power(&mut self, id: u32, node: NodeId, torn: Option<u64>) -> Taken {
-        self.take_dead(id, node, |environment, node| environment.power_off(node, torn))
+        let survivors = self.survivors.get(&id).cloned();
+        self.take_dead(id, node, |environment, node| match survivors {
+            Some(survivors) => environment.power_off_keeping(node, &survivors),
+            None => environment.power_off(node, torn),
+        })
     }
 
     fn take_dead(

@@ -312,12 +312,15 @@ impl<E: Environment> Engine<E> {
         let mut seen = json!({ "length_ms": length_ms });
         // Another run has another leader, so a repetition needs the target and not the node.
         if let (
-            Action::Isolate(None) | Action::Kill | Action::Pause | Action::PowerOff,
+            Action::Isolate(None) | Action::Kill | Action::Pause | Action::PowerOff(_),
             Target::Leader | Target::Follower,
         ) = (action, target)
         {
             let whom = if *target == Target::Leader { "the leader" } else { "a follower" };
-            seen["step"] = format!("{} {whom}", action.verb()).into();
+            seen["step"] = format!("{} {whom}{}", action.verb(), action.keeping()).into();
+        } else if let Action::PowerOff(Some(_)) = action {
+            seen["step"] =
+                format!("power-off {}{}", Victims::Nodes(nodes.clone()), action.keeping()).into();
         }
         let first_report = self.happened.len();
         self.begin_action(id, action, nodes, stop_ms, seen);
@@ -397,7 +400,10 @@ impl<E: Environment> Engine<E> {
             }
             Action::Kill => Fault::Kill { on: Victims::Nodes(nodes) },
             Action::Pause => Fault::Pause { on: Victims::Nodes(nodes) },
-            Action::PowerOff => Fault::Power { on: Victims::Nodes(nodes), torn: None },
+            Action::PowerOff(survivors) => {
+                self.survivors.extend(survivors.clone().map(|survivors| (id, survivors)));
+                Fault::Power { on: Victims::Nodes(nodes), torn: None }
+            }
             Action::Wipe => Fault::Wipe { on: nodes },
             Action::Exact(_, fault) => fault.clone(),
         };

@@ -30,3 +30,15 @@ pub(super) const TRUNCATE: FaultType = damage(
     FileDamage::Truncate,
     "Kills a node, always the same one, and truncates one of its files. Opt-in.",
 );
+
+pub(super) const LOST_WRITE: FaultType = damage(
+    "lost-write",
+    FileDamage::LostWrite,
+    "Kills a node, always the same one, and reverts a recent write to one of its files. Opt-in.",
+);
+
+pub(super) const MISDIRECTED_WRITE: FaultType = damage(
+    "misdirected-write",
+    FileDamage::MisdirectedWrite,
+    "Kills a node, always the same one, and copies a chunk of its files to another place. Opt-in.",
+);

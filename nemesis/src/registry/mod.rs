@@ -33,6 +33,8 @@ const TABLE: &[FaultType] = &[
     shutdown::DELETE,
     damage::FLIP_BIT,
     damage::TRUNCATE,
+    damage::LOST_WRITE,
+    damage::MISDIRECTED_WRITE,
 ];
 
 static REGISTRY: OnceLock<Vec<FaultType>> = OnceLock::new();

@@ -24,6 +24,7 @@ use targets::environment::Capabilities;
 use targets::events::Event;
 use targets::links::NodeId;
 use targets::node_names::NodeLabel;
+use targets::persistence::Survivors;
 
 /// What the names in a scenario can refer to.
 #[derive(Clone, Debug, Default)]
@@ -155,7 +156,8 @@ pub(crate) enum Action {
     Isolate(Option<Vec<NodeId>>),
     Kill,
     Pause,
-    PowerOff,
+    /// By default, nothing that was not synced survives.
+    PowerOff(Option<Survivors>),
     Wipe,
     /// A fault of the registry, drawn as if the target were the whole cluster. If it damages a
     /// file, the pattern says which ones it may choose.
@@ -190,7 +192,7 @@ impl Action {
             Self::Isolate(_) => Some(&Verb::ISOLATE),
             Self::Kill => Some(&Verb::KILL),
             Self::Pause => Some(&Verb::PAUSE),
-            Self::PowerOff => Some(&Verb::POWER_OFF),
+            Self::PowerOff(_) => Some(&Verb::POWER_OFF),
             Self::FailOperation => Some(&Verb::FAIL),
             Self::Hold => Some(&Verb::HOLD),
             _ => None,
@@ -209,6 +211,14 @@ impl Action {
     /// The word of its step.
     pub(crate) fn verb(&self) -> &str {
         self.as_verb().map_or_else(|| self.name(), |verb| verb.word)
+    }
+
+    /// The words of its step that follow the target.
+    pub(crate) fn keeping(&self) -> String {
+        match self {
+            Self::PowerOff(Some(survivors)) => format!(" keeping {survivors}"),
+            _ => String::new(),
+        }
     }
 
     /// Whether it is a fault of the registry with this property.
@@ -318,6 +328,14 @@ impl Scenario {
         self.steps.iter().find_map(|step| {
             let why = crate::fault::missing(&Vec::from_iter(step.needs()), capabilities)?;
             Some((step.text.as_str(), why))
+        })
+    }
+
+    /// Its steps that state what survives a power failure.
+    pub fn survivors(&self) -> impl Iterator<Item = (&str, &Survivors)> {
+        self.steps.iter().filter_map(|step| match step.action()?.0 {
+            Action::PowerOff(survivors) => Some((step.text.as_str(), survivors.as_ref()?)),
+            _ => None,
         })
     }
 

@@ -16,6 +16,7 @@ use crate::registry::{self, FaultType, Feature};
 use std::ops::Range;
 use targets::links::NodeId;
 use targets::node_names::selectors;
+use targets::persistence::Survivors;
 use targets::user_input::{nearest, parse_duration, unknown_name};
 
 /// How long a step waits for a leader by default.
@@ -46,7 +47,7 @@ const RESERVED_WORDS: [&str; 18] = [
 ];
 
 /// The words that end a list of nodes.
-const AFTER_NODES: [&str; 8] = ["", "for", "from", "|", "in", "while", "within", "or"];
+const AFTER_NODES: [&str; 9] = ["", "for", "keeping", "from", "|", "in", "while", "within", "or"];
 
 /// Why a text is not a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -203,6 +204,7 @@ impl<'a> Words<'a> {
             action = Action::Isolate(Some(self.nodes()?));
         }
         self.file_pattern(&mut action)?;
+        self.survivors(&mut action)?;
         check(&action, &target, self.roster).map_err(|why| self.error(name, why))?;
         let length_ms = self.length_ms(&action)?;
         Ok(StepKind::Inject { action, target, length_ms })
@@ -221,6 +223,22 @@ impl<'a> Words<'a> {
         Ok(())
     }
 
+    fn survivors(&mut self, action: &mut Action) -> Parsed<()> {
+        if let Action::PowerOff(survivors) = action
+            && self.take(&["keeping"])
+        {
+            let rest = self.rest;
+            while !["", "for"].contains(&self.peek()) {
+                self.next();
+            }
+            let text = rest[..rest.len() - self.rest.len()].trim_start();
+            *survivors = Some(
+                text.parse::<Survivors>().map_err(|error| self.error(text, error.to_string()))?,
+            );
+        }
+        Ok(())
+    }
+
     fn length_ms(&mut self, action: &Action) -> Parsed<Option<u64>> {
         if action.is(FaultType::is_rolling) && self.peek() == "for" {
             let why = format!("{} takes no length: it ends when its nodes are back", action.name());
@@ -234,7 +252,7 @@ impl<'a> Words<'a> {
             "isolate" | "cut" => Action::Isolate(None),
             "kill" => Action::Kill,
             "pause" => Action::Pause,
-            "power-off" => Action::PowerOff,
+            "power-off" => Action::PowerOff(None),
             "wipe" => Action::Wipe,
             _ if self.roster.commands.contains_key(name) => Action::Command(name.to_owned()),
             // After the commands, because a system's file may have one of this name.

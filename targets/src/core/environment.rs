@@ -6,6 +6,7 @@
 
 use crate::events::{EventHub, FileDamage};
 use crate::links::{Endpoint, LinkMatrix, NodeId};
+use crate::persistence::{DiskReply, DiskRequest, Survivors};
 use crate::protocol::Note;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -376,6 +377,26 @@ pub trait Environment: Send {
         self.kill(node)
     }
 
+    /// As [`Environment::power_off`], for a node with files, of which this much survives.
+    fn power_off_keeping(
+        &mut self,
+        node: NodeId,
+        survivors: &Survivors,
+    ) -> Result<ProcessSeen, EnvironmentError> {
+        let _ = (node, survivors);
+        Err(unsupported("choosing what survives a power failure"))
+    }
+
+    /// Passes a request to each disk that holds files of a node.
+    fn ask_disks(
+        &mut self,
+        node: NodeId,
+        request: DiskRequest,
+    ) -> Result<Vec<DiskReply>, EnvironmentError> {
+        let _ = (node, request);
+        Ok(Vec::new())
+    }
+
     /// Stops all threads of a node and waits until the kernel says so.
     fn pause(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError>;
 
@@ -572,6 +593,22 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
         torn: Option<u64>,
     ) -> Result<ProcessSeen, EnvironmentError> {
         (**self).power_off(node, torn)
+    }
+
+    fn power_off_keeping(
+        &mut self,
+        node: NodeId,
+        survivors: &Survivors,
+    ) -> Result<ProcessSeen, EnvironmentError> {
+        (**self).power_off_keeping(node, survivors)
+    }
+
+    fn ask_disks(
+        &mut self,
+        node: NodeId,
+        request: DiskRequest,
+    ) -> Result<Vec<DiskReply>, EnvironmentError> {
+        (**self).ask_disks(node, request)
     }
 
     fn pause(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {

@@ -12,6 +12,7 @@
 //!   client       invoke(op) -> outcome; remote_client, address_book, fresh_keys, tap
 //!   environment  the primitives that faults are built from; links; simulation; node_clock
 //!   events       what real nodes are seen to do, and the triggers that wait for it
+//!   persistence  what a power failure can leave of a node's files
 //!   secrets      masks the values of `{env:NAME}` in what a system says; masking_client
 //!   node_names   the names that a user gave to nodes; user_input: durations, mistyped names
 //!   seed         one seed per run, one named stream per component
@@ -33,6 +34,7 @@ pub mod node;
 pub(crate) mod node_clock;
 pub mod node_names;
 pub mod parts;
+pub mod persistence;
 pub(crate) mod program_output;
 pub mod protocol;
 pub mod remote_client;

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   [meanwhile] before|after [3rd] EVENT [on TARGET] [while starting] [within DURATION [or skip]]:
-//!       [hold DURATION [then]] [FAULT [all] [in PATH] [for DURATION]]
+//!       [hold DURATION [then]] [FAULT [all] [in PATH] [keeping SURVIVORS] [for DURATION]]
 //! ```
 
 use super::{Parsed, Words, check};
@@ -152,9 +152,10 @@ impl<'a> Words<'a> {
         };
         check(&step.action, &victims, self.roster).map_err(|why| self.error(name, why))?;
         self.take(&["it"]);
-        step.hits_all = matches!(step.action, Action::Kill | Action::Pause | Action::PowerOff)
+        step.hits_all = matches!(step.action, Action::Kill | Action::Pause | Action::PowerOff(_))
             && self.take(&["all"]);
         self.file_pattern(&mut step.action)?;
+        self.survivors(&mut step.action)?;
         step.length_ms = self.length_ms(&step.action)?;
         Ok(())
     }

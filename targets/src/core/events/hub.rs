@@ -79,7 +79,7 @@ struct Armed {
     trigger: Trigger,
     fired_on: Option<NodeId>,
     /// The thread whose operation is held. Dropping the sender lets the operation go on.
-    held: Option<(i32, Sender<()>)>,
+    held: Option<(i32, Sender<Release>)>,
 }
 
 /// The event that a fault waits for.
@@ -125,17 +125,27 @@ impl Event {
     }
 }
 
+/// What becomes of a held operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Release {
+    Proceed,
+    /// The disk reports an error.
+    Fail,
+    /// Its thread is being killed, so it never reaches the disk.
+    Abandon,
+}
+
 /// A file operation that has fired a trigger.
 #[derive(Debug)]
-pub(crate) struct HeldOperation(Receiver<()>);
+pub(crate) struct HeldOperation(Receiver<Release>);
 
 impl HeldOperation {
-    /// Blocks until the operation is released, and says whether it has to fail.
-    pub(crate) fn must_fail(self) -> bool {
-        self.0.recv().is_ok()
+    /// Blocks until the operation is released.
+    pub(crate) fn wait(self) -> Release {
+        self.0.recv().unwrap_or(Release::Proceed)
     }
 
-    /// The same without blocking: nothing while it is held.
+    /// Whether it has to fail; nothing while it is held.
     pub(crate) fn poll(&self) -> Option<bool> {
         match self.0.try_recv() {
             Err(TryRecvError::Empty) => None,
@@ -254,7 +264,7 @@ impl EventHub {
         (now - last_file_use? < IDLE_AFTER).then(|| now - since)
     }
 
-    fn take_held(&self, node: NodeId) -> Option<(i32, Sender<()>)> {
+    fn take_held(&self, node: NodeId) -> Option<(i32, Sender<Release>)> {
         let mut state = self.state();
         state.armed.values_mut().find(|armed| armed.fired_on == Some(node))?.held.take()
     }
@@ -272,7 +282,7 @@ impl EventHub {
         }
         if let Some((thread, fail)) = self.take_held(node) {
             kill(thread);
-            let _ = fail.send(());
+            let _ = fail.send(Release::Abandon);
         }
     }
 }
@@ -307,7 +317,7 @@ impl ArmedTrigger {
     /// Returns an I/O error for the held operation, and says whether there was one.
     pub fn fail_operation(&self) -> bool {
         let held = self.with(|armed| armed.held.take()).flatten();
-        held.is_some_and(|(_, fail)| fail.send(()).is_ok())
+        held.is_some_and(|(_, fail)| fail.send(Release::Fail).is_ok())
     }
 }
 
@@ -341,11 +351,11 @@ mod tests {
             assert!(observe(node, path).is_none() && armed.fired_on().is_none(), "{path}");
         }
         let held = observe(n1, "2.wal").unwrap();
-        assert!(armed.fail_operation() && held.must_fail());
+        assert!(armed.fail_operation() && held.wait() == super::Release::Fail);
         armed.rearm();
         let held = observe(n1, "3.wal").unwrap();
         drop(armed);
-        assert!(!held.must_fail());
+        assert!(held.wait() == super::Release::Proceed);
         let counts: Vec<_> = hub.counts().iter().map(|it| (it.while_starting, it.times)).collect();
         assert_eq!(counts, [(false, 1), (false, 4), (true, 1)]);
     }

@@ -10,8 +10,8 @@
 mod hub;
 mod pattern;
 
-pub(crate) use hub::HeldOperation;
 pub use hub::{ArmedTrigger, EventCount, EventHub, Trigger};
+pub(crate) use hub::{HeldOperation, Release};
 pub use pattern::{mask_line, mask_path};
 
 pub(crate) use pattern::path_matches;
@@ -86,6 +86,10 @@ pub enum FileDamage {
     FlipBit,
     /// The end is cut off.
     Truncate,
+    /// A block holds what it held before a recent write.
+    LostWrite,
+    /// A chunk holds bytes from elsewhere in the node's files.
+    MisdirectedWrite,
 }
 
 impl Event {

@@ -24,6 +24,7 @@ pub(crate) mod process;
 pub(crate) mod shell;
 mod spec;
 
+pub use super::linux::disk::recording_time_ns;
 pub use log::{LOG_GAP, without_stamp};
 pub use log_watch::LogWatch;
 pub(crate) use shell::{NodeCommand, NodeShell};
@@ -38,6 +39,7 @@ use crate::environments::linux::clock::Which;
 use crate::environments::linux::nursery::{self, Nursery};
 use crate::events::{Event, EventHub, FileDamage};
 use crate::links::{Endpoint, LinkMatrix, NodeId};
+use crate::persistence::{DiskReply, DiskRequest, Survivors};
 use crate::protocol::Note;
 use crate::seed::Seed;
 use crate::system::System;
@@ -567,9 +569,42 @@ impl Environment for RealCluster {
         node: NodeId,
         torn: Option<u64>,
     ) -> Result<ProcessSeen, EnvironmentError> {
+        self.power_off_keeping(node, &Survivors::of_seed(torn))
+    }
+
+    fn power_off_keeping(
+        &mut self,
+        node: NodeId,
+        survivors: &Survivors,
+    ) -> Result<ProcessSeen, EnvironmentError> {
         self.notice_deaths();
+        self.node(node)?.node_disks().into_iter().for_each(|disk| disk.set_power(false));
         self.abandon_held_operation(node);
-        self.node(node)?.power_off(torn)
+        let seen = self.node(node)?.power_off(survivors);
+        self.node(node)?.node_disks().into_iter().for_each(|disk| disk.set_power(true));
+        seen
+    }
+
+    fn ask_disks(
+        &mut self,
+        node: NodeId,
+        request: DiskRequest,
+    ) -> Result<Vec<DiskReply>, EnvironmentError> {
+        let replies =
+            self.node(node)?.node_disks().into_iter().enumerate().map(|(position, disk)| {
+                let mut request = request.clone();
+                if let (DiskRequest::Configure(options), 1..) = (&mut request, position) {
+                    options
+                        .image_prefix
+                        .iter_mut()
+                        .for_each(|it| it.push(format!("-volume{}", position + 1)));
+                }
+                disk.answer(request)
+            });
+        replies.collect::<std::io::Result<_>>().map_err(|error| EnvironmentError::Failed {
+            what: format!("accessing the disk of {node}"),
+            reason: error.to_string(),
+        })
     }
 
     fn clock_ahead_ns(&self, node: NodeId) -> Option<i64> {

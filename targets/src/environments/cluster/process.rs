@@ -24,6 +24,7 @@ use crate::environments::linux::relatives;
 use crate::environments::linux::sys;
 use crate::links::NodeId;
 use crate::node::LOSES_POWER;
+use crate::persistence::Survivors;
 use crate::threads;
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns, unshare};
@@ -177,8 +178,8 @@ pub(crate) trait Place: std::fmt::Debug + Send {
     }
 
     /// Kills the node and takes the power from its disk.
-    fn power_off(&mut self, torn: Option<u64>) -> Result<ProcessSeen, EnvironmentError> {
-        let _ = torn;
+    fn power_off(&mut self, survivors: &Survivors) -> Result<ProcessSeen, EnvironmentError> {
+        let _ = survivors;
         self.add_disk()?;
         self.kill()
     }
@@ -364,10 +365,10 @@ impl Place for Node {
         Ok(())
     }
 
-    fn power_off(&mut self, torn: Option<u64>) -> Result<ProcessSeen, EnvironmentError> {
+    fn power_off(&mut self, survivors: &Survivors) -> Result<ProcessSeen, EnvironmentError> {
         let seen = self.kill()?;
         let lost = match &mut self.disk {
-            Some(disk) => disk.lose(torn).and_then(|()| disk.unmount(&self.nursery)),
+            Some(disk) => disk.lose(survivors).and_then(|()| disk.unmount(&self.nursery)),
             None => return Err(self.failed("power off", NO_DISKS)),
         };
         lost.map_err(|error| self.failed("power off", &error.to_string()))?;

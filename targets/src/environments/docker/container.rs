@@ -23,6 +23,7 @@ use crate::environments::docker::{compose, gate};
 use crate::environments::linux::clock::{NodeClocks, Which};
 use crate::environments::linux::disk::NodeDisk;
 use crate::links::NodeId;
+use crate::persistence::Survivors;
 use crate::protocol::Note;
 use crate::threads;
 use checkers::crashes::KILLED_AGAIN;
@@ -381,13 +382,13 @@ impl Place for Container {
         Ok(())
     }
 
-    fn power_off(&mut self, torn: Option<u64>) -> Result<ProcessSeen, EnvironmentError> {
+    fn power_off(&mut self, survivors: &Survivors) -> Result<ProcessSeen, EnvironmentError> {
         let what = "power off";
         // A node without a disk stays up, since nobody would know to start it again.
         drop(self.disks(what)?);
         let seen = self.kill()?;
         // Where it was mounted is gone with the container's process.
-        let lost = self.disks(what)?.try_for_each(|disk| disk.lose(torn));
+        let lost = self.disks(what)?.try_for_each(|disk| disk.lose(survivors));
         lost.map_err(|error| self.failed(what, &error))?;
         Ok(seen)
     }

@@ -12,6 +12,7 @@ use crate::environments::sim::network::PROBES_MAX;
 use crate::environments::virtual_time::Action;
 use crate::events::{EventHub, FileDamage};
 use crate::links::{Endpoint, LinkMatrix, NodeId};
+use crate::persistence::{DiskReply, DiskRequest, Survivors};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -103,8 +104,32 @@ impl Environment for ServerWorld {
     }
 
     fn power_off(&mut self, node: NodeId, torn: Option<u64>) -> Seen {
+        self.power_off_keeping(node, &Survivors::of_seed(torn))
+    }
+
+    fn power_off_keeping(&mut self, node: NodeId, survivors: &Survivors) -> Seen {
         self.trace_node(node, format_args!("power failure"));
-        self.end(node, Action::PowerOff { torn })
+        self.end(node, Action::PowerOff(survivors.clone()))
+    }
+
+    fn ask_disks(
+        &mut self,
+        node: NodeId,
+        request: DiskRequest,
+    ) -> Result<Vec<DiskReply>, EnvironmentError> {
+        let what = "access the disk of";
+        let at = self.find(what, node, None)?;
+        // A step before the first start would change the run of a seed.
+        if self.hosts[at].starts == 0 {
+            self.hosts[at].actions.push(Action::AskDisk(request));
+            return Ok(vec![DiskReply::Done]);
+        }
+        self.hosts[at].disk_reply = None;
+        self.act(at, Action::AskDisk(request));
+        let reply = self.hosts[at].disk_reply.take();
+        Ok(vec![reply.ok_or_else(|| {
+            failed(what, node, self.output.failure.as_deref().unwrap_or_default())
+        })?])
     }
 
     fn begin_stop(&mut self, node: NodeId) -> Result<(), EnvironmentError> {

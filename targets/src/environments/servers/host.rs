@@ -51,6 +51,8 @@ pub(super) struct Host {
     /// Reports with the times at which the world may see them.
     ahead: VecDeque<(u64, Report)>,
     held: Option<HeldOperation>,
+    /// What its disk has answered in the last step.
+    pub(super) disk_reply: Option<crate::persistence::DiskReply>,
     log_line: Vec<u8>,
 }
 
@@ -132,6 +134,7 @@ impl ServerWorld {
                 return None;
             }
         };
+        self.hosts[at].disk_reply = report.disk_reply.take();
         self.output.files.extend(report.files.drain(..));
         if let Some(wake_ns) = report.wake_ns {
             self.plan_wake(at, self.hosts[at].clocks.own.world_at(wake_ns, now_ns));

@@ -36,7 +36,7 @@ impl Machine {
         loop {
             match wire::receive(&mut self.reports)? {
                 Reply::Event(event) => self.send(&is_held(event)),
-                Reply::Done(report) => return Ok(report),
+                Reply::Done(report) => return Ok(*report),
                 Reply::Failed(error) => return Err(error),
             }
         }

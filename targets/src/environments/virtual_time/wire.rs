@@ -2,6 +2,7 @@
 
 use crate::environment::Disk;
 use crate::events::{FileDamage, FileOperation};
+use crate::persistence::{DiskReply, DiskRequest, Survivors};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
@@ -51,9 +52,8 @@ pub(crate) enum Action {
     Launch(Launch),
     Kill,
     /// Kills what runs, and takes back what was not synced.
-    PowerOff {
-        torn: Option<u64>,
-    },
+    PowerOff(Survivors),
+    AskDisk(DiskRequest),
     Terminate,
     Wipe,
     /// A [`Disk`] as JSON: `postcard` cannot read its optional fields.
@@ -142,7 +142,7 @@ pub(crate) struct Step {
 pub(super) enum Reply {
     /// The simulator answers whether the operation is held.
     Event(FileEvent),
-    Done(Report),
+    Done(Box<Report>),
     Failed(MachineError),
 }
 
@@ -170,6 +170,7 @@ pub(crate) struct Report {
     pub(crate) commands: Vec<(u64, String, String)>,
     /// The path and the offset of the damage that was asked for.
     pub(crate) damaged: Option<(String, u64)>,
+    pub(crate) disk_reply: Option<DiskReply>,
     /// Executables that it started, and what it opened in its own directory.
     pub(crate) files: Vec<String>,
 }

@@ -1,11 +1,13 @@
-//! Bit flips and truncation in the files of a node that does not run.
+//! Damage to the files of a node that does not run.
 
+use super::log::DiskLog;
 use crate::events::{FileDamage, mask_path, path_matches};
+use crate::persistence::{BLOCK_BYTES, Block, Cell};
 use crate::seed::Stream;
 use nix::libc;
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io;
+use std::io::{self, Read};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
@@ -14,6 +16,10 @@ const FILE_BYTES_MAX: u64 = 256 << 20;
 
 /// So many entries of a node's directories are looked at.
 const ENTRIES_MAX: usize = 20_000;
+
+/// A misdirected write comes from the beginning of one of so many files.
+const SOURCES_MAX: usize = 8;
+const SOURCE_BYTES_MAX: u64 = 4 << 20;
 
 /// A damaged file, and what it was before.
 pub(crate) struct Damaged {
@@ -34,12 +40,19 @@ impl std::fmt::Debug for Damaged {
 impl Damaged {
     /// Every kind of file is equally likely, however many there are of it.
     pub(crate) fn apply(
-        data: &Path,
+        log: &DiskLog,
         damage: FileDamage,
         pattern: &str,
         stream: &mut Stream,
     ) -> io::Result<Option<Self>> {
+        let data = &log.data;
         let mut kinds: Vec<Vec<String>> = files_by_kind(data, pattern).into_values().collect();
+        if damage == FileDamage::LostWrite {
+            let was_written = |inode| log.recent_writes.iter().any(|write| write.file == inode);
+            let is_recent =
+                |name: &String| data.join(name).metadata().is_ok_and(|it| was_written(it.ino()));
+            kinds.iter_mut().for_each(|names| names.retain(is_recent));
+        }
         stream.shuffle(&mut kinds);
         for names in &kinds {
             let Some(name) = stream.pick(names) else { continue };
@@ -49,12 +62,26 @@ impl Damaged {
             let original = contents(&file)?;
             // Logs are often allocated ahead, and nobody reads their zeros.
             let Some(last) = original.iter().rposition(|byte| *byte != 0) else { continue };
-            let offset = stream.below(last as u64 + 1);
+            let mut offset = stream.below(last as u64 + 1);
             match damage {
                 FileDamage::FlipBit => {
                     file.write_all_at(&[original[offset as usize] ^ 1 << stream.below(8)], offset)?;
                 }
                 FileDamage::Truncate => file.set_len(offset)?,
+                FileDamage::LostWrite | FileDamage::MisdirectedWrite => {
+                    let mut chunks = match damage {
+                        FileDamage::LostWrite => old_blocks(log, file.metadata()?.ino()),
+                        _ => foreign_chunks(data, (offset, last as u64), stream)?,
+                    };
+                    chunks.retain_mut(|(start, chunk)| {
+                        let rest = original.get(*start as usize..).unwrap_or_default();
+                        chunk.truncate(rest.len());
+                        !rest.starts_with(chunk)
+                    });
+                    let Some((start, chunk)) = stream.pick(&chunks) else { continue };
+                    file.write_all_at(chunk, *start)?;
+                    offset = *start;
+                }
             }
             let checksum = crc32fast::hash(&contents(&file)?);
             let name = crate::secrets::mask(name).into_owned();
@@ -70,6 +97,40 @@ impl Damaged {
             false => Ok(()),
         }
     }
+}
+
+/// The blocks of a file as they were before its recent writes, with their offsets.
+fn old_blocks(log: &DiskLog, inode: u64) -> Vec<(u64, Vec<u8>)> {
+    let changes = log.recent_writes.iter().flat_map(|write| &write.changes);
+    let blocks = changes.filter_map(|change| match change.cell {
+        Cell::Block(file, index) if file == inode => {
+            Some((index * BLOCK_BYTES, change.old.whole_block().into()))
+        }
+        _ => None,
+    });
+    blocks.collect()
+}
+
+/// Chunks of the node's files to put at `offset`. They are aligned, so that a record or a page
+/// with a valid checksum can land in the place of another. `last` is the target's last used byte.
+fn foreign_chunks(
+    data: &Path,
+    (offset, last): (u64, u64),
+    stream: &mut Stream,
+) -> io::Result<Vec<(u64, Vec<u8>)>> {
+    let length = if last >= BLOCK_BYTES { BLOCK_BYTES } else { 512 };
+    let mut kinds = Vec::from_iter(files_by_kind(data, "").into_values());
+    stream.shuffle(&mut kinds);
+    let mut chunks = Vec::new();
+    for names in kinds.iter().cycle().take(SOURCES_MAX) {
+        let Some(name) = stream.pick(names) else { continue };
+        let mut source = Vec::new();
+        File::open(data.join(name))?.take(SOURCE_BYTES_MAX).read_to_end(&mut source)?;
+        let used =
+            Vec::from_iter(source.chunks(length as usize).filter(|it| !Block::trim(it).is_empty()));
+        chunks.extend(stream.pick(&used).map(|chunk| (offset - offset % length, chunk.to_vec())));
+    }
+    Ok(chunks)
 }
 
 fn contents(file: &File) -> io::Result<Vec<u8>> {
@@ -122,7 +183,8 @@ mod tests {
         std::os::unix::fs::symlink(directory.path(), data.join("up")).unwrap();
         fs::hard_link(&outside, data.join("hard")).unwrap();
         let mut stream = Seed(1).stream("test");
-        let mut apply = |damage| Damaged::apply(&data, damage, "", &mut stream).unwrap();
+        let disk = super::DiskLog::new(&data, data.clone(), data.with_extension("undo")).unwrap();
+        let mut apply = |damage| Damaged::apply(&disk, damage, "", &mut stream).unwrap();
         assert!(apply(FileDamage::FlipBit).is_none());
 
         fs::write(&log, "abc\0\0\0\0").unwrap();

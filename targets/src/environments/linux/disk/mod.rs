@@ -3,7 +3,7 @@
 //! ```text
 //!   node   write, sync ---> file system in user space ---> the node's folder, as it always was
 //!                                  |
-//!                                  +--- undo log: what a power failure takes back
+//!                                  +--- log: what a power failure takes back
 //! ```
 //!
 //! The file system is mounted over the node's folder where only the nodes see it: in the mount
@@ -11,31 +11,37 @@
 //! with this program, and the files stay where they were.
 
 mod damage;
+mod log;
 mod serve;
 #[cfg(test)]
 mod tests;
-mod undo;
+mod tree;
 
 pub(crate) use damage::Damaged;
+pub(crate) use tree::{copy_directory, handle_path};
 
 use super::nursery::{Nursery, enter_own_mounts};
 use crate::environment::Disk;
 use crate::events::{EventHub, FileDamage};
 use crate::links::NodeId;
 use crate::node::DISK_SOURCE as SOURCE;
+use crate::persistence::{BLOCK_BYTES, DiskReply, DiskRequest, Survivors, SyncScope};
 use crate::seed::Stream;
 use crate::threads;
 use fuser::{Config, Session, SessionACL};
+use log::DiskLog;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns, unshare};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serve::{Server, Watch};
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use undo::{BLOCK_BYTES, Undo, mixed};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
 /// What a file system in user space talks to the kernel through.
 pub(crate) const DEVICE: &str = "/dev/fuse";
@@ -58,20 +64,23 @@ struct Ground(Mutex<State>);
 /// Simulated disks have one too, without the file system.
 #[derive(Debug)]
 pub(crate) struct State {
-    pub(crate) undo: Undo,
+    pub(crate) log: DiskLog,
     /// What the disk does.
     pub(crate) does: Disk,
     /// Counts power failures.
     session: u64,
+    /// The power has failed, and the node is not dead yet.
+    is_powerless: bool,
     writes: u64,
     /// Decides which blocks cannot be read; another number each time that some cannot.
     salt: u64,
 }
 
 impl State {
-    /// `attic` is a directory of the same file system, for removed files.
-    pub(crate) fn new(attic: PathBuf, salt: u64) -> io::Result<Self> {
-        Ok(Self { undo: Undo::new(attic)?, does: Disk::default(), session: 0, writes: 0, salt })
+    /// The paths are those of [`DiskLog::new`].
+    pub(crate) fn new(root: &Path, data: PathBuf, attic: PathBuf, salt: u64) -> io::Result<Self> {
+        let log = DiskLog::new(root, data, attic)?;
+        Ok(Self { log, does: Disk::default(), session: 0, is_powerless: false, writes: 0, salt })
     }
 
     /// Says whether other blocks are readable now.
@@ -98,16 +107,53 @@ impl State {
     }
 }
 
+/// The time that recordings of real disks give to this instant.
+pub fn recording_time_ns(instant: Instant) -> u64 {
+    static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
+    instant.saturating_duration_since(*ORIGIN).as_nanos() as u64
+}
+
+/// Spreads the bits of a number (the finisher of SplitMix64).
+fn mixed(number: u64) -> u64 {
+    let number = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    number ^ (number >> 31)
+}
+
 impl Ground {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        state.log.now_ns = recording_time_ns(Instant::now());
+        state
     }
 
     /// Ends the session: the kernel is told anew what is there.
-    fn unplug(&self, then: impl FnOnce(&mut Undo) -> io::Result<()>) -> io::Result<()> {
+    fn unplug<T>(&self, then: impl FnOnce(&mut DiskLog) -> T) -> T {
         let mut state = self.state();
-        state.session += 1;
-        then(&mut state.undo)
+        (state.session, state.is_powerless) = (state.session + 1, false);
+        then(&mut state.log)
+    }
+
+    /// A sync for which `thread` waits.
+    fn sync(&self, scope: SyncScope, thread: i32) -> io::Result<()> {
+        let mut state = self.state();
+        let (session, began) = (state.session, state.log.begin_sync(&scope)?);
+        let delay = std::time::Duration::from_micros(state.does.sync_delay_us.into());
+        drop(state);
+        std::thread::sleep(delay);
+        let mut state = self.state();
+        if state.is_powerless || state.session != session {
+            // It must act neither on a success nor on an error. While it waits, its id is its own.
+            if thread > 1 && state.is_powerless {
+                let _ = kill(Pid::from_raw(thread), Signal::SIGKILL);
+            }
+            return Err(io::Error::from_raw_os_error(libc::EIO));
+        }
+        if !state.does.lies {
+            state.log.end_sync(scope, began);
+        }
+        Ok(())
     }
 }
 
@@ -128,7 +174,9 @@ pub(crate) struct NodeDisk {
 impl NodeDisk {
     /// A disk over this folder, not mounted yet.
     pub(crate) fn new(folder: &Path) -> io::Result<Self> {
-        let state = State::new(folder.with_extension("undo"), std::fs::metadata(folder)?.ino())?;
+        let root = folder.canonicalize()?;
+        let state =
+            State::new(&root, root.clone(), root.with_extension("undo"), root.metadata()?.ino())?;
         let ground = Arc::new(Ground(Mutex::new(state)));
         let (folder, watch, damaged) = (folder.to_owned(), None, None);
         Ok(Self { folder, ground, is_mounted: false, is_stale: false, data: "", watch, damaged })
@@ -137,6 +185,7 @@ impl NodeDisk {
     /// For a node's own directory, which holds its logs and configuration beside its data.
     pub(crate) fn with_data_directory(mut self) -> Self {
         self.data = "data";
+        self.ground.state().log.data.push(self.data);
         self
     }
 
@@ -154,7 +203,7 @@ impl NodeDisk {
     ) -> io::Result<Option<(String, u64)>> {
         self.forget()?;
         self.is_stale = true;
-        self.damaged = Damaged::apply(&self.folder.join(self.data), damage, pattern, stream)?;
+        self.damaged = Damaged::apply(&self.ground.state().log, damage, pattern, stream)?;
         Ok(self.damaged.as_ref().map(|damaged| (damaged.name.clone(), damaged.offset)))
     }
 
@@ -173,8 +222,9 @@ impl NodeDisk {
 
     /// Mounts the disk where the nodes of this nursery see it, if it is not there.
     pub(crate) fn mount(&mut self, nursery: &Nursery) -> io::Result<()> {
+        self.is_stale |= self.ground.state().log.evict_dropped_pages()?;
         if std::mem::take(&mut self.is_stale) {
-            self.ground.unplug(|_| Ok(()))?;
+            self.ground.unplug(|_| ());
             self.unmount(nursery)?;
         }
         if self.is_mounted {
@@ -189,6 +239,7 @@ impl NodeDisk {
     /// Mounts the disk over this folder in the mounts of a process, as its container has them. It
     /// goes with them.
     pub(crate) fn mount_in(&mut self, process: i32, folder: &str) -> io::Result<()> {
+        self.ground.state().log.evict_dropped_pages()?;
         self.is_stale = false;
         let folder = folder.to_owned();
         let mounted = std::thread::spawn(move || {
@@ -216,17 +267,35 @@ impl NodeDisk {
         threads::try_spawn("disk", serve)
     }
 
-    /// Takes the power from the disk of a node that is dead. What comes from it still is refused.
-    pub(crate) fn lose(&mut self, torn: Option<u64>) -> io::Result<()> {
-        self.ground.unplug(|undo| undo.lose(torn))
+    /// What `sync` and `syncfs` do, for the thread that calls them.
+    pub(crate) fn whole_disk_sync(&self) -> impl Fn(i32) + Send + Sync + 'static + use<> {
+        let ground = Arc::clone(&self.ground);
+        // It fails only for a thread that is dead.
+        move |thread| _ = ground.sync(SyncScope::Disk, thread)
+    }
+
+    /// Without power no sync completes, so the disk loses it before its node is killed.
+    pub(crate) fn set_power(&mut self, has_power: bool) {
+        self.ground.state().is_powerless = !has_power;
+    }
+
+    /// Ends a power failure, once the node is dead. What still comes from it is refused.
+    pub(crate) fn lose(&mut self, survivors: &Survivors) -> io::Result<()> {
+        self.ground.unplug(|log| log.lose_power(survivors))
+    }
+
+    pub(crate) fn answer(&mut self, request: DiskRequest) -> io::Result<DiskReply> {
+        if matches!(request, DiskRequest::TakeRecording | DiskRequest::Rewrite(_)) {
+            self.is_stale = true;
+            self.ground.unplug(|_| ());
+        }
+        self.ground.state().log.answer(request)
     }
 
     /// Forgets what was on the disk, after the folder was emptied.
     pub(crate) fn forget(&mut self) -> io::Result<()> {
-        self.ground.unplug(|undo| {
-            undo.write_back();
-            Ok(())
-        })
+        self.ground.unplug(DiskLog::write_back);
+        Ok(())
     }
 
     /// Takes the disk away from where the nodes of this nursery see it.
@@ -242,10 +311,7 @@ impl NodeDisk {
 impl Drop for NodeDisk {
     fn drop(&mut self) {
         // The server may outlast this by a moment, and has nothing to do any more.
-        let _ = self.ground.unplug(|undo| {
-            undo.close();
-            Ok(())
-        });
+        self.ground.unplug(DiskLog::close);
     }
 }
 

@@ -5,7 +5,7 @@ mod watch;
 
 pub(super) use watch::Watch;
 
-use super::undo::path;
+use super::tree::{handle_path as path, open_handle as place};
 use super::{Ground, State};
 use crate::events::FileOperation;
 use fuser::{
@@ -50,11 +50,6 @@ pub(super) struct Server {
     root: Arc<File>,
     known: Arc<Mutex<Known>>,
     watch: Option<Watch>,
-}
-
-/// A handle that stands for a file or folder and opens nothing.
-pub(super) fn place(path: &Path) -> io::Result<File> {
-    OpenOptions::new().read(true).custom_flags(libc::O_PATH | libc::O_NOFOLLOW).open(path)
 }
 
 fn system(error: i32) -> io::Error {
@@ -129,13 +124,13 @@ impl Server {
         request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        make: impl FnOnce(&Path) -> io::Result<bool>,
+        make: impl FnOnce(&Path) -> io::Result<()>,
     ) -> io::Result<FileAttr> {
         let mut disk = self.disk_with_room()?;
         let folder = self.inode(parent)?;
         let place = path(&folder).join(name);
-        let is_folder = make(&place)?;
-        disk.undo.made(&folder, name, is_folder);
+        make(&place)?;
+        disk.log.note_created((&folder, name))?;
         own(&place, request)?;
         self.entry(parent, name)
     }
@@ -145,10 +140,7 @@ impl Server {
             Some(Ok(file)) => file,
             _ => Arc::new(writable(&*self.inode(inode)?)?),
         };
-        let mut disk = self.disk()?;
-        let length = file.metadata()?.len().saturating_sub(size);
-        disk.undo.before_write(number(&file)?, &file, size, length)?;
-        file.set_len(size)
+        self.disk()?.log.resize(&file, size)
     }
 
     fn write_at(&self, handle: FileHandle, offset: u64, data: &[u8]) -> io::Result<u32> {
@@ -161,24 +153,25 @@ impl Server {
         if disk.does.is_full && end > file.metadata()?.len() {
             return Err(system(libc::ENOSPC));
         }
-        disk.undo.before_write(number(&file)?, &file, offset, data.len() as u64)?;
-        file.write_all_at(data, offset)?;
+        disk.log.write(&file, offset, data)?;
         Ok(data.len() as u32)
     }
 
-    fn sync(&self, inode: Option<u64>) -> io::Result<()> {
-        let delay_us = self.disk()?.does.sync_delay_us;
-        if delay_us > 0 {
-            std::thread::sleep(Duration::from_micros(delay_us.into()));
-        }
-        let mut disk = self.disk()?;
-        match inode {
-            // It says that it is done, and is not.
-            _ if disk.does.lies => {}
-            Some(inode) => disk.undo.synced(inode),
-            None => disk.undo.names_synced(),
-        }
-        Ok(())
+    /// The kernel does not pass on the range of a sync, so it covers the whole file.
+    fn sync(&self, request: &Request, inode: INodeNo, reply: ReplyEmpty) {
+        let (watched, thread) =
+            (self.watched_path(self.inode(inode), None), request.pid().cast_signed());
+        let sync = move |server: &Self, must_fail| {
+            let mut disk = server.disk()?;
+            let scope = disk.log.scope_of(&server.inode(inode)?, 0..u64::MAX)?;
+            if must_fail {
+                disk.log.fail_sync(scope)?;
+                return Err(system(UNPLUGGED));
+            }
+            drop(disk);
+            server.ground.sync(scope, thread)
+        };
+        self.intercept_failing(request, FileOperation::Fsync, watched, sync, acknowledge(reply));
     }
 }
 
@@ -336,7 +329,7 @@ impl Filesystem for Server {
             let kind = nix::sys::stat::SFlag::from_bits_truncate(mode & libc::S_IFMT);
             let mode = nix::sys::stat::Mode::from_bits_truncate(mode);
             nix::sys::stat::mknod(place, kind, mode, 0)?;
-            Ok(false)
+            Ok(())
         };
         let made = self.make(request, parent, name, make);
         answer!(reply, made, it => reply.entry(&FRESH, &it, Generation(0)));
@@ -353,7 +346,7 @@ impl Filesystem for Server {
     ) {
         let make = |place: &Path| {
             fs::DirBuilder::new().mode(mode).create(place)?;
-            Ok(true)
+            Ok(())
         };
         let made = self.make(request, parent, name, make);
         answer!(reply, made, it => reply.entry(&FRESH, &it, Generation(0)));
@@ -367,7 +360,7 @@ impl Filesystem for Server {
         target: &Path,
         reply: ReplyEntry,
     ) {
-        let make = |place: &Path| symlink(target, place).map(|()| false);
+        let make = |place: &Path| symlink(target, place);
         let made = self.make(request, parent, name, make);
         answer!(reply, made, it => reply.entry(&FRESH, &it, Generation(0)));
     }
@@ -385,7 +378,7 @@ impl Filesystem for Server {
             let follow = nix::fcntl::AtFlags::AT_SYMLINK_FOLLOW;
             let here = nix::fcntl::AT_FDCWD;
             nix::unistd::linkat(here, &path(&file), here, place, follow)?;
-            Ok(false)
+            Ok(())
         };
         let made = self.make(request, parent, name, make);
         answer!(reply, made, it => reply.entry(&FRESH, &it, Generation(0)));
@@ -393,12 +386,13 @@ impl Filesystem for Server {
 
     fn unlink(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
         let (watched, name) = (self.watched_path(self.inode(parent), Some(name)), name.to_owned());
-        let remove = move |server: &Self| server.disk()?.undo.remove(&server.inode(parent)?, &name);
+        let remove =
+            move |server: &Self| server.disk()?.log.remove((&*server.inode(parent)?, &name));
         self.intercept(request, FileOperation::Unlink, watched, remove, acknowledge(reply));
     }
 
     fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        let remove = || self.disk()?.undo.remove(&self.inode(parent)?, name);
+        let remove = || self.disk()?.log.remove((&*self.inode(parent)?, name));
         answer!(reply, remove(), _it => reply.ok());
     }
 
@@ -415,11 +409,8 @@ impl Filesystem for Server {
         let watched = self.watched_path(self.inode(new_parent), Some(new_name));
         let (name, new_name) = (name.to_owned(), new_name.to_owned());
         let rename = move |server: &Self| {
-            if !flags.is_empty() {
-                return Err(system(libc::EINVAL));
-            }
             let (from, to) = (server.inode(parent)?, server.inode(new_parent)?);
-            server.disk()?.undo.rename((&from, &name), (&to, &new_name))
+            server.disk()?.log.rename((&from, &name), (&to, &new_name), flags.bits())
         };
         self.intercept(request, FileOperation::Rename, watched, rename, acknowledge(reply));
     }
@@ -457,7 +448,7 @@ impl Filesystem for Server {
             let mut file = None;
             let make = |place: &Path| {
                 file = Some(options.create_new(true).open(place)?);
-                Ok(false)
+                Ok(())
             };
             let attributes = self.make(request, parent, name, make)?;
             let file = file.ok_or(system(libc::EIO))?;
@@ -535,10 +526,8 @@ impl Filesystem for Server {
         reply.ok();
     }
 
-    fn fsync(&self, request: &Request, _: INodeNo, handle: FileHandle, _: bool, reply: ReplyEmpty) {
-        let watched = self.watched_path(self.opened(handle), None);
-        let sync = move |server: &Self| server.sync(Some(number(&*server.opened(handle)?)?));
-        self.intercept(request, FileOperation::Fsync, watched, sync, acknowledge(reply));
+    fn fsync(&self, request: &Request, inode: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+        self.sync(request, inode, reply);
     }
 
     fn fsyncdir(
@@ -549,9 +538,7 @@ impl Filesystem for Server {
         _: bool,
         reply: ReplyEmpty,
     ) {
-        let (watched, sync) =
-            (self.watched_path(self.inode(inode), None), |it: &Self| it.sync(None));
-        self.intercept(request, FileOperation::Fsync, watched, sync, acknowledge(reply));
+        self.sync(request, inode, reply);
     }
 
     fn fallocate(
@@ -566,14 +553,9 @@ impl Filesystem for Server {
     ) {
         let allocate = || {
             let file = self.opened(handle)?;
-            // Holes and shifts are done without by those who are refused them.
-            if mode != 0 {
-                return Err(system(libc::EOPNOTSUPP));
-            }
-            let mut disk = self.disk_with_room()?;
-            disk.undo.before_write(number(&file)?, &file, offset, 0)?;
-            let end = offset.checked_add(length).ok_or(system(libc::EFBIG))?;
-            if file.metadata()?.len() < end { file.set_len(end) } else { Ok(()) }
+            let frees_space = mode & libc::FALLOC_FL_PUNCH_HOLE != 0;
+            let mut disk = if frees_space { self.disk() } else { self.disk_with_room() }?;
+            disk.log.allocate(&file, mode, offset, length)
         };
         answer!(reply, allocate(), _it => reply.ok());
     }

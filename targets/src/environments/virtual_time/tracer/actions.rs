@@ -3,7 +3,7 @@
 use super::calls::rewound;
 use super::state::{Awaited, Next, Program, Streams};
 use super::{isolation, sys};
-use crate::environments::linux::disk::Damaged;
+use crate::environments::linux::disk::{Damaged, copy_directory};
 use crate::environments::virtual_time::wire::{
     Action, DATA_DIRECTORY, Launch, MachineError, ProcessSpec,
 };
@@ -29,18 +29,21 @@ impl Program {
         let data = Path::new(DATA_DIRECTORY);
         match action {
             Action::Launch(launch) => self.launch(&launch)?,
-            Action::Kill => self.kill_everything(),
-            Action::PowerOff { torn } => {
-                self.kill_everything();
-                self.disk.undo.lose(torn)?;
+            Action::Kill => self.kill_everything()?,
+            Action::PowerOff(survivors) => {
+                self.kill_everything()?;
+                self.disk.log.lose_power(&survivors)?;
+            }
+            Action::AskDisk(request) => {
+                self.report.disk_reply = Some(self.disk.log.answer(request)?)
             }
             Action::Terminate => {
                 self.is_terminating = true;
                 self.send_signal(self.node_pids.clone(), Signal::SIGTERM)?;
             }
             Action::Wipe => {
-                self.kill_everything();
-                self.disk.undo.write_back();
+                self.kill_everything()?;
+                self.disk.log.write_back();
                 // Its configuration goes too, as servers may have rewritten it.
                 data.parent().filter(|it| it.exists()).map(fs::remove_dir_all).transpose()?;
             }
@@ -48,16 +51,19 @@ impl Program {
                 self.disk.set(&serde_json::from_str(&json).map_err(io::Error::other)?);
             }
             Action::Damage { damage, pattern, seed } => {
-                self.disk.undo.write_back();
+                self.disk.log.write_back();
                 let mut stream = Seed(seed).stream("damage");
-                self.damaged = Damaged::apply(data, damage, &pattern, &mut stream)?;
+                self.damaged = Damaged::apply(&self.disk.log, damage, &pattern, &mut stream)?;
                 self.report.damaged = self.damaged.as_ref().map(|it| (it.name.clone(), it.offset));
             }
             Action::Restore => {
-                self.disk.undo.write_back();
+                self.disk.log.write_back();
                 self.damaged.take().map(Damaged::restore).transpose()?;
             }
             Action::Release { must_fail } => {
+                if let Some(scope) = self.held_sync.take().filter(|_| must_fail) {
+                    self.disk.log.fail_sync(scope)?;
+                }
                 for thread in self.threads.values_mut() {
                     let was_held = thread.wait.take_if(|it| matches!(it.on, Awaited::Release));
                     if was_held.is_some() && must_fail {
@@ -72,29 +78,33 @@ impl Program {
             }
             Action::Export(directory) => {
                 let files = data.parent().filter(|it| it.exists());
-                files.map(|files| copy_directory(files, Path::new(&directory))).transpose()?;
+                files
+                    .map(|files| copy_directory(files, Path::new(&directory), u64::MAX))
+                    .transpose()?;
             }
             Action::Detach => self.detach()?,
         }
         Ok(())
     }
 
-    pub(super) fn kill_everything(&mut self) {
+    pub(super) fn kill_everything(&mut self) -> io::Result<()> {
         // Anywhere else, the signal would reach all processes of the user.
         assert_eq!(getpid().as_raw(), 1, "a machine is process 1 of its own namespace");
         let _ = kill(Pid::from_raw(-1), Signal::SIGKILL);
         while matches!(sys::wait_for_any(), Ok(_) | Err(Errno::EINTR)) {}
         self.udp_sockets.clear();
-        self.mapped_files.clear();
         for pid in Vec::from_iter(self.commands.keys().copied()) {
             self.end_command(pid, "its node is down");
         }
         (self.threads, self.processes, self.unclaimed, self.alarms) = Default::default();
         (self.node_pids, self.is_terminating, self.open_files, self.streams) = Default::default();
+        self.held_sync = None;
+        self.disk.log.end_mappings()
     }
 
     fn launch(&mut self, launch: &Launch) -> Result<(), MachineError> {
-        self.kill_everything();
+        self.kill_everything()?;
+        self.disk.log.evict_dropped_pages()?;
         isolation::prepare_files(launch, self.file_time())?;
         self.connections.configure(launch);
         self.sync_us = launch.sync_us;
@@ -162,19 +172,4 @@ impl Program {
         }
         Ok(())
     }
-}
-
-/// Only regular files and directories: a link may lead anywhere.
-fn copy_directory(from: &Path, to: &Path) -> io::Result<()> {
-    fs::create_dir_all(to)?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let (kind, copy) = (entry.file_type()?, to.join(entry.file_name()));
-        if kind.is_dir() {
-            copy_directory(&entry.path(), &copy)?;
-        } else if kind.is_file() {
-            fs::copy(entry.path(), copy)?;
-        }
-    }
-    Ok(())
 }

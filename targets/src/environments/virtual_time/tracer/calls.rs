@@ -201,11 +201,13 @@ impl Program {
             }
             Sysno::mmap => self.map_shared(call),
             Sysno::fallocate => self.allocate(call),
-            Sysno::fsync | Sysno::fdatasync => self.sync(call, Some(a)),
+            Sysno::fsync | Sysno::fdatasync => self.sync_file(call),
             // These promise nothing about durability.
             Sysno::sync_file_range => Ok(Handled::returns(0)),
             Sysno::msync if c as i32 & libc::MS_SYNC == 0 => Ok(Handled::returns(0)),
-            Sysno::sync | Sysno::syncfs | Sysno::msync => self.sync(call, None),
+            Sysno::msync => self.sync_mapping(call),
+            Sysno::syncfs => self.sync_disk(call, Some(a)),
+            Sysno::sync => self.sync_disk(call, None),
             _ => Err(unsupported(format!("the system call {name}"))),
         }
     }

@@ -6,6 +6,7 @@ use super::state::{
     Awaited, Call, CallError, CallResult, FileProgress, Handled, NEVER, Next, Program, Wait,
     unsupported,
 };
+use crate::environments::linux::disk::handle_path;
 use crate::environments::virtual_time::wire::{
     self, ASSERTIONS_FILE, DATA_DIRECTORY, FileEvent, MachineError, Reply,
 };
@@ -15,18 +16,15 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::sys::stat::fstat;
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::{self, Seek, Write};
-use std::os::fd::{AsRawFd, OwnedFd};
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::io::{self, Seek, SeekFrom};
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-/// The tracer keeps so many files open for the undo log.
+/// The tracer keeps so many files open.
 const OPEN_FILES_MAX: usize = 64;
-
-/// Mapped files are copied at each of their syncs, up to this size together.
-const MAPPED_BYTES_MAX: u64 = 32 << 20;
 
 /// A name in a directory of the disk.
 struct Entry {
@@ -44,10 +42,6 @@ impl Entry {
     }
 }
 
-fn handle_path(file: &impl AsRawFd) -> PathBuf {
-    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
-}
-
 impl Program {
     pub(super) fn file_time(&self) -> SystemTime {
         SystemTime::UNIX_EPOCH + Duration::from_nanos(self.clock_ns(libc::CLOCK_REALTIME))
@@ -63,14 +57,13 @@ impl Program {
         let (parent, name) = (path.parent()?, path.file_name()?.to_owned());
         let status =
             fs::metadata(parent).ok().filter(|it| it.is_dir() && it.dev() == self.device)?;
-        // Shared, because the undo log keeps a handle for every change until the next sync.
         let directory = self.cached_handle(status.ino(), || File::open(parent)).ok()?;
         Some(Entry { directory, name })
     }
 
     /// A handle that can read and write, whatever the program's can; nothing if the file is not a
     /// regular one on the disk.
-    fn open_on_disk(&mut self, copy: &impl AsRawFd) -> io::Result<Option<(u64, Arc<File>)>> {
+    fn open_on_disk(&mut self, copy: &impl AsFd) -> io::Result<Option<(u64, Arc<File>)>> {
         let status = fs::metadata(handle_path(copy))?;
         if !status.is_file() || status.dev() != self.device {
             return Ok(None);
@@ -78,7 +71,7 @@ impl Program {
         self.handle_of(status.ino(), copy).map(|file| Some((status.ino(), file)))
     }
 
-    fn handle_of(&mut self, inode: u64, copy: &impl AsRawFd) -> io::Result<Arc<File>> {
+    fn handle_of(&mut self, inode: u64, copy: &impl AsFd) -> io::Result<Arc<File>> {
         self.cached_handle(inode, || File::options().read(true).write(true).open(handle_path(copy)))
     }
 
@@ -100,7 +93,7 @@ impl Program {
 
     /// Performs an operation, unless the simulator holds it before or after. The call is handled
     /// again after each wait. A durable one takes the time of a sync.
-    fn operate(
+    pub(super) fn operate(
         &mut self,
         call: &Call,
         (operation, is_durable): (FileOperation, bool),
@@ -128,7 +121,6 @@ impl Program {
             }
             result => result?,
         };
-        self.copy_mapped_files()?;
         match self.is_held(true, operation, path)? {
             true => Ok(held(Next::Return(result.cast_signed()))),
             false => Ok(Handled::returns(result)),
@@ -158,6 +150,9 @@ impl Program {
     ) -> CallResult {
         let (file, mut copy) = (self.handle_of(inode, &copy)?, File::from(copy));
         let flags = OFlag::from_bits_retain(fcntl(&copy, FcntlArg::F_GETFL)?);
+        if flags & OFlag::O_ACCMODE == OFlag::O_RDONLY {
+            return Err(Errno::EBADF.into());
+        }
         let is_durable = flags.contains(OFlag::O_DSYNC);
         let path = || fs::read_link(handle_path(&*file));
         self.operate(call, (FileOperation::Write, is_durable), path, |program| {
@@ -173,47 +168,31 @@ impl Program {
             if program.disk.does.is_full && start.saturating_add(length) > size {
                 return Err(Errno::ENOSPC.into());
             }
-            program.disk.undo.before_write(inode, &file, start, length)?;
-            match offset {
-                Some(offset) => copy.write_all_at(bytes, offset)?,
-                None => copy.write_all(bytes)?,
+            program.disk.log.write(&file, start, bytes)?;
+            if offset.is_none() {
+                copy.seek(SeekFrom::Start(start + length))?;
             }
             file.set_modified(program.file_time())?;
             if is_durable && !program.disk.does.lies {
-                program.disk.undo.synced(inode);
+                let scope = program.disk.log.scope_of(&file, start..start + length)?;
+                let began = program.disk.log.begin_sync(&scope)?;
+                program.disk.log.end_sync(scope, began);
             }
             Ok(length)
         })
     }
 
+    /// A read-only mapping counts too if its descriptor can write, since `mprotect` is not seen.
     pub(super) fn map_shared(&mut self, call: &Call) -> CallResult {
-        let [_, _, rights, flags, descriptor, _] = call.arguments;
-        if rights as i32 & libc::PROT_WRITE != 0
-            && flags as i32 & libc::MAP_ANONYMOUS == 0
-            && self.mapped_files.len() < OPEN_FILES_MAX
-            && let Some((inode, file)) = self.open_on_disk(&self.copy(call, descriptor)?)?
+        let [_, _, _, flags, descriptor, _] = call.arguments;
+        if flags as i32 & libc::MAP_ANONYMOUS == 0
+            && let copy = self.copy(call, descriptor)?
+            && fcntl(&copy, FcntlArg::F_GETFL)? & libc::O_ACCMODE == libc::O_RDWR
+            && let Some((inode, file)) = self.open_on_disk(&copy)?
         {
-            self.mapped_files.insert(inode, file);
-            self.copy_mapped_files()?;
+            self.disk.log.watch_mapping(inode, &file)?;
         }
         Ok(Handled::NATIVELY)
-    }
-
-    /// Writes to a mapping are invisible, so a power failure needs the whole file as it was synced.
-    fn copy_mapped_files(&mut self) -> io::Result<()> {
-        let (mut room, mut unlinked) = (MAPPED_BYTES_MAX, Vec::new());
-        for (inode, file) in &self.mapped_files {
-            let Some(status) = file.metadata().ok().filter(|it| it.nlink() > 0) else {
-                unlinked.push(*inode);
-                continue;
-            };
-            if let Some(left) = room.checked_sub(status.len()) {
-                room = left;
-                self.disk.undo.before_unseen_writes(*inode, file)?;
-            }
-        }
-        self.mapped_files.retain(|inode, _| !unlinked.contains(inode));
-        Ok(())
     }
 
     /// Fails a read of blocks that a fault has made unreadable.
@@ -233,49 +212,25 @@ impl Program {
         }
     }
 
-    /// Without a descriptor, everything becomes durable.
-    pub(super) fn sync(&mut self, call: &Call, descriptor: Option<u64>) -> CallResult {
-        let copy = descriptor.map(|descriptor| self.copy(call, descriptor)).transpose()?;
-        let status = copy.as_ref().map(fstat).transpose()?;
-        let path = || fs::read_link(copy.as_ref().map(handle_path).unwrap_or_default());
-        self.operate(call, (FileOperation::Fsync, true), path, |program| {
-            match status {
-                _ if program.disk.does.lies => {}
-                Some(status) if status.st_dev != program.device => {}
-                Some(status) => program.disk.undo.synced(status.st_ino),
-                None => program.disk.undo.write_back(),
-            }
+    pub(super) fn truncate(&mut self, call: &Call, file: &impl AsFd, size: u64) -> CallResult {
+        let Some((_, file)) = self.open_on_disk(file)? else { return Ok(Handled::NATIVELY) };
+        let path = || fs::read_link(handle_path(&*file));
+        self.operate(call, (FileOperation::Truncate, false), path, |program| {
+            program.disk.log.resize(&file, size)?;
+            file.set_modified(program.file_time())?;
             Ok(0)
         })
     }
 
-    pub(super) fn truncate(&mut self, call: &Call, file: &impl AsRawFd, size: u64) -> CallResult {
-        let Some((inode, file)) = self.open_on_disk(file)? else { return Ok(Handled::NATIVELY) };
-        let path = || fs::read_link(handle_path(&*file));
-        self.operate(call, (FileOperation::Truncate, false), path, |program| {
-            program.set_length(inode, &file, size).map(|()| 0)
-        })
-    }
-
-    fn set_length(&mut self, inode: u64, file: &Arc<File>, size: u64) -> Result<(), CallError> {
-        let removed = file.metadata()?.len().saturating_sub(size);
-        self.disk.undo.before_write(inode, file, size, removed)?;
-        file.set_len(size)?;
-        Ok(file.set_modified(self.file_time())?)
-    }
-
-    /// Only the length changes, which costs no memory.
     pub(super) fn allocate(&mut self, call: &Call) -> CallResult {
         let [descriptor, mode, offset, length, ..] = call.arguments;
         let copy = self.copy(call, descriptor)?;
-        let Some((inode, file)) = self.open_on_disk(&copy)? else { return Ok(Handled::NATIVELY) };
-        let end = offset.checked_add(length).ok_or(Errno::EFBIG)?;
-        match mode as i32 {
-            _ if self.disk.does.is_full => return Err(Errno::ENOSPC.into()),
-            0 if file.metadata()?.len() < end => self.set_length(inode, &file, end)?,
-            0 | libc::FALLOC_FL_KEEP_SIZE => {}
-            _ => return Err(Errno::EOPNOTSUPP.into()),
+        let Some((_, file)) = self.open_on_disk(&copy)? else { return Ok(Handled::NATIVELY) };
+        if self.disk.does.is_full && mode as i32 & libc::FALLOC_FL_PUNCH_HOLE == 0 {
+            return Err(Errno::ENOSPC.into());
         }
+        self.disk.log.allocate(&file, mode as i32, offset, length)?;
+        file.set_modified(self.file_time())?;
         Ok(Handled::returns(0))
     }
 
@@ -341,7 +296,7 @@ impl Program {
         }
         self.execute_call(call.thread)?;
         if let Ok(status) = fs::symlink_metadata(entry.path()) {
-            self.disk.undo.made(&entry.directory, &entry.name, status.is_dir());
+            self.disk.log.note_created((&entry.directory, &entry.name))?;
             if status.is_dir() || status.nlink() == 1 {
                 self.stamp(&entry.path());
             }
@@ -366,7 +321,7 @@ impl Program {
         // The removal of a directory is no event.
         let path = || if is_directory { Ok(PathBuf::new()) } else { entry.real_path() };
         self.operate(call, (FileOperation::Unlink, false), path, |program| {
-            program.disk.undo.remove(&entry.directory, &entry.name)?;
+            program.disk.log.remove((&entry.directory, &entry.name))?;
             program.open_files.remove(&status.ino());
             entry.directory.set_modified(program.file_time())?;
             Ok(0)
@@ -378,20 +333,16 @@ impl Program {
             paths.map(|(base, path)| self.entry(call, base, &call.memory.path(path).ok()?));
         let (Some(from), Some(to)) = (from, to) else { return Ok(Handled::NATIVELY) };
         fs::symlink_metadata(from.path())?;
-        match flags as u32 {
-            libc::RENAME_NOREPLACE if fs::exists(to.path())? => return Err(Errno::EEXIST.into()),
-            0 | libc::RENAME_NOREPLACE => {}
-            _ => return Err(Errno::EINVAL.into()),
-        }
         self.operate(
             call,
             (FileOperation::Rename, false),
             || to.real_path(),
             |program| {
-                program
-                    .disk
-                    .undo
-                    .rename((&from.directory, &from.name), (&to.directory, &to.name))?;
+                program.disk.log.rename(
+                    (&from.directory, &from.name),
+                    (&to.directory, &to.name),
+                    flags as u32,
+                )?;
                 program.open_files.retain(|_, it| it.metadata().is_ok_and(|it| it.is_dir()));
                 from.directory.set_modified(program.file_time())?;
                 to.directory.set_modified(program.file_time())?;

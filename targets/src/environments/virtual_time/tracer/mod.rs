@@ -9,6 +9,7 @@
 //!   memory      a thread's memory              sockets       addresses and options
 //!   sys         all `unsafe`                   connections   TCP
 //!   vdso        the clock, without a stop      datagrams     UDP
+//!   syncs       what each kind of sync covers
 //! ```
 
 mod actions;
@@ -25,6 +26,7 @@ mod scheduler;
 mod signals;
 mod sockets;
 mod state;
+mod syncs;
 mod sys;
 mod vdso;
 
@@ -41,8 +43,7 @@ pub(super) fn serve() -> Result<(), MachineError> {
     let mut program = Program::new(ClockPage::create()?)?;
     while let Ok(step) = wire::receive::<Step>(&mut program.orders) {
         let report = program.run_step(step)?;
-        wire::send(&mut program.replies, &Reply::Done(report))?;
+        wire::send(&mut program.replies, &Reply::Done(report.into()))?;
     }
-    program.kill_everything();
-    Ok(())
+    Ok(program.kill_everything()?)
 }

@@ -32,6 +32,8 @@ impl Program {
     pub(super) fn run_step(&mut self, step: Step) -> Result<Report, MachineError> {
         (self.now_ns, self.wall_ahead_ns) = (self.now_ns.max(step.now_ns), step.wall_ahead_ns);
         self.watches_files = step.watches_files;
+        // Not the later time of the machine: no client has seen any effect of this step yet.
+        self.disk.log.now_ns = step.now_ns;
         self.clock_page.set_bases(|clock| self.clock_base_ns(clock));
         step.actions.into_iter().try_for_each(|action| self.act(action))?;
         self.streams.iter_mut().for_each(|streams| streams.pending.extend(&step.stdin));
@@ -49,7 +51,7 @@ impl Program {
             let mut early = [0; 1024];
             let length = nix::unistd::read(&streams.outputs[1].0, &mut early).unwrap_or(0);
             self.report.stderr.extend(&early[..length]);
-            self.kill_everything();
+            self.kill_everything()?;
         }
         if !is_exchanged {
             self.connections.exchange(&mut self.report.segments)?;

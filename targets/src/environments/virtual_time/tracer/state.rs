@@ -7,7 +7,8 @@ use super::sys::Registers;
 use super::vdso::ClockPage;
 use crate::core::simulation::ProgramOutput;
 use crate::environments::linux::disk;
-use crate::environments::virtual_time::wire::{MachineError, Report};
+use crate::environments::virtual_time::wire::{DATA_DIRECTORY, MachineError, Report};
+use crate::persistence::{Mark, SyncScope};
 use crate::seed::{Seed, Stream};
 use nix::errno::Errno;
 use nix::poll::PollFlags;
@@ -143,6 +144,8 @@ pub(super) struct Thread {
     /// Calls since it last waited or did I/O.
     pub(super) busy_calls: u64,
     pub(super) file_progress: FileProgress,
+    /// Where its current sync began.
+    pub(super) sync_mark: Mark,
     /// A signal was sent while it did not wait, and it has not run since.
     pub(super) may_have_signal: bool,
 }
@@ -151,7 +154,17 @@ impl Thread {
     pub(super) fn new(pid: i32, registers: Registers) -> Self {
         let (next, file_progress) = (Next::Resume(0), FileProgress::Begun);
         let (wait, deadline_ns, busy_calls, may_have_signal) = Default::default();
-        Self { pid, registers, next, wait, deadline_ns, busy_calls, file_progress, may_have_signal }
+        Self {
+            pid,
+            registers,
+            next,
+            wait,
+            deadline_ns,
+            busy_calls,
+            file_progress,
+            sync_mark: 0,
+            may_have_signal,
+        }
     }
 
     pub(super) fn wake_with(&mut self, next: Next) {
@@ -202,8 +215,8 @@ pub(super) struct Program {
     pub(super) damaged: Option<disk::Damaged>,
     /// By inode.
     pub(super) open_files: BTreeMap<u64, Arc<File>>,
-    /// Files that were mapped for writing, by inode.
-    pub(super) mapped_files: BTreeMap<u64, Arc<File>>,
+    /// The sync that the simulator holds, and may fail.
+    pub(super) held_sync: Option<SyncScope>,
     pub(super) watches_files: bool,
     /// A file operation was held in this step, which the simulator has to hear of at once.
     pub(super) has_held: bool,
@@ -248,10 +261,15 @@ impl Program {
             udp_sockets: BTreeMap::new(),
             unix_names,
             device: std::fs::metadata(DISK)?.dev(),
-            disk: disk::State::new(format!("{DISK}/removed").into(), 0)?,
+            disk: disk::State::new(
+                DISK.as_ref(),
+                DATA_DIRECTORY.into(),
+                format!("{DISK}/removed").into(),
+                0,
+            )?,
             damaged,
             open_files,
-            mapped_files: BTreeMap::new(),
+            held_sync: None,
             watches_files,
             has_held,
             directory,

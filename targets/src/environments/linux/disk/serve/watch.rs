@@ -1,9 +1,8 @@
 //! File operations as events. One that fires a trigger is held on a thread of its own, so that the
 //! node's other operations go on: that widens a window of microseconds to milliseconds.
 
-use super::super::undo::path;
-use super::{Server, UNPLUGGED, system};
-use crate::events::{Event, EventHub, FileOperation, HeldOperation};
+use super::{Server, UNPLUGGED, path, system};
+use crate::events::{Event, EventHub, FileOperation, HeldOperation, Release};
 use crate::links::NodeId;
 use crate::threads;
 use fuser::Request;
@@ -47,18 +46,36 @@ impl Server {
         perform: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
         respond: impl FnOnce(io::Result<T>) + Send + 'static,
     ) {
+        let perform = |server: &Self, must_fail| {
+            if must_fail { Err(system(UNPLUGGED)) } else { perform(server) }
+        };
+        self.intercept_failing(request, operation, watched, perform, respond);
+    }
+
+    /// The same for an operation whose injected failure has an effect too.
+    pub(super) fn intercept_failing<T: Send + 'static>(
+        &self,
+        request: &Request,
+        operation: FileOperation,
+        watched: Option<String>,
+        perform: impl FnOnce(&Self, bool) -> io::Result<T> + Send + 'static,
+        respond: impl FnOnce(io::Result<T>) + Send + 'static,
+    ) {
         // Pages that the kernel writes back by itself have no thread that could be held.
         let thread = i32::try_from(request.pid()).ok().filter(|thread| *thread > 1);
         let (Some(watch), Some(path), Some(_)) = (self.watch.clone(), watched, thread) else {
-            return respond(perform(self));
+            return respond(perform(self, false));
         };
         let observe = move |is_after| {
             let event = Event::File { is_after, operation, path: path.clone() };
             watch.hub.observe_held(watch.node, &event, thread)
         };
         let before = observe(false);
-        let finish = move |server: &Self, must_fail: bool| {
-            let result = if must_fail { Err(system(UNPLUGGED)) } else { perform(server) };
+        let finish = move |server: &Self, release| {
+            let result = match release {
+                Release::Abandon => Err(system(UNPLUGGED)),
+                _ => perform(server, release == Release::Fail),
+            };
             match result.is_ok().then(|| observe(true)).flatten() {
                 None => respond(result),
                 // Also for a thread that is killed: after an error, the kernel would go on caching
@@ -67,16 +84,16 @@ impl Server {
             }
         };
         match before {
-            None => finish(self, false),
+            None => finish(self, Release::Proceed),
             Some(held) => {
                 let server = self.clone();
-                when_released(held, move |must_fail| finish(&server, must_fail));
+                when_released(held, move |release| finish(&server, release));
             }
         }
     }
 }
 
-fn when_released(held: HeldOperation, then: impl FnOnce(bool) + Send + 'static) {
+fn when_released(held: HeldOperation, then: impl FnOnce(Release) + Send + 'static) {
     // Without a thread the reply is dropped, which answers with an I/O error.
-    let _ = threads::try_spawn("held", move || then(held.must_fail()));
+    let _ = threads::try_spawn("held", move || then(held.wait()));
 }

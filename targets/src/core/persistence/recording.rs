@@ -1,0 +1,204 @@
+//! The file operations of a run, all states that a power failure could have left during it, and
+//! the changes that lead from one of them to another.
+
+use super::digest::{ImageDigest, hash};
+use super::pending::Pending;
+use super::report::CrashReport;
+use super::states::{Fate, Pattern, StateSpace};
+use super::update::{Change, Inode, Operation};
+use crate::events::{Event, mask_path};
+use crate::seed::Stream;
+use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::mem::discriminant;
+use std::sync::Arc;
+
+/// States times updates: about what listing the states of a recording may cost.
+const WORK_MAX: usize = 2_000_000;
+
+/// The operations of one disk, with the times at which they took effect.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Recording {
+    start: Pending,
+    operations: Vec<(u64, Operation)>,
+    weight: u64,
+    is_truncated: bool,
+}
+
+/// A disk image that a power failure could have left.
+#[derive(Clone, Debug)]
+pub struct CrashState {
+    /// How many operations came before.
+    point: usize,
+    pattern: Pattern,
+    /// The last time at which it could; `u64::MAX` after the last operation.
+    pub until_ns: u64,
+    /// Equal for states that differ only in which occurrence of an event they are at.
+    pub class: u64,
+    /// Whether it is the image from which the recording began.
+    pub is_initial: bool,
+}
+
+impl Recording {
+    /// `is_truncated` says that earlier operations were discarded.
+    pub(crate) fn new(start: Pending, is_truncated: bool) -> Self {
+        Self { start, is_truncated, ..Self::default() }
+    }
+
+    pub(crate) fn push(&mut self, time_ns: u64, operation: Operation) {
+        self.weight += 128 + operation.updates().iter().map(|it| it.weight()).sum::<u64>();
+        self.operations.push((time_ns, operation));
+    }
+
+    pub(crate) fn weight(&self) -> u64 {
+        self.weight
+    }
+
+    /// Whether its beginning was discarded, because of the memory limit.
+    pub fn is_truncated(&self) -> bool {
+        self.is_truncated
+    }
+
+    /// The distinct images, in order. Each is placed as late as it can occur, when most has been
+    /// acknowledged.
+    pub fn states(&self, stream: &mut Stream) -> Vec<CrashState> {
+        let (mut pending, mut digest) = (self.start.clone(), ImageDigest::default());
+        let (mut states, mut classes) =
+            (FxHashMap::<u64, CrashState>::default(), Classes::default());
+        let mut work = 0;
+        for point in 0..=self.operations.len() {
+            let next = self.operations.get(point);
+            work += WORK_MAX / (self.operations.len() + 1);
+            // With very many unsynced updates, only some points are affordable.
+            if work >= 8 * pending.entries.len() || next.is_none() {
+                let (space, event) = (StateSpace::new(&pending), self.event_at(point));
+                let labels = classes.labels(&space);
+                // Updates only add to the possible states, so those before a sync matter most.
+                let is_before_sync =
+                    next.is_none_or(|(_, operation)| operation.updates().is_empty());
+                for pattern in space.patterns(if is_before_sync { work } else { work / 16 }, stream)
+                {
+                    work = work.saturating_sub(labels.len());
+                    let fates = space.fates(pattern);
+                    let image = digest.after(&space.rollback(&fates));
+                    if states.get(&image).is_none_or(|known| known.point < point) {
+                        let class = Classes::of(event.as_ref(), &labels, &fates);
+                        let until_ns = next.map_or(u64::MAX, |(time_ns, _)| *time_ns);
+                        states.insert(
+                            image,
+                            CrashState { point, pattern, until_ns, class, is_initial: image == 0 },
+                        );
+                    }
+                }
+            }
+            if let Some((_, operation)) = next {
+                pending.apply(operation);
+                operation
+                    .updates()
+                    .iter()
+                    .flat_map(|it| &it.changes)
+                    .for_each(|it| digest.apply(it));
+            }
+        }
+        let mut states = Vec::from_iter(states);
+        states.sort_unstable_by_key(|(image, state)| (state.point, *image));
+        states.into_iter().map(|(_, state)| state).collect()
+    }
+
+    fn event_at(&self, point: usize) -> Option<Event> {
+        let of = |position: usize, is_after| {
+            let (operation, path) = self.operations.get(position)?.1.event()?;
+            Some(Event::File { is_after, operation, path: mask_path(path) })
+        };
+        self.operations.get(point)?;
+        of(point, false).or_else(|| of(point.checked_sub(1)?, true))
+    }
+
+    /// The changes that undo the operations from this one on.
+    fn undo(&self, point: usize) -> impl Iterator<Item = Change> {
+        let updates = self.operations[point..].iter().flat_map(|it| it.1.updates());
+        updates.flat_map(|update| &update.changes).rev().map(Change::reversed)
+    }
+}
+
+/// Groups states by their event, and by what kinds of updates of what kinds of files they keep.
+#[derive(Default)]
+struct Classes {
+    masked_paths: FxHashMap<Arc<str>, u64>,
+}
+
+impl Classes {
+    fn labels(&mut self, space: &StateSpace<'_>) -> Vec<u64> {
+        let updates = space.entries.iter().map(|entry| &entry.update);
+        let labels = updates.map(|update| {
+            let path = self.masked_paths.entry(Arc::clone(&update.path));
+            hash(&(*path.or_insert_with_key(|it| hash(&mask_path(it))), discriminant(&update.kind)))
+        });
+        labels.collect()
+    }
+
+    fn of(event: Option<&Event>, labels: &[u64], fates: &[Fate]) -> u64 {
+        // For each label, its first changes of fate: "kept, lost" differs from "lost, kept".
+        let mut shapes = BTreeMap::<u64, Vec<_>>::new();
+        for (label, fate) in labels.iter().zip(fates.iter().map(discriminant)) {
+            let shape = shapes.entry(*label).or_default();
+            if shape.len() < 3 && shape.last() != Some(&fate) {
+                shape.push(fate);
+            }
+        }
+        hash(&(event.map(Event::to_string), shapes))
+    }
+}
+
+/// What turns the files of a disk into another image.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Rewrite {
+    pub(crate) changes: Vec<Change>,
+    /// Files that no image will have again.
+    pub(crate) discarded: Vec<Inode>,
+}
+
+/// Moves a disk between crash states. Level 0 is the recording of a run, and each further level is
+/// that of a recovery from a state of the level before it.
+#[derive(Debug, Default)]
+pub struct Rewinder {
+    /// Each with the changes from its end to the state that was last built from it.
+    levels: Vec<(Recording, Vec<Change>)>,
+}
+
+impl Rewinder {
+    /// Adds what the node has done since the last [`Self::rewind`].
+    pub fn push(&mut self, recording: Recording) {
+        self.levels.push((recording, Vec::new()));
+    }
+
+    /// The recording of a level.
+    pub fn recording(&self, level: usize) -> &Recording {
+        &self.levels[level].0
+    }
+
+    /// Goes to a state of a level, and forgets the deeper ones, which must not be truncated. Also
+    /// gives the event at which the power fails.
+    pub fn rewind(
+        &mut self,
+        level: usize,
+        state: &CrashState,
+    ) -> (Rewrite, CrashReport, Option<Event>) {
+        let (mut changes, mut discarded) = (Vec::new(), Vec::new());
+        for (recording, applied) in self.levels.drain(level + 1..).rev() {
+            changes.extend(applied.iter().map(Change::reversed).chain(recording.undo(0)));
+            let updates = recording.operations.iter().flat_map(|it| it.1.updates());
+            discarded.extend(updates.filter_map(|update| update.inode_that_becomes(true)));
+        }
+        let (recording, applied) = &mut self.levels[level];
+        changes.extend(applied.iter().map(Change::reversed));
+        let mut pending = recording.start.clone();
+        recording.operations[..state.point].iter().for_each(|it| drop(pending.apply(&it.1)));
+        let space = StateSpace::new(&pending);
+        let fates = space.fates(state.pattern);
+        *applied = Change::compose(recording.undo(state.point).chain(space.rollback(&fates)));
+        let changes = Change::compose(changes.into_iter().chain(applied.iter().cloned()));
+        (Rewrite { changes, discarded }, space.report(&fates), recording.event_at(state.point))
+    }
+}
