@@ -12,6 +12,8 @@ pub struct RunContext {
     pub first_key: i64,
     /// The completion events of acknowledged writes that are missing from the final reads.
     pub lost_writes: Vec<usize>,
+    /// Lines that say what the last power failures left on the disks.
+    pub crash_states: Vec<String>,
     /// An excerpt of each log.
     pub logs: Vec<LogExcerpt>,
     /// Whether the page is stored in the run's directory, beside [`crate::STYLESHEET_NAME`]. Only

@@ -63,6 +63,8 @@ pub struct FindingRow {
     pub cases: u64,
     /// The steps of its scenario.
     pub steps: Vec<String>,
+    /// Lines that say what its power failures left on the disks.
+    pub crash_states: Vec<String>,
     /// The command that runs them.
     pub command: String,
     /// The relative path of its scenario.
@@ -128,6 +130,7 @@ mod tests {
         let finding = FindingRow {
             sentence: hostile(),
             steps: vec![hostile()],
+            crash_states: vec![hostile()],
             report: "javascript:x".to_owned(),
             ..FindingRow::default()
         };

@@ -98,6 +98,7 @@ pub(crate) struct View {
     pub(crate) timeline: Timeline,
     /// Whether the page may link to the files of the run.
     pub(crate) is_in_run_directory: bool,
+    pub(crate) crash_states: Vec<String>,
     pub(crate) sequence: Option<Sequence>,
     pub(crate) story: Story,
     pub(crate) timeline_summary: String,
@@ -141,6 +142,12 @@ impl View {
             scope: Scope::of(facts, operations, &cluster, judgements),
             timeline: Timeline::of(operations.end_ns, happenings, &cluster, &findings.logs),
             is_in_run_directory: context.is_in_run_directory,
+            crash_states: context
+                .crash_states
+                .iter()
+                .take(CRASH_LINES_MAX)
+                .map(|it| text::plain_long(it))
+                .collect(),
             findings,
             story: Story::of(operations, happenings, &series, &clockwork),
             timeline_summary: timeline_summary(operations, happenings),
@@ -288,6 +295,7 @@ fn header_facts(facts: &RunFacts, operations: &Operations<'_>, cluster: &Cluster
 
 /// Lines of a run's warning that are shown.
 const WARNING_LINES_MAX: usize = 40;
+const CRASH_LINES_MAX: usize = 1000;
 
 fn banners(facts: &RunFacts, operations: &Operations<'_>) -> Vec<Banner> {
     let banner = |title: &str, text: String| Banner { title: title.to_owned(), text };

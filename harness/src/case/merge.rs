@@ -25,7 +25,7 @@ impl CaseDraft {
     pub(crate) fn merge(system: SystemUnderTest, given: PartialSpec) -> Result<Self, Failure> {
         let timing = (given.fault_interval.flatten(), given.fault_length.flatten());
         let (mut of_file, names_faults) = (settings_of(system)?, given.faults.is_some());
-        if names_faults {
+        if names_faults || given.crash_states.flatten().is_some() {
             of_file.scenario = None;
         }
         let mut spec = overlay(given, of_file, system).complete();
@@ -33,7 +33,9 @@ impl CaseDraft {
         let is_useless_default = spec.nodes == 1
             && spec.faults == ["partition"]
             && system.configuration.is_some_and(|it| !it.description.test.contains_key("faults"));
-        if !names_faults && (spec.scenario.is_some() || is_useless_default) {
+        if !names_faults
+            && (spec.scenario.is_some() || spec.crash_states.is_some() || is_useless_default)
+        {
             spec.faults = vec!["none".to_owned()];
         }
         // The file's timing belongs to the faults that were overridden.

@@ -7,6 +7,7 @@
 //!                                                  '-- CaseSpec as JSON --'  run.json, child process
 //! ```
 
+mod disks;
 mod draft;
 pub(crate) mod leader_faults;
 mod merge;

@@ -109,6 +109,7 @@ impl TestCase {
         // Whatever these refuse must be refused before anything is started.
         case.parse_checks().map_err(|error| Failure::Usage(error.to_string()))?;
         case.check_scenarios(&offered(supported, target), &selection)?;
+        case.check_disk_settings(supported)?;
         case.choice()?;
         case.phases()?;
         if let Ok(operations) = UserOperations::of(&case.settings()) {

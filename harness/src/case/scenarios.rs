@@ -97,7 +97,7 @@ impl TestCase {
     pub(crate) fn needs(&self, need: Need) -> bool {
         self.faults.iter().any(|entry| entry.needs.contains(&need))
             || self.scenarios().iter().any(|scenario| scenario.needs(need))
-            || need == Need::Disk && self.spec.events
+            || need == Need::Disk && (self.spec.events || self.spec.crash_states.is_some())
     }
 
     /// Whether the events of the nodes are recorded, or a step waits for one.

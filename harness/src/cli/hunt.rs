@@ -69,9 +69,13 @@ pub(crate) struct HuntFlags {
     /// Exit with code 2 if a hunt without findings has warnings
     #[arg(long)]
     pub(crate) deny_warnings: bool,
-    /// How cases are generated [default: swarm for a simulated bundled system, otherwise events]
+    /// How cases are generated: events, crash-states, or mixed for both in turns [default: mixed;
+    /// swarm for a simulated bundled system]
     #[arg(long, value_name = "NAME")]
     pub(crate) strategy: Option<String>,
+    /// What survives a power failure: ext4, posix or bytes [default: ext4]
+    #[arg(long, value_name = "MODEL")]
+    pub(crate) disk_model: Option<targets::persistence::DiskModel>,
     /// Additional `run` flags for every case
     #[arg(value_name = "RUN FLAGS", last = true)]
     pub(crate) run_flags: Vec<String>,

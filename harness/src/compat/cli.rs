@@ -345,7 +345,11 @@ impl RunArgs {
     pub(super) fn from_spec(mut spec: CaseSpec) -> Self {
         spec.options.extend(spec.vary.iter().map(|(name, value)| format!("vary.{name}={value}")));
         spec.options.extend(spec.checks.iter().map(|setting| format!("check.{setting}")));
-        spec.options.extend(spec.value_size.map(|(min, max)| format!("value-size={min}..{max}")));
+        for (name, values) in
+            spec.flags().into_iter().filter(|it| crate::config::NEWER_FLAGS.contains(&it.0))
+        {
+            spec.options.extend(values.iter().map(|value| format!("{name}={value}")));
+        }
         spec.options.extend(spec.scenario.map(|steps| format!("scenario={steps}")));
         spec.options.extend(spec.events.then(|| "events=on".to_owned()));
         let services =

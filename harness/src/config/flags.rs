@@ -2,7 +2,7 @@
 
 use super::checks::CheckSetting;
 use super::spec::{CaseSpec, DEFAULT_STORE, PartialSpec};
-use super::values::{service_names, size_range};
+use super::values::service_names;
 use crate::exit::Failure;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
@@ -42,6 +42,9 @@ impl FromArgMatches for PartialSpec {
     }
 }
 
+/// The released argument types have no field for these, and carry them as `--set NAME=VALUE`.
+pub(crate) const NEWER_FLAGS: [&str; 3] = ["value-size", "disk-model", "crash-states"];
+
 impl PartialSpec {
     /// The parser of what follows `tribunal run`.
     pub(crate) fn parser() -> Command {
@@ -72,9 +75,8 @@ impl PartialSpec {
                 let refuse = |error| Failure::Usage(format!("--set {option}: {error}"));
                 let setting = setting.parse::<CheckSetting>().map_err(refuse)?;
                 typed.checks.get_or_insert_default().push(setting);
-            } else if let Some(sizes) = option.strip_prefix("value-size=") {
-                let refuse = |error| Failure::Usage(format!("--set {option}: {error}"));
-                typed.value_size = Some(Some(size_range(sizes).map_err(refuse)?));
+            } else if option.split_once('=').is_some_and(|(name, _)| NEWER_FLAGS.contains(&name)) {
+                typed = Self::parse([format!("--{option}")])?.over(typed);
             } else if let Some(steps) = option.strip_prefix("scenario=") {
                 typed.scenario = Some(Some(steps.to_owned()));
             } else if option == "events=on" {
@@ -86,6 +88,8 @@ impl PartialSpec {
         // A complete case has "no scenario" and "no events" as values, which must not win.
         self.scenario.take_if(|steps| steps.is_none());
         self.value_size.take_if(|sizes| sizes.is_none());
+        self.disk_model.take_if(|model| model.is_none());
+        self.crash_states.take_if(|count| count.is_none());
         self.events.take_if(|records| !*records);
         Ok(self.over(typed))
     }
@@ -143,6 +147,8 @@ impl CaseSpec {
             ("on", each([&self.on])),
             ("faults", vec![self.faults.join(",")]),
             ("scenario", each(&self.scenario)),
+            ("disk-model", each(self.disk_model)),
+            ("crash-states", each(self.crash_states)),
             ("seed", each(self.seed)),
             ("time", millis(Some(self.time))),
             ("compose", each(self.compose.iter().map(|file| file.display()))),

@@ -9,4 +9,5 @@ pub(crate) mod system_file;
 pub(crate) mod toml_error;
 pub(crate) mod values;
 
+pub(crate) use flags::NEWER_FLAGS;
 pub(crate) use spec::{CaseSpec, PartialSpec};

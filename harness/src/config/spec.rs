@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::time::Duration;
+use targets::persistence::DiskModel;
 
 pub(super) const DEFAULT_STORE: &str = "store";
 
@@ -84,6 +85,15 @@ settings! {
     /// new leader; heal", or a file that contains them
     #[arg(long, value_name = "STEPS|FILE", overrides_with = "scenario", help_heading = "Faults")]
     scenario: Option<String>,
+    /// What survives a power failure: ext4, posix or bytes, each harsher than the one before
+    /// [default: ext4]
+    #[arg(long, value_name = "MODEL", help_heading = "Faults")]
+    disk_model: Option<DiskModel>,
+    /// Record one node without faults, then check its recovery from up to this many states that a
+    /// power failure could have left
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
+    #[arg(value_name = "N", help_heading = "Faults")]
+    crash_states: Option<u32>,
     /// Skip requested faults that are unavailable on this machine instead of failing
     #[arg(long, help_heading = "Faults")]
     allow_missing_faults: bool,

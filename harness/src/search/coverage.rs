@@ -1,6 +1,6 @@
 //! The events that a hunt has seen, and how often each action was tried at them. Pure.
 
-use crate::verdict::injected::TimedStep;
+use crate::verdict::injected::{TimedStep, split_survivors};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use targets::events::{Event, EventCount};
@@ -77,7 +77,7 @@ impl Coverage {
         for trigger in steps.iter().filter_map(|step| step.trigger.as_ref()) {
             let name = trigger.event.in_step(trigger.while_starting);
             if let Some(stats) = self.events.get_mut(&name) {
-                *stats.fired.entry(trigger.action.clone()).or_default() += 1;
+                *stats.fired.entry(split_survivors(&trigger.action).0.to_owned()).or_default() += 1;
             }
         }
         self.faults += steps.len() as u64;

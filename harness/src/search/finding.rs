@@ -15,6 +15,8 @@ pub(crate) const PANIC: &str = "panic";
 /// How the subdirectory of a hunt that was set aside begins.
 pub(super) const EARLIER: &str = "before-";
 
+const EXPLAINED_FAULTS_MAX: usize = 3;
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Finding {
@@ -30,6 +32,9 @@ pub(crate) struct Finding {
     pub(crate) scenario: Vec<String>,
     pub(crate) faults: usize,
     pub(crate) causes: Vec<Cause>,
+    /// Lines that say what its power failures left on the disks.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) crash_states: Vec<String>,
     /// The command that runs the scenario, without `--scenario`.
     pub(crate) command: Vec<String>,
     pub(crate) rate: Rate,
@@ -114,6 +119,13 @@ impl Finding {
         self.causes = recipe.steps.iter().map(Cause::of).collect();
         self.command = recipe.command().unwrap_or_default();
         let observed = observed?;
+        // Of many faults, the last need not be the ones that matter.
+        let lines = observed
+            .crash_states
+            .explanation
+            .iter()
+            .filter(|_| self.faults <= EXPLAINED_FAULTS_MAX);
+        self.crash_states = lines.cloned().collect();
         self.operations = observed.case.operations.as_ref().map(Vec::len);
         (self.symptom, self.sentence) = observed.violation.clone()?;
         self.replays = observed.replays();

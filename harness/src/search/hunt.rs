@@ -11,8 +11,8 @@ use super::observation::Observation;
 use super::pool::Pool;
 use super::runner::{AttemptError, RUNS, Runner};
 use super::shrink::{Listener, ShrinkBudget, Shrinker};
-use super::strategies::Strategy;
 use super::strategies::swarm::case_seed;
+use super::strategies::{Calibration, Strategy};
 use crate::case::{CaseDraft, TestCase};
 use crate::exit::{Ending, Failure};
 use crate::run::executor::outcome::CaseOutcome;
@@ -187,13 +187,16 @@ impl Search<'_> {
         if self.journal().knowledge.profile.is_some() {
             return Ok(());
         }
-        let profile = self.hunt.strategy.calibrate(&|case| {
+        let profile = self.hunt.strategy.calibrate(&|case, calibration| {
             let stop = || self.runner.is_stopped();
             let Some(_slot) = self.runner.capacity.acquire(Purpose::Case, &stop) else {
                 return Ok(None);
             };
             let mut observed =
                 match self.runner.run(case, &format!("calibration-{}", case.seed.0), &|| false) {
+                    Ok(observed) if calibration == Calibration::Tentative => {
+                        return Ok(Some(observed));
+                    }
                     Ok(observed) => self.follow_up(observed),
                     Err(AttemptError::Interrupted) => {
                         self.runner.halt(Ending::Interrupted, String::new());
@@ -311,6 +314,20 @@ impl Search<'_> {
         journal.position = journal.position.max(position.map_or(0, |position| position + 1));
         journal.count_case(observed, &self.runner.directory);
         self.hunt.strategy.observe(observed, &mut journal.knowledge);
+        for text in &observed.crash_states.limits {
+            journal.add_warning(Reason::DiskLimit, text);
+        }
+        if let Some(why) = observed
+            .crash_states
+            .doubt
+            .as_ref()
+            .filter(|_| !journal.coded_warnings().has(Reason::CrashStates))
+        {
+            journal.add_warning(
+                Reason::CrashStates,
+                &format!("some crash states have no verdict: {why}"),
+            );
+        }
         for text in &observed.events.setup_warnings {
             journal.add_warning(observed.warnings.code_of(text), text);
         }

@@ -268,6 +268,8 @@ impl Journal {
             self.add_warning(other.warning_codes.get(text).copied().unwrap_or(Reason::Other), text);
         }
         self.knowledge.coverage.merge(other.knowledge.coverage);
+        self.knowledge.crash_states.counts += other.knowledge.crash_states.counts;
+        self.knowledge.crash_states.model = other.knowledge.crash_states.model;
         self.position += other.position;
         self.calibration_inconclusive += other.calibration_inconclusive;
         self.wall_ms = self.wall_ms.max(other.wall_ms);

@@ -9,6 +9,7 @@ use crate::run::panics;
 use crate::run::trial::events::{self, EventsFile};
 use crate::run::trial::simulated::try_out;
 use crate::store::RunDir;
+use crate::store::crash_states::CrashStatesFile;
 use crate::store::history_file::{self, ReadAs};
 use crate::terminal::screen::harmless_sentence;
 use crate::verdict::injected::{TimedStep, by_target, timed_steps};
@@ -37,6 +38,7 @@ pub(crate) struct Observation {
     pub(crate) evidence_ms: Vec<u64>,
     pub(crate) steps: Vec<TimedStep>,
     pub(crate) events: EventsFile,
+    pub(crate) crash_states: CrashStatesFile,
     pub(crate) main_ms: u64,
     /// When a new leader was seen.
     pub(crate) elections_ms: Vec<u64>,
@@ -62,6 +64,7 @@ impl Observation {
             evidence_ms: Vec::new(),
             steps: Vec::new(),
             events: EventsFile::default(),
+            crash_states: CrashStatesFile::default(),
             main_ms: 0,
             elections_ms: Vec::new(),
             first_write_ms: None,
@@ -103,6 +106,15 @@ impl Observation {
         let mut observed = Self::new(case, history, judgements);
         (observed.steps, observed.events) = (steps, events::read(&run));
         observed.warnings = crate::run::trial::warnings::read(&run);
+        observed.crash_states = CrashStatesFile::read(&run).unwrap_or_default();
+        // The history has at most the branch that failed.
+        let counts = observed.crash_states.counts;
+        if observed.case.spec.crash_states.is_some() && counts.tried > 2 * counts.inconclusive {
+            observed
+                .tried
+                .faults
+                .insert(nemesis::registry::Verb::POWER_OFF.name.to_owned(), counts.tried);
+        }
         observed.run = Some(run);
         Ok(observed)
     }

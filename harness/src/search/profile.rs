@@ -37,6 +37,9 @@ pub(crate) struct Profile {
     pub(crate) startup_ms: u64,
     /// How long the cluster takes to replace its leader, or to accept writes after a restart.
     pub(crate) failover_ms: u64,
+    /// The largest padded value that the system has accepted.
+    #[serde(default)]
+    pub(crate) value_bytes_max: Option<u32>,
 }
 
 /// Refuses the `--faults` of a hunt that a run of this case would refuse.
@@ -45,6 +48,7 @@ pub(crate) fn validate_faults(case: &TestCase, asked: &[String]) -> Result<(), F
     let (selection, mut draft) =
         (case.roster().select_faults(asked).map_err(refuse)?, case.draft());
     (draft.spec.faults, draft.spec.scenario) = (selection.values_with_default(&[]), None);
+    draft.spec.crash_states = None;
     // A hunt damages files in steps, and decides after calibration whether it can.
     draft.spec.faults.retain(|name| !is_damage(name));
     if draft.spec.faults.iter().any(|name| !name.starts_with('-')) {
@@ -137,6 +141,7 @@ impl Profile {
             is_exclusive,
             warm_up_ms: 1000,
             startup_ms: 1000,
+            value_bytes_max: None,
             failover_ms,
         })
     }

@@ -65,6 +65,11 @@ impl Recipe {
         self.options.environment().is_ok_and(|it| it.is_simulated())
     }
 
+    /// Whether its steps are only what `--crash-states` has found, and would find again.
+    pub(crate) fn is_rewound(&self) -> bool {
+        self.options.spec.crash_states.is_some()
+    }
+
     pub(crate) fn faults(&self) -> usize {
         self.steps.len() * self.rounds
     }
@@ -89,6 +94,12 @@ impl Recipe {
     }
 
     fn script(&self) -> Script {
+        if self.is_rewound() {
+            let longest_ms = self.options.spec.time.as_millis() as u64;
+            let steps =
+                self.options.spec.scenario.clone().unwrap_or(format!("wait {longest_ms}ms; end"));
+            return Script { lines: steps.split("; ").map(String::from).collect(), longest_ms };
+        }
         let mut script = Script::default();
         let limit = |ms: u64| if self.is_compact { ms.min(REST_MS) } else { ms };
         for _ in 0..self.rounds {

@@ -93,6 +93,7 @@ impl Finding {
         let mut lines = vec![format!("finding {} ({check}): {sentence}", self.number)];
         lines.push(harmless_sentence(&self.standing()));
         lines.extend(self.scenario.iter().map(|step| format!("  {}", harmless_sentence(step))));
+        lines.extend(self.crash_states.iter().map(|line| harmless_sentence(line)));
         lines.extend(self.damage.iter().map(|why| format!("error   {}", harmless_sentence(why))));
         let run = self.run_path(directory);
         lines.extend(
@@ -270,6 +271,11 @@ impl Journal {
         }
         let events = count(coverage.events.len() as u64, "event");
         lines.push(format!("{events} seen; {tried} of {pairs} event-action pairs tried"));
+        let crashes = &self.knowledge.crash_states;
+        lines.extend(
+            (crashes.counts.tried > 0)
+                .then(|| format!("{} under --disk-model {}", crashes.counts, crashes.model)),
+        );
         let is_recent = |first_case: u64| 4 * (first_case + 1) > 3 * coverage.cases;
         lines.push(match coverage.events.values().filter(|it| is_recent(it.first_case)).count() {
             0 => "no new event appeared in the last quarter of the cases".to_owned(),
@@ -351,7 +357,7 @@ impl Journal {
             "calibration": self.knowledge.profile, "findings": self.distinct(), "warnings": self.warnings,
             "unrecovered": self.unrecovered, "warning_codes": self.warning_codes,
             "reason_codes": self.reason_codes, "places_never_reached": self.places().1,
-            "next_position": self.position,
+            "next_position": self.position, "crash_states": self.knowledge.crash_states.counts,
         })
     }
 
@@ -379,6 +385,7 @@ impl Journal {
             row.report = report.unwrap_or_default().display().to_string();
             (row.check, row.sentence, row.steps) =
                 (finding.symptom.check, finding.sentence, finding.scenario);
+            row.crash_states = finding.crash_states;
             page.findings.push(row);
         }
         let html = page.render_html().map_err(|error| Failure::Internal(error.to_string()))?;

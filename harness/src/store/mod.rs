@@ -16,6 +16,7 @@
 //! leads to its folder, or as `latest`.
 
 pub(crate) mod build_id;
+pub(crate) mod crash_states;
 pub mod export;
 pub mod history_file;
 pub(crate) mod log_excerpts;

@@ -83,6 +83,11 @@ pub(crate) fn seconds(ms: u64) -> String {
     format!("{}s", ms as f64 / 1e3)
 }
 
+/// Splits the action of a step before the words that say what survives it.
+pub(crate) fn split_survivors(action: &str) -> (&str, &str) {
+    action.split_at(action.find(" keeping ").unwrap_or(action.len()))
+}
+
 fn takes_length(fault: &str) -> bool {
     fault != Verb::HOLD.name && !registry::find(fault).is_some_and(FaultType::is_rolling)
 }
@@ -172,8 +177,14 @@ fn step(fault: &Injected, plan: &[PlannedFault], names: &[String]) -> Option<Tim
         step.hits_most = trigger.victim == "all";
         return Some(step);
     }
+    let are_most = |nodes: &[NodeId]| nodes.len() > 1 && 2 * nodes.len() > names.len();
     if let Some(text) = seen["step"].as_str() {
         step.words.0 = text.to_owned();
+        if let Ok(Fault::Power { on: Victims::Nodes(nodes), .. }) =
+            Fault::deserialize(&seen["does"])
+        {
+            step.hits_most = are_most(&nodes);
+        }
         return Some(step);
     }
     let mut does =
@@ -189,7 +200,7 @@ fn step(fault: &Injected, plan: &[PlannedFault], names: &[String]) -> Option<Tim
         if !taken.is_empty() {
             *nodes = taken;
         }
-        step.hits_most = nodes.len() > 1 && 2 * nodes.len() > names.len();
+        step.hits_most = are_most(nodes);
     }
     let text = describe(name, &does, length_ms);
     let (before, after) = text.split_once(&format!(" for {}", seconds(length_ms)))?;

@@ -2,6 +2,7 @@
 
 use crate::case::TestCase;
 use crate::exit::Failure;
+use crate::store::crash_states::CrashStatesFile;
 use crate::store::{self, RunDir, RunRecord, log_excerpts};
 use crate::terminal::shell;
 use crate::verdict::run_checks;
@@ -78,6 +79,9 @@ impl Page<'_> {
             context.nodes = case.node_names();
             context.key_pattern = key_pattern(&case);
             context.lost_writes = self.lost_writes(&case);
+        }
+        if self.judgements.iter().any(|judgement| judgement.verdict != Verdict::Valid) {
+            context.crash_states = CrashStatesFile::read(self.run).unwrap_or_default().explanation;
         }
         let stored = StoredContext::read(self.run);
         context.first_key = stored.as_ref().map_or(0, |stored| stored.first_key);

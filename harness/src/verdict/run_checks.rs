@@ -15,7 +15,8 @@ use nemesis::plan::PlannedFault;
 use workloads::read_back;
 
 /// The consistency models under which no read may be stale.
-const CURRENT_READS: [&str; 3] = ["linearizable", "strict-serializable", "strong-serializable"];
+pub(crate) const CURRENT_READS: [&str; 3] =
+    ["linearizable", "strict-serializable", "strong-serializable"];
 
 /// The consistency models of registers that promise one order of all writes.
 const TOTAL_ORDER: [&str; 3] = ["linearizable", "sequential", "convergence"];

@@ -57,6 +57,10 @@ impl RunClock {
         u64::try_from(self.0.elapsed().as_nanos()).expect("a run ends within 584 years")
     }
 
+    pub(crate) fn origin(self) -> Instant {
+        self.0
+    }
+
     fn at(self, ns: u64) -> tokio::time::Instant {
         tokio::time::Instant::from_std(self.0 + Duration::from_nanos(ns))
     }

@@ -83,11 +83,7 @@ pub(crate) struct RealRun<'a, C> {
 impl<C: Client> RealRun<'_, C> {
     /// Carries out the whole run on the calling thread, whose network the clients use.
     pub(crate) fn conduct_on(self, clock: RunClock) -> Result<Recorded, Failure> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| {
-            Failure::SetUp(format!("cannot create the driver's event loop: {error}"))
-        })?;
-        Ok(runtime.block_on(self.phases(clock)))
+        Ok(event_loop()?.block_on(self.phases(clock)))
     }
 
     async fn phases(self, clock: RunClock) -> Recorded {
@@ -175,6 +171,13 @@ impl<C: Client> RealRun<'_, C> {
         let interrupted = interrupts.interrupted();
         Recorded { history, file, final_reads: complete, interrupted, healed, violation }
     }
+}
+
+/// Runs clients on the calling thread.
+pub(crate) fn event_loop() -> Result<tokio::runtime::Runtime, Failure> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime
+        .map_err(|error| Failure::SetUp(format!("cannot create the driver's event loop: {error}")))
 }
 
 /// Waits, unless the user wants the run to end.

@@ -47,21 +47,21 @@ impl Recorder {
     /// A recorder that writes to this file.
     pub fn new(file: File, nodes: u8) -> Self {
         let writer = Writer::new(BufWriter::with_capacity(BUFFER_BYTES, file));
-        Self::with(Some(writer), nodes)
+        Self { writer: Some(writer), ..Self::in_memory(nodes) }
     }
 
     /// A recorder that writes nothing, for runs that can be played again.
     pub fn in_memory(nodes: u8) -> Self {
-        Self::with(None, nodes)
+        Self::continuing(History::new(), nodes)
     }
 
-    fn with(writer: Option<Writer<BufWriter<File>>>, nodes: u8) -> Self {
-        let mut history = History::new();
+    /// A recorder that adds to a history in memory.
+    pub(crate) fn continuing(mut history: History, nodes: u8) -> Self {
         let node_names =
             (0..nodes).map(|n| history.symbols.intern(&NodeId(n).to_string())).collect();
         Self {
             history,
-            writer,
+            writer: None,
             last_ns: 0,
             flushed_ns: 0,
             failure: None,
@@ -114,7 +114,7 @@ impl Recorder {
     }
 
     /// The workload's own final reads are over, and those of every node begin.
-    pub(super) fn note_every_node(&mut self, now_ns: u64) {
+    pub(crate) fn note_every_node(&mut self, now_ns: u64) {
         let event = text_note(EVERY_NODE_NOTE, None, self.tick(now_ns), &mut self.history.symbols);
         self.append(event);
     }

@@ -20,6 +20,9 @@ use super::scheduler::{NextStep, Scheduler};
 use super::servers::{SimulatedCommands, server_options};
 use crate::case::TestCase;
 use crate::exit::Failure;
+use crate::run::crash_states::SimulatedNode;
+use crate::run::disks;
+use crate::store::RunDir;
 use crate::terminal::progress::Progress;
 use crate::terminal::screen::harmless_lines;
 use crate::verdict::node_logs;
@@ -79,6 +82,8 @@ pub(crate) struct Inspection<'a> {
     pub(crate) trace_ns: Option<(u64, u64)>,
     /// The run's time at which everything stops as it is.
     pub(crate) until_ns: Option<u64>,
+    /// Where crash states and their images are stored.
+    pub(crate) run: Option<&'a RunDir>,
     /// Gets the world at the end of the run, if that holds external programs.
     pub(crate) last_look: Option<&'a LastLook<'a>>,
 }
@@ -133,6 +138,9 @@ fn simulate(
     let is_program = case.target.system.is_a_program();
     let failure = if is_program { Failure::SetUp } else { Failure::Internal };
     let mut world = world.map_err(|error| failure(error.to_string()))?;
+    if is_program {
+        disks::configure(case, inspection.run, &mut world)?;
+    }
     let (news, commands) = match world.servers() {
         Some(servers) => {
             progress.phase("set-up", 0);
@@ -183,13 +191,20 @@ fn simulate(
     };
     let final_reads = stage.phases(case);
     let has_halted = stage.is_halted();
-    let (simulated, mut world) = stage.finish(final_reads);
+    let (mut simulated, mut world) = stage.finish(final_reads);
+    let events = world.events().map(|hub| hub.counts());
+    if final_reads && args.crash_states.is_some() {
+        let (mut node, recorded) =
+            (SimulatedNode { world: &mut world, start_ns }, &mut simulated.recorded);
+        disks::check_crash_states(case, inspection.run, recorded, &mut node, stop, progress)?;
+    }
+    simulated.trace = world.take_trace().map(|trace| since_start(trace, start_ns));
     let Some(output) = world.take_program_output() else { return Ok((simulated, None)) };
-    let (history_length, events) =
-        (simulated.recorded.history.events().len(), world.events().map(|hub| hub.counts()));
+    let history_length = simulated.recorded.history.len();
     let programs = Programs { output, start_ns, history_length, has_halted, events };
     let mut failure = programs.output.failure.clone();
     if let (None, Some(last_look)) = (&failure, inspection.last_look) {
+        inspection.run.map_or(Ok(()), |run| disks::store_power_failures(case, run, &mut world))?;
         last_look(&mut *world, &programs)?;
         failure = world.take_program_output().and_then(|output| output.failure);
     }
@@ -446,15 +461,13 @@ impl Stage<'_> {
     fn finish(mut self, final_reads: bool) -> (Simulated, Box<dyn Simulation>) {
         self.progress.finish();
         let simulated_ns = self.engine.environment().now_ns();
-        let mut world = self.engine.into_environment();
+        let world = self.engine.into_environment();
         let violation = self.recorder.take_violation();
         let (history, file) = self.recorder.finish();
         let interrupted = !final_reads && violation.is_none();
         let healed = self.healed;
         let recorded = Recorded { history, file, final_reads, interrupted, healed, violation };
-        let start_ns = self.start_ns;
-        let trace = world.take_trace().map(|trace| since_start(trace, start_ns));
-        (Simulated { recorded, trace, places: world.places(), simulated_ns }, world)
+        (Simulated { recorded, trace: None, places: world.places(), simulated_ns }, world)
     }
 }
 

@@ -8,13 +8,14 @@ use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::run::cluster::{self, Cluster};
 use crate::run::cluster_steps::ClusterSteps;
-use crate::run::greeting;
+use crate::run::crash_states::RealNode;
 use crate::run::runner::driver::{NemesisReport, RunClock};
 use crate::run::runner::interrupt::Interrupts;
 use crate::run::runner::nemesis_thread::NemesisThread;
 use crate::run::runner::recorder::Recorder;
 use crate::run::runner::{RealRun, Recorded};
 use crate::run::test_data::FIRST_KEY;
+use crate::run::{disks, greeting};
 use crate::store::RunDir;
 use crate::terminal::progress::Progress;
 use crate::verdict::node_logs::PatternSearch;
@@ -27,7 +28,7 @@ use nemesis::fault::Need;
 use nemesis::ledger::{self, Ledger, Mode};
 use std::time::Duration;
 use targets::environment::Environment;
-use targets::environments::cluster::Deployment;
+use targets::environments::cluster::{ClientsNetwork, Deployment};
 use targets::remote_client::ClientOptions;
 use targets::system::ClientSeat;
 
@@ -54,7 +55,7 @@ pub(super) fn take_place(
     let needs = |need: Need| {
         case.plan.iter().any(|planned| planned.does.needs().contains(&need))
             || scenarios.iter().any(|scenario| scenario.needs(need))
-            || need == Need::Disk && case.spec.events
+            || need == Need::Disk && (case.spec.events || case.spec.crash_states.is_some())
     };
     let interrupted = || interrupts.interrupted();
     let assertions = super::assertions::start(case, run)?;
@@ -120,32 +121,50 @@ pub(super) fn take_place(
         interrupts,
         progress: Progress::new(case.spec.progress),
     };
-    // The driver has a thread of its own because it lives in the clients' network namespace.
     let aborted = interrupts.clone();
     let health = guard.and_then(|guard| guard.watch_health(move |why| aborted.abort(why)));
-    let recorded = std::thread::scope(|scope| {
-        let driver = std::thread::Builder::new().name("driver".into()).spawn_scoped(scope, || {
-            network.enter().map_err(|error| Failure::SetUp(error.to_string()))?;
-            if case.target.system.is_a_program() {
-                greeting::greet(case, &addresses, &log)?;
-            }
-            steps.iter().try_for_each(|steps| steps.await_leader(&interrupted).map(drop))?;
-            let (clock, origin_unix_us) =
-                (RunClock::start(), jiff::Timestamp::now().as_microsecond());
-            let first_key = if deployment.outlives_run() { *FIRST_KEY } else { 0 };
-            // Without it, the report only lacks the times of log lines.
-            let _ = StoredContext { origin_unix_us, first_key }.write(run);
-            conductor.conduct_on(clock)
-        });
-        let driver = driver
-            .map_err(|error| Failure::SetUp(format!("the driver thread cannot start: {error}")))?;
-        driver.join().unwrap_or_else(|_| Err(Failure::Internal("the driver panicked".into())))
+    let recorded = in_network(&network, || {
+        if case.target.system.is_a_program() {
+            greeting::greet(case, &addresses, &log)?;
+        }
+        steps.iter().try_for_each(|steps| steps.await_leader(&interrupted).map(drop))?;
+        let (clock, origin_unix_us) = (RunClock::start(), jiff::Timestamp::now().as_microsecond());
+        let first_key = if deployment.outlives_run() { *FIRST_KEY } else { 0 };
+        // Without it, the report only lacks the times of log lines.
+        let _ = StoredContext { origin_unix_us, first_key }.write(run);
+        Ok((conductor.conduct_on(clock)?, clock))
     });
     drop(health);
-    let environment: Option<Box<dyn Environment>> = nemesis.join();
-    let mut warnings = reports::Warnings::default();
+    let mut environment: Option<Box<dyn Environment>> = nemesis.join();
+    let (mut warnings, events) = (reports::Warnings::default(), events.map(|hub| hub.counts()));
+    let stored = environment.as_mut().map(|it| disks::store_power_failures(case, run, it));
+    warnings.warn(Reason::Other, stored.and_then(Result::err).map(|failure| failure.to_string()));
+    let recorded = recorded.and_then(|(mut recorded, clock)| {
+        if let (Some(environment), Some(_), true) =
+            (&mut environment, case.spec.crash_states, recorded.final_reads)
+        {
+            let client =
+                case.target.system.followers(&seat, &book, 1).map_err(Failure::SetUp)?.remove(0);
+            in_network(&network, || {
+                let runtime = &crate::run::runner::event_loop()?;
+                let _inside = runtime.enter();
+                let mut node =
+                    RealNode { environment, client, runtime, clock, logs: run.file("nodes") };
+                let progress = &mut Progress::new(case.spec.progress);
+                disks::check_crash_states(
+                    case,
+                    Some(run),
+                    &mut recorded,
+                    &mut node,
+                    &interrupted,
+                    progress,
+                )
+            })?;
+        }
+        Ok(recorded)
+    });
     warnings.warn(Reason::CleanupFailed, steps.into_iter().flat_map(|steps| steps.tear_down()));
-    let written = super::events::write(run, of_setup, site, events.map(|hub| hub.counts()));
+    let written = super::events::write(run, of_setup, site, events);
     warnings.warn(Reason::Other, written.err().map(|failure| failure.to_string()));
     let mut recorded = match recorded {
         Ok(recorded) => recorded,
@@ -168,6 +187,22 @@ pub(super) fn take_place(
     recorded.healed &= left.is_ok_and(|replay| !replay.leaves_faults());
     cluster::remove_data(case, run);
     Ok((recorded, warnings))
+}
+
+/// Does this on a thread of its own, which lives in the clients' network namespace.
+fn in_network<T: Send>(
+    network: &ClientsNetwork,
+    work: impl FnOnce() -> Result<T, Failure> + Send,
+) -> Result<T, Failure> {
+    std::thread::scope(|scope| {
+        let driver = std::thread::Builder::new().name("driver".into()).spawn_scoped(scope, || {
+            network.enter().map_err(|error| Failure::SetUp(error.to_string()))?;
+            work()
+        });
+        let driver = driver
+            .map_err(|error| Failure::SetUp(format!("the driver thread cannot start: {error}")))?;
+        driver.join().unwrap_or_else(|_| Err(Failure::Internal("the driver panicked".into())))
+    })
 }
 
 fn adaptation(case: &TestCase, site: &Site) -> Adaptation {

@@ -206,6 +206,7 @@ impl Trial<'_> {
         )?;
         let mut later = warnings::of_history(self.case, &recorded, coverage);
         later.append(of_cluster);
+        let untested = super::disks::conclude(case, run, &judged.verdict, &mut later);
         let mut trace = None;
         if let (Some(programs), checkers::verdict::Verdict::Invalid { .. }) =
             (&programs, &judged.verdict)
@@ -254,7 +255,7 @@ impl Trial<'_> {
             &recorded,
             (&judged, trace.as_ref()),
             &warnings,
-            failure.or(denial),
+            failure.or(untested).or(denial),
             case.spec.json,
         )
     }
@@ -355,7 +356,9 @@ fn add_warnings(facts: &mut RunFacts, warnings: &Warnings, site: &Site) {
     let lines = facts.environment_warning.iter().chain(of_site).chain(&warnings.warnings);
     let lines: Vec<&str> = lines.map(String::as_str).collect();
     facts.environment_warning = (!lines.is_empty()).then(|| lines.join("\n"));
-    facts.options.extend(notes.iter().map(|note| ("note".to_owned(), note.replace('\n', "; "))));
+    // The report has a section for this one.
+    let notes = notes.iter().filter(|note| warnings.code_of(note) != Reason::CrashState);
+    facts.options.extend(notes.map(|note| ("note".to_owned(), note.replace('\n', "; "))));
 }
 
 /// Whether a fault may be left behind. Of a simulated world nothing is.

@@ -48,7 +48,8 @@ pub(super) fn take_place(
             .map_or(Ok(()), |node| programs::await_debugger(run, world, node, stop))
     };
     let until_ns = halt.map(|it| u64::try_from(it.at.as_nanos()).unwrap_or(u64::MAX));
-    let inspection = Inspection { trace_ns: None, until_ns, last_look: Some(&last_look) };
+    let inspection =
+        Inspection { trace_ns: None, until_ns, run: Some(run), last_look: Some(&last_look) };
     let (mut simulated, programs) = play_caught(case, recorder, &inspection, stop, progress)?;
     if programs.is_some() {
         let (patterns, recorded) = (case.checks().log_patterns, &mut simulated.recorded);
@@ -169,7 +170,7 @@ pub(crate) fn keep_until(
     if traced {
         let trace_ns = Some(window(&sentence, &simulated.recorded.history));
         let until_ns = halt.map(|it| it.at.as_nanos() as u64);
-        let inspection = Inspection { trace_ns, until_ns, last_look: None };
+        let inspection = Inspection { trace_ns, until_ns, ..Inspection::default() };
         let again =
             play_caught(case, Recorder::in_memory(nodes), &inspection, &stop, &mut progress)?;
         simulated.trace = again.0.trace;

@@ -64,7 +64,7 @@ impl Shrinker<'_> {
             return !self.is_over();
         }
         self.minimize_steps();
-        if self.best.case.is_simulated() {
+        if self.best.case.is_simulated() && !self.recipe.is_rewound() {
             self.passes_for_programs();
         }
         !self.is_over()

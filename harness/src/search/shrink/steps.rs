@@ -13,7 +13,7 @@ use super::ddmin;
 use super::search::{Failing, Mode, Shrinker};
 use crate::search::recipe::{Rate, Recipe};
 use crate::search::symptom::Cause;
-use crate::verdict::injected::TimedStep;
+use crate::verdict::injected::{TimedStep, split_survivors};
 use nemesis::engine::FiredTrigger;
 use std::cmp::Reverse;
 use targets::events::EventCount;
@@ -34,6 +34,10 @@ const AIMS: usize = 3;
 const SHORT_HOLD_MS: u64 = 10;
 const LONG_HOLD_MS: u64 = 100;
 
+/// The rate of a crash state comes from so many recordings, of at least so many states each.
+const REPEATED_RECORDINGS: usize = 3;
+const REPEATED_STATES_MIN: u32 = 500;
+
 const ROUNDS_MAX: usize = 3;
 
 /// Each further try of a simulated run is so much later: a prime, to fall between periodic events.
@@ -46,6 +50,9 @@ const NEAREST: usize = 3;
 
 impl Shrinker<'_> {
     pub(super) fn minimize_steps(&mut self) {
+        if self.recipe.is_rewound() {
+            return self.turn_into_steps();
+        }
         let whole = self.recipe.clone();
         if self.guess() || self.adopt_first(&[whole], 4) {
             self.remove_faults();
@@ -60,6 +67,40 @@ impl Shrinker<'_> {
         } else {
             self.make_reliable();
         }
+    }
+
+    /// A crash state has at most two faults already. They become steps if those fail as well, which
+    /// they cannot at the first start, or if only one of many equal events has that state.
+    fn turn_into_steps(&mut self) {
+        let mut live = Recipe { is_compact: true, ends_at_once: true, ..self.recipe.clone() };
+        live.options.spec.crash_states = None;
+        let mut anytime = live.clone();
+        anytime.steps.iter_mut().for_each(|step| _ = without_event(step));
+        let candidates = [anytime, live.clone(), Recipe { ends_at_once: false, ..live }];
+        if self.recipe.is_simulated() {
+            self.adopt_first(&candidates, 1);
+            return;
+        }
+        for candidate in candidates {
+            if self.count(&candidate, 2, Mode::Screen).0.failed == 2
+                && let (rate, observed) = self.count(&candidate, MEASURED_RUNS, Mode::Measure)
+                && rate.failed >= RELIABLE_RUNS
+            {
+                self.adopt(&candidate, observed, rate);
+                self.recipe = candidate;
+                return;
+            }
+        }
+        // Another recording has its states in another order.
+        let mut rewound = self.recipe.clone();
+        rewound
+            .options
+            .spec
+            .crash_states
+            .iter_mut()
+            .for_each(|it| *it = (*it).max(REPEATED_STATES_MIN));
+        let (rate, _) = self.count(&rewound, REPEATED_RECORDINGS, Mode::Measure);
+        self.adopt(&rewound, None, rate);
     }
 
     fn run_recipes(&mut self, recipes: &[Recipe], mode: Mode) -> (usize, Vec<(u64, Failing)>) {
@@ -257,12 +298,13 @@ fn with_most_rounds(recipe: Recipe) -> Recipe {
 /// Turns a step into the same action without its event.
 fn without_event(step: &mut TimedStep) -> Option<()> {
     let trigger = step.trigger.take_if(|it| !it.while_starting)?;
-    let (verb, fault) = match trigger.action.trim_end_matches(" all") {
+    let (action, keeping) = split_survivors(&trigger.action);
+    let (verb, fault) = match action.trim_end_matches(" all") {
         "fail" => ("kill", "kill"),
         "hold" => ("pause", "pause"),
         verb => (verb, step.fault.as_str()),
     };
-    (step.words.0, step.fault) = (format!("{verb} {}", trigger.victim), fault.to_owned());
+    (step.words.0, step.fault) = (format!("{verb} {}{keeping}", trigger.victim), fault.to_owned());
     step.length_ms = step.length_ms.or(Some(trigger.hold_ms));
     Some(())
 }

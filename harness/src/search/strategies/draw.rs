@@ -15,7 +15,7 @@ use crate::search::symptom::Cause;
 use nemesis::registry::{self, Verb};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use targets::events::Event;
+use targets::events::{Event, FileOperation};
 use targets::seed::{Seed, Stream};
 use workloads::catalogue::that_fit;
 
@@ -34,6 +34,33 @@ const SIMULATED_RATE_DIVISOR: u32 = 8;
 
 /// What `--time` leaves for nodes to return, since `end` stops the run earlier.
 const SPARE_MS: u64 = 120_000;
+
+/// Among the actions that were armed at an event, this counts its crash states.
+const CRASH_STATE: &str = "crash state";
+
+/// A kill and a plain power failure already leave the first two states.
+const FIRST_NEW_STATE: u64 = 3;
+
+/// A node is restarted so soon after a failed sync, before it overwrites what that has lost.
+const FAILED_SYNC_MS: u64 = 10;
+
+/// Which faults a case is drawn from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Focus {
+    AllFaults,
+    /// Power failures at file events, each with the event's next state, and syncs that fail.
+    CrashStates,
+}
+
+impl Focus {
+    fn includes(self, action: &str, event: Option<&Event>) -> bool {
+        let verb = registry::verb(action);
+        let is_sync = matches!(event, Some(Event::File { operation: FileOperation::Fsync, .. }));
+        self == Self::AllFaults
+            || verb == Some(&Verb::POWER_OFF) && event.is_none_or(Event::is_of_file)
+            || verb == Some(&Verb::FAIL) && is_sync
+    }
+}
 
 /// What all cases have in common.
 #[derive(Clone, Debug)]
@@ -62,13 +89,14 @@ impl CaseTemplate {
         profile: &Profile,
         coverage: &mut Coverage,
         known: &[Cause],
+        focus: Focus,
     ) -> Result<TestCase, Failure> {
         let mut options = self.draw_load(seed);
         let mut stream = seed.stream("faults");
         let avoided = if stream.below(10) == 0 { &[] } else { known };
         let names = options.clone().resolve()?.roster();
         let damaged = stream.pick(&names.candidates).map(ToString::to_string).unwrap_or_default();
-        let mut draw = Draw { stream, profile, coverage, avoided, damaged };
+        let mut draw = Draw { stream, profile, coverage, avoided, damaged, focus };
         let length_ms = self.run_time.map(|time| time.as_millis() as u64);
         if let Some(faults) = draw.overdue_faults() {
             draw.plan(&mut options, faults, length_ms);
@@ -80,7 +108,8 @@ impl CaseTemplate {
         if outage.is_some() {
             self.raise_load(&mut options);
         }
-        let needs_steps = profile.faults.iter().all(|name| is_damage(name));
+        let needs_steps =
+            focus == Focus::CrashStates || profile.faults.iter().all(|name| is_damage(name));
         let steps = (kind < 7 || needs_steps).then(|| draw.scenario(length_ms, outage)).flatten();
         match steps {
             Some((steps, longest_ms)) => {
@@ -103,7 +132,7 @@ impl CaseTemplate {
         }
     }
 
-    fn draw_load(&self, seed: Seed) -> CaseDraft {
+    pub(super) fn draw_load(&self, seed: Seed) -> CaseDraft {
         let (mut options, mut stream) = (self.options.clone(), seed.stream("load"));
         let is_free = |flag: &str| !self.pinned.contains(flag);
         let (system, args) = (options.system, &mut options.spec);
@@ -150,7 +179,7 @@ impl CaseTemplate {
         }
     }
 
-    fn set_steps(&self, options: &mut CaseDraft, steps: &str, time_ms: u64) {
+    pub(super) fn set_steps(&self, options: &mut CaseDraft, steps: &str, time_ms: u64) {
         let args = &mut options.spec;
         args.scenario = Some(steps.to_owned());
         args.time = Duration::from_millis(time_ms);
@@ -165,6 +194,7 @@ struct Draw<'a> {
     avoided: &'a [Cause],
     /// The only node whose files may be damaged.
     damaged: String,
+    focus: Focus,
 }
 
 /// When an event can be waited for.
@@ -298,11 +328,17 @@ impl Draw<'_> {
         let timings =
             [vec![Timing::Startup; startup_steps], vec![Timing::Rare; RARE_STEPS]].concat();
         let background = timings.into_iter().filter_map(|timing| self.step_at(timing));
-        let (outage, outage_ms) = outage.unzip();
-        let steps = outage.into_iter().chain(background.map(|(step, _)| step)).chain(faults);
-        let steps = steps.collect::<Vec<_>>().join("; ");
+        let ((outage, outage_ms), has_outage) = (outage.clone().unzip(), outage.is_some());
+        let mut steps = Vec::from_iter(outage.into_iter().chain(background.map(|(step, _)| step)));
+        // Some files are written only for the first requests, so their steps cannot wait.
+        let arms_early = self.focus == Focus::CrashStates && !has_outage;
+        steps.insert(
+            if arms_early { steps.len() } else { 0 },
+            format!("wait {}ms", self.profile.warm_up_ms),
+        );
+        steps.extend(faults);
         Some((
-            format!("wait {}ms; {steps}; wait 500ms; end", self.profile.warm_up_ms),
+            format!("{}; wait 500ms; end", steps.join("; ")),
             3 * planned_ms + outage_ms.unwrap_or(0),
         ))
     }
@@ -332,7 +368,8 @@ impl Draw<'_> {
         }
         steps.extend(self.profile.actions_on_all());
         steps.extend(self.profile.faults.iter().filter(|name| is_damage(name)).cloned());
-        steps.retain(|step| !self.is_avoided(&cause(step, None)));
+        steps
+            .retain(|step| self.focus.includes(step, None) && !self.is_avoided(&cause(step, None)));
         self.stream.shuffle(&mut steps);
         let drawn = &mut self.coverage.drawn_faults;
         // Damage has many files and offsets to try.
@@ -344,6 +381,9 @@ impl Draw<'_> {
             step = format!("{step} {}", self.damaged);
         }
         let length_ms = self.length_ms(&step);
+        if self.focus == Focus::CrashStates {
+            step += &format!(" keeping random {}", self.stream.below(1_000_000));
+        }
         Some((format!("{step} for {length_ms}ms"), length_ms))
     }
 
@@ -358,6 +398,7 @@ impl Draw<'_> {
                 None => Timing::Rare,
             };
             let actions = self.profile.actions_at(&stats.event, stats.while_starting).into_iter();
+            let actions = actions.filter(|it| self.focus.includes(it, Some(&stats.event)));
             for action in
                 actions.filter(|it| of_event == timing && !self.is_avoided(&cause(it, Some(stats))))
             {
@@ -382,6 +423,10 @@ impl Draw<'_> {
         let action = action.as_str();
         let stats = self.coverage.events.get_mut(&name)?;
         *stats.armed.entry(action.to_owned()).or_default() += 1;
+        let keeping = (self.focus == Focus::CrashStates && action != "fail").then(|| {
+            let state = stats.armed.entry(CRASH_STATE.to_owned()).and_modify(|it| *it += 1);
+            format!(" keeping state {}", state.or_insert(FIRST_NEW_STATE))
+        });
         let stats = stats.clone();
         // Recovery repeats operations, and a later one may matter.
         let repeats = timing == Timing::Startup && self.coverage.repeats_in_startup(&stats);
@@ -404,10 +449,19 @@ impl Draw<'_> {
         let (length_ms, hold_ms) = (self.length_ms(action), self.stream.spread(10, 150));
         Some(match action {
             "hold" => (format!("{when}: hold {length_ms}ms"), 0),
+            "fail" if self.focus == Focus::CrashStates => {
+                (format!("{when}: fail for {FAILED_SYNC_MS}ms"), FAILED_SYNC_MS)
+            }
             _ if action == "fail" || !stats.event.is_of_file() => {
                 (format!("{when}: {action} for {length_ms}ms"), length_ms)
             }
-            _ => (format!("{when}: hold {hold_ms}ms then {action} for {length_ms}ms"), length_ms),
+            _ => (
+                format!(
+                    "{when}: hold {hold_ms}ms then {action}{} for {length_ms}ms",
+                    keeping.unwrap_or_default()
+                ),
+                length_ms,
+            ),
         })
     }
 }
@@ -498,7 +552,12 @@ mod tests {
             settle_after_steps: Default::default(),
         };
         (0..200)
-            .map(|seed| template.draw(Seed(seed), profile, &mut coverage, known).unwrap().spec)
+            .map(|seed| {
+                template
+                    .draw(Seed(seed), profile, &mut coverage, known, super::Focus::AllFaults)
+                    .unwrap()
+                    .spec
+            })
             .collect()
     }
 

@@ -1,7 +1,7 @@
 //! The strategy for processes, real or simulated: calibrated faults, mostly at events.
 
-use super::draw::CaseTemplate;
-use super::{Knowledge, Measure, Strategy};
+use super::draw::{CaseTemplate, Focus};
+use super::{Calibration, Knowledge, Measure, Strategy};
 use crate::case::{CaseDraft, TestCase};
 use crate::config::PartialSpec;
 use crate::config::values::StopOn;
@@ -16,8 +16,8 @@ use targets::seed::Seed;
 
 const SHORT_SETTLE: Duration = Duration::from_millis(500);
 
-struct Events {
-    template: CaseTemplate,
+pub(super) struct Events {
+    pub(super) template: CaseTemplate,
     /// The values of `--faults`.
     faults: Vec<String>,
 }
@@ -27,29 +27,43 @@ pub(super) fn create(
     case: &TestCase,
     given: &PartialSpec,
 ) -> Result<Option<Box<dyn Strategy>>, Failure> {
-    if case.runs_in_memory() {
-        return Ok(None);
+    Ok(Events::new(base, case, given)?.map(|events| Box::new(events) as _))
+}
+
+impl Events {
+    pub(super) fn new(
+        base: &CaseDraft,
+        case: &TestCase,
+        given: &PartialSpec,
+    ) -> Result<Option<Self>, Failure> {
+        if case.runs_in_memory() {
+            return Ok(None);
+        }
+        let faults = given.faults.clone().unwrap_or_else(|| vec![DEFAULT_FAULTS.to_owned()]);
+        validate_faults(case, &faults)?;
+        let mut options = base.clone();
+        options.spec.crash_states = None;
+        (options.spec.events, options.spec.stop_on) = (true, Some(StopOn::Violation));
+        let of_file = base.system.configuration.iter().flat_map(|it| it.description.test.keys());
+        let pinned: BTreeSet<String> =
+            of_file.cloned().chain(given.names().into_iter().map(String::from)).collect();
+        // Final reads that are repeated until the nodes agree need no fixed wait before them.
+        let awaits_nodes = run_checks::requirements(case, &[], &case.checks())
+            .is_some_and(|it| it.awaits_convergence && it.awaits_durability);
+        let settle_after_steps = if awaits_nodes && !pinned.contains("settle") {
+            SHORT_SETTLE
+        } else {
+            base.spec.settle
+        };
+        let template = CaseTemplate { options, pinned, run_time: given.time, settle_after_steps };
+        Ok(Some(Self { template, faults }))
     }
-    let faults = given.faults.clone().unwrap_or_else(|| vec![DEFAULT_FAULTS.to_owned()]);
-    validate_faults(case, &faults)?;
-    let mut options = base.clone();
-    (options.spec.events, options.spec.stop_on) = (true, Some(StopOn::Violation));
-    let of_file = base.system.configuration.iter().flat_map(|it| it.description.test.keys());
-    let pinned: BTreeSet<String> =
-        of_file.cloned().chain(given.names().into_iter().map(String::from)).collect();
-    // Final reads that are repeated until the nodes agree need no fixed wait before them.
-    let awaits_nodes = run_checks::requirements(case, &[], &case.checks())
-        .is_some_and(|it| it.awaits_convergence && it.awaits_durability);
-    let settle_after_steps =
-        if awaits_nodes && !pinned.contains("settle") { SHORT_SETTLE } else { base.spec.settle };
-    let template = CaseTemplate { options, pinned, run_time: given.time, settle_after_steps };
-    Ok(Some(Box::new(Events { template, faults })))
 }
 
 impl Strategy for Events {
     /// Runs the system without faults, then measures start-up and failover.
     fn calibrate(&self, measure: &Measure<'_>) -> Result<Option<Profile>, Failure> {
-        let run = |steps: &str| measure(&self.template.with_steps(steps)?);
+        let run = |steps: &str| measure(&self.template.with_steps(steps)?, Calibration::Counted);
         let Some(mut calm) = run("wait 2s; end")? else { return Ok(None) };
         // Some systems create their streams or tables at the first request.
         if calm.first_write_ms.is_none() && calm.violation.is_none() {
@@ -90,7 +104,7 @@ impl Strategy for Events {
         known: &[Cause],
     ) -> Result<TestCase, Failure> {
         let profile = knowledge.profile.as_ref().expect("calibration comes first");
-        self.template.draw(seed, profile, &mut knowledge.coverage, known)
+        self.template.draw(seed, profile, &mut knowledge.coverage, known, Focus::AllFaults)
     }
 
     fn observe(&self, seen: &Observation, knowledge: &mut Knowledge) {
@@ -100,6 +114,6 @@ impl Strategy for Events {
     }
 
     fn overridden_settings(&self) -> &'static [&'static str] {
-        &["fault_interval", "fault_length"]
+        &["fault_interval", "fault_length", "crash_states"]
     }
 }

@@ -1,5 +1,6 @@
 //! Strategies propose the cases of a hunt. To add one, write a module and add it to [`STRATEGIES`].
 
+mod crash_states;
 pub(crate) mod draw;
 mod events;
 pub(crate) mod swarm;
@@ -20,6 +21,8 @@ use targets::seed::Seed;
 /// By default, a hunt uses the first strategy that supports its system and environment.
 const STRATEGIES: &[(&str, Create)] = &[
     ("swarm", swarm::create),
+    ("mixed", crash_states::create::<false>),
+    ("crash-states", crash_states::create::<true>),
     ("events", events::create),
     #[cfg(test)]
     ("toy", toy::create),
@@ -29,14 +32,26 @@ const STRATEGIES: &[(&str, Create)] = &[
 /// every case. Returns nothing for a system or an environment that the strategy does not support.
 type Create = fn(&CaseDraft, &TestCase, &PartialSpec) -> Result<Option<Box<dyn Strategy>>, Failure>;
 
-/// Runs and records a case of the calibration. Returns nothing if the hunt was stopped.
-pub(crate) type Measure<'a> = dyn Fn(&TestCase) -> Result<Option<Observation>, Failure> + Sync + 'a;
+/// What a run of the calibration means for the hunt.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Calibration {
+    /// It is a case, and may be a finding.
+    Counted,
+    /// It tries a setting that the system need not support.
+    Tentative,
+}
+
+/// Runs a case of the calibration. Returns nothing if the hunt was stopped.
+pub(crate) type Measure<'a> =
+    dyn Fn(&TestCase, Calibration) -> Result<Option<Observation>, Failure> + Sync + 'a;
 
 /// What a strategy has learned. The journal stores it, so that a hunt can be resumed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Knowledge {
     pub(crate) profile: Option<Profile>,
     pub(crate) coverage: Coverage,
+    #[serde(default)]
+    pub(crate) crash_states: crash_states::CrashKnowledge,
 }
 
 pub(crate) trait Strategy: Send + Sync {

@@ -1,0 +1,226 @@
+//! Checks the crash states of one node after its run, without running the workload again.
+//!
+//! ```text
+//!   recorded run   ---o---o---o---o---o---|      o: a file operation
+//!                             '-- rewind the disk, start, read, write, read --o--o--|
+//!                                                                          '-- and once more
+//! ```
+//!
+//! Each branch is a history of its own: the run up to that instant, a power failure, and what the
+//! node answered afterwards. The usual checks judge it, and the first that fails replaces the run's.
+
+mod branch;
+mod node;
+mod probes;
+
+pub(crate) use node::{NodeDriver, RealNode, SimulatedNode};
+
+use crate::case::TestCase;
+use crate::exit::Failure;
+use crate::store::crash_states::StateCounts;
+use crate::terminal::progress::Progress;
+use branch::{Branch, Outcome};
+use checkers::history::History;
+use node::NODE;
+use probes::Probes;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use targets::environment::{Disk, EnvironmentError};
+use targets::persistence::{CrashReport, CrashState, DiskReply, DiskRequest, Rewinder};
+use targets::seed::Stream;
+
+/// One recovery is crashed again in at most so many ways that are new.
+const SECOND_CRASHES_MAX: usize = 3;
+
+/// One in so many other recoveries is crashed again too.
+const SECOND_CRASH_ODDS: u64 = 8;
+
+/// After so many states without a verdict, if they are the majority, the rest would be no better.
+const INCONCLUSIVE_MAX: u64 = 10;
+
+/// What the exploration of one run has shown.
+#[derive(Debug, Default)]
+pub(crate) struct Exploration {
+    pub(crate) counts: StateCounts,
+    /// Why the first state without a verdict has none.
+    pub(crate) doubt: Option<String>,
+    /// Whether a recording was too large to keep whole.
+    pub(crate) is_truncated: bool,
+    /// The history of the branch that has failed.
+    pub(crate) history: Option<History>,
+    /// Its power failures, each with when it came.
+    pub(crate) crashes: Vec<(String, CrashReport)>,
+}
+
+/// Checks as many states as `--crash-states` says, unless the run has failed by itself. The image
+/// of a failing state is copied to `image`.
+pub(crate) fn explore(
+    case: &TestCase,
+    history: &History,
+    driver: &mut dyn NodeDriver,
+    image: Option<&Path>,
+    stop: &dyn Fn() -> bool,
+    progress: &mut Progress,
+) -> Result<Exploration, Failure> {
+    if matches!(branch::judge(case, history), Outcome::Failed) {
+        return Ok(Exploration::default());
+    }
+    let (rewinder, tried_classes, result) = Default::default();
+    let (probes, stream) = (&Probes::of(case, history)?, case.seed.stream("crash states"));
+    let mut explorer =
+        Explorer { probes, driver, image, stop, stream, rewinder, tried_classes, result };
+    let explored = explorer.explore(history, progress);
+    progress.finish();
+    explored.map_err(|error| Failure::ControlLost(format!("--crash-states: {error}")))?;
+    Ok(explorer.result)
+}
+
+struct Explorer<'a> {
+    probes: &'a Probes<'a>,
+    driver: &'a mut dyn NodeDriver,
+    image: Option<&'a Path>,
+    stop: &'a dyn Fn() -> bool,
+    stream: Stream,
+    rewinder: Rewinder,
+    /// The classes of second crashes, with that of the first crash where it matters.
+    tried_classes: BTreeSet<(u64, Option<u64>)>,
+    result: Exploration,
+}
+
+impl<'a> Explorer<'a> {
+    fn explore(
+        &mut self,
+        history: &History,
+        progress: &mut Progress,
+    ) -> Result<(), EnvironmentError> {
+        self.end_recording()?;
+        self.driver.environment().set_disk(NODE, &Disk::default())?;
+        let states = self.rewinder.recording(0).states(&mut self.stream);
+        self.result.counts.known = states.len() as u64;
+        let began = std::time::Instant::now();
+        'states: for (round, state) in rarest_first(states, &mut self.stream) {
+            let Some(recovery) = self.check(0, &state, history, 0)? else { break };
+            if recovery.has_served() && (round == 0 || self.stream.below(SECOND_CRASH_ODDS) == 0) {
+                for second in self.second_crashes(&state, &recovery) {
+                    if self.check(1, &second, recovery.history(), recovery.next_write)?.is_none() {
+                        break 'states;
+                    }
+                }
+            }
+            progress.line(began.elapsed().as_nanos() as u64, || self.result.counts.to_string());
+        }
+        // Teardown steps need a node.
+        if self.probes.has_teardown && !(self.stop)() {
+            self.driver.environment().start(NODE)?;
+            self.driver.await_ready(self.stop);
+        }
+        Ok(())
+    }
+
+    /// Kills the node, and says whether all that it did since the last rewind can be undone.
+    fn end_recording(&mut self) -> Result<bool, EnvironmentError> {
+        let environment = self.driver.environment();
+        environment.kill(NODE)?;
+        environment.news();
+        let replies = <[_; 1]>::try_from(environment.ask_disks(NODE, DiskRequest::TakeRecording)?);
+        let Ok([DiskReply::Recording(recording)]) = replies else {
+            let reason = "the node needs exactly one disk".to_owned();
+            return Err(EnvironmentError::Unsupported {
+                what: "recording file operations",
+                reason,
+            });
+        };
+        let is_whole = !recording.is_truncated();
+        self.result.is_truncated |= !is_whole;
+        self.rewinder.push(*recording);
+        Ok(is_whole)
+    }
+
+    /// Recovers from a state of the recording that belongs to `history`. Nothing if that ends the
+    /// exploration.
+    fn check(
+        &mut self,
+        level: usize,
+        state: &CrashState,
+        history: &History,
+        next_write: usize,
+    ) -> Result<Option<Branch<'a>>, EnvironmentError> {
+        let StateCounts { tried, inconclusive, .. } = self.result.counts;
+        let is_hopeless = inconclusive >= INCONCLUSIVE_MAX && 2 * inconclusive > tried;
+        if tried >= self.probes.case.spec.crash_states.unwrap_or(0).into()
+            || is_hopeless
+            || (self.stop)()
+        {
+            return Ok(None);
+        }
+        let (rewrite, report, event) = self.rewinder.rewind(level, state);
+        self.driver.environment().ask_disks(NODE, DiskRequest::Rewrite(rewrite))?;
+        let until_ns = state.until_ns.saturating_sub(self.driver.origin_ns());
+        let mut branch = Branch::new(self.probes, history, until_ns, next_write);
+        let when = branch.note_power_failure(level as u32 + 1, event, &report.survivors);
+        self.result.crashes.truncate(level);
+        self.result.crashes.push((when, report));
+        self.driver.environment().start(NODE)?;
+        let outcome = branch.recover(self.driver, self.stop);
+        let can_rewind = self.end_recording()?;
+        if (self.stop)() {
+            return Ok(None);
+        }
+        self.result.counts.tried += 1;
+        match outcome {
+            Outcome::Passed => {}
+            Outcome::Inconclusive(why) => {
+                self.result.counts.inconclusive += 1;
+                self.result.doubt.get_or_insert(why);
+            }
+            Outcome::Failed => {
+                self.result.history = Some(branch.history().clone());
+                if let Some(image) = self.image.filter(|_| can_rewind) {
+                    let rewrite = DiskRequest::Rewrite(self.rewinder.rewind(level, state).0);
+                    let mut requests = [rewrite, DiskRequest::Export(image.into())].into_iter();
+                    // The violation stands without its image.
+                    let _ = requests
+                        .try_for_each(|it| self.driver.environment().ask_disks(NODE, it).map(drop));
+                }
+                return Ok(None);
+            }
+        }
+        Ok(can_rewind.then_some(branch))
+    }
+
+    /// Crashes during the recovery that has just ended, and after its writes.
+    fn second_crashes(&mut self, first: &CrashState, recovery: &Branch<'_>) -> Vec<CrashState> {
+        let mut states = self.rewinder.recording(1).states(&mut self.stream);
+        let is_last = |state: &CrashState| state.until_ns == u64::MAX;
+        // Crashes in the middle of its writes are like those of the run itself.
+        let writes_ns = recovery.writes_began_ns.saturating_add(self.driver.origin_ns());
+        let after_start_ns = states.iter().map(|it| it.until_ns).find(|ns| *ns > writes_ns);
+        states.retain(|it| is_last(it) || !it.is_initial && Some(it.until_ns) <= after_start_ns);
+        self.result.counts.known += states.len() as u64;
+        self.stream.shuffle(&mut states);
+        let mut chosen = Vec::new();
+        // Whether writes after a recovery are safe depends on what it has recovered from.
+        let mut is_new = |state: &&CrashState| {
+            self.tried_classes.insert(if is_last(state) {
+                (0, Some(first.class))
+            } else {
+                (state.class, None)
+            })
+        };
+        chosen.extend(states.iter().find(|it| is_last(it)).filter(&mut is_new));
+        chosen.extend(states.iter().filter(is_new).take(SECOND_CRASHES_MAX - chosen.len()));
+        chosen.extend(states.first().filter(|_| chosen.is_empty()));
+        chosen.into_iter().cloned().collect()
+    }
+}
+
+/// One state of each class in each round, so that a rename among a million appends comes early.
+fn rarest_first(mut states: Vec<CrashState>, stream: &mut Stream) -> Vec<(usize, CrashState)> {
+    stream.shuffle(&mut states);
+    let mut counts = BTreeMap::new();
+    let mut round_of = |class| *counts.entry(class).and_modify(|count| *count += 1).or_insert(0);
+    let mut states = Vec::from_iter(states.into_iter().map(|state| (round_of(state.class), state)));
+    stream.shuffle(&mut states);
+    states.sort_by_key(|(round, _)| *round);
+    states
+}

@@ -1,0 +1,78 @@
+//! The operations that test a recovery. They come from the recorded run, so they suit its workload:
+//! its final reads, and the writes that it began only after the crash. Pure.
+
+use crate::case::TestCase;
+use crate::exit::Failure;
+use checkers::final_state::EVERY_NODE_NOTE;
+use checkers::history::notes::{Note, Phase};
+use checkers::history::{Event, EventType, History, Op, Process};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+pub(super) struct Probes<'a> {
+    pub(super) case: &'a TestCase,
+    pub(super) reads: Vec<Op>,
+    /// Those that succeeded, with the times of their invocations.
+    pub(super) writes: Vec<(u64, Op)>,
+    /// How long the node may take to serve again.
+    pub(super) deadline: Duration,
+    /// Whether a crash before the first acknowledgment may interrupt what is set up only once.
+    pub(super) has_setup: bool,
+    pub(super) has_teardown: bool,
+}
+
+impl<'a> Probes<'a> {
+    pub(super) fn of(case: &'a TestCase, history: &History) -> Result<Self, Failure> {
+        let (mut reads, mut writes, mut open) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let mut phase = None;
+        for event in history.events().iter().take_while(|it| history.text(it.f) != EVERY_NODE_NOTE)
+        {
+            match (event.kind, phase) {
+                _ if event.process == Process::NEMESIS => {
+                    if let Some(Note::Phase(next)) = Note::from_event(history, event) {
+                        phase = Some(next);
+                    }
+                }
+                (EventType::Invoke, _) => _ = open.insert(event.process, event),
+                (EventType::Ok, Some(Phase::FinalReads)) => {
+                    reads.extend(
+                        open.get(&event.process).and_then(|it| operation(case, history, it)),
+                    );
+                }
+                (EventType::Ok, Some(Phase::Main)) => {
+                    let invoked = open.get(&event.process);
+                    writes.extend(
+                        invoked.and_then(|it| Some((it.time_ns, operation(case, history, it)?))),
+                    );
+                }
+                _ => {}
+            }
+        }
+        // A compare-and-set would expect a value that the crash has lost.
+        writes.retain(|(_, op)| {
+            op.f == "txn" || op.f != "cas" && !case.workload.looks.contains(&op.f)
+        });
+        writes.sort_by_key(|(time_ns, _)| *time_ns);
+        let file = case.system.configuration.map(|config| &config.description);
+        let expected = crate::verdict::recovery::expectation(case, history);
+        Ok(Self {
+            case,
+            reads,
+            writes,
+            deadline: expected.map_or(crate::verdict::recovery::SUSPECTED_AFTER, |it| it.deadline),
+            has_setup: case.phases()?.are_prepared()
+                || file.is_some_and(|it| it.has_setup() || it.client.has("program")),
+            has_teardown: file.is_some_and(|it| !it.cluster.teardown.is_empty()),
+        })
+    }
+}
+
+/// What an invocation has asked for.
+pub(super) fn operation(case: &TestCase, history: &History, event: &Event) -> Option<Op> {
+    let mut functions = case.workload.functions.iter().chain(case.workload.looks);
+    Some(Op {
+        f: functions.find(|f| **f == history.text(event.f))?,
+        key: event.key.and_then(|key| history.text(key).parse().ok()),
+        value: history.datum(event.value),
+    })
+}

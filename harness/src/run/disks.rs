@@ -1,0 +1,181 @@
+//! The disks of a run: their configuration before it, and what their power failures left after it.
+
+use super::crash_states::{self, NodeDriver};
+use super::runner::Recorded;
+use crate::case::TestCase;
+use crate::exit::Failure;
+use crate::store::RunDir;
+use crate::store::crash_states::{CrashStatesFile, IMAGES};
+use crate::terminal::progress::Progress;
+use crate::terminal::screen::harmless_sentence;
+use checkers::history::jsonl::Writer;
+use checkers::reason::Reason;
+use checkers::verdict::Verdict;
+use nemesis::scenario::Scenario;
+use reports::Warnings;
+use std::path::PathBuf;
+use std::time::Instant;
+use targets::environment::{Disk, Environment};
+use targets::links::NodeId;
+use targets::persistence::{CrashReport, DiskOptions, DiskReply, DiskRequest};
+
+/// A scenario with at most so many faults, such as a minimized finding, keeps its crash images.
+const IMAGED_FAULTS_MAX: usize = 6;
+
+/// A recorded sync takes this long, so that other requests overlap it as they do on a real disk.
+const RECORDED_SYNC_US: u32 = 500;
+
+const WRITTEN_BACK: &str = "a disk reached its limit of 256 MiB of unsynced updates or 512 MiB of \
+    removed files, and made the older ones durable";
+const TRUNCATED: &str = "a recording reached its limit of 256 MiB of updates or 512 MiB of removed \
+    files, so some crash states are not known; use a shorter run or smaller values";
+
+fn image_path(run: Option<&RunDir>, name: &str) -> Option<PathBuf> {
+    std::path::absolute(run?.file(IMAGES).join(name)).ok()
+}
+
+/// To be called before the first start. Without a run, no image is kept.
+pub(crate) fn configure(
+    case: &TestCase,
+    run: Option<&RunDir>,
+    environment: &mut dyn Environment,
+) -> Result<(), Failure> {
+    let faults = case.scenarios().iter().flat_map(Scenario::fault_names).count();
+    let run = run.filter(|_| case.plan.is_empty() && faults <= IMAGED_FAULTS_MAX);
+    let mut options = DiskOptions::default();
+    options.model = case.spec.disk_model.unwrap_or_default();
+    options.records = case.spec.crash_states.is_some();
+    for node in (0..environment.nodes()).map(NodeId) {
+        options.image_prefix = image_path(run, &node.to_string()).map(Into::into);
+        let disks = environment.ask_disks(node, DiskRequest::Configure(options.clone()));
+        let disks = disks.map_err(|error| Failure::SetUp(error.to_string()))?;
+        if options.records && disks.len() != 1 {
+            let why = environment
+                .capabilities()
+                .disk
+                .err()
+                .unwrap_or("it needs exactly one volume".into());
+            return Err(Failure::SetUp(format!(
+                "--crash-states is not supported for {node}: {why}"
+            )));
+        }
+        if options.records && !case.is_simulated() {
+            let slow = Disk { sync_delay_us: RECORDED_SYNC_US, ..Disk::default() };
+            environment.set_disk(node, &slow).map_err(|error| Failure::SetUp(error.to_string()))?;
+        }
+    }
+    Ok(())
+}
+
+/// Stores what the power failures of a run have left, if it had any.
+pub(crate) fn store_power_failures(
+    case: &TestCase,
+    run: &RunDir,
+    environment: &mut dyn Environment,
+) -> Result<(), Failure> {
+    let mut file =
+        CrashStatesFile { model: case.spec.disk_model.unwrap_or_default(), ..Default::default() };
+    for node in (0..environment.nodes()).map(NodeId) {
+        for reply in
+            environment.ask_disks(node, DiskRequest::ListPowerFailures).into_iter().flatten()
+        {
+            let DiskReply::PowerFailures(failures) = reply else { continue };
+            file.counts.tried += failures.states_tried;
+            file.counts.known += failures.states_known;
+            if failures.has_reached_limit {
+                file.limits = vec![WRITTEN_BACK.to_owned()];
+            }
+            for (number, report) in &failures.reports {
+                let title = format!("crash {number} of {node}");
+                file.explanation.extend(explain(&title, report, run, &format!("{node}-{number}")));
+            }
+        }
+    }
+    if file.explanation.is_empty() { Ok(()) } else { file.write(run) }
+}
+
+/// Checks the crash states of a run with `--crash-states`. A history that fails replaces the run's.
+pub(crate) fn check_crash_states(
+    case: &TestCase,
+    run: Option<&RunDir>,
+    recorded: &mut Recorded,
+    driver: &mut dyn NodeDriver,
+    stop: &dyn Fn() -> bool,
+    progress: &mut Progress,
+) -> Result<(), Failure> {
+    let (node, began) = (NodeId(0).to_string(), Instant::now());
+    let image = image_path(run, &node);
+    let found =
+        crash_states::explore(case, &recorded.history, driver, image.as_deref(), stop, progress)?;
+    recorded.interrupted |= stop();
+    let has_failed = found.history.map(|history| recorded.history = history).is_some();
+    let Some(run) = run else { return Ok(()) };
+    let mut explanation = Vec::new();
+    if has_failed {
+        let (mut writer, mut events) =
+            (Writer::new(Vec::new()), recorded.history.events().iter().enumerate());
+        recorded.file = events
+            .try_for_each(|(index, event)| writer.event(index, event, &recorded.history.symbols))
+            .and_then(|()| writer.flush())
+            .and_then(|()| {
+                run.write("history.jsonl", writer.get_mut()).map_err(std::io::Error::other)
+            });
+        for (position, (when, report)) in found.crashes.iter().enumerate() {
+            let image = if position + 1 == found.crashes.len() { &node } else { "" };
+            explanation.extend(explain(&format!("{node} lost power {when}"), report, run, image));
+        }
+    }
+    let file = CrashStatesFile {
+        model: case.spec.disk_model.unwrap_or_default(),
+        counts: found.counts,
+        wall_ms: began.elapsed().as_millis() as u64,
+        doubt: found.doubt.as_deref().map(harmless_sentence),
+        limits: Vec::from_iter(found.is_truncated.then(|| TRUNCATED.to_owned())),
+        explanation,
+    };
+    file.write(run)
+}
+
+fn explain(title: &str, report: &CrashReport, run: &RunDir, image: &str) -> Vec<String> {
+    let CrashReport { updates, survivors, model, assumption, .. } = report;
+    let mut lines = vec![match updates[..] {
+        [] => format!("{title}: everything was synced"),
+        _ => format!("{title}, keeping {survivors} of these unsynced updates:"),
+    }];
+    lines.extend_from_slice(updates);
+    lines.push(format!("  weakest assumption: {assumption} (--disk-model {model})"));
+    if !image.is_empty() && run.file(IMAGES).join(image).exists() {
+        lines.push(format!("  its data: {IMAGES}/{image} in the run's directory"));
+    }
+    lines.iter().map(|line| harmless_sentence(line)).collect()
+}
+
+/// Adds what a judged run says about its disks, and says why it cannot pass, if it cannot.
+pub(crate) fn conclude(
+    case: &TestCase,
+    run: &RunDir,
+    verdict: &Verdict,
+    warnings: &mut Warnings,
+) -> Option<String> {
+    let CrashStatesFile { model, counts, doubt, limits, explanation, .. } =
+        CrashStatesFile::read(run)?;
+    let tried = if counts.tried > 0 { counts.to_string() } else { "power failed".to_owned() };
+    if counts.tried > 0 || !explanation.is_empty() {
+        warnings.note(Reason::CrashStates, [format!("{tried} under --disk-model {model}")]);
+    }
+    warnings.note(Reason::DiskLimit, limits);
+    if *verdict != Verdict::Valid {
+        // Which of many random faults matters is for the shrinker to find out.
+        let is_scripted = case.plan.is_empty() && !explanation.is_empty();
+        warnings.note(Reason::CrashState, is_scripted.then(|| explanation.join("\n")));
+        return None;
+    }
+    let _ = std::fs::remove_dir_all(run.file(IMAGES));
+    let doubt =
+        format!("{} crash states have no verdict; the first: {}", counts.inconclusive, doubt?);
+    if 2 * counts.inconclusive > counts.tried {
+        return Some(doubt);
+    }
+    warnings.warn(Reason::CrashStates, [doubt]);
+    None
+}

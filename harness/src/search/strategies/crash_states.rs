@@ -1,0 +1,196 @@
+//! The strategy that tries the states that a power failure can leave, alone or in turns with the
+//! `events` strategy.
+//!
+//! A single node is recorded once and recovered many times (`--crash-states`). A cluster cannot be
+//! rewound, so its cases cut the power at file events, and take the next state of each.
+
+use super::draw::Focus;
+use super::events::Events;
+use super::{Calibration, Knowledge, Measure, Strategy};
+use crate::case::{CaseDraft, TestCase};
+use crate::config::PartialSpec;
+use crate::exit::Failure;
+use crate::run::executor::outcome::CaseOutcome;
+use crate::search::observation::Observation;
+use crate::search::profile::Profile;
+use crate::search::symptom::Cause;
+use crate::store::crash_states::StateCounts;
+use nemesis::registry::Verb;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+use targets::persistence::DiskModel;
+use targets::seed::Seed;
+
+/// Calibration takes the first of these that the system accepts as the largest value.
+const VALUE_BYTES: [u32; 2] = [16 << 10, 1 << 10];
+
+/// A case checks states for about so long, because the next recording may reach other code.
+const REWINDING_MS: u64 = 10_000;
+const FIRST_STATES: u32 = 60;
+
+/// A recording is dense, since only its operations matter and not its length.
+const RECORDED_RATE: u32 = 1000;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct CrashKnowledge {
+    pub(crate) model: DiskModel,
+    #[serde(flatten)]
+    pub(crate) counts: StateCounts,
+    turns: usize,
+    states_per_case: Option<u32>,
+    /// Whether the last recording had no file operation, or its states had no verdict.
+    is_rewinding_useless: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Turn {
+    Rewound,
+    Live,
+    OtherFaults,
+}
+
+struct CrashStates {
+    events: Events,
+    is_alone: bool,
+    can_rewind: bool,
+    can_pad: bool,
+    /// The user's `--crash-states`.
+    states_per_case: Option<u32>,
+}
+
+pub(super) fn create<const IS_ALONE: bool>(
+    base: &CaseDraft,
+    case: &TestCase,
+    given: &PartialSpec,
+) -> Result<Option<Box<dyn Strategy>>, Failure> {
+    Ok(Events::new(base, case, given)?.map(|events| {
+        let can_pad = case.supports_value_size() && case.spec.value_size.is_none();
+        let (can_rewind, states_per_case) =
+            (case.why_not_rewound().is_none(), case.spec.crash_states);
+        Box::new(CrashStates { events, is_alone: IS_ALONE, can_rewind, can_pad, states_per_case })
+            as _
+    }))
+}
+
+fn can_cut_power(profile: &Profile) -> bool {
+    profile.allows_step(Verb::POWER_OFF.on_one)
+}
+
+impl CrashStates {
+    fn next_turn(&self, knowledge: &mut Knowledge) -> Turn {
+        use Turn::{Live, OtherFaults, Rewound};
+        let has_files = knowledge.coverage.events.values().any(|stats| stats.event.is_of_file());
+        let crashes = &mut knowledge.crash_states;
+        // A single node has live cases too, for syncs that fail.
+        let turns: &[Turn] = match (self.can_rewind && !crashes.is_rewinding_useless, self.is_alone)
+        {
+            (true, true) => &[Rewound],
+            (true, false) => &[Rewound, Live, OtherFaults, Rewound, OtherFaults],
+            (false, true) => &[Live],
+            (false, false) => &[OtherFaults, Live, OtherFaults],
+        };
+        crashes.turns += 1;
+        match turns[(crashes.turns - 1) % turns.len()] {
+            Live if !has_files && !self.is_alone => OtherFaults,
+            turn => turn,
+        }
+    }
+
+    fn recording(&self, seed: Seed, profile: &Profile, states: u32) -> CaseDraft {
+        let (template, mut stream) = (&self.events.template, seed.stream("recording"));
+        let mut draft = template.draw_load(seed);
+        let drawn_ms = profile.warm_up_ms.saturating_sub(1000) + stream.spread(150, 2000);
+        let length_ms = template.run_time.map_or(drawn_ms, |time| time.as_millis() as u64);
+        template.set_steps(&mut draft, &format!("wait {length_ms}ms; end"), length_ms + 1000);
+        let (spec, is_free) = (&mut draft.spec, |flag| !template.pinned.contains(flag));
+        (spec.crash_states, spec.events) = (Some(states), false);
+        spec.rate = if is_free("rate") { Some(RECORDED_RATE) } else { spec.rate };
+        spec.settle = if is_free("settle") { Duration::ZERO } else { spec.settle };
+        if draft.clone().resolve().is_err() {
+            let base = &template.options.spec;
+            (draft.spec.workload, draft.spec.keys) = (base.workload.clone(), base.keys);
+        }
+        draft
+    }
+
+    fn accepts_values(&self, bytes: u32, profile: &Profile, measure: &Measure<'_>) -> Option<bool> {
+        let steps = format!("wait {}ms; end", profile.warm_up_ms);
+        let mut draft = self.events.template.with_steps(&steps).ok()?.draft();
+        draft.spec.value_size = Some((bytes, bytes));
+        let observed = measure(&draft.resolve().ok()?, Calibration::Tentative).ok()??;
+        Some(observed.tried.outcome == CaseOutcome::Valid)
+    }
+}
+
+impl Strategy for CrashStates {
+    fn calibrate(&self, measure: &Measure<'_>) -> Result<Option<Profile>, Failure> {
+        let Some(mut profile) = self.events.calibrate(measure)? else { return Ok(None) };
+        if self.is_alone && !can_cut_power(&profile) {
+            let why = "--faults excludes them, or the environment lacks them (tribunal doctor)";
+            return Err(Failure::SetUp(format!(
+                "--strategy crash-states needs power failures: {why}"
+            )));
+        }
+        if self.can_pad && can_cut_power(&profile) && !profile.is_exclusive {
+            let is_accepted =
+                |bytes: &u32| self.accepts_values(*bytes, &profile, measure) == Some(true);
+            profile.value_bytes_max = VALUE_BYTES.into_iter().find(is_accepted);
+        }
+        Ok(Some(profile))
+    }
+
+    fn propose(
+        &self,
+        seed: Seed,
+        knowledge: &mut Knowledge,
+        known: &[Cause],
+    ) -> Result<TestCase, Failure> {
+        let (turn, mut stream) = (self.next_turn(knowledge), seed.stream("crash states"));
+        let profile = knowledge.profile.as_ref().expect("calibration comes first");
+        let any_power_failure = Cause::new(Verb::POWER_OFF.word, false);
+        let is_avoided =
+            !self.is_alone && known.iter().any(|cause| any_power_failure.includes(cause));
+        if turn == Turn::OtherFaults || is_avoided || !can_cut_power(profile) {
+            return self.events.propose(seed, knowledge, known);
+        }
+        let states = self.states_per_case.or(knowledge.crash_states.states_per_case);
+        let case = match turn {
+            Turn::Rewound => {
+                self.recording(seed, profile, states.unwrap_or(FIRST_STATES)).resolve()?
+            }
+            _ => self.events.template.draw(
+                seed,
+                profile,
+                &mut knowledge.coverage,
+                known,
+                Focus::CrashStates,
+            )?,
+        };
+        let is_padded = case.supports_value_size() && stream.below(2) == 0;
+        let Some(bytes_max) = profile.value_bytes_max.filter(|_| is_padded) else {
+            return Ok(case);
+        };
+        let (mut draft, largest) = (case.draft(), stream.spread(256, bytes_max.into()) as u32);
+        draft.spec.value_size = Some((largest / 16, largest));
+        draft.resolve()
+    }
+
+    fn observe(&self, seen: &Observation, knowledge: &mut Knowledge) {
+        let (crashes, file) = (&mut knowledge.crash_states, &seen.crash_states);
+        crashes.model = seen.case.spec.disk_model.unwrap_or_default();
+        crashes.counts += file.counts;
+        if seen.case.spec.crash_states.is_none() {
+            return self.events.observe(seen, knowledge);
+        }
+        let StateCounts { tried, known, inconclusive } = file.counts;
+        if !seen.has_failed() && tried > 0 {
+            crashes.states_per_case =
+                Some((tried * REWINDING_MS / file.wall_ms.max(1)).clamp(10, 5000) as u32);
+            crashes.is_rewinding_useless = known <= 2 || 2 * inconclusive > tried;
+        }
+    }
+
+    fn overridden_settings(&self) -> &'static [&'static str] {
+        &["fault_interval", "fault_length"]
+    }
+}

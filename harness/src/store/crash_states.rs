@@ -1,0 +1,65 @@
+//! `crash-states.json`: the crash states that a run has checked, and what its power failures left.
+
+use super::RunDir;
+use crate::exit::Failure;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use targets::persistence::DiskModel;
+
+const FILE: &str = "crash-states.json";
+
+/// The directory of a run that holds the data as its power failures left it.
+pub(crate) const IMAGES: &str = "crash-images";
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct StateCounts {
+    pub(crate) tried: u64,
+    pub(crate) known: u64,
+    /// Those that were tried, and have no verdict.
+    pub(crate) inconclusive: u64,
+}
+
+impl std::ops::AddAssign for StateCounts {
+    fn add_assign(&mut self, other: Self) {
+        self.tried += other.tried;
+        self.known += other.known;
+        self.inconclusive += other.inconclusive;
+    }
+}
+
+impl fmt::Display for StateCounts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {} known crash states tried", self.tried, self.known)?;
+        if self.inconclusive > 0 {
+            write!(f, " ({} inconclusive)", self.inconclusive)
+        } else {
+            Ok(())
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct CrashStatesFile {
+    pub(crate) model: DiskModel,
+    #[serde(flatten)]
+    pub(crate) counts: StateCounts,
+    /// The real time that `--crash-states` took.
+    pub(crate) wall_ms: u64,
+    /// Why the first inconclusive state has no verdict.
+    pub(crate) doubt: Option<String>,
+    /// Where a limit has left states out.
+    pub(crate) limits: Vec<String>,
+    /// Lines that explain the last power failures.
+    pub(crate) explanation: Vec<String>,
+}
+
+impl CrashStatesFile {
+    pub(crate) fn write(&self, run: &RunDir) -> Result<(), Failure> {
+        run.write(FILE, &serde_json::to_vec_pretty(self).expect("it holds nothing but data"))
+    }
+
+    /// A run without power failures has none.
+    pub(crate) fn read(run: &RunDir) -> Option<Self> {
+        serde_json::from_slice(&std::fs::read(run.file(FILE)).ok()?).ok()
+    }
+}
