@@ -5,7 +5,7 @@ use crate::terminal::output::tell;
 use std::path::Path;
 use std::process::ExitCode;
 use targets::external;
-use targets::node::{NodeConfig, NodeError, await_disk};
+use targets::node::{DISK_COMES, NodeConfig, NodeError, await_disk};
 
 /// Runs a node until it is killed or cannot go on.
 pub(super) fn node(file: &Path) -> ExitCode {
@@ -20,6 +20,9 @@ pub(super) fn node(file: &Path) -> ExitCode {
 
 fn serve(file: &Path) -> Result<(), NodeError> {
     await_disk(file)?;
+    if std::env::var_os(DISK_COMES).is_some() {
+        targets::environments::linux::report_syncs();
+    }
     let config = NodeConfig::read(file)?;
     let refuse = |reason: String| NodeError::Config { path: file.to_owned(), reason };
     if config.protocol == external::PROTOCOL {

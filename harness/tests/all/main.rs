@@ -55,5 +55,6 @@ mod tutorial;
 mod untrusted_text;
 mod user_workload;
 mod value_size;
+mod whole_disk_sync;
 mod workloads;
 mod your_system;

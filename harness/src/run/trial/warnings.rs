@@ -14,12 +14,14 @@ use crate::verdict::fault_coverage::FaultCoverage;
 use crate::verdict::watch::Watch;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use checkers::reason::Reason;
+use checkers::verdict::Verdict;
 use nemesis::catalogue::{Entry, fault};
 use nemesis::fault::Need;
 use nemesis::plan::{longest_mean_ms, main_phase_for_ms};
 use reports::Warnings;
 use std::collections::{BTreeMap, BTreeSet};
 use targets::environment::SUPERVISOR_RESTART;
+use targets::environments::linux::may_have_missed_syncs;
 
 const FILE: &str = "warnings.json";
 
@@ -104,6 +106,13 @@ fn true_deadlines(case: &TestCase, site: &Site) -> Option<String> {
                 with a clock fault; use --on local, or --faults without clock faults";
     let is_program = case.target.system.is_a_program();
     (skews && is_program && !deployment.translates_deadlines()).then(|| text.to_owned())
+}
+
+/// A limit of the disks that may be the cause of a violation.
+pub(super) fn missed_syncs(verdict: &Verdict) -> Option<String> {
+    let text = "sync and syncfs could not be intercepted on every node: if the system relies on \
+                them, data that a power failure has lost is not a bug (see docs/faults.md)";
+    (matches!(verdict, Verdict::Invalid { .. }) && may_have_missed_syncs()).then(|| text.to_owned())
 }
 
 fn requested_length_ms(case: &TestCase) -> Option<u64> {

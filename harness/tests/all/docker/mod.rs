@@ -7,6 +7,7 @@ mod logs;
 mod own;
 mod preparation;
 mod projects;
+mod syncs;
 
 use crate::prerequisite::{Prerequisite, require, require_command, why_command_fails};
 use crate::support::machine::{require_fuse, require_root};

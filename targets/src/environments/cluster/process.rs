@@ -17,7 +17,7 @@ use super::log::Copying;
 use super::output::{NewsDesk, read_status};
 use super::shell::{LocalShell, NodeShell};
 use crate::environment::{Clock, Disk, EnvironmentError, NodeEvent, ProcessSeen};
-use crate::environments::linux::clock::{NodeClocks, Which};
+use crate::environments::linux::clock::{NodeClocks, SyncTarget, Which, follow};
 use crate::environments::linux::disk::NodeDisk;
 use crate::environments::linux::nursery::Nursery;
 use crate::environments::linux::relatives;
@@ -257,6 +257,10 @@ impl Node {
         }
     }
 
+    fn sync_target(&self) -> Option<SyncTarget> {
+        self.disk.as_ref().map(|disk| disk.sync_target(&self.folder))
+    }
+
     fn signal(
         &self,
         what: &str,
@@ -403,10 +407,9 @@ impl Place for Node {
         let label = crate::node_names::installed().get(usize::from(self.id.0));
         prepare_child(&mut command, self.network.clone(), label.map(|label| label.name.as_str()));
         self.clocks.begin();
-        if self.follows_clocks {
-            let followed = self.clocks.follow(&mut command);
-            followed.map_err(|error| self.failed("intercept the clocks of", &error.to_string()))?;
-        }
+        let clocks = self.follows_clocks.then(|| Arc::clone(&self.clocks));
+        let followed = follow(&mut command, clocks, self.sync_target());
+        followed.map_err(|error| self.failed("intercept the calls of", &error.to_string()))?;
         let mut child = self.nursery.run(move || command.spawn()).flatten().map_err(|error| {
             self.failed("start", &format!("{}: {error}", program.path.display()))
         })?;
@@ -464,6 +467,7 @@ impl Place for Node {
         Some(Arc::new(LocalShell {
             directory: self.folder.clone(),
             network: self.network.clone(),
+            disk: self.sync_target(),
             nursery: Arc::downgrade(&self.nursery),
             environment: self.program.environment.clone(),
         }))

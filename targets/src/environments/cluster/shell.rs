@@ -1,6 +1,7 @@
 //! Commands on a node, beside its own processes: in its network and with its files. They are lists
 //! of words, and no shell of the operating system reads them.
 
+use crate::environments::linux::clock::{SyncTarget, follow};
 use crate::environments::linux::nursery::Nursery;
 use crate::environments::linux::sys;
 use nix::sched::{CloneFlags, setns};
@@ -128,6 +129,7 @@ impl Write for OutputTail {
 pub(super) struct LocalShell {
     pub(super) directory: PathBuf,
     pub(super) network: Option<Arc<OwnedFd>>,
+    pub(super) disk: Option<SyncTarget>,
     /// Nodes end with the nursery, so a command must not keep it.
     pub(super) nursery: Weak<Nursery>,
     /// Marks processes as the run's.
@@ -157,6 +159,7 @@ impl LocalShell {
             nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
             Ok(SigSet::all().thread_unblock()?)
         });
+        follow(&mut command, None, self.disk.clone()).map_err(failed)?;
         let nursery = self.nursery.upgrade().ok_or("the cluster has shut down")?;
         let mut child = nursery.run(move || command.spawn()).flatten().map_err(failed)?;
         drop(nursery);

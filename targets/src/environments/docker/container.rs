@@ -20,7 +20,7 @@ use crate::environments::docker::project::Volume;
 use crate::environments::docker::recipe::{FOLDER_INSIDE, Recipe};
 use crate::environments::docker::shell::ContainerShell;
 use crate::environments::docker::{compose, gate};
-use crate::environments::linux::clock::{NodeClocks, Which};
+use crate::environments::linux::clock::{NodeClocks, Which, accept_syncs};
 use crate::environments::linux::disk::NodeDisk;
 use crate::links::NodeId;
 use crate::persistence::Survivors;
@@ -268,6 +268,10 @@ impl Place for Container {
         threads::spawn("exit", move || sender.send(waiting.exit_code()));
         self.exit = Some(exit);
         self.pid = self.state().pid;
+        accept_syncs(
+            self.pid,
+            self.disks.iter().map(|(at, disk)| disk.sync_target(at.as_ref())).collect(),
+        );
         // The node waits for them.
         let mounted = self.disks.iter_mut().try_for_each(|(at, disk)| disk.mount_in(self.pid, at));
         mounted.map_err(|error| self.failed("mount the disk of", &error))?;

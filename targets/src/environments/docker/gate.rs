@@ -9,6 +9,7 @@
 //! It lets the service pass until the controller closes it, so that Compose can start the project.
 
 use super::inside::ContainerView;
+use crate::environments::linux::clock::report_syncs;
 use crate::node::DISK_SOURCE;
 use nix::fcntl::{OFlag, openat};
 use nix::sys::stat::Mode;
@@ -50,6 +51,7 @@ pub fn pass(arguments: &[OsString]) -> io::Error {
         }
         std::thread::sleep(Duration::from_millis(5));
     }
+    report_syncs();
     Command::new(program).args(arguments).current_dir(directory).exec()
 }
 

@@ -24,3 +24,5 @@ pub mod refusal;
 pub(crate) mod relatives;
 pub(crate) mod switch;
 pub(crate) mod sys;
+
+pub use clock::{may_have_missed_syncs, report_syncs};

@@ -321,3 +321,26 @@ pub(crate) fn switch_policy(thread: Pid, from: i32, to: i32) -> bool {
             && libc::syscall(libc::SYS_sched_setscheduler, thread, to, &raw const priority) == 0
     }
 }
+
+/// Gives the calling thread its own descriptor table, with only the standard streams. It must not
+/// use or drop a descriptor that was opened before, or hand a new one to another thread.
+pub(crate) fn leave_descriptor_table() -> Result<(), Errno> {
+    // SAFETY: it takes only numbers, and the other threads keep their descriptors.
+    Errno::result(unsafe {
+        libc::syscall(libc::SYS_close_range, 3, u32::MAX, libc::CLOSE_RANGE_UNSHARE)
+    })
+    .map(drop)
+}
+
+pub(crate) fn is_own_thread(thread: i32) -> bool {
+    // SAFETY: it takes only numbers, and signal 0 is not sent.
+    unsafe { libc::syscall(libc::SYS_tgkill, std::process::id(), thread, 0) == 0 }
+}
+
+pub(crate) fn has_file_capabilities(path: &std::path::Path) -> bool {
+    // SAFETY: both strings outlive the call, which writes nothing for a size of 0.
+    let size = nix::NixPath::with_nix_path(path, |path| unsafe {
+        libc::getxattr(path.as_ptr(), c"security.capability".as_ptr(), std::ptr::null_mut(), 0)
+    });
+    size.is_ok_and(|size| size > 0)
+}

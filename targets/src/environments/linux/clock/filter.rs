@@ -1,4 +1,4 @@
-//! The filter that picks the system calls of a node which have to do with its clock. Pure.
+//! The filter that picks the system calls of a node which have to do with its clock or disk. Pure.
 //!
 //! Everything else passes at no cost: the kernel knows for each system call that the filter always
 //! lets it pass, and does not ask again.
@@ -29,8 +29,25 @@ const TELL: u8 = 18;
 const ARCH_SET_FS: u32 = 0x1002;
 
 /// The whole filter.
-pub(super) fn filter() -> Vec<Instruction> {
-    [deadline_rules(), time_rules()].concat()
+pub(super) fn filter(has_clocks: bool, has_disk: bool) -> Vec<Instruction> {
+    let mut rules = if has_disk { sync_rules() } else { Vec::new() };
+    match has_clocks {
+        true => rules.extend([deadline_rules(), time_rules()].concat()),
+        false => rules.push(answer(libc::SECCOMP_RET_ALLOW)),
+    }
+    rules
+}
+
+/// Tells of `sync` and `syncfs`. Other calls go on to the rules behind these.
+fn sync_rules() -> Vec<Instruction> {
+    vec![
+        load(ARCHITECTURE),
+        jump(1, libc::BPF_JEQ, X86_64, 2, 6),
+        load(NUMBER),
+        jump(3, libc::BPF_JEQ, libc::SYS_sync as u32, 5, 4),
+        jump(4, libc::BPF_JEQ, libc::SYS_syncfs as u32, 5, 6),
+        answer(libc::SECCOMP_RET_USER_NOTIF),
+    ]
 }
 
 /// Tells of calls that wait until an absolute time. Other calls go on to the rules behind these.

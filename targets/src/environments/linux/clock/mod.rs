@@ -14,6 +14,7 @@
 //!   settings   what a clock shows (pure)          memory   a process's copy, and what is changed
 //!   image      the library as a file (pure)       family   the processes of a node
 //!   filter     which system calls are told (pure) warden   who is told of them
+//!   syncs      `sync` and `syncfs`, for disks     handover a warden for a container
 //! ```
 //!
 //! The monotonic clocks and the wall clocks can go wrong alike, as with a bad oscillator, or the
@@ -31,13 +32,21 @@
 mod deadlines;
 mod family;
 mod filter;
+mod handover;
 mod image;
 mod memory;
 mod settings;
+mod syncs;
 mod sys;
 #[cfg(test)]
 mod tests;
 mod warden;
+
+pub(crate) use handover::accept_syncs;
+pub use handover::report_syncs;
+pub(crate) use syncs::SyncTarget;
+pub use syncs::may_have_missed_syncs;
+pub(crate) use warden::follow;
 
 use crate::core::node_clock::NodeClock;
 use crate::environment::Clock;
@@ -73,7 +82,7 @@ pub(crate) fn attempt() -> io::Result<()> {
     let clocks = Arc::new(NodeClocks::default());
     clocks.set(Which::Wall, &Clock { offset_ms: 3_600_000, ..Clock::default() }, None)?;
     let mut command = Command::new("true");
-    clocks.follow(&mut command)?;
+    follow(&mut command, Some(Arc::clone(&clocks)), None)?;
     match command.status() {
         // Where there are no programs, there is nothing to be tried.
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -158,7 +167,7 @@ impl NodeClocks {
         state.set_now();
     }
 
-    /// Gives a process that was started without [`NodeClocks::follow`] the clocks of the node.
+    /// Gives a process that was started without [`follow`] the clocks of the node.
     pub(crate) fn apply(&self, pid: i32) -> io::Result<()> {
         let mut state = self.state();
         if state.clocks().is_none() {
@@ -166,11 +175,6 @@ impl NodeClocks {
         } else {
             state.apply_to_family(pid).map_err(with_advice)
         }
-    }
-
-    /// Gives whatever this command starts the clocks of the node, from its first instruction on.
-    pub(crate) fn follow(self: &Arc<Self>, command: &mut Command) -> io::Result<()> {
-        warden::follow(self, command)
     }
 
     /// How far the clocks of a process are ahead now, or want to be, as its own memory says;

@@ -31,7 +31,7 @@ impl Program {
     fn start(mut command: Command, clocks: &Arc<NodeClocks>) -> Self {
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         clocks.begin();
-        clocks.follow(&mut command).unwrap();
+        super::follow(&mut command, Some(clocks.clone()), None).unwrap();
         let mut child = command.spawn().unwrap();
         let (input, output) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
         Self { child, input, output: BufReader::new(output), clocks: Arc::clone(clocks) }

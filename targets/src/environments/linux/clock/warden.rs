@@ -1,5 +1,5 @@
 //! The thread that is told when a node starts a program, asks the kernel for the time by itself,
-//! or waits until an absolute time.
+//! waits until an absolute time, or syncs a whole file system.
 //!
 //! ```text
 //!   node   exec ---> a new program: the C library, or whatever it has instead, sets up its thread
@@ -18,13 +18,13 @@ use super::deadlines::{Untranslated, Waits, has_deadline};
 use super::family::Process;
 use super::filter::filter;
 use super::memory::{Layout, Memory};
+use super::syncs::{self, SyncTarget};
 use super::sys::calls::{self, Call};
 use super::{NodeClocks, shown_ns, with_advice};
 use crate::environments::linux::sys::between_fork_and_exec;
 use crate::threads;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, ppoll};
-use nix::sys::prctl;
 use std::fs::OpenOptions;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -33,26 +33,46 @@ use std::os::unix::net::UnixStream;
 use std::process::Command;
 use std::sync::Arc;
 
-/// Lets a warden follow what this command starts.
-pub(super) fn follow(clocks: &Arc<NodeClocks>, command: &mut Command) -> io::Result<()> {
+/// Gives whatever this command starts these clocks from its first instruction on, and lets its
+/// `sync` and `syncfs` reach this disk.
+pub(crate) fn follow(
+    command: &mut Command,
+    clocks: Option<Arc<NodeClocks>>,
+    disk: Option<SyncTarget>,
+) -> io::Result<()> {
+    let has_clocks = clocks.is_some();
+    if !has_clocks && disk.is_none() {
+        return Ok(());
+    }
     let (ours, theirs) = UnixStream::pair()?;
-    let (filter, clocks) = (filter(), Arc::clone(clocks));
-    between_fork_and_exec(command, move || {
-        // Without this an ordinary user may install no filter.
-        prctl::set_no_new_privs()?;
-        calls::install(&filter, &theirs)
+    let filter = filter(has_clocks, disk.is_some());
+    between_fork_and_exec(command, move || match calls::install(&filter, &theirs, || true) {
+        // Few programs make these calls, so a disk does without them.
+        Err(_) if !has_clocks => Ok(()),
+        installed => installed,
     });
-    let watch = move || {
-        if let Ok(Some(listener)) = calls::receive_descriptor(&ours) {
-            Warden { clocks, listener }.watch();
+    threads::try_spawn("warden", move || serve(&ours, clocks, Vec::from_iter(disk)))
+}
+
+/// Receives a listener, and answers its calls until no process is left.
+pub(super) fn serve(stream: &UnixStream, clocks: Option<Arc<NodeClocks>>, disks: Vec<SyncTarget>) {
+    match calls::receive_descriptor(stream) {
+        Ok(Some(listener)) => {
+            // The filter knows the calls of no other architecture.
+            if !cfg!(target_arch = "x86_64") {
+                syncs::note_missed();
+            }
+            Warden { clocks: clocks.unwrap_or_default(), disks, listener: listener.into() }.watch();
         }
-    };
-    threads::try_spawn("clock warden", watch)
+        _ if disks.is_empty() => {}
+        _ => syncs::note_missed(),
+    }
 }
 
 struct Warden {
     clocks: Arc<NodeClocks>,
-    listener: OwnedFd,
+    disks: Vec<SyncTarget>,
+    listener: Arc<OwnedFd>,
 }
 
 impl Warden {
@@ -76,6 +96,9 @@ impl Warden {
                     self.begin(&call);
                     calls::answer(self.listener(), &call, None);
                 }
+                Ok(Some(call)) if matches!(call.number, libc::SYS_sync | libc::SYS_syncfs) => {
+                    self.sync(call)
+                }
                 Ok(Some(call)) if has_deadline(&call) => {
                     let clocks = self.clocks.state().clocks();
                     let begun = waits.begin(self.listener(), call, clocks.as_ref());
@@ -92,6 +115,16 @@ impl Warden {
 
     fn listener(&self) -> BorrowedFd<'_> {
         self.listener.as_fd()
+    }
+
+    /// On another thread, so that a slow disk does not stop the node's clocks.
+    fn sync(&self, call: Call) {
+        let (listener, disks) = (Arc::clone(&self.listener), self.disks.clone());
+        if threads::try_spawn("sync", move || syncs::perform(listener.as_fd(), &call, &disks))
+            .is_err()
+        {
+            syncs::perform(self.listener(), &call, &self.disks);
+        }
     }
 
     /// Sets the clocks of a program that has just begun. Its only thread waits for us.

@@ -20,6 +20,7 @@ mod tree;
 pub(crate) use damage::Damaged;
 pub(crate) use tree::{copy_directory, handle_path};
 
+use super::clock::SyncTarget;
 use super::nursery::{Nursery, enter_own_mounts};
 use crate::environment::Disk;
 use crate::events::{EventHub, FileDamage};
@@ -40,7 +41,7 @@ use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Instant;
 
 /// What a file system in user space talks to the kernel through.
@@ -72,6 +73,8 @@ pub(crate) struct State {
     /// The power has failed, and the node is not dead yet.
     is_powerless: bool,
     writes: u64,
+    /// The FUSE server's handles of files that the node has opened for reading and writing.
+    mappable_files: Vec<Weak<File>>,
     /// Decides which blocks cannot be read; another number each time that some cannot.
     salt: u64,
 }
@@ -80,7 +83,15 @@ impl State {
     /// The paths are those of [`DiskLog::new`].
     pub(crate) fn new(root: &Path, data: PathBuf, attic: PathBuf, salt: u64) -> io::Result<Self> {
         let log = DiskLog::new(root, data, attic)?;
-        Ok(Self { log, does: Disk::default(), session: 0, is_powerless: false, writes: 0, salt })
+        Ok(Self {
+            log,
+            does: Disk::default(),
+            session: 0,
+            is_powerless: false,
+            writes: 0,
+            mappable_files: Vec::new(),
+            salt,
+        })
     }
 
     /// Says whether other blocks are readable now.
@@ -267,11 +278,19 @@ impl NodeDisk {
         threads::try_spawn("disk", serve)
     }
 
-    /// What `sync` and `syncfs` do, for the thread that calls them.
-    pub(crate) fn whole_disk_sync(&self) -> impl Fn(i32) + Send + Sync + 'static + use<> {
-        let ground = Arc::clone(&self.ground);
-        // It fails only for a thread that is dead.
-        move |thread| _ = ground.sync(SyncScope::Disk, thread)
+    /// What `sync` and `syncfs` do for a node that sees the disk at this path.
+    pub(crate) fn sync_target(&self, mount_point: &Path) -> SyncTarget {
+        let (listed, synced) = (Arc::clone(&self.ground), Arc::clone(&self.ground));
+        SyncTarget {
+            mount_point: std::path::absolute(mount_point).unwrap_or_else(|_| mount_point.into()),
+            mappable_files: Arc::new(move || {
+                let state = listed.state();
+                let files = state.mappable_files.iter().filter_map(Weak::upgrade);
+                files.filter_map(|file| state.log.name_of(&file)).collect()
+            }),
+            // It fails only for a thread that is dead.
+            make_durable: Arc::new(move |thread| _ = synced.sync(SyncScope::Disk, thread)),
+        }
     }
 
     /// Without power no sync completes, so the disk loses it before its node is killed.

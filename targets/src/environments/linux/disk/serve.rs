@@ -88,11 +88,17 @@ impl Server {
         self.known().open.get(&handle.0).cloned().ok_or(system(libc::EBADF))
     }
 
-    fn open_as(&self, file: File) -> FileHandle {
+    fn open_as(&self, file: File, flags: i32) -> FileHandle {
+        let file = Arc::new(file);
+        if flags & libc::O_ACCMODE == libc::O_RDWR {
+            let mappable = &mut self.ground.state().mappable_files;
+            mappable.retain(|file| file.strong_count() > 0);
+            mappable.push(Arc::downgrade(&file));
+        }
         let mut known = self.known();
         known.last += 1;
         let handle = known.last;
-        known.open.insert(handle, Arc::new(file));
+        known.open.insert(handle, file);
         FileHandle(handle)
     }
 
@@ -420,7 +426,7 @@ impl Filesystem for Server {
             let file = self.inode(inode)?;
             let reads = flags.0 & libc::O_ACCMODE == libc::O_RDONLY;
             let file = if reads { File::open(path(&file))? } else { writable(&file)? };
-            Ok::<_, io::Error>(self.open_as(file))
+            Ok::<_, io::Error>(self.open_as(file, flags.0))
         };
         answer!(reply, open(), it => reply.opened(it, FopenFlags::FOPEN_KEEP_CACHE));
     }
@@ -443,7 +449,7 @@ impl Filesystem for Server {
             options.read(true).write(true).mode(mode);
             if !is_new {
                 let file = options.open(&place)?;
-                return Ok((self.entry(parent, name)?, self.open_as(file)));
+                return Ok((self.entry(parent, name)?, self.open_as(file, flags)));
             }
             let mut file = None;
             let make = |place: &Path| {
@@ -452,7 +458,7 @@ impl Filesystem for Server {
             };
             let attributes = self.make(request, parent, name, make)?;
             let file = file.ok_or(system(libc::EIO))?;
-            Ok::<_, io::Error>((attributes, self.open_as(file)))
+            Ok::<_, io::Error>((attributes, self.open_as(file, flags)))
         };
         let none = FopenFlags::empty();
         answer!(reply, create(), it => reply.created(&FRESH, &it.0, Generation(0), it.1, none));

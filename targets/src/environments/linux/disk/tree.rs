@@ -140,7 +140,7 @@ impl Tree {
         }
     }
 
-    fn find(&self, mut wanted: BTreeSet<Inode>) -> io::Result<BTreeMap<Inode, PathBuf>> {
+    pub(super) fn find(&self, mut wanted: BTreeSet<Inode>) -> io::Result<BTreeMap<Inode, PathBuf>> {
         // The attic may be large, and is searched last, for the files in its directories.
         let mut paths = vec![self.attic.clone(), self.root.clone()];
         paths.extend(wanted.iter().map(|inode| self.in_attic(*inode)));

@@ -27,7 +27,24 @@ pub(crate) struct Call {
 /// Lets a filter decide on every system call of this thread and of all that come from it, and gives
 /// whoever hears the other end of the socket the descriptor that tells of them. To be called
 /// between fork and exec: it makes system calls only.
-pub(crate) fn install(filter: &[Instruction], to: &UnixStream) -> io::Result<()> {
+///
+/// Without `CAP_SYS_ADMIN` a filter needs `no_new_privs`, which is set if `may_restrict` agrees.
+pub(crate) fn install(
+    filter: &[Instruction],
+    to: &UnixStream,
+    may_restrict: impl FnOnce() -> bool,
+) -> io::Result<()> {
+    let listener = match new_listener(filter) {
+        Err(error) if error.raw_os_error() == Some(libc::EACCES) && may_restrict() => {
+            nix::sys::prctl::set_no_new_privs()?;
+            new_listener(filter)
+        }
+        listener => listener,
+    };
+    send_descriptor(to, listener?)
+}
+
+fn new_listener(filter: &[Instruction]) -> io::Result<RawFd> {
     let program = libc::sock_fprog {
         len: u16::try_from(filter.len()).unwrap_or(u16::MAX),
         filter: filter.as_ptr().cast_mut(),
@@ -54,7 +71,7 @@ pub(crate) fn install(filter: &[Instruction], to: &UnixStream) -> io::Result<()>
             break;
         }
     }
-    send_descriptor(to, installed?)
+    installed
 }
 
 fn send_descriptor(to: &UnixStream, descriptor: RawFd) -> io::Result<()> {

@@ -109,6 +109,14 @@ impl DiskLog {
         Ok(())
     }
 
+    /// A path of an open file below the disk's root; nothing if it was removed.
+    pub(crate) fn name_of(&self, file: &File) -> Option<PathBuf> {
+        let inode = file.metadata().ok().filter(|status| status.nlink() > 0)?.ino();
+        let opened_as = fs::read_link(handle_path(file)).ok().filter(|path| path.exists());
+        let path = opened_as.or_else(|| self.tree.find([inode].into()).ok()?.remove(&inode))?;
+        Some(path.strip_prefix(&self.tree.root).ok()?.to_owned())
+    }
+
     fn log_name(&mut self, kind: Kind, file: Inode, name: Name<'_>, changes: Vec<Change>) {
         let path = self.path_of(name.0, name.1.as_ref());
         self.log_updates(vec![Update { kind, file, path, changes }]);

@@ -2,6 +2,7 @@
 //! node's other operations go on: that widens a window of microseconds to milliseconds.
 
 use super::{Server, UNPLUGGED, path, system};
+use crate::environments::linux::sys::is_own_thread;
 use crate::events::{Event, EventHub, FileOperation, HeldOperation, Release};
 use crate::links::NodeId;
 use crate::threads;
@@ -61,8 +62,11 @@ impl Server {
         perform: impl FnOnce(&Self, bool) -> io::Result<T> + Send + 'static,
         respond: impl FnOnce(io::Result<T>) + Send + 'static,
     ) {
-        // Pages that the kernel writes back by itself have no thread that could be held.
-        let thread = i32::try_from(request.pid()).ok().filter(|thread| *thread > 1);
+        // Pages that the kernel writes back by itself have no thread that could be held. Nor have
+        // those that this process writes back for a `syncfs`.
+        let thread = i32::try_from(request.pid())
+            .ok()
+            .filter(|thread| *thread > 1 && watched.is_some() && !is_own_thread(*thread));
         let (Some(watch), Some(path), Some(_)) = (self.watch.clone(), watched, thread) else {
             return respond(perform(self, false));
         };
