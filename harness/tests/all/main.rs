@@ -16,6 +16,7 @@ mod events;
 mod export;
 mod fault_effects;
 mod fault_selection;
+mod file_operations;
 mod foreign_histories;
 mod formats;
 mod history_conventions;

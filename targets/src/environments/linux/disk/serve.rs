@@ -1,6 +1,7 @@
 //! The file system that a node sees in place of its folder: the same files, with a log of what is
 //! not durable.
 
+mod listing;
 mod watch;
 
 pub(super) use watch::Watch;
@@ -38,6 +39,8 @@ struct Known {
     /// By inode number, with the number of times that the kernel was told of it.
     inodes: HashMap<u64, (Arc<File>, u64)>,
     open: HashMap<u64, Arc<File>>,
+    /// The names of each open directory, as of the start of its listing.
+    listings: HashMap<u64, Vec<OsString>>,
     last: u64,
 }
 
@@ -107,6 +110,13 @@ impl Server {
         let root = self.root.metadata()?;
         let is_root = (metadata.ino(), metadata.dev()) == (root.ino(), root.dev());
         Ok(attributes(&metadata, is_root))
+    }
+
+    /// The same for a file that may have lost its last name.
+    fn current_attributes(&self, file: &File) -> io::Result<FileAttr> {
+        let attributes = self.attributes(file)?;
+        let is_removed = self.ground.state().log.is_removed(attributes.ino.0);
+        Ok(FileAttr { nlink: if is_removed { 0 } else { attributes.nlink }, ..attributes })
     }
 
     /// Tells the kernel of a name.
@@ -195,6 +205,15 @@ fn own(place: &Path, request: &Request) -> io::Result<()> {
     std::os::unix::fs::lchown(place, Some(request.uid()), Some(request.gid()))
 }
 
+/// The kernel has applied the node's umask to `mode`, and that of this process must not count.
+fn undo_umask(place: &Path, mode: u32) -> io::Result<()> {
+    let actual = fs::symlink_metadata(place)?.mode();
+    match mode & 0o777 & !actual {
+        0 => Ok(()),
+        masked => fs::set_permissions(place, Permissions::from_mode(actual | masked)),
+    }
+}
+
 /// What is written has to be read first, if the program asks for that or not.
 fn writable(place: &File) -> io::Result<File> {
     let path = path(place);
@@ -267,7 +286,7 @@ impl Filesystem for Server {
     }
 
     fn getattr(&self, _: &Request, inode: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
-        let found = self.inode(inode).and_then(|file| self.attributes(&file));
+        let found = self.inode(inode).and_then(|file| self.current_attributes(&file));
         answer!(reply, found, it => reply.attr(&FRESH, &it));
     }
 
@@ -309,7 +328,7 @@ impl Filesystem for Server {
                 // Who may not write it may still own it; a time is not worth a failure.
                 let _ = writable(&file).and_then(|file| file.set_modified(time));
             }
-            server.attributes(&file)
+            server.current_attributes(&file)
         };
         self.intercept(request, FileOperation::Truncate, watched, set, |result| {
             answer!(reply, result, it => reply.attr(&FRESH, &it));
@@ -335,7 +354,7 @@ impl Filesystem for Server {
             let kind = nix::sys::stat::SFlag::from_bits_truncate(mode & libc::S_IFMT);
             let mode = nix::sys::stat::Mode::from_bits_truncate(mode);
             nix::sys::stat::mknod(place, kind, mode, 0)?;
-            Ok(())
+            undo_umask(place, mode.bits())
         };
         let made = self.make(request, parent, name, make);
         answer!(reply, made, it => reply.entry(&FRESH, &it, Generation(0)));
@@ -352,7 +371,7 @@ impl Filesystem for Server {
     ) {
         let make = |place: &Path| {
             fs::DirBuilder::new().mode(mode).create(place)?;
-            Ok(())
+            undo_umask(place, mode)
         };
         let made = self.make(request, parent, name, make);
         answer!(reply, made, it => reply.entry(&FRESH, &it, Generation(0)));
@@ -454,7 +473,7 @@ impl Filesystem for Server {
             let mut file = None;
             let make = |place: &Path| {
                 file = Some(options.create_new(true).open(place)?);
-                Ok(())
+                undo_umask(place, mode)
             };
             let attributes = self.make(request, parent, name, make)?;
             let file = file.ok_or(system(libc::EIO))?;
@@ -582,36 +601,32 @@ impl Filesystem for Server {
         ));
     }
 
+    fn opendir(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
+        let mut known = self.known();
+        known.last += 1;
+        reply.opened(FileHandle(known.last), FopenFlags::empty());
+    }
+
     fn readdir(
         &self,
         _: &Request,
         inode: INodeNo,
-        _: FileHandle,
+        handle: FileHandle,
         offset: u64,
         mut reply: ReplyDirectory,
     ) {
-        let list = || {
-            // An operation that was held changes names from another thread.
-            let _names = self.ground.state();
-            let mut names: Vec<(u64, FileType, OsString)> =
-                [".", ".."].map(|name| (inode.0, FileType::Directory, name.into())).into();
-            for entry in fs::read_dir(path(&*self.inode(inode)?))? {
-                let entry = entry?;
-                names.push((entry.metadata()?.ino(), kind(entry.file_type()?), entry.file_name()));
-            }
-            // The kernel comes back with the number of the last one that it took.
-            names[2..].sort_by(|one, other| one.2.cmp(&other.2));
-            Ok::<_, io::Error>(names)
-        };
-        let names = match list() {
-            Ok(names) => names,
-            Err(error) => return reply.error(Errno::from(error)),
-        };
-        for (at, (inode, kind, name)) in names.into_iter().enumerate().skip(offset as usize) {
-            if reply.add(INodeNo(inode), at as u64 + 1, kind, name) {
-                break;
-            }
-        }
+        answer!(reply, self.list(inode, handle, offset, &mut reply), _it => reply.ok());
+    }
+
+    fn releasedir(
+        &self,
+        _: &Request,
+        _: INodeNo,
+        handle: FileHandle,
+        _: OpenFlags,
+        reply: ReplyEmpty,
+    ) {
+        self.known().listings.remove(&handle.0);
         reply.ok();
     }
 }

@@ -81,7 +81,7 @@ impl Tree {
         let _ = fs::remove_dir_all(&self.attic);
     }
 
-    fn in_attic(&self, inode: Inode) -> PathBuf {
+    pub(super) fn in_attic(&self, inode: Inode) -> PathBuf {
         self.attic.join(inode.to_string())
     }
 

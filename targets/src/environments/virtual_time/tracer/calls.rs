@@ -1,5 +1,6 @@
 //! The system calls that stop a thread, and who handles each.
 
+use super::descriptors::is_writable;
 use super::memory::{Memory, SECOND_NS};
 use super::signals::Signals;
 use super::state::{
@@ -54,8 +55,9 @@ impl Program {
             | Sysno::pwritev
             | Sysno::sendto
             | Sysno::sendmsg => {
-                return self.write(&call, name);
+                return self.write(&call, name, 0);
             }
+            Sysno::preadv2 | Sysno::pwritev2 => return self.transfer_with_flags(&call, name),
             Sysno::epoll_wait | Sysno::epoll_pwait => return self.epoll_wait(&call),
             Sysno::poll | Sysno::ppoll => return self.poll(&call, name),
             Sysno::select => return self.select(&call, 1000),
@@ -194,11 +196,20 @@ impl Program {
             Sysno::rename => self.rename(call, [(HERE, a), (HERE, b)], 0),
             Sysno::renameat => self.rename(call, [(base, b), (other_base, d)], 0),
             Sysno::renameat2 => self.rename(call, [(base, b), (other_base, d)], e),
+            // The kernel refuses these, and knows which error comes first.
+            Sysno::truncate | Sysno::ftruncate if b.cast_signed() < 0 => Ok(Handled::NATIVELY),
+            Sysno::ftruncate | Sysno::fallocate if !is_writable(&self.copy(call, a)?)? => {
+                Ok(Handled::NATIVELY)
+            }
             Sysno::ftruncate => self.truncate(call, &self.copy(call, a)?, b),
             Sysno::truncate => {
                 let directory = PathBuf::from(format!("/proc/{}/cwd", call.thread));
                 self.truncate(call, &File::open(directory.join(path(a)?))?, b)
             }
+            Sysno::flock | Sysno::fcntl => self.lock(call, name),
+            Sysno::fstat => self.tell_status(call, 0, b),
+            Sysno::newfstatat => self.tell_status(call, b, c),
+            Sysno::statx => self.tell_status(call, b, e),
             Sysno::mmap => self.map_shared(call),
             Sysno::fallocate => self.allocate(call),
             Sysno::fsync | Sysno::fdatasync => self.sync_file(call),

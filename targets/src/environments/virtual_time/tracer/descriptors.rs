@@ -94,7 +94,23 @@ impl Program {
         }
     }
 
-    pub(super) fn write(&mut self, call: &Call, name: Sysno) -> CallResult {
+    /// `preadv2` and `pwritev2`, whose offset -1 stands for the position of the file.
+    pub(super) fn transfer_with_flags(&mut self, call: &Call, name: Sysno) -> CallResult {
+        let (has_offset, flags) = (call.arguments[3] != u64::MAX, call.arguments[5] as i32);
+        // Any file may refuse it, and the caller then tries without.
+        if flags & libc::RWF_NOWAIT != 0 {
+            return Err(Errno::EOPNOTSUPP.into());
+        }
+        match name {
+            Sysno::preadv2 => {
+                self.read(call, if has_offset { Sysno::preadv } else { Sysno::readv })
+            }
+            _ => self.write(call, if has_offset { Sysno::pwritev } else { Sysno::writev }, flags),
+        }
+    }
+
+    /// `flags` are those of `pwritev2`.
+    pub(super) fn write(&mut self, call: &Call, name: Sysno, flags: i32) -> CallResult {
         let copy = self.copy(call, call.arguments[0])?;
         let status = fstat(&copy)?;
         self.thread(call.thread).busy_calls = 0;
@@ -115,7 +131,7 @@ impl Program {
         {
             let mut bytes = Vec::new();
             gather(call, name, &mut bytes)?;
-            return self.write_file(call, (copy, status.st_ino), &bytes, offset(call, name));
+            return self.write_file(call, (copy, status.st_ino), &bytes, offset(call, name), flags);
         }
         if status.st_mode & libc::S_IFMT == libc::S_IFREG || !may_block(call, name, &copy)? {
             return Ok(Handled::NATIVELY);
@@ -262,6 +278,10 @@ fn milliseconds(argument: u64) -> Option<u64> {
 
 fn flags_of(descriptor: &impl AsFd) -> Result<OFlag, Errno> {
     fcntl(descriptor, FcntlArg::F_GETFL).map(OFlag::from_bits_retain)
+}
+
+pub(super) fn is_writable(descriptor: &impl AsFd) -> Result<bool, Errno> {
+    Ok(flags_of(descriptor)? & OFlag::O_ACCMODE != OFlag::O_RDONLY)
 }
 
 pub(super) fn may_block(call: &Call, name: Sysno, descriptor: &impl AsFd) -> Result<bool, Errno> {

@@ -18,6 +18,7 @@ use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Seek, SeekFrom};
 use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -26,10 +27,18 @@ use std::time::{Duration, SystemTime};
 /// The tracer keeps so many files open.
 const OPEN_FILES_MAX: usize = 64;
 
+/// The kernel follows at most so many symbolic links.
+const LINKS_MAX: usize = 40;
+
+/// Of the link count, in both `stat` and `statx`.
+const LINK_COUNT_OFFSET: u64 = 16;
+
 /// A name in a directory of the disk.
 struct Entry {
     directory: Arc<File>,
     name: OsString,
+    /// The path ends with a slash, so it may only name a directory.
+    has_slash: bool,
 }
 
 impl Entry {
@@ -48,17 +57,51 @@ impl Program {
     }
 
     /// Nothing if the path is not on the disk; the kernel then deals with it.
-    fn entry(&mut self, call: &Call, base: i32, path: &str) -> Option<Entry> {
+    fn entry(&mut self, call: &Call, base: i32, path: &Path) -> Option<Entry> {
+        // `Path` ignores a final dot, with which no call changes anything.
+        let bytes = path.as_os_str().as_bytes();
+        bytes.rsplit(|byte| *byte == b'/').find(|it| !it.is_empty()).filter(|it| *it != b".")?;
         let base = match base {
             libc::AT_FDCWD => format!("/proc/{}/cwd", call.thread),
             descriptor => format!("/proc/{}/fd/{descriptor}", call.thread),
         };
-        let path = Path::new(&base).join(Some(path).filter(|it| !it.is_empty())?);
+        let path = Path::new(&base).join(path);
         let (parent, name) = (path.parent()?, path.file_name()?.to_owned());
         let status =
             fs::metadata(parent).ok().filter(|it| it.is_dir() && it.dev() == self.device)?;
         let directory = self.cached_handle(status.ino(), || File::open(parent)).ok()?;
-        Some(Entry { directory, name })
+        Some(Entry { directory, name, has_slash: bytes.ends_with(b"/") })
+    }
+
+    /// The entry that a chain of symbolic links leads to.
+    fn follow_links(&mut self, call: &Call, mut entry: Entry) -> Option<Entry> {
+        for _ in 0..LINKS_MAX {
+            let Ok(target) = fs::read_link(entry.path()) else { break };
+            let path = handle_path(&*entry.directory).join(target);
+            entry = self.entry(call, libc::AT_FDCWD, &path).filter(|it| !it.has_slash)?;
+        }
+        Some(entry)
+    }
+
+    /// A removed directory is kept for a power failure, so the kernel would accept new names in it.
+    fn require_directory_of(&self, entry: &Entry) -> Result<(), CallError> {
+        match self.disk.log.is_removed(entry.directory.metadata()?.ino()) {
+            true => Err(Errno::ENOENT.into()),
+            false => Ok(()),
+        }
+    }
+
+    /// The status of a descriptor, without the link that keeps a removed file.
+    pub(super) fn tell_status(&mut self, call: &Call, path: u64, buffer: u64) -> CallResult {
+        if let Ok(copy) = self.copy(call, call.arguments[0])
+            && fstat(&copy)
+                .is_ok_and(|it| it.st_dev == self.device && self.disk.log.is_removed(it.st_ino))
+            && (path == 0 || call.memory.read(path, 1)? == [0])
+            && self.execute_call(call.thread)? == Some(0)
+        {
+            call.memory.write(buffer + LINK_COUNT_OFFSET, &[0; 4])?;
+        }
+        Ok(Handled::NATIVELY)
     }
 
     /// A handle that can read and write, whatever the program's can; nothing if the file is not a
@@ -147,18 +190,28 @@ impl Program {
         (copy, inode): (OwnedFd, u64),
         bytes: &[u8],
         offset: Option<u64>,
+        call_flags: i32,
     ) -> CallResult {
+        const SYNCS: i32 = libc::RWF_DSYNC | libc::RWF_SYNC;
+        // These change nothing.
+        if bytes.is_empty() || offset.is_some_and(|offset| offset.cast_signed() < 0) {
+            return Ok(Handled::NATIVELY);
+        }
         let (file, mut copy) = (self.handle_of(inode, &copy)?, File::from(copy));
         let flags = OFlag::from_bits_retain(fcntl(&copy, FcntlArg::F_GETFL)?);
         if flags & OFlag::O_ACCMODE == OFlag::O_RDONLY {
             return Err(Errno::EBADF.into());
         }
-        let is_durable = flags.contains(OFlag::O_DSYNC);
+        if call_flags & !(SYNCS | libc::RWF_APPEND | libc::RWF_HIPRI) != 0 {
+            return Err(Errno::EOPNOTSUPP.into());
+        }
+        let appends = flags.contains(OFlag::O_APPEND) || call_flags & libc::RWF_APPEND != 0;
+        let is_durable = flags.contains(OFlag::O_DSYNC) || call_flags & SYNCS != 0;
         let path = || fs::read_link(handle_path(&*file));
         self.operate(call, (FileOperation::Write, is_durable), path, |program| {
             let (size, length) = (file.metadata()?.len(), bytes.len() as u64);
             let start = match offset {
-                _ if flags.contains(OFlag::O_APPEND) => size,
+                _ if appends => size,
                 Some(offset) => offset,
                 None => copy.stream_position()?,
             };
@@ -236,19 +289,25 @@ impl Program {
 
     pub(super) fn open(&mut self, call: &Call, base: i32, path: u64, flags: u64) -> CallResult {
         let (path, flags) = (call.memory.path(path)?, OFlag::from_bits_retain(flags as i32));
-        if policy::is_hidden(&path) {
+        if policy::is_hidden(&path.to_string_lossy()) {
             return Err(Errno::ENOENT.into());
         }
-        if path == ASSERTIONS_FILE {
+        if path.as_os_str() == ASSERTIONS_FILE {
             return Err(unsupported("assertions of an Antithesis SDK"));
         }
         self.note_opened(call, &path);
-        let changes = flags.intersects(OFlag::O_CREAT | OFlag::O_TRUNC);
-        let Some(entry) = changes.then(|| self.entry(call, base, &path)).flatten() else {
+        let changes = flags.intersects(OFlag::O_CREAT | OFlag::O_TRUNC)
+            && !flags.intersects(OFlag::O_DIRECTORY | OFlag::O_PATH);
+        let mut entry =
+            changes.then(|| self.entry(call, base, &path)).flatten().filter(|it| !it.has_slash);
+        if !flags.intersects(OFlag::O_NOFOLLOW | OFlag::O_EXCL) {
+            entry = entry.and_then(|entry| self.follow_links(call, entry));
+        }
+        let Some(entry) = entry else {
             return Ok(Handled::NATIVELY);
         };
         let Ok(status) = fs::symlink_metadata(entry.path()) else {
-            return self.create_name(call, base, &path);
+            return self.create_name(call, base, &entry.path());
         };
         if !status.is_file() || !flags.contains(OFlag::O_TRUNC) || flags.contains(OFlag::O_EXCL) {
             return Ok(Handled::NATIVELY);
@@ -269,8 +328,8 @@ impl Program {
         Ok(Handled::NATIVELY)
     }
 
-    fn note_opened(&mut self, call: &Call, path: &str) {
-        let is_own = !path.starts_with('/') || path.starts_with(&self.directory);
+    fn note_opened(&mut self, call: &Call, path: &Path) {
+        let is_own = path.is_relative() || path.starts_with(&self.directory);
         let directory = || PathBuf::from(format!("/proc/{}/cwd", call.thread));
         if let Some(Ok(file)) = is_own.then(|| fs::canonicalize(directory().join(path)))
             && file.starts_with(&self.directory)
@@ -286,16 +345,23 @@ impl Program {
     }
 
     /// Executes a call that creates a file, a directory or a link at this path.
-    pub(super) fn create_name(&mut self, call: &Call, base: i32, path: &str) -> CallResult {
-        let entry = self.entry(call, base, path).filter(|_| !path.starts_with('\0'));
+    pub(super) fn create_name(&mut self, call: &Call, base: i32, path: &Path) -> CallResult {
+        let entry =
+            self.entry(call, base, path).filter(|_| !path.as_os_str().as_bytes().starts_with(&[0]));
         let Some(entry) = entry.filter(|it| fs::symlink_metadata(it.path()).is_err()) else {
             return Ok(Handled::NATIVELY);
         };
         if self.disk.does.is_full {
             return Err(Errno::ENOSPC.into());
         }
+        self.require_directory_of(&entry)?;
         self.execute_call(call.thread)?;
         if let Ok(status) = fs::symlink_metadata(entry.path()) {
+            // A removed file cannot be linked again through its descriptor.
+            if status.nlink() > 1 && self.disk.log.is_removed(status.ino()) {
+                fs::remove_file(entry.path())?;
+                return Err(Errno::ENOENT.into());
+            }
             self.disk.log.note_created((&entry.directory, &entry.name))?;
             if status.is_dir() || status.nlink() == 1 {
                 self.stamp(&entry.path());
@@ -315,8 +381,8 @@ impl Program {
             return Ok(Handled::NATIVELY);
         };
         let status = fs::symlink_metadata(entry.path())?;
-        if status.is_dir() != is_directory {
-            return Err(if is_directory { Errno::ENOTDIR } else { Errno::EISDIR }.into());
+        if status.is_dir() != is_directory || entry.has_slash && !is_directory {
+            return Err(if status.is_dir() { Errno::EISDIR } else { Errno::ENOTDIR }.into());
         }
         // The removal of a directory is no event.
         let path = || if is_directory { Ok(PathBuf::new()) } else { entry.real_path() };
@@ -332,7 +398,10 @@ impl Program {
         let [from, to] =
             paths.map(|(base, path)| self.entry(call, base, &call.memory.path(path).ok()?));
         let (Some(from), Some(to)) = (from, to) else { return Ok(Handled::NATIVELY) };
-        fs::symlink_metadata(from.path())?;
+        if cannot_rename(&from, &to, flags as u32 == libc::RENAME_EXCHANGE) {
+            return Ok(Handled::NATIVELY);
+        }
+        self.require_directory_of(&to)?;
         self.operate(
             call,
             (FileOperation::Rename, false),
@@ -349,6 +418,18 @@ impl Program {
                 Ok(0)
             },
         )
+    }
+}
+
+/// Whether a rename certainly changes nothing. The kernel then knows which error comes first.
+fn cannot_rename(from: &Entry, to: &Entry, exchanges: bool) -> bool {
+    let Ok(source) = fs::symlink_metadata(from.path()) else { return true };
+    let is_onto_directory = fs::symlink_metadata(to.path()).is_ok_and(|it| it.is_dir());
+    let is_occupied = || fs::read_dir(to.path()).is_ok_and(|mut it| it.next().is_some());
+    match exchanges {
+        _ if from.has_slash && !source.is_dir() => true,
+        true => to.has_slash && !is_onto_directory,
+        false => to.has_slash && !source.is_dir() || is_onto_directory && is_occupied(),
     }
 }
 

@@ -3,7 +3,10 @@
 use nix::errno::Errno;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
+use std::ffi::OsStr;
 use std::io::{IoSlice, IoSliceMut};
+use std::os::unix::ffi::OsStrExt;
+use std::path::PathBuf;
 
 pub(super) const SECOND_NS: u64 = 1_000_000_000;
 
@@ -38,11 +41,11 @@ impl Memory {
         Ok(u32::from_le_bytes(self.read(address, 4)?.as_chunks().0[0]))
     }
 
-    pub(super) fn path(self, address: u64) -> Result<String, Errno> {
+    pub(super) fn path(self, address: u64) -> Result<PathBuf, Errno> {
         let bytes = self.read_up_to(address, 256)?;
         let bytes = if bytes.contains(&0) { bytes } else { self.read_up_to(address, 4096)? };
         let path = bytes.split(|byte| *byte == 0).next().unwrap_or_default();
-        Ok(String::from_utf8_lossy(path).into_owned())
+        Ok(OsStr::from_bytes(path).into())
     }
 
     /// A `timespec`, or a `timeval` if the unit is 1000; nothing for a null pointer.

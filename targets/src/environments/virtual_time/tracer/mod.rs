@@ -9,6 +9,7 @@
 //!   memory      a thread's memory              sockets       addresses and options
 //!   sys         all `unsafe`                   connections   TCP
 //!   vdso        the clock, without a stop      datagrams     UDP
+//!   locks       waits for file locks
 //!   syncs       what each kind of sync covers
 //! ```
 
@@ -20,6 +21,7 @@ mod descriptors;
 mod files;
 mod isolation;
 mod lifecycle;
+mod locks;
 mod memory;
 mod policy;
 mod scheduler;

@@ -7,17 +7,17 @@ use syscalls::Sysno;
 const NATIVE: &str = "
     access arch_prctl brk capget capset chdir chmod chown clone clone3 close close_range dup dup2
     dup3 epoll_create epoll_create1 epoll_ctl eventfd eventfd2 faccessat faccessat2 fadvise64
-    fchdir fchmod fchmodat fchown fchownat fcntl fgetxattr flistxattr flock fork fstat fstatfs
+    fchdir fchmod fchmodat fchown fchownat fgetxattr flistxattr fork fstatfs
     get_mempolicy getcwd getdents getdents64 getegid geteuid getgid getgroups getpgid getpgrp
     getpid getppid getpriority getresgid getresuid getrlimit getsid gettid getuid getxattr ioctl
     lchown lgetxattr listen listxattr lseek lstat madvise mbind membarrier memfd_create mincore
-    mlock mlockall mprotect mremap munlock munlockall munmap newfstatat pipe pipe2 pkey_alloc
+    mlock mlockall mprotect mremap munlock munlockall munmap pipe pipe2 pkey_alloc
     pkey_free pkey_mprotect prctl prlimit64 readahead readlink readlinkat restart_syscall
     rt_sigaction rt_sigpending rt_sigprocmask rt_sigreturn sched_get_priority_max
     sched_get_priority_min sched_getparam sched_getscheduler set_mempolicy set_robust_list
     set_tid_address setgid setgroups setpgid setpriority setregid setresgid setresuid setreuid
     setrlimit setsid setuid shmat shmctl shmdt shmget shutdown sigaltstack signalfd signalfd4
-    socketpair stat statfs statx umask uname utimensat vfork";
+    socketpair stat statfs umask uname utimensat vfork";
 
 /// Files under `/proc` with figures of the real machine. Runtimes do without them.
 const VOLATILE_FILES: [&str; 12] = [

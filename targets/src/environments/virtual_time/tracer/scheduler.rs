@@ -92,6 +92,7 @@ impl Program {
             } else {
                 let chosen = self.schedule.below(ready.len() as u64);
                 self.run_slice(ready[chosen as usize])?;
+                self.retry_locks(ready[chosen as usize]);
                 is_exchanged = false;
             }
         }
@@ -180,11 +181,13 @@ impl Program {
         Ok(())
     }
 
-    /// Lets a call take its time. Opening a file is free: how many a runtime tries depends on the
-    /// machine, and must not shift the schedule.
+    /// Lets a call take its time. Opening a file and asking for its status are free: how many a
+    /// runtime tries depends on the machine, and must not shift the schedule.
     fn charge_call(&mut self, id: i32) -> bool {
         let thread = self.thread(id);
-        if Sysno::new(thread.registers.orig_rax as usize) == Some(Sysno::openat) {
+        if let Some(Sysno::openat | Sysno::fstat | Sysno::newfstatat | Sysno::statx) =
+            Sysno::new(thread.registers.orig_rax as usize)
+        {
             return false;
         }
         thread.busy_calls += 1;

@@ -56,7 +56,7 @@ impl Program {
             Address::Unix(name) => {
                 let path = String::from_utf8_lossy(&name).into_owned();
                 self.unix_names.insert(name);
-                return self.create_name(call, libc::AT_FDCWD, &path);
+                return self.create_name(call, libc::AT_FDCWD, path.as_ref());
             }
             Address::Other => return Ok(Handled::NATIVELY),
         };

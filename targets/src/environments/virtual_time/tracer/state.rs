@@ -62,6 +62,8 @@ pub(super) enum Awaited {
         length: usize,
     },
     ChildExit,
+    /// A file lock, which is tried again after each wake-up.
+    Lock,
     /// A parent waits until this child has called `exec`, or has ended.
     Vfork(i32),
     /// The main thread has called `exit`, which is reported only after all others have ended.
@@ -148,6 +150,8 @@ pub(super) struct Thread {
     pub(super) sync_mark: Mark,
     /// A signal was sent while it did not wait, and it has not run since.
     pub(super) may_have_signal: bool,
+    /// It repeats a call for a lock that was busy, in order to wait for it.
+    pub(super) was_refused_lock: bool,
 }
 
 impl Thread {
@@ -157,6 +161,7 @@ impl Thread {
         Self {
             pid,
             registers,
+            was_refused_lock: false,
             next,
             wait,
             deadline_ns,

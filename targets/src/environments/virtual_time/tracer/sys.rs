@@ -165,10 +165,24 @@ pub(super) fn trap_calls_except(allowed: &[u32]) -> Result<(), Errno> {
     for call in frequent {
         filter.extend([equals(call as u32, 0, 1), give(libc::SECCOMP_RET_TRACE)]);
     }
-    // Only an `mmap` that is shared, its fourth argument, can change a file.
-    let is_shared = instruction(libc::BPF_JMP | libc::BPF_JSET, libc::MAP_SHARED as u32, 0, 1);
-    filter.extend([equals(libc::SYS_mmap as u32, 0, 4), load(40), is_shared]);
-    filter.extend([give(libc::SECCOMP_RET_TRACE), give(libc::SECCOMP_RET_ALLOW)]);
+    // These stop only for some values of one argument. A test jumps to `trace`, or over it.
+    let has_bits =
+        |bits: c_int, jt, jf| instruction(libc::BPF_JMP | libc::BPF_JSET, bits as u32, jt, jf);
+    let (trace, allow) = (give(libc::SECCOMP_RET_TRACE), give(libc::SECCOMP_RET_ALLOW));
+    let waits = [equals(libc::F_SETLKW as u32, 1, 0), equals(libc::F_OFD_SETLKW as u32, 0, 1)];
+    let conditional: [(_, u32, &[_]); 5] = [
+        // Only a shared mapping can change a file.
+        (libc::SYS_mmap, 3, &[has_bits(libc::MAP_SHARED, 0, 1)]),
+        (libc::SYS_flock, 1, &[has_bits(libc::LOCK_NB | libc::LOCK_UN, 1, 0)]),
+        (libc::SYS_fcntl, 1, &waits),
+        // Only a descriptor can lead to a removed file.
+        (libc::SYS_newfstatat, 3, &[has_bits(libc::AT_EMPTY_PATH, 0, 1)]),
+        (libc::SYS_statx, 2, &[has_bits(libc::AT_EMPTY_PATH, 0, 1)]),
+    ];
+    for (call, argument, tests) in conditional {
+        filter.extend([equals(call as u32, 0, tests.len() as u8 + 3), load(16 + 8 * argument)]);
+        filter.extend(tests.iter().chain(&[trace, allow]));
+    }
     for call in allowed {
         filter.extend([equals(*call, 0, 1), give(libc::SECCOMP_RET_ALLOW)]);
     }

@@ -117,6 +117,12 @@ impl DiskLog {
         Some(path.strip_prefix(&self.tree.root).ok()?.to_owned())
     }
 
+    /// Whether the only link of a file is the one that a power failure may need. To the node it has
+    /// none.
+    pub(crate) fn is_removed(&self, inode: Inode) -> bool {
+        fs::symlink_metadata(self.tree.in_attic(inode)).is_ok()
+    }
+
     fn log_name(&mut self, kind: Kind, file: Inode, name: Name<'_>, changes: Vec<Change>) {
         let path = self.path_of(name.0, name.1.as_ref());
         self.log_updates(vec![Update { kind, file, path, changes }]);
