@@ -1,4 +1,4 @@
-//! `sync` and `syncfs` reach the disk of a real node.
+//! `sync` and `syncfs` reach the disk of a real node, and `RWF_DSYNC` a simulated one.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
@@ -25,11 +25,15 @@ check = { converge-within = '2s' }
 pub(crate) const POWER_OFF: &str = "wait 2s; power-off all; heal; wait 2s; end";
 pub(crate) const LIMIT: &str = "could not be intercepted";
 
-/// Runs `server.py` with these keys of `[system]`.
-pub(crate) fn run(directory: &Path, system: &str, steps: &str) -> (i32, String) {
+fn describe(directory: &Path, system: &str) {
     fs::write(directory.join("server.py"), include_str!("../own/whole_disk_sync.py")).unwrap();
     let file = format!("[system]\nname = 'mapped'\n{system}{TABLES}");
     fs::write(directory.join("tribunal.toml"), file).unwrap();
+}
+
+/// Runs `server.py` with these keys of `[system]`.
+pub(crate) fn run(directory: &Path, system: &str, steps: &str) -> (i32, String) {
+    describe(directory, system);
     tribunal(directory, &["run", "--scenario", steps])
 }
 
@@ -56,4 +60,16 @@ fn sync_does_so_beside_a_clock_fault() {
 #[test]
 fn syncfs_of_another_file_system_does_not_count() {
     expect("other", POWER_OFF, 1);
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn a_simulated_write_with_rwf_dsync_is_durable() {
+    if require_python_servers() {
+        let directory = tempfile::tempdir().unwrap();
+        describe(directory.path(), "nodes = 1\nstart = 'python3 server.py pwritev2 {data}'");
+        let (code, text) =
+            tribunal(directory.path(), &["run", "--on=sim", "--scenario", POWER_OFF]);
+        assert_eq!(code, 0, "{text}");
+    }
 }

@@ -8,7 +8,12 @@ import sys
 
 LIBC = ctypes.CDLL(None)
 file, other = os.open(f"{sys.argv[2]}/values", os.O_RDWR | os.O_CREAT), os.open("/proc", os.O_RDONLY)
-sync = {"sync": os.sync, "syncfs": lambda: LIBC.syncfs(file), "other": lambda: LIBC.syncfs(other)}[sys.argv[1]]
+sync = {
+    "sync": os.sync,
+    "syncfs": lambda: LIBC.syncfs(file),
+    "other": lambda: LIBC.syncfs(other),
+    "pwritev2": lambda: os.pwritev(file, [bytes(values)], 0, os.RWF_DSYNC),
+}[sys.argv[1]]
 os.ftruncate(file, 8 * 4096)
 values = memoryview(mmap.mmap(file, 0)).cast("q")
 

@@ -25,6 +25,8 @@ const SLICE_CALLS_MAX: u64 = 48;
 /// While other threads can run, descriptors are polled before one in so many slices.
 const SLICES_PER_POLL: u64 = 4;
 
+const STATUS_CALLS: [i64; 3] = [libc::SYS_fstat, libc::SYS_newfstatat, libc::SYS_statx];
+
 const RDTSC: [u8; 2] = [0x0f, 0x31];
 const RDTSCP: [u8; 3] = [0x0f, 0x01, 0xf9];
 
@@ -154,6 +156,11 @@ impl Program {
         while let Some(thread) = self.threads.get_mut(&id).filter(|it| it.wait.is_none()) {
             let (registers, mut signal) = (thread.registers, 0);
             match thread.next {
+                // These stop only for their link count. They take no time and switch no thread.
+                Next::Call if STATUS_CALLS.contains(&registers.orig_rax.cast_signed()) => {
+                    self.decide_call(id)?;
+                    continue;
+                }
                 Next::Call if calls_left == 0 => break,
                 Next::Call => {
                     calls_left -= u64::from(self.charge_call(id));
@@ -181,13 +188,11 @@ impl Program {
         Ok(())
     }
 
-    /// Lets a call take its time. Opening a file and asking for its status are free: how many a
-    /// runtime tries depends on the machine, and must not shift the schedule.
+    /// Lets a call take its time. Opening a file is free: how many a runtime tries depends on the
+    /// machine, and must not shift the schedule.
     fn charge_call(&mut self, id: i32) -> bool {
         let thread = self.thread(id);
-        if let Some(Sysno::openat | Sysno::fstat | Sysno::newfstatat | Sysno::statx) =
-            Sysno::new(thread.registers.orig_rax as usize)
-        {
+        if Sysno::new(thread.registers.orig_rax as usize) == Some(Sysno::openat) {
             return false;
         }
         thread.busy_calls += 1;
