@@ -25,7 +25,11 @@ const SLICE_CALLS_MAX: u64 = 48;
 /// While other threads can run, descriptors are polled before one in so many slices.
 const SLICES_PER_POLL: u64 = 4;
 
-const STATUS_CALLS: [i64; 3] = [libc::SYS_fstat, libc::SYS_newfstatat, libc::SYS_statx];
+/// These stop only in case a file is removed or a lock is busy. They take no time and switch no
+/// thread, unless a slice has so many of them that it must be a busy loop.
+const FREE_CALLS: [i64; 5] =
+    [libc::SYS_fstat, libc::SYS_newfstatat, libc::SYS_statx, libc::SYS_flock, libc::SYS_fcntl];
+const SLICE_FREE_CALLS_MAX: u32 = 10_000;
 
 const RDTSC: [u8; 2] = [0x0f, 0x31];
 const RDTSCP: [u8; 3] = [0x0f, 0x01, 0xf9];
@@ -153,11 +157,15 @@ impl Program {
 
     fn run_slice(&mut self, id: i32) -> Result<(), MachineError> {
         let mut calls_left = self.schedule.between(1, SLICE_CALLS_MAX);
+        let mut free_calls = 0;
         while let Some(thread) = self.threads.get_mut(&id).filter(|it| it.wait.is_none()) {
             let (registers, mut signal) = (thread.registers, 0);
             match thread.next {
-                // These stop only for their link count. They take no time and switch no thread.
-                Next::Call if STATUS_CALLS.contains(&registers.orig_rax.cast_signed()) => {
+                Next::Call
+                    if free_calls < SLICE_FREE_CALLS_MAX
+                        && FREE_CALLS.contains(&registers.orig_rax.cast_signed()) =>
+                {
+                    free_calls += 1;
                     self.decide_call(id)?;
                     continue;
                 }
