@@ -194,7 +194,8 @@ fn watch(node: Pid, mut questions: Vec<Question>, http: &HttpProbe) {
             hinted = true;
             eprintln!("{}", hint(question));
         }
-        std::thread::sleep(ASK_EVERY);
+        // A small server is ready within a few milliseconds.
+        std::thread::sleep(begun.elapsed().clamp(ASK_EVERY / 10, ASK_EVERY));
     }
 }
 

@@ -28,11 +28,13 @@ const ATTEMPTS: u32 = 24;
 /// How long the node stays off when the power failure is repeated as a step.
 const STEP_LENGTH_MS: u64 = 50;
 
+#[derive(PartialEq, Eq)]
 pub(super) enum Outcome {
     Passed,
     Inconclusive(String),
-    /// A check is violated, or the node has not recovered.
-    Failed,
+    /// A real node may only be slow, which a hunt finds out.
+    NotRecovered,
+    Violated,
 }
 
 /// A branch is too short for the checks that judge whether a run has done enough.
@@ -42,10 +44,12 @@ pub(super) fn judge(case: &TestCase, history: &History) -> Outcome {
         match judgement.verdict {
             _ if ["vacuity", "progress"].contains(&&*judgement.checker) => {}
             Verdict::Valid => {}
-            Verdict::Unknown { ref why } if !judgement.has_reason(Reason::NotRecovered) => {
-                outcome = Outcome::Inconclusive(why.clone());
+            Verdict::Invalid { .. } => return Outcome::Violated,
+            _ if judgement.has_reason(Reason::NotRecovered) => outcome = Outcome::NotRecovered,
+            Verdict::Unknown { why } if outcome == Outcome::Passed => {
+                outcome = Outcome::Inconclusive(why)
             }
-            _ => return Outcome::Failed,
+            Verdict::Unknown { .. } => {}
         }
     }
     outcome
@@ -203,7 +207,8 @@ impl<'a> Branch<'a> {
         let can_read = is_ready && self.read_keys(driver, stop);
         let is_serving = can_read && self.write(driver, stop);
         // Without an earlier success, the recovery check would see no outage.
-        if !is_ready || !can_read && self.is_before_service {
+        let is_explained = || judge(self.probes.case, self.history()) == Outcome::Violated;
+        if !is_ready || !can_read && self.is_before_service && !is_explained() {
             for id in faults {
                 let (text, seen) = (
                     format!("{NODE} does not serve"),
@@ -217,7 +222,7 @@ impl<'a> Branch<'a> {
             return self.read_final_state(driver, stop);
         }
         match judge(self.probes.case, self.history()) {
-            Outcome::Failed => Outcome::Failed,
+            failed @ (Outcome::Violated | Outcome::NotRecovered) => failed,
             _ => Outcome::Inconclusive(format!("{NODE} did not serve after its restart")),
         }
     }
@@ -295,7 +300,10 @@ impl<'a> Branch<'a> {
             driver.sleep(pause);
             pause = (2 * pause).min(pause_max);
             let news = driver.news();
-            if self.note_death(driver, news) || is_late && attempt >= ATTEMPTS {
+            // The first failure is often only a stale connection. The second may be a damaged value.
+            let is_violated =
+                attempt == 1 && judge(self.probes.case, self.history()) == Outcome::Violated;
+            if self.note_death(driver, news) || is_violated || is_late && attempt >= ATTEMPTS {
                 break;
             }
         }

@@ -62,17 +62,33 @@ pub(crate) fn explore(
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<Exploration, Failure> {
-    if matches!(branch::judge(case, history), Outcome::Failed) {
+    if branch::judge(case, history) == Outcome::Violated {
         return Ok(Exploration::default());
     }
     let (rewinder, tried_classes, result) = Default::default();
     let (probes, stream) = (&Probes::of(case, history)?, case.seed.stream("crash states"));
-    let mut explorer =
-        Explorer { probes, driver, image, stop, stream, rewinder, tried_classes, result };
+    let mut explorer = Explorer {
+        probes,
+        driver,
+        image,
+        stop,
+        stream,
+        rewinder,
+        can_rewind: true,
+        tried_classes,
+        result,
+    };
     let explored = explorer.explore(history, progress);
     progress.finish();
     explored.map_err(|error| Failure::ControlLost(format!("--crash-states: {error}")))?;
     Ok(explorer.result)
+}
+
+/// One recovery from one state.
+struct Attempt<'a> {
+    branch: Branch<'a>,
+    outcome: Outcome,
+    crash: (String, CrashReport),
 }
 
 struct Explorer<'a> {
@@ -82,6 +98,8 @@ struct Explorer<'a> {
     stop: &'a dyn Fn() -> bool,
     stream: Stream,
     rewinder: Rewinder,
+    /// A recovery that writes too much cannot be undone.
+    can_rewind: bool,
     /// The classes of second crashes, with that of the first crash where it matters.
     tried_classes: BTreeSet<(u64, Option<u64>)>,
     result: Exploration,
@@ -153,39 +171,61 @@ impl<'a> Explorer<'a> {
         {
             return Ok(None);
         }
+        let mut attempt = self.recover(level, state, history, next_write)?;
+        if (self.stop)() {
+            return Ok(None);
+        }
+        self.result.counts.tried += 1;
+        self.result.crashes.truncate(level);
+        if let Outcome::Inconclusive(why) = &attempt.outcome {
+            self.result.counts.inconclusive += 1;
+            self.result.doubt.get_or_insert_with(|| why.clone());
+        }
+        if matches!(attempt.outcome, Outcome::Passed | Outcome::Inconclusive(_)) {
+            self.result.crashes.push(attempt.crash);
+            return Ok(self.can_rewind.then_some(attempt.branch));
+        }
+        // A finding should blame a torn write only if a plain loss is harmless.
+        let mut failing = state.clone();
+        for simpler in state.simpler() {
+            if attempt.outcome == Outcome::Violated
+                && self.can_rewind
+                && let other = self.recover(level, &simpler, history, next_write)?
+                && other.outcome == Outcome::Violated
+                && !(self.stop)()
+            {
+                (attempt, failing) = (other, simpler);
+                break;
+            }
+        }
+        self.result.history = Some(attempt.branch.history().clone());
+        self.result.crashes.push(attempt.crash);
+        if let Some(image) = self.image.filter(|_| self.can_rewind) {
+            let rewrite = DiskRequest::Rewrite(self.rewinder.rewind(level, &failing).0);
+            let mut requests = [rewrite, DiskRequest::Export(image.into())].into_iter();
+            // The violation stands without its image.
+            let _ =
+                requests.try_for_each(|it| self.driver.environment().ask_disks(NODE, it).map(drop));
+        }
+        Ok(None)
+    }
+
+    fn recover(
+        &mut self,
+        level: usize,
+        state: &CrashState,
+        history: &History,
+        next_write: usize,
+    ) -> Result<Attempt<'a>, EnvironmentError> {
         let (rewrite, report, event) = self.rewinder.rewind(level, state);
         self.driver.environment().ask_disks(NODE, DiskRequest::Rewrite(rewrite))?;
         let until_ns = state.until_ns.saturating_sub(self.driver.origin_ns());
         let mut branch = Branch::new(self.probes, history, until_ns, next_write);
         let when = branch.note_power_failure(level as u32 + 1, event, &report.survivors);
-        self.result.crashes.truncate(level);
-        self.result.crashes.push((when, report));
         self.driver.environment().start(NODE)?;
         let outcome = branch.recover(self.driver, self.stop);
-        let can_rewind = self.end_recording()?;
-        if (self.stop)() {
-            return Ok(None);
-        }
-        self.result.counts.tried += 1;
-        match outcome {
-            Outcome::Passed => {}
-            Outcome::Inconclusive(why) => {
-                self.result.counts.inconclusive += 1;
-                self.result.doubt.get_or_insert(why);
-            }
-            Outcome::Failed => {
-                self.result.history = Some(branch.history().clone());
-                if let Some(image) = self.image.filter(|_| can_rewind) {
-                    let rewrite = DiskRequest::Rewrite(self.rewinder.rewind(level, state).0);
-                    let mut requests = [rewrite, DiskRequest::Export(image.into())].into_iter();
-                    // The violation stands without its image.
-                    let _ = requests
-                        .try_for_each(|it| self.driver.environment().ask_disks(NODE, it).map(drop));
-                }
-                return Ok(None);
-            }
-        }
-        Ok(can_rewind.then_some(branch))
+        self.can_rewind = self.end_recording()?;
+        Ok(Attempt { branch, outcome, crash: (when, report) })
     }
 
     /// Crashes during the recovery that has just ended, and after its writes.

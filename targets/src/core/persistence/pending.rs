@@ -72,7 +72,12 @@ impl Pending {
     /// Returns the files that no power failure can bring back any more.
     pub(crate) fn apply(&mut self, operation: &Operation) -> Vec<Inode> {
         match operation {
-            Operation::Updates(updates) => updates.iter().for_each(|update| self.push(update)),
+            Operation::Updates(updates) => {
+                for run in updates.split_inclusive(|update| matches!(update.kind, Kind::Grow(_))) {
+                    let first = self.next;
+                    run.iter().for_each(|update| self.push(update, first));
+                }
+            }
             Operation::Sync { scope, began, has_failed: true } => {
                 for mark in self.covered(scope, *began) {
                     self.entries
@@ -85,14 +90,15 @@ impl Pending {
         Vec::new()
     }
 
-    fn push(&mut self, update: &Arc<Update>) {
+    /// Growth is caused by the writes from `first_write` on.
+    fn push(&mut self, update: &Arc<Update>, first_write: Mark) {
         if update.kind == Kind::Create {
             // Inode numbers are reused.
             self.removed.remove(&update.file);
         } else if self.removed.contains(&update.file) {
             return;
         }
-        let (mark, mut needs) = (self.next, self.ext4_needs(update));
+        let (mark, mut needs) = (self.next, self.ext4_needs(update, first_write));
         for change in &update.changes {
             let earlier = self.last_of_cell.insert(change.cell.clone(), mark);
             needs.extend(earlier.map(|earlier| (earlier, Rule::SameCell)));
@@ -115,12 +121,14 @@ impl Pending {
             .insert(mark, Entry { update, needs, is_dropped: false, is_durable_on_ext4: false });
     }
 
-    fn ext4_needs(&self, update: &Update) -> Vec<(Mark, Rule)> {
+    fn ext4_needs(&self, update: &Update, first_write: Mark) -> Vec<(Mark, Rule)> {
         let journal = self.journal.last().map(|last| (*last, Rule::JournalOrder)).into_iter();
         match update.kind {
             // An overwrite needs no allocation, so it bypasses the journal.
             Kind::Write(_) if update.changes[0].old != Value::ZERO => Vec::new(),
-            Kind::Grow(_) => journal.chain([(self.next - 1, Rule::DataBeforeSize)]).collect(),
+            Kind::Grow(_) => journal
+                .chain((first_write..self.next).map(|it| (it, Rule::DataBeforeSize)))
+                .collect(),
             Kind::Rename { replaces: true, .. } => {
                 let data = self.marks_of(update.file, self.next);
                 journal.chain(data.map(|mark| (mark, Rule::DataBeforeRename))).collect()

@@ -40,6 +40,16 @@ pub struct CrashState {
     pub is_initial: bool,
 }
 
+impl CrashState {
+    /// The states at the same instant that assume less: nothing is lost, or nothing survives.
+    pub fn simpler(&self) -> impl Iterator<Item = Self> {
+        let patterns = [Pattern::EVERYTHING, Pattern::Prefix(0)].into_iter();
+        patterns
+            .take_while(|it| *it != self.pattern)
+            .map(|pattern| Self { pattern, ..self.clone() })
+    }
+}
+
 impl Recording {
     /// `is_truncated` says that earlier operations were discarded.
     pub(crate) fn new(start: Pending, is_truncated: bool) -> Self {

@@ -25,13 +25,17 @@ pub(crate) enum Fate {
 }
 
 /// A state, before the rules are applied to it.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Pattern {
     Prefix(usize),
     AllBut(usize),
     Only(usize),
     Torn { position: usize, keeps_head: bool, seed: u64 },
     Random(u64),
+}
+
+impl Pattern {
+    pub(super) const EVERYTHING: Self = Self::Prefix(usize::MAX);
 }
 
 /// The pending updates by position.
@@ -87,7 +91,7 @@ impl<'a> StateSpace<'a> {
     /// subsets. If that costs more than `work_max`, a sample follows the first two.
     pub(super) fn patterns(&self, work_max: usize, stream: &mut Stream) -> Vec<Pattern> {
         let count = self.entries.len();
-        let mut patterns = vec![Pattern::Prefix(0), Pattern::Prefix(count)];
+        let mut patterns = vec![Pattern::Prefix(0), Pattern::EVERYTHING];
         for pattern in [Pattern::Prefix, Pattern::AllBut, Pattern::Only] {
             patterns.extend((0..count).filter(|_| count > 1).map(pattern));
         }

@@ -14,6 +14,10 @@ use std::sync::{Arc, OnceLock};
 pub(crate) const BLOCK_BYTES: u64 = 4096;
 pub(super) const SECTOR_BYTES: u64 = 512;
 
+/// ext4 allocates the first write to an empty file at once, unless a write-back interrupts the
+/// call. The model assumes that none does for a write of this size.
+const HEADER_BYTES_MAX: u64 = 4 * BLOCK_BYTES;
+
 /// No file has the number 0.
 pub(crate) type Inode = u64;
 
@@ -128,7 +132,7 @@ impl Change {
 pub(crate) enum Kind {
     /// These bytes of one block are written.
     Write(Range<u64>),
-    /// The write right before it makes the file longer.
+    /// The writes right before it make the file longer.
     Grow(Range<u64>),
     Resize(u64),
     Punch(Range<u64>),
@@ -165,6 +169,7 @@ impl Update {
         let mut add = |kind, change| {
             updates.push(Self { kind, file, path: Arc::clone(path), changes: vec![change] });
         };
+        let is_header = size == 0 && offset + data.len() as u64 <= HEADER_BYTES_MAX;
         while !data.is_empty() {
             let old = Value::of_block(old_blocks.next().unwrap_or_default());
             let (mut block, start) = (old.whole_block(), (offset % BLOCK_BYTES) as usize);
@@ -172,10 +177,11 @@ impl Update {
             block[start..start + part.len()].copy_from_slice(part);
             let (cell, end) = (Cell::Block(file, offset / BLOCK_BYTES), offset + part.len() as u64);
             add(Kind::Write(offset..end), Change { cell, old, new: Value::of_block(&block) });
-            if end > size {
+            if end > size && (rest.is_empty() || !is_header) {
                 add(Kind::Grow(size..end), Change::of_number(Cell::Size(file), size, end));
+                size = end;
             }
-            (size, offset, data) = (size.max(end), end, rest);
+            (offset, data) = (end, rest);
         }
         updates
     }

@@ -12,6 +12,7 @@ pub use block_cache::with_block_cache;
 
 use block_cache::SizeClass;
 use std::alloc::{GlobalAlloc, Layout, System};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// From this size on it is worth a call of the kernel.
 const LARGE_BYTES: usize = 4 << 20;
@@ -23,6 +24,21 @@ const PAGE_BYTES: usize = 4 << 10;
 /// The system's allocator, for the `#[global_allocator]` of a program.
 #[derive(Debug)]
 pub struct LargePages;
+
+static ZEROES_LAZILY: AtomicBool = AtomicBool::new(false);
+
+/// From now on, large zeroed blocks cost only the pages that are used. Every FUSE mount allocates
+/// 32 MiB and hardly touches them, and clearing those would be half the cost of a crash state.
+pub(crate) fn zero_large_blocks_lazily() {
+    if !ZEROES_LAZILY.swap(true, Ordering::Relaxed) {
+        // SAFETY: it only sets a parameter of the allocator, under the allocator's lock.
+        #[cfg(target_env = "gnu")]
+        unsafe {
+            libc::mallopt(libc::M_MMAP_THRESHOLD, LARGE_BYTES as i32);
+            libc::mallopt(libc::M_TRIM_THRESHOLD, LARGE_BYTES as i32);
+        }
+    }
+}
 
 /// Asks for large pages. It is advice: where it cannot be taken, nothing changes.
 fn advise(memory: *mut u8, bytes: usize) {
@@ -63,7 +79,9 @@ unsafe impl GlobalAlloc for LargePages {
         }
         // SAFETY: as above.
         let memory = unsafe { System.alloc_zeroed(layout) };
-        advise(memory, layout.size());
+        if !ZEROES_LAZILY.load(Ordering::Relaxed) {
+            advise(memory, layout.size());
+        }
         memory
     }
 

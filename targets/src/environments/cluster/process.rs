@@ -302,6 +302,11 @@ impl Node {
 
     /// Lets everything that the node has started feel what was done to the node.
     fn with_relatives(&self, what: &str, pid: Pid, signal: Signal) -> Result<(), EnvironmentError> {
+        // Process 1 inherits all orphans, so without a child it need not search /proc.
+        let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+        if getpid().as_raw() == 1 && waitid(Id::All, flags) == Err(Errno::ECHILD) {
+            return Ok(());
+        }
         let network = self.network.as_deref();
         match relatives::signal_all(pid, network, signal, SIGNAL_WAIT) {
             true => Ok(()),

@@ -304,6 +304,9 @@ impl NodeDisk {
     }
 
     pub(crate) fn answer(&mut self, request: DiskRequest) -> io::Result<DiskReply> {
+        if matches!(&request, DiskRequest::Configure(options) if options.records) {
+            crate::sys::zero_large_blocks_lazily();
+        }
         if matches!(request, DiskRequest::TakeRecording | DiskRequest::Rewrite(_)) {
             self.is_stale = true;
             self.ground.unplug(|_| ());

@@ -166,6 +166,10 @@ fn each_model_allows_exactly_its_states() {
         expected.extend(images(also_of_posix, Posix));
         assert_eq!(final_images(Posix, &script), expected, "{script}");
     }
+    let header = final_images(Ext4, "write a 0 n 8192; sync .");
+    assert_eq!(Vec::from_iter(header.keys()), ["a=", "a=n8192"]);
+    assert_eq!(final_images(Posix, "write a 0 n 8192; sync .")["a=n4096_4096"], Posix);
+    assert_eq!(final_images(Ext4, "write a 0 n 20480; sync .").len(), 6);
     let append = final_images(Ext4, "write a 0 o 4095; sync a; write a 4095 n 2");
     assert_eq!(Vec::from_iter(append.keys()), ["a=o4095", "a=o4095n1", "a=o4095n2"]);
     assert_eq!(
