@@ -16,7 +16,7 @@ impl TestCase {
         );
         let reasons = [
             (!self.target.system.is_a_program(), "it needs a system file"),
-            (self.spec.nodes != 1, "it needs a single node"),
+            (!self.roster().spared.is_empty(), "it kills every node, and some are spared"),
             (self.spec.compose.is_some(), "Compose projects are not supported"),
             (!is_readable, "it needs a kv, txn, set, counter or bank workload"),
         ];

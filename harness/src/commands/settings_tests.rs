@@ -24,7 +24,7 @@ const SETTINGS: &[(&str, &str, &str)] = &[
     ("claim", "sequential", ""),
     ("clients", "23", ""),
     ("compose", "shop.yml", "run suite hunt test"),
-    ("crash-states", "5", "run suite hunt test"),
+    ("crash-states", "5", "bundled"),
     ("deny-warnings", "", ""),
     ("disk-model", "posix", "sim+bundled"),
     ("events", "", "sim+bundled"),
@@ -108,7 +108,7 @@ fn hunted_cases(words: &[String], name: &str) -> Result<Vec<TestCase>, Failure> 
         return Err(Failure::Usage(warning.clone()));
     }
     let profile = Profile {
-        faults: vec!["pause-one".into()],
+        faults: vec![if name == "crash-states" { "power-all" } else { "pause-one" }.into()],
         victims: 3,
         failover_ms: 500,
         ..Profile::default()
@@ -116,6 +116,8 @@ fn hunted_cases(words: &[String], name: &str) -> Result<Vec<TestCase>, Failure> 
     let mut knowledge = Knowledge { profile: Some(profile), ..Knowledge::default() };
     let cases = (0..12).map(|seed| hunt.strategy.propose(Seed(seed), &mut knowledge, &[]));
     let mut cases = cases.collect::<Result<Vec<_>, _>>()?;
+    // Only the cases without faults are recorded.
+    cases.retain(|case| name != "crash-states" || !case.spec.events);
     // A scenario has its faults and its length in its steps.
     cases.retain(|case| !["faults", "time"].contains(&name) || case.spec.scenario.is_none());
     Ok(cases)

@@ -89,8 +89,8 @@ settings! {
     /// [default: ext4]
     #[arg(long, value_name = "MODEL", help_heading = "Faults")]
     disk_model: Option<DiskModel>,
-    /// Record one node without faults, then check its recovery from up to this many states that a
-    /// power failure could have left
+    /// Record a run without faults, then check the recovery from up to this many states that a
+    /// power failure could have left; for a cluster, only during its first start
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     #[arg(value_name = "N", help_heading = "Faults")]
     crash_states: Option<u32>,

@@ -72,7 +72,7 @@ pub(crate) fn start_with(
     if needs(Need::Disk) && capabilities.disk.is_ok() {
         environment.add_disks().map_err(|error| Failure::SetUp(error.to_string()))?;
     }
-    super::disks::configure(case, Some(run), &mut environment)?;
+    super::runner::disks::configure(case, Some(run), &mut environment)?;
     if case.watches_events() {
         environment.watch_events(&run.file("nodes"));
     }

@@ -2,8 +2,6 @@
 
 pub(crate) mod cluster;
 pub(crate) mod cluster_steps;
-pub(crate) mod crash_states;
-pub(crate) mod disks;
 pub(crate) mod executor;
 pub(crate) mod greeting;
 pub(crate) mod needs;

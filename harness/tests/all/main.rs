@@ -10,6 +10,7 @@ mod check_transactions;
 mod cli;
 mod client_programs;
 mod clusters;
+mod crash_states;
 mod docker;
 mod dry_run;
 mod events;

@@ -15,6 +15,8 @@
 //! user ends a run early, or a violation does (`--stop-on violation`), the main phase ends, the
 //! faults are undone, and there are no final reads.
 
+pub(crate) mod crash_states;
+pub(crate) mod disks;
 pub mod driver;
 mod every_node;
 pub mod interrupt;

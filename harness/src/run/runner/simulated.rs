@@ -11,6 +11,8 @@
 //! lived for a moment by then: its nodes had to start and elect a leader.
 
 use super::Recorded;
+use super::crash_states::SimulatedNodes;
+use super::disks;
 use super::driver::NemesisReport;
 use super::every_node::EveryNode;
 use super::nemesis_thread::translate;
@@ -20,8 +22,6 @@ use super::scheduler::{NextStep, Scheduler};
 use super::servers::{SimulatedCommands, server_options};
 use crate::case::TestCase;
 use crate::exit::Failure;
-use crate::run::crash_states::SimulatedNode;
-use crate::run::disks;
 use crate::store::RunDir;
 use crate::terminal::progress::Progress;
 use crate::terminal::screen::harmless_lines;
@@ -195,7 +195,7 @@ fn simulate(
     let events = world.events().map(|hub| hub.counts());
     if final_reads && args.crash_states.is_some() {
         let (mut node, recorded) =
-            (SimulatedNode { world: &mut world, start_ns }, &mut simulated.recorded);
+            (SimulatedNodes { world: &mut world, start_ns }, &mut simulated.recorded);
         disks::check_crash_states(case, inspection.run, recorded, &mut node, stop, progress)?;
     }
     simulated.trace = world.take_trace().map(|trace| since_start(trace, start_ns));

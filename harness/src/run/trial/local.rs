@@ -8,14 +8,14 @@ use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::run::cluster::{self, Cluster};
 use crate::run::cluster_steps::ClusterSteps;
-use crate::run::crash_states::RealNode;
+use crate::run::greeting;
+use crate::run::runner::crash_states::RealNodes;
 use crate::run::runner::driver::{NemesisReport, RunClock};
 use crate::run::runner::interrupt::Interrupts;
 use crate::run::runner::nemesis_thread::NemesisThread;
 use crate::run::runner::recorder::Recorder;
-use crate::run::runner::{RealRun, Recorded};
+use crate::run::runner::{RealRun, Recorded, disks};
 use crate::run::test_data::FIRST_KEY;
-use crate::run::{disks, greeting};
 use crate::store::RunDir;
 use crate::terminal::progress::Progress;
 use crate::verdict::node_logs::PatternSearch;
@@ -149,7 +149,7 @@ pub(super) fn take_place(
                 let runtime = &crate::run::runner::event_loop()?;
                 let _inside = runtime.enter();
                 let mut node =
-                    RealNode { environment, client, runtime, clock, logs: run.file("nodes") };
+                    RealNodes { environment, client, runtime, clock, logs: run.file("nodes") };
                 let progress = &mut Progress::new(case.spec.progress);
                 disks::check_crash_states(
                     case,

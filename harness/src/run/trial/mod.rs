@@ -207,7 +207,7 @@ impl Trial<'_> {
         let mut later = warnings::of_history(self.case, &recorded, coverage);
         later.append(of_cluster);
         later.warn(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict));
-        let untested = super::disks::conclude(case, run, &judged.verdict, &mut later);
+        let untested = super::runner::disks::conclude(case, run, &judged.verdict, &mut later);
         let mut trace = None;
         if let (Some(programs), checkers::verdict::Verdict::Invalid { .. }) =
             (&programs, &judged.verdict)

@@ -76,7 +76,8 @@ impl Shrinker<'_> {
         live.options.spec.crash_states = None;
         let mut anytime = live.clone();
         anytime.steps.iter_mut().for_each(|step| _ = without_event(step));
-        let candidates = [anytime, live.clone(), Recipe { ends_at_once: false, ..live }];
+        let mut candidates = vec![anytime, live.clone(), Recipe { ends_at_once: false, ..live }];
+        candidates.retain(|it| it.options.spec.nodes == 1);
         if self.recipe.is_simulated() {
             self.adopt_first(&candidates, 1);
             return;

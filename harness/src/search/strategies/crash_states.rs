@@ -1,8 +1,9 @@
 //! The strategy that tries the states that a power failure can leave, alone or in turns with the
 //! `events` strategy.
 //!
-//! A single node is recorded once and recovered many times (`--crash-states`). A cluster cannot be
-//! rewound, so its cases cut the power at file events, and take the next state of each.
+//! A single node is recorded once and recovered many times (`--crash-states`). A cluster gets that
+//! only for its first start. Its other cases cut the power at file events, and take the next state
+//! of each.
 
 use super::draw::Focus;
 use super::events::Events;
@@ -26,7 +27,12 @@ const VALUE_BYTES: [u32; 2] = [16 << 10, 1 << 10];
 
 /// A case checks states for about so long, because the next recording may reach other code.
 const REWINDING_MS: u64 = 10_000;
-const FIRST_STATES: u32 = 60;
+
+/// Until a case has measured it, a state is assumed to take this much longer than a start.
+const STATE_MS: u64 = 300;
+
+/// One in so many cases of a cluster is about its first start.
+const FIRST_START_EVERY: usize = 12;
 
 /// A recording is dense, since only its operations matter and not its length.
 const RECORDED_RATE: u32 = 1000;
@@ -45,7 +51,7 @@ pub(crate) struct CrashKnowledge {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Turn {
     Rewound,
-    Live,
+    Live(Focus),
     OtherFaults,
 }
 
@@ -76,36 +82,60 @@ fn can_cut_power(profile: &Profile) -> bool {
     profile.allows_step(Verb::POWER_OFF.on_one)
 }
 
+/// How many states a case gets, if so many take so long.
+fn affordable_states(states: u64, wall_ms: u64) -> u32 {
+    (states * REWINDING_MS / wall_ms.max(1)).clamp(10, 5000) as u32
+}
+
 impl CrashStates {
+    fn is_cluster(&self) -> bool {
+        self.events.template.options.spec.nodes > 1
+    }
+
     fn next_turn(&self, knowledge: &mut Knowledge) -> Turn {
         use Turn::{Live, OtherFaults, Rewound};
         let has_files = knowledge.coverage.events.values().any(|stats| stats.event.is_of_file());
         let crashes = &mut knowledge.crash_states;
-        // A single node has live cases too, for syncs that fail.
-        let turns: &[Turn] = match (self.can_rewind && !crashes.is_rewinding_useless, self.is_alone)
-        {
+        let (is_cluster, can_rewind) =
+            (self.is_cluster(), self.can_rewind && !crashes.is_rewinding_useless);
+        let stops_all = knowledge.profile.as_ref().is_some_and(|it| it.allows("power-all"));
+        let turns: &[Turn] = match (can_rewind && !is_cluster, self.is_alone) {
             (true, true) => &[Rewound],
-            (true, false) => &[Rewound, Live, OtherFaults, Rewound, OtherFaults],
-            (false, true) => &[Live],
-            (false, false) => &[OtherFaults, Live, OtherFaults],
+            (true, false) => {
+                &[Rewound, Live(Focus::FailedSyncs), OtherFaults, Rewound, OtherFaults]
+            }
+            (false, true) => &[Live(Focus::CrashStates)],
+            (false, false) => &[OtherFaults, Live(Focus::CrashStates), OtherFaults],
         };
         crashes.turns += 1;
         match turns[(crashes.turns - 1) % turns.len()] {
-            Live if !has_files && !self.is_alone => OtherFaults,
+            _ if is_cluster
+                && can_rewind
+                && stops_all
+                && crashes.turns % FIRST_START_EVERY == 3 =>
+            {
+                Rewound
+            }
+            Live(_) if !has_files && !self.is_alone => OtherFaults,
             turn => turn,
         }
     }
 
     fn recording(&self, seed: Seed, profile: &Profile, states: u32) -> CaseDraft {
         let (template, mut stream) = (&self.events.template, seed.stream("recording"));
-        let mut draft = template.draw_load(seed);
-        let drawn_ms = profile.warm_up_ms.saturating_sub(1000) + stream.spread(150, 2000);
+        let mut draft = template.draw_load(seed, Focus::CrashStates);
+        let drawn_ms = match self.is_cluster() {
+            true => profile.warm_up_ms,
+            false => profile.warm_up_ms.saturating_sub(1000) + stream.spread(200, 2000),
+        };
         let length_ms = template.run_time.map_or(drawn_ms, |time| time.as_millis() as u64);
         template.set_steps(&mut draft, &format!("wait {length_ms}ms; end"), length_ms + 1000);
         let (spec, is_free) = (&mut draft.spec, |flag| !template.pinned.contains(flag));
         (spec.crash_states, spec.events) = (Some(states), false);
-        spec.rate = if is_free("rate") { Some(RECORDED_RATE) } else { spec.rate };
-        spec.settle = if is_free("settle") { Duration::ZERO } else { spec.settle };
+        if !self.is_cluster() {
+            spec.rate = if is_free("rate") { Some(RECORDED_RATE) } else { spec.rate };
+            spec.settle = if is_free("settle") { Duration::ZERO } else { spec.settle };
+        }
         if draft.clone().resolve().is_err() {
             let base = &template.options.spec;
             (draft.spec.workload, draft.spec.keys) = (base.workload.clone(), base.keys);
@@ -155,16 +185,13 @@ impl Strategy for CrashStates {
         }
         let states = self.states_per_case.or(knowledge.crash_states.states_per_case);
         let case = match turn {
-            Turn::Rewound => {
-                self.recording(seed, profile, states.unwrap_or(FIRST_STATES)).resolve()?
+            Turn::Live(focus) => {
+                self.events.template.draw(seed, profile, &mut knowledge.coverage, known, focus)?
             }
-            _ => self.events.template.draw(
-                seed,
-                profile,
-                &mut knowledge.coverage,
-                known,
-                Focus::CrashStates,
-            )?,
+            _ => {
+                let states = states.unwrap_or(affordable_states(1, profile.startup_ms + STATE_MS));
+                self.recording(seed, profile, states).resolve()?
+            }
         };
         let is_padded = case.supports_value_size() && stream.below(2) == 0;
         let Some(bytes_max) = profile.value_bytes_max.filter(|_| is_padded) else {
@@ -183,9 +210,8 @@ impl Strategy for CrashStates {
             return self.events.observe(seen, knowledge);
         }
         let StateCounts { tried, known, inconclusive } = file.counts;
-        if !seen.has_failed() && tried > 0 {
-            crashes.states_per_case =
-                Some((tried * REWINDING_MS / file.wall_ms.max(1)).clamp(10, 5000) as u32);
+        if !seen.has_failed() && seen.run.is_some() {
+            crashes.states_per_case = Some(affordable_states(tried, file.wall_ms));
             crashes.is_rewinding_useless = known <= 2 || 2 * inconclusive > tried;
         }
     }

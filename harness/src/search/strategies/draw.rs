@@ -50,6 +50,8 @@ pub(crate) enum Focus {
     AllFaults,
     /// Power failures at file events, each with the event's next state, and syncs that fail.
     CrashStates,
+    /// Only syncs that fail, which a recording cannot show.
+    FailedSyncs,
 }
 
 impl Focus {
@@ -57,7 +59,9 @@ impl Focus {
         let verb = registry::verb(action);
         let is_sync = matches!(event, Some(Event::File { operation: FileOperation::Fsync, .. }));
         self == Self::AllFaults
-            || verb == Some(&Verb::POWER_OFF) && event.is_none_or(Event::is_of_file)
+            || self == Self::CrashStates
+                && verb == Some(&Verb::POWER_OFF)
+                && event.is_none_or(Event::is_of_file)
             || verb == Some(&Verb::FAIL) && is_sync
     }
 }
@@ -91,7 +95,7 @@ impl CaseTemplate {
         known: &[Cause],
         focus: Focus,
     ) -> Result<TestCase, Failure> {
-        let mut options = self.draw_load(seed);
+        let mut options = self.draw_load(seed, focus);
         let mut stream = seed.stream("faults");
         let avoided = if stream.below(10) == 0 { &[] } else { known };
         let names = options.clone().resolve()?.roster();
@@ -109,7 +113,7 @@ impl CaseTemplate {
             self.raise_load(&mut options);
         }
         let needs_steps =
-            focus == Focus::CrashStates || profile.faults.iter().all(|name| is_damage(name));
+            focus != Focus::AllFaults || profile.faults.iter().all(|name| is_damage(name));
         let steps = (kind < 7 || needs_steps).then(|| draw.scenario(length_ms, outage)).flatten();
         match steps {
             Some((steps, longest_ms)) => {
@@ -132,7 +136,7 @@ impl CaseTemplate {
         }
     }
 
-    pub(super) fn draw_load(&self, seed: Seed) -> CaseDraft {
+    pub(super) fn draw_load(&self, seed: Seed, focus: Focus) -> CaseDraft {
         let (mut options, mut stream) = (self.options.clone(), seed.stream("load"));
         let is_free = |flag: &str| !self.pinned.contains(flag);
         let (system, args) = (options.system, &mut options.spec);
@@ -164,9 +168,9 @@ impl CaseTemplate {
         other.spec.workload = workload.map_or(other.spec.workload.clone(), |it| it.name.to_owned());
         options = if other.clone().resolve().is_ok() { other } else { options };
         // Few keys make clients contend; among many, a lost write is seldom overwritten.
-        let mut spread = options.clone();
-        spread.spec.keys = Some(stream.spread(8, 64) as u32);
-        let has_many_keys = is_free("keys") && stream.below(2) == 0;
+        let (mut spread, needs_many) = (options.clone(), focus == Focus::FailedSyncs);
+        spread.spec.keys = Some(stream.spread(if needs_many { 48 } else { 8 }, 64) as u32);
+        let has_many_keys = is_free("keys") && (needs_many || stream.below(2) == 0);
         if has_many_keys && spread.clone().resolve().is_ok() { spread } else { options }
     }
 
@@ -449,7 +453,7 @@ impl Draw<'_> {
         let (length_ms, hold_ms) = (self.length_ms(action), self.stream.spread(10, 150));
         Some(match action {
             "hold" => (format!("{when}: hold {length_ms}ms"), 0),
-            "fail" if self.focus == Focus::CrashStates => {
+            "fail" if self.focus != Focus::AllFaults => {
                 (format!("{when}: fail for {FAILED_SYNC_MS}ms"), FAILED_SYNC_MS)
             }
             _ if action == "fail" || !stats.event.is_of_file() => {
@@ -468,7 +472,7 @@ impl Draw<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::{BTreeSet, CaseDraft, CaseTemplate, Cause, Coverage, Profile, Seed};
+    use super::{BTreeSet, CaseDraft, CaseTemplate, Cause, Coverage, Focus, Profile, Seed};
     use serde_json::json;
 
     /// The scenarios of 200 cases of a system with a million appends and one rename.
@@ -531,7 +535,25 @@ mod tests {
         assert_eq!(cases(&profile("default,kill@n1"), &[])[0].faults, ["kill@n1"]);
     }
 
+    #[test]
+    fn a_cluster_gets_the_crash_states_of_each_event_in_order() {
+        let cases = cases_of(&profile("power,pause"), &[], Focus::CrashStates);
+        let steps =
+            Vec::from_iter(cases.iter().flat_map(|it| it.scenario.as_ref().unwrap().split("; ")));
+        let state =
+            |step: &&str| step.split_once("keeping state ")?.1.split(' ').next()?.parse().ok();
+        let states: BTreeSet<u64> =
+            steps.iter().filter(|it| it.contains("rename snap")).filter_map(state).collect();
+        assert!(states.into_iter().take(50).eq(3..53));
+        assert!(steps.iter().any(|it| it.contains("power-off all keeping")));
+        assert!(!steps.iter().any(|it| it.contains("pause")));
+    }
+
     fn cases(profile: &Profile, known: &[Cause]) -> Vec<crate::config::CaseSpec> {
+        cases_of(profile, known, Focus::AllFaults)
+    }
+
+    fn cases_of(profile: &Profile, known: &[Cause], focus: Focus) -> Vec<crate::config::CaseSpec> {
         let file = |operation, path, times| {
             let event =
                 json!({"kind": "file", "is_after": false, "operation": operation, "path": path});
@@ -553,10 +575,7 @@ mod tests {
         };
         (0..200)
             .map(|seed| {
-                template
-                    .draw(Seed(seed), profile, &mut coverage, known, super::Focus::AllFaults)
-                    .unwrap()
-                    .spec
+                template.draw(Seed(seed), profile, &mut coverage, known, focus).unwrap().spec
             })
             .collect()
     }

@@ -1,16 +1,8 @@
 //! Recognizes equal disk images without building them.
 
-use super::update::{Cell, Change, Inode, Value};
+use super::update::{Cell, Change, Inode, Value, hash};
 use rustc_hash::FxHashMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::num::Wrapping;
-
-/// The same in every process of one build.
-pub(super) fn hash(value: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    value.hash(&mut hasher);
-    hasher.finish()
-}
 
 /// The sum of the hashes of all cells, relative to the first image. Files without a name do not
 /// count.

@@ -27,10 +27,10 @@ pub use report::CrashReport;
 pub use request::{DiskOptions, DiskReply, DiskRequest, PowerFailures};
 pub use survivors::{Survivors, SurvivorsError};
 
-pub(crate) use pending::{Mark, Pending};
+pub(crate) use pending::Pending;
 pub(crate) use states::StateSpace;
 pub(crate) use update::{
-    BLOCK_BYTES, Block, Cell, Change, Inode, Kind, Operation, SyncScope, Update, Value,
+    BLOCK_BYTES, Block, Cell, Change, Inode, Kind, Mark, Operation, SyncScope, Update, Value,
 };
 
 use serde::{Deserialize, Serialize};

@@ -4,14 +4,11 @@
 //! ext4 are kept under every model, so that a report can say which guarantee a program relies on.
 
 use super::DiskModel;
-use super::update::{BLOCK_BYTES, Cell, Inode, Kind, Operation, SyncScope, Update, Value};
+use super::update::{BLOCK_BYTES, Cell, Inode, Kind, Mark, Operation, SyncScope, Update, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// The number of an update. A sync covers only those below the mark at which it began.
-pub(crate) type Mark = u64;
 
 /// Why one update survives whenever a later one does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

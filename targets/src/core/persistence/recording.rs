@@ -1,11 +1,11 @@
 //! The file operations of a run, all states that a power failure could have left during it, and
 //! the changes that lead from one of them to another.
 
-use super::digest::{ImageDigest, hash};
+use super::digest::ImageDigest;
 use super::pending::Pending;
 use super::report::CrashReport;
-use super::states::{Fate, Pattern, StateSpace};
-use super::update::{Change, Inode, Operation};
+use super::states::{Pattern, StateSpace};
+use super::update::{Change, Fate, Inode, Operation, hash};
 use crate::events::{Event, mask_path};
 use crate::seed::Stream;
 use rustc_hash::FxHashMap;
@@ -24,6 +24,8 @@ pub struct Recording {
     operations: Vec<(u64, Operation)>,
     weight: u64,
     is_truncated: bool,
+    /// When a process other than the node's own first created a file.
+    pub(crate) first_helper_ns: Option<u64>,
 }
 
 /// A disk image that a power failure could have left.
@@ -68,6 +70,23 @@ impl Recording {
     /// Whether its beginning was discarded, because of the memory limit.
     pub fn is_truncated(&self) -> bool {
         self.is_truncated
+    }
+
+    /// Whether another process than the node's own, such as `initdb`, created a file before then.
+    pub fn has_helper_before(&self, time_ns: u64) -> bool {
+        self.first_helper_ns.is_some_and(|ns| ns < time_ns)
+    }
+
+    /// The state that has all operations before this time.
+    pub fn state_at(&self, until_ns: u64) -> CrashState {
+        let point = self.operations.partition_point(|(time_ns, _)| *time_ns < until_ns);
+        CrashState {
+            point,
+            pattern: Pattern::EVERYTHING,
+            until_ns,
+            class: 0,
+            is_initial: point == 0,
+        }
     }
 
     /// The distinct images, in order. Each is placed as late as it can occur, when most has been

@@ -2,8 +2,9 @@
 
 use super::DiskModel;
 use super::pending::Rule;
-use super::states::{Fate, StateSpace};
+use super::states::StateSpace;
 use super::survivors::Survivors;
+use super::update::Fate;
 use serde::{Deserialize, Serialize};
 
 /// So many updates are listed: those around a change of fate, and the last ones.

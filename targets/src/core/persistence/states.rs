@@ -2,9 +2,9 @@
 
 use super::DiskModel;
 use super::digest::ImageDigest;
-use super::pending::{Entry, Mark, Pending, Rule};
+use super::pending::{Entry, Pending, Rule};
 use super::survivors::{Choice, Listed, Survivors};
-use super::update::{BLOCK_BYTES, Cell, Change, Kind, SECTOR_BYTES, Value};
+use super::update::{BLOCK_BYTES, Cell, Change, Fate, Kind, Mark, SECTOR_BYTES, Value};
 use crate::seed::{Seed, Stream};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::ops::Range;
@@ -14,15 +14,6 @@ const RANDOM_STATES: usize = 6;
 
 /// States times updates: what listing the states of one power failure may cost.
 const WORK_MAX: usize = 100_000;
-
-/// What becomes of an update.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
-    Lost,
-    Kept,
-    /// Only these bytes of its block survive. Growth ends where they do.
-    Torn(Range<u64>),
-}
 
 /// A state, before the rules are applied to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

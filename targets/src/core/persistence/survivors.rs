@@ -1,8 +1,7 @@
 //! How a scenario says what survives a power failure: the words after `keeping`.
 
 use super::DiskModel;
-use super::states::Fate;
-use super::update::{BLOCK_BYTES, SECTOR_BYTES};
+use super::update::{BLOCK_BYTES, Fate, SECTOR_BYTES};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::Range;

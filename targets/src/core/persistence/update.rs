@@ -1,13 +1,12 @@
 //! File operations as atomic updates. An update has the old and the new value of all that it
 //! changes, so a log can be undone and redone in place, however large the files are.
 
-use super::digest::hash;
-use super::pending::Mark;
 use crate::events::FileOperation;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
@@ -20,6 +19,16 @@ const HEADER_BYTES_MAX: u64 = 4 * BLOCK_BYTES;
 
 /// No file has the number 0.
 pub(crate) type Inode = u64;
+
+/// The number of an update. A sync covers only those below the mark at which it began.
+pub(crate) type Mark = u64;
+
+/// The same in every process of one build.
+pub(super) fn hash(value: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
 
 /// A part of a file system that has one value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -204,6 +213,15 @@ impl Update {
         let of_change = |it: &Change| 256 + (it.old.bytes().len() + it.new.bytes().len()) as u64;
         256 + self.changes.iter().map(of_change).sum::<u64>()
     }
+}
+
+/// What a power failure does to an update.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Fate {
+    Lost,
+    Kept,
+    /// Only these bytes of its block survive. Growth ends where they do.
+    Torn(Range<u64>),
 }
 
 impl fmt::Display for Update {

@@ -419,6 +419,7 @@ impl Place for Node {
             self.failed("start", &format!("{}: {error}", program.path.display()))
         })?;
         let pid = Pid::from_raw(child.id().cast_signed());
+        self.disk.iter_mut().for_each(|disk| disk.set_main_process(pid.as_raw()));
         self.state = State::Running(pid);
         self.generation += 1;
         desk.born(self.id, self.generation);

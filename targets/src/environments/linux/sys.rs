@@ -68,6 +68,13 @@ pub(crate) fn leave_behind(work: impl FnOnce()) -> Result<(), Errno> {
     }
 }
 
+/// It needs no `/proc`, which may be that of another namespace.
+pub(crate) fn is_thread_of(process: i32, thread: i32) -> bool {
+    // SAFETY: signal 0 is not sent; the call only looks the thread up.
+    let result = Errno::result(unsafe { libc::syscall(libc::SYS_tgkill, process, thread, 0) });
+    matches!(result, Ok(_) | Err(Errno::EPERM))
+}
+
 /// Ends this process at once: no destructor runs, no buffer is flushed a second time.
 pub(crate) fn exit_now(code: i32) -> ! {
     // SAFETY: `_exit` takes any number and never returns.

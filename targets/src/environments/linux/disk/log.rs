@@ -100,6 +100,11 @@ impl DiskLog {
         Ok(DiskReply::Done)
     }
 
+    /// A process other than the node's own creates a file.
+    pub(crate) fn note_helper(&mut self) {
+        self.recording.iter_mut().for_each(|it| _ = it.first_helper_ns.get_or_insert(self.now_ns));
+    }
+
     /// What a sync of these bytes of a file, or of a directory, covers.
     pub(crate) fn scope_of(&self, file: &impl AsFd, bytes: Range<u64>) -> io::Result<SyncScope> {
         let inode = nix::sys::stat::fstat(file)?.st_ino;

@@ -72,6 +72,8 @@ pub(crate) struct State {
     session: u64,
     /// The power has failed, and the node is not dead yet.
     is_powerless: bool,
+    /// The process that a real node was started as.
+    main_process: Option<i32>,
     writes: u64,
     /// The FUSE server's handles of files that the node has opened for reading and writing.
     mappable_files: Vec<Weak<File>>,
@@ -88,6 +90,7 @@ impl State {
             does: Disk::default(),
             session: 0,
             is_powerless: false,
+            main_process: None,
             writes: 0,
             mappable_files: Vec::new(),
             salt,
@@ -250,6 +253,7 @@ impl NodeDisk {
     /// Mounts the disk over this folder in the mounts of a process, as its container has them. It
     /// goes with them.
     pub(crate) fn mount_in(&mut self, process: i32, folder: &str) -> io::Result<()> {
+        self.set_main_process(process);
         self.ground.state().log.evict_dropped_pages()?;
         self.is_stale = false;
         let folder = folder.to_owned();
@@ -291,6 +295,10 @@ impl NodeDisk {
             // It fails only for a thread that is dead.
             make_durable: Arc::new(move |thread| _ = synced.sync(SyncScope::Disk, thread)),
         }
+    }
+
+    pub(crate) fn set_main_process(&mut self, process: i32) {
+        self.ground.state().main_process = Some(process);
     }
 
     /// Without power no sync completes, so the disk loses it before its node is killed.

@@ -8,6 +8,7 @@ pub(super) use watch::Watch;
 
 use super::tree::{handle_path as path, open_handle as place};
 use super::{Ground, State};
+use crate::environments::linux::sys::is_thread_of;
 use crate::events::FileOperation;
 use fuser::{
     Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
@@ -146,6 +147,9 @@ impl Server {
         let folder = self.inode(parent)?;
         let place = path(&folder).join(name);
         make(&place)?;
+        if disk.main_process.is_some_and(|main| !is_thread_of(main, request.pid().cast_signed())) {
+            disk.log.note_helper();
+        }
         disk.log.note_created((&folder, name))?;
         own(&place, request)?;
         self.entry(parent, name)

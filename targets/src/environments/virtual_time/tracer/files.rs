@@ -362,6 +362,9 @@ impl Program {
                 fs::remove_file(entry.path())?;
                 return Err(Errno::ENOENT.into());
             }
+            if !self.node_pids.contains(&call.pid) {
+                self.disk.log.note_helper();
+            }
             self.disk.log.note_created((&entry.directory, &entry.name))?;
             if status.is_dir() || status.nlink() == 1 {
                 self.stamp(&entry.path());

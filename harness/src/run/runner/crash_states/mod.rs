@@ -1,4 +1,4 @@
-//! Checks the crash states of one node after its run, without running the workload again.
+//! Checks the crash states of a finished run, without running the workload again.
 //!
 //! ```text
 //!   recorded run   ---o---o---o---o---o---|      o: a file operation
@@ -7,13 +7,16 @@
 //! ```
 //!
 //! Each branch is a history of its own: the run up to that instant, a power failure, and what the
-//! node answered afterwards. The usual checks judge it, and the first that fails replaces the run's.
+//! node answered afterwards. The usual checks judge it; the first that fails replaces the run's.
+//!
+//! A cluster is rewound only to its first start, which no fault can reach. One node gets each of
+//! its states, and the others stop at the same instant.
 
 mod branch;
 mod node;
 mod probes;
 
-pub(crate) use node::{NodeDriver, RealNode, SimulatedNode};
+pub(crate) use node::{NodeDriver, RealNodes, SimulatedNodes};
 
 use crate::case::TestCase;
 use crate::exit::Failure;
@@ -21,12 +24,13 @@ use crate::store::crash_states::StateCounts;
 use crate::terminal::progress::Progress;
 use branch::{Branch, Outcome};
 use checkers::history::History;
-use node::NODE;
 use probes::Probes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use targets::environment::{Disk, EnvironmentError};
-use targets::persistence::{CrashReport, CrashState, DiskReply, DiskRequest, Rewinder};
+use targets::events::Event;
+use targets::links::NodeId;
+use targets::persistence::{CrashReport, CrashState, DiskReply, DiskRequest, Recording, Rewinder};
 use targets::seed::Stream;
 
 /// One recovery is crashed again in at most so many ways that are new.
@@ -49,31 +53,32 @@ pub(crate) struct Exploration {
     /// The history of the branch that has failed.
     pub(crate) history: Option<History>,
     /// Its power failures, each with when it came.
-    pub(crate) crashes: Vec<(String, CrashReport)>,
+    pub(crate) crashes: Vec<(NodeId, String, CrashReport)>,
 }
 
-/// Checks as many states as `--crash-states` says, unless the run has failed by itself. The image
-/// of a failing state is copied to `image`.
+/// Checks as many states as `--crash-states` says, unless the run has failed by itself. The data
+/// of a failing state is copied into the directory `images`.
 pub(crate) fn explore(
     case: &TestCase,
     history: &History,
     driver: &mut dyn NodeDriver,
-    image: Option<&Path>,
+    images: Option<&Path>,
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<Exploration, Failure> {
     if branch::judge(case, history) == Outcome::Violated {
         return Ok(Exploration::default());
     }
-    let (rewinder, tried_classes, result) = Default::default();
+    let (tried_classes, result) = Default::default();
+    let rewinders = driver.nodes().iter().map(|_| Rewinder::default()).collect();
     let (probes, stream) = (&Probes::of(case, history)?, case.seed.stream("crash states"));
     let mut explorer = Explorer {
         probes,
         driver,
-        image,
+        images,
         stop,
         stream,
-        rewinder,
+        rewinders,
         can_rewind: true,
         tried_classes,
         result,
@@ -84,20 +89,24 @@ pub(crate) fn explore(
     Ok(explorer.result)
 }
 
+/// The node and the level of the recording that a state belongs to.
+type Source = (NodeId, usize);
+
 /// One recovery from one state.
 struct Attempt<'a> {
     branch: Branch<'a>,
     outcome: Outcome,
-    crash: (String, CrashReport),
+    crash: (NodeId, String, CrashReport),
 }
 
 struct Explorer<'a> {
     probes: &'a Probes<'a>,
     driver: &'a mut dyn NodeDriver,
-    image: Option<&'a Path>,
+    images: Option<&'a Path>,
     stop: &'a dyn Fn() -> bool,
     stream: Stream,
-    rewinder: Rewinder,
+    /// By node.
+    rewinders: Vec<Rewinder>,
     /// A recovery that writes too much cannot be undone.
     can_rewind: bool,
     /// The classes of second crashes, with that of the first crash where it matters.
@@ -112,15 +121,20 @@ impl<'a> Explorer<'a> {
         progress: &mut Progress,
     ) -> Result<(), EnvironmentError> {
         self.end_recording()?;
-        self.driver.environment().set_disk(NODE, &Disk::default())?;
-        let states = self.rewinder.recording(0).states(&mut self.stream);
+        for node in self.driver.nodes() {
+            self.driver.environment().set_disk(node, &Disk::default())?;
+        }
+        let states = self.first_crashes();
         self.result.counts.known = states.len() as u64;
         let began = std::time::Instant::now();
-        'states: for (round, state) in rarest_first(states, &mut self.stream) {
-            let Some(recovery) = self.check(0, &state, history, 0)? else { break };
+        'states: for (round, (node, state)) in rarest_first(states, &mut self.stream) {
+            let Some(recovery) = self.check((node, 0), &state, history, 0)? else { break };
             if recovery.has_served() && (round == 0 || self.stream.below(SECOND_CRASH_ODDS) == 0) {
                 for second in self.second_crashes(&state, &recovery) {
-                    if self.check(1, &second, recovery.history(), recovery.next_write)?.is_none() {
+                    if self
+                        .check((node, 1), &second, recovery.history(), recovery.next_write)?
+                        .is_none()
+                    {
                         break 'states;
                     }
                 }
@@ -129,36 +143,72 @@ impl<'a> Explorer<'a> {
         }
         // Teardown steps need a node.
         if self.probes.has_teardown && !(self.stop)() {
-            self.driver.environment().start(NODE)?;
+            self.driver.start_all()?;
             self.driver.await_ready(self.stop);
         }
         Ok(())
     }
 
-    /// Kills the node, and says whether all that it did since the last rewind can be undone.
-    fn end_recording(&mut self) -> Result<bool, EnvironmentError> {
-        let environment = self.driver.environment();
-        environment.kill(NODE)?;
-        environment.news();
-        let replies = <[_; 1]>::try_from(environment.ask_disks(NODE, DiskRequest::TakeRecording)?);
-        let Ok([DiskReply::Recording(recording)]) = replies else {
-            let reason = "the node needs exactly one disk".to_owned();
-            return Err(EnvironmentError::Unsupported {
-                what: "recording file operations",
-                reason,
-            });
+    fn first_crashes(&mut self) -> Vec<(NodeId, CrashState)> {
+        let started_ns = self.driver.origin_ns();
+        let serving_ns = self.probes.first_response_ns.saturating_add(started_ns);
+        let recordings = || self.rewinders.iter().map(|rewinder| rewinder.recording(0));
+        // An operator would repeat an interrupted `initdb`, which start scripts do not.
+        let skips_start =
+            recordings().any(|it| it.has_helper_before(started_ns) || it.is_truncated());
+        let is_wanted = |state: &CrashState| match state.until_ns <= serving_ns {
+            true => !skips_start,
+            false => self.rewinders.len() == 1,
         };
-        let is_whole = !recording.is_truncated();
+        let of_node = |(node, recording): (u8, &Recording)| {
+            recording
+                .states(&mut self.stream)
+                .into_iter()
+                .filter(is_wanted)
+                .map(move |it| (NodeId(node), it))
+        };
+        (0..).zip(recordings()).flat_map(of_node).collect()
+    }
+
+    /// Kills the nodes, and says whether all that they did since the last rewind can be undone.
+    fn end_recording(&mut self) -> Result<bool, EnvironmentError> {
+        let (environment, mut is_whole) = (self.driver.environment(), true);
+        for (node, rewinder) in (0..).map(NodeId).zip(&mut self.rewinders) {
+            environment.kill(node)?;
+            let reply = environment.ask_disks(node, DiskRequest::TakeRecording)?.pop();
+            let Some(DiskReply::Recording(recording)) = reply else {
+                unreachable!("the run has checked that each node has one disk");
+            };
+            is_whole &= !recording.is_truncated();
+            rewinder.push(*recording);
+        }
+        environment.news();
         self.result.is_truncated |= !is_whole;
-        self.rewinder.push(*recording);
         Ok(is_whole)
+    }
+
+    /// Leaves one disk in this state, and the others as they were at that instant.
+    fn rewind(
+        &mut self,
+        (victim, level): Source,
+        state: &CrashState,
+    ) -> Result<(CrashReport, Option<Event>), EnvironmentError> {
+        let mut crashes = Vec::new();
+        for (node, rewinder) in (0..).map(NodeId).zip(&mut self.rewinders) {
+            let stopped = rewinder.recording(level).state_at(state.until_ns);
+            let (rewrite, report, event) =
+                rewinder.rewind(level, if node == victim { state } else { &stopped });
+            self.driver.environment().ask_disks(node, DiskRequest::Rewrite(rewrite))?;
+            crashes.push((report, event));
+        }
+        Ok(crashes.swap_remove(victim.0.into()))
     }
 
     /// Recovers from a state of the recording that belongs to `history`. Nothing if that ends the
     /// exploration.
     fn check(
         &mut self,
-        level: usize,
+        source: Source,
         state: &CrashState,
         history: &History,
         next_write: usize,
@@ -171,12 +221,12 @@ impl<'a> Explorer<'a> {
         {
             return Ok(None);
         }
-        let mut attempt = self.recover(level, state, history, next_write)?;
+        let mut attempt = self.recover(source, state, history, next_write)?;
         if (self.stop)() {
             return Ok(None);
         }
         self.result.counts.tried += 1;
-        self.result.crashes.truncate(level);
+        self.result.crashes.truncate(source.1);
         if let Outcome::Inconclusive(why) = &attempt.outcome {
             self.result.counts.inconclusive += 1;
             self.result.doubt.get_or_insert_with(|| why.clone());
@@ -190,7 +240,7 @@ impl<'a> Explorer<'a> {
         for simpler in state.simpler() {
             if attempt.outcome == Outcome::Violated
                 && self.can_rewind
-                && let other = self.recover(level, &simpler, history, next_write)?
+                && let other = self.recover(source, &simpler, history, next_write)?
                 && other.outcome == Outcome::Violated
                 && !(self.stop)()
             {
@@ -200,37 +250,38 @@ impl<'a> Explorer<'a> {
         }
         self.result.history = Some(attempt.branch.history().clone());
         self.result.crashes.push(attempt.crash);
-        if let Some(image) = self.image.filter(|_| self.can_rewind) {
-            let rewrite = DiskRequest::Rewrite(self.rewinder.rewind(level, &failing).0);
-            let mut requests = [rewrite, DiskRequest::Export(image.into())].into_iter();
-            // The violation stands without its image.
-            let _ =
-                requests.try_for_each(|it| self.driver.environment().ask_disks(NODE, it).map(drop));
+        // The violation stands without its images.
+        if let Some(images) =
+            self.images.filter(|_| self.can_rewind && self.rewind(source, &failing).is_ok())
+        {
+            for node in self.driver.nodes() {
+                let export = DiskRequest::Export(images.join(node.to_string()).into());
+                let _ = self.driver.environment().ask_disks(node, export);
+            }
         }
         Ok(None)
     }
 
     fn recover(
         &mut self,
-        level: usize,
+        (node, level): Source,
         state: &CrashState,
         history: &History,
         next_write: usize,
     ) -> Result<Attempt<'a>, EnvironmentError> {
-        let (rewrite, report, event) = self.rewinder.rewind(level, state);
-        self.driver.environment().ask_disks(NODE, DiskRequest::Rewrite(rewrite))?;
+        let (report, event) = self.rewind((node, level), state)?;
         let until_ns = state.until_ns.saturating_sub(self.driver.origin_ns());
         let mut branch = Branch::new(self.probes, history, until_ns, next_write);
-        let when = branch.note_power_failure(level as u32 + 1, event, &report.survivors);
-        self.driver.environment().start(NODE)?;
+        let when = branch.note_power_failure((level as u32 + 1, node), event, &report.survivors);
+        self.driver.start_all()?;
         let outcome = branch.recover(self.driver, self.stop);
         self.can_rewind = self.end_recording()?;
-        Ok(Attempt { branch, outcome, crash: (when, report) })
+        Ok(Attempt { branch, outcome, crash: (node, when, report) })
     }
 
     /// Crashes during the recovery that has just ended, and after its writes.
     fn second_crashes(&mut self, first: &CrashState, recovery: &Branch<'_>) -> Vec<CrashState> {
-        let mut states = self.rewinder.recording(1).states(&mut self.stream);
+        let mut states = self.rewinders[0].recording(1).states(&mut self.stream);
         let is_last = |state: &CrashState| state.until_ns == u64::MAX;
         // Crashes in the middle of its writes are like those of the run itself.
         let writes_ns = recovery.writes_began_ns.saturating_add(self.driver.origin_ns());
@@ -255,11 +306,15 @@ impl<'a> Explorer<'a> {
 }
 
 /// One state of each class in each round, so that a rename among a million appends comes early.
-fn rarest_first(mut states: Vec<CrashState>, stream: &mut Stream) -> Vec<(usize, CrashState)> {
+fn rarest_first(
+    mut states: Vec<(NodeId, CrashState)>,
+    stream: &mut Stream,
+) -> Vec<(usize, (NodeId, CrashState))> {
     stream.shuffle(&mut states);
     let mut counts = BTreeMap::new();
     let mut round_of = |class| *counts.entry(class).and_modify(|count| *count += 1).or_insert(0);
-    let mut states = Vec::from_iter(states.into_iter().map(|state| (round_of(state.class), state)));
+    let mut states =
+        Vec::from_iter(states.into_iter().map(|state| (round_of(state.1.class), state)));
     stream.shuffle(&mut states);
     states.sort_by_key(|(round, _)| *round);
     states

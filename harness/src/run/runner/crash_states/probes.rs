@@ -14,6 +14,9 @@ pub(super) struct Probes<'a> {
     pub(super) reads: Vec<Op>,
     /// Those that succeeded, with the times of their invocations.
     pub(super) writes: Vec<(u64, Op)>,
+    /// When the first operation of the main phase succeeded.
+    pub(super) first_response_ns: u64,
+    pub(super) client_nodes: u8,
     /// How long the node may take to serve again.
     pub(super) deadline: Duration,
     /// Whether a crash before the first acknowledgment may interrupt what is set up only once.
@@ -24,7 +27,7 @@ pub(super) struct Probes<'a> {
 impl<'a> Probes<'a> {
     pub(super) fn of(case: &'a TestCase, history: &History) -> Result<Self, Failure> {
         let (mut reads, mut writes, mut open) = (Vec::new(), Vec::new(), BTreeMap::new());
-        let mut phase = None;
+        let (mut phase, mut first_response_ns) = (None, u64::MAX);
         for event in history.events().iter().take_while(|it| history.text(it.f) != EVERY_NODE_NOTE)
         {
             match (event.kind, phase) {
@@ -40,6 +43,7 @@ impl<'a> Probes<'a> {
                     );
                 }
                 (EventType::Ok, Some(Phase::Main)) => {
+                    first_response_ns = first_response_ns.min(event.time_ns);
                     let invoked = open.get(&event.process);
                     writes.extend(
                         invoked.and_then(|it| Some((it.time_ns, operation(case, history, it)?))),
@@ -59,6 +63,8 @@ impl<'a> Probes<'a> {
             case,
             reads,
             writes,
+            first_response_ns,
+            client_nodes: case.client_nodes(),
             deadline: expected.map_or(crate::verdict::recovery::SUSPECTED_AFTER, |it| it.deadline),
             has_setup: case.phases()?.are_prepared()
                 || file.is_some_and(|it| it.has_setup() || it.client.has("program")),
@@ -68,7 +74,7 @@ impl<'a> Probes<'a> {
 }
 
 /// What an invocation has asked for.
-pub(super) fn operation(case: &TestCase, history: &History, event: &Event) -> Option<Op> {
+fn operation(case: &TestCase, history: &History, event: &Event) -> Option<Op> {
     let mut functions = case.workload.functions.iter().chain(case.workload.looks);
     Some(Op {
         f: functions.find(|f| **f == history.text(event.f))?,

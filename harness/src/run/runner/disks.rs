@@ -1,7 +1,7 @@
 //! The disks of a run: their configuration before it, and what their power failures left after it.
 
+use super::Recorded;
 use super::crash_states::{self, NodeDriver};
-use super::runner::Recorded;
 use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::store::RunDir;
@@ -103,10 +103,9 @@ pub(crate) fn check_crash_states(
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<(), Failure> {
-    let (node, began) = (NodeId(0).to_string(), Instant::now());
-    let image = image_path(run, &node);
+    let (images, began) = (image_path(run, ""), Instant::now());
     let found =
-        crash_states::explore(case, &recorded.history, driver, image.as_deref(), stop, progress)?;
+        crash_states::explore(case, &recorded.history, driver, images.as_deref(), stop, progress)?;
     recorded.interrupted |= stop();
     let has_failed = found.history.map(|history| recorded.history = history).is_some();
     let Some(run) = run else { return Ok(()) };
@@ -120,8 +119,8 @@ pub(crate) fn check_crash_states(
             .and_then(|()| {
                 run.write("history.jsonl", writer.get_mut()).map_err(std::io::Error::other)
             });
-        for (position, (when, report)) in found.crashes.iter().enumerate() {
-            let image = if position + 1 == found.crashes.len() { &node } else { "" };
+        for (position, (node, when, report)) in found.crashes.iter().enumerate() {
+            let image = if position + 1 == found.crashes.len() { &node.to_string() } else { "" };
             explanation.extend(explain(&format!("{node} lost power {when}"), report, run, image));
         }
     }
@@ -159,10 +158,12 @@ pub(crate) fn conclude(
 ) -> Option<String> {
     let CrashStatesFile { model, counts, doubt, limits, explanation, .. } =
         CrashStatesFile::read(run)?;
-    let tried = if counts.tried > 0 { counts.to_string() } else { "power failed".to_owned() };
-    if counts.tried > 0 || !explanation.is_empty() {
-        warnings.note(Reason::CrashStates, [format!("{tried} under --disk-model {model}")]);
-    }
+    let tried = if counts.tried > 0 || explanation.is_empty() {
+        counts.to_string()
+    } else {
+        "power failed".to_owned()
+    };
+    warnings.note(Reason::CrashStates, [format!("{tried} under --disk-model {model}")]);
     warnings.note(Reason::DiskLimit, limits);
     if *verdict != Verdict::Valid {
         // Which of many random faults matters is for the shrinker to find out.
@@ -171,6 +172,9 @@ pub(crate) fn conclude(
         return None;
     }
     let _ = std::fs::remove_dir_all(run.file(IMAGES));
+    if case.spec.crash_states.is_some() && counts.tried == 0 {
+        return Some("no crash state was checked; see docs/crash-consistency.md".to_owned());
+    }
     let doubt =
         format!("{} crash states have no verdict; the first: {}", counts.inconclusive, doubt?);
     if 2 * counts.inconclusive > counts.tried {

@@ -1,6 +1,6 @@
 //! The history of one crash state: a run up to an instant, a power failure, and the recovery.
 
-use super::node::{NODE, NodeDriver};
+use super::node::NodeDriver;
 use super::probes::Probes;
 use crate::case::TestCase;
 use crate::run::runner::recorder::Recorder;
@@ -16,7 +16,8 @@ use nemesis::registry::Verb;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use targets::environment::NodeEvent;
+use targets::environment::{NodeEvent, NodeNews};
+use targets::links::NodeId;
 use targets::persistence::Survivors;
 
 /// So many writes follow a recovery.
@@ -27,6 +28,8 @@ const ATTEMPTS: u32 = 24;
 
 /// How long the node stays off when the power failure is repeated as a step.
 const STEP_LENGTH_MS: u64 = 50;
+
+const NOT_SERVING: &str = "the system did not serve after its restart";
 
 #[derive(PartialEq, Eq)]
 pub(super) enum Outcome {
@@ -107,7 +110,7 @@ impl<'a> Branch<'a> {
         for invocation in open.into_values() {
             history.push(Event { time_ns: crash_ns, kind: EventType::Info, error, ..invocation });
         }
-        let mut recorder = Recorder::continuing(history, 1);
+        let mut recorder = Recorder::continuing(history, probes.case.spec.nodes);
         if !is_main {
             recorder.note(crash_ns, &Note::Phase(Phase::Main));
         }
@@ -140,12 +143,14 @@ impl<'a> Branch<'a> {
     /// Records the fault as the step that would cause it, and says when it came.
     pub(super) fn note_power_failure(
         &mut self,
-        id: u32,
+        (id, node): (u32, NodeId),
         event: Option<targets::events::Event>,
         survivors: &Survivors,
     ) -> String {
         let (while_starting, mut action) = (!self.unhealed.is_empty(), FaultAction::default());
-        (action.kind, action.nodes) = (FaultKind::Power, vec![NODE.to_string()]);
+        let all = Vec::from_iter((0..self.probes.case.spec.nodes).map(NodeId));
+        (action.kind, action.nodes) =
+            (FaultKind::Power, all.iter().map(NodeId::to_string).collect());
         let moment = match (while_starting, self.is_before_service) {
             (true, _) => "during its recovery".to_owned(),
             (false, true) => "before its first response".to_owned(),
@@ -158,13 +163,13 @@ impl<'a> Branch<'a> {
                 (trigger.event.in_step(while_starting), while_starting);
             trigger
         });
-        let step = format!("power-off {NODE} keeping {survivors}");
+        let step = format!("power-off {node} keeping {survivors}");
         let seen = json!({
-            "does": Fault::Power { on: Victims::Nodes(vec![NODE]), torn: None }, "step": step,
+            "does": Fault::Power { on: Victims::Nodes(all), torn: None }, "step": step,
             "trigger": trigger, "length_ms": STEP_LENGTH_MS, FaultAction::KEY: action,
         });
         self.note_fault(self.crash_ns, (id, FaultStep::Asked), step, seen);
-        let text = format!("the disk of {NODE} is as a power failure can leave it {when}");
+        let text = format!("the disk of {node} is as a power failure can leave it {when}");
         self.note_fault(self.crash_ns, (id, FaultStep::Installed), text, Value::Null);
         self.unhealed.push(id);
         when
@@ -181,23 +186,17 @@ impl<'a> Branch<'a> {
         self.recorder.note(time_ns, &Note::Fault(FaultNote { id, fault, step, text, seen }));
     }
 
-    /// Tests a node that has just been started.
+    /// Tests nodes that have just been started.
     pub(super) fn recover(
         &mut self,
         driver: &mut dyn NodeDriver,
         stop: &dyn Fn() -> bool,
     ) -> Outcome {
         let news = driver.await_ready(stop);
-        let (faults, is_ready) =
-            (std::mem::take(&mut self.unhealed), news == Some(NodeEvent::Serving));
-        self.note_death(driver, news);
+        let (faults, mut silent) = (std::mem::take(&mut self.unhealed), driver.not_ready(&news));
+        let is_ready = !self.note_deaths(driver, news) && silent.is_empty();
         for id in faults.iter().filter(|_| is_ready) {
-            self.note_fault(
-                driver.now_ns(),
-                (*id, FaultStep::Healed),
-                format!("{NODE} is ready"),
-                Value::Null,
-            );
+            self.note_fault(driver.now_ns(), (*id, FaultStep::Healed), "ready".into(), Value::Null);
         }
         // Nobody repeats a set-up that was interrupted, so the node only has to start.
         if is_ready && self.is_before_service && self.probes.has_setup {
@@ -205,16 +204,24 @@ impl<'a> Branch<'a> {
         }
         // Reads come first, because a write could hide a loss.
         let can_read = is_ready && self.read_keys(driver, stop);
+        // A cluster is rewound only to its first start, when it has nothing to lose.
+        if can_read && self.probes.case.spec.nodes > 1 {
+            return Outcome::Passed;
+        }
         let is_serving = can_read && self.write(driver, stop);
         // Without an earlier success, the recovery check would see no outage.
         let is_explained = || judge(self.probes.case, self.history()) == Outcome::Violated;
-        if !is_ready || !can_read && self.is_before_service && !is_explained() {
+        if (!is_ready || !can_read && self.is_before_service) && !is_explained() {
+            silent.extend(is_ready.then_some(NodeId(0)));
+            let seen =
+                json!({ "not_serving": Vec::from_iter(silent.iter().map(NodeId::to_string)) });
             for id in faults {
-                let (text, seen) = (
-                    format!("{NODE} does not serve"),
-                    json!({ "not_serving": [NODE.to_string()] }),
+                self.note_fault(
+                    driver.now_ns(),
+                    (id, FaultStep::HealFailed),
+                    NOT_SERVING.into(),
+                    seen.clone(),
                 );
-                self.note_fault(driver.now_ns(), (id, FaultStep::HealFailed), text, seen);
             }
         }
         self.recorder.note(driver.now_ns(), &Note::Phase(Phase::Heal));
@@ -223,7 +230,7 @@ impl<'a> Branch<'a> {
         }
         match judge(self.probes.case, self.history()) {
             failed @ (Outcome::Violated | Outcome::NotRecovered) => failed,
-            _ => Outcome::Inconclusive(format!("{NODE} did not serve after its restart")),
+            _ => Outcome::Inconclusive(NOT_SERVING.into()),
         }
     }
 
@@ -241,8 +248,8 @@ impl<'a> Branch<'a> {
         let (mut waited, mut pause) = (Duration::ZERO, Duration::from_millis(50));
         loop {
             let can_read = self.read_keys(driver, stop);
-            let news = driver.news();
-            self.note_death(driver, news);
+            let news = driver.environment().news();
+            self.note_deaths(driver, news);
             match judge(case, self.history()) {
                 // Where reads may be stale, a missing write is lost only after a deadline.
                 Outcome::Inconclusive(_) if can_read && waited <= case.checks().converge_within => {
@@ -287,9 +294,10 @@ impl<'a> Branch<'a> {
         let pause_max = self.probes.deadline / ATTEMPTS;
         for (attempt, op) in (0..).zip(attempts).take_while(|_| !stop()) {
             let (invoked_ns, process) = (driver.now_ns(), Process::client(self.process));
-            self.recorder.invoke(invoked_ns, process, NODE, op);
-            let outcome = driver.invoke(op);
-            self.recorder.complete(driver.now_ns(), process, NODE, op, &outcome);
+            let node = NodeId((attempt % u32::from(self.probes.client_nodes)) as u8);
+            self.recorder.invoke(invoked_ns, process, node, op);
+            let outcome = driver.invoke(node, op);
+            self.recorder.complete(driver.now_ns(), process, node, op, &outcome);
             self.last_key = self.last_key.max(op.key);
             self.process += u32::from(matches!(outcome, history::Outcome::Info(_)));
             if let history::Outcome::Ok(_) = outcome {
@@ -299,21 +307,24 @@ impl<'a> Branch<'a> {
                 Duration::from_nanos(invoked_ns - began_ns) > self.probes.deadline + pause_max;
             driver.sleep(pause);
             pause = (2 * pause).min(pause_max);
-            let news = driver.news();
-            // The first failure is often only a stale connection. The second may be a damaged value.
+            let news = driver.environment().news();
+            // The first failure is often a stale connection. The second may be a damaged value.
             let is_violated =
                 attempt == 1 && judge(self.probes.case, self.history()) == Outcome::Violated;
-            if self.note_death(driver, news) || is_violated || is_late && attempt >= ATTEMPTS {
+            if self.note_deaths(driver, news) || is_violated || is_late && attempt >= ATTEMPTS {
                 break;
             }
         }
         false
     }
 
-    fn note_death(&mut self, driver: &mut dyn NodeDriver, news: Option<NodeEvent>) -> bool {
-        let Some(NodeEvent::Died { mut how }) = news else { return false };
-        how.extend(driver.last_log_lines().iter().flat_map(|line| ["\n", line]));
-        self.recorder.note(driver.now_ns(), &Note::Died { node: NODE.to_string(), how });
-        true
+    fn note_deaths(&mut self, driver: &mut dyn NodeDriver, news: Vec<NodeNews>) -> bool {
+        let length = self.history().len();
+        for NodeNews { node, what } in news {
+            let NodeEvent::Died { mut how } = what else { continue };
+            how.extend(driver.last_log_lines(node).iter().flat_map(|line| ["\n", line]));
+            self.recorder.note(driver.now_ns(), &Note::Died { node: node.to_string(), how });
+        }
+        self.history().len() > length
     }
 }

@@ -1,4 +1,4 @@
-//! The node whose crash states are checked, real or simulated, with one client.
+//! The nodes whose crash states are checked, real or simulated, with one client.
 
 use crate::run::runner::driver::RunClock;
 use crate::verdict::node_logs;
@@ -6,11 +6,9 @@ use checkers::history::{Op, Outcome};
 use std::path::PathBuf;
 use std::time::Duration;
 use targets::client::{AnyClient, Client};
-use targets::environment::{Environment, NodeEvent};
+use targets::environment::{Environment, EnvironmentError, NodeEvent, NodeNews};
 use targets::links::NodeId;
 use targets::sim::{Advanced, Simulation};
-
-pub(super) const NODE: NodeId = NodeId(0);
 
 /// As for the first start of a run.
 const READY_WITHIN_NS: u64 = 60_000_000_000;
@@ -26,34 +24,42 @@ pub(crate) trait NodeDriver {
 
     fn sleep(&mut self, length: Duration);
 
-    fn invoke(&mut self, op: &Op) -> Outcome;
+    fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome;
 
     /// The lines of the node's log that may say why it died.
-    fn last_log_lines(&mut self) -> Vec<String>;
+    fn last_log_lines(&mut self, node: NodeId) -> Vec<String>;
 
-    /// The node's death, or else its readiness, since the last call.
-    fn news(&mut self) -> Option<NodeEvent> {
-        let news = Vec::from_iter(self.environment().news().into_iter().map(|news| news.what));
-        let death = news.iter().find(|it| matches!(it, NodeEvent::Died { .. }));
-        death.or(news.iter().find(|it| **it == NodeEvent::Serving)).cloned()
+    fn nodes(&mut self) -> Vec<NodeId> {
+        (0..self.environment().nodes()).map(NodeId).collect()
     }
 
-    /// Waits for [`Self::news`] of a node that was just started.
-    fn await_ready(&mut self, stop: &dyn Fn() -> bool) -> Option<NodeEvent> {
-        let began_ns = self.now_ns();
+    fn start_all(&mut self) -> Result<(), EnvironmentError> {
+        let nodes = self.nodes();
+        self.environment().start_together(&nodes).into_iter().try_for_each(|it| it.map(drop))
+    }
+
+    /// Waits until all nodes are ready or one is dead, and gives what they have reported.
+    fn await_ready(&mut self, stop: &dyn Fn() -> bool) -> Vec<NodeNews> {
+        let (began_ns, mut news) = (self.now_ns(), Vec::new());
         while let waited_ns @ ..READY_WITHIN_NS = self.now_ns() - began_ns {
             self.sleep(Duration::from_nanos((waited_ns / 8).clamp(1_000_000, 50_000_000)));
-            let news = self.news();
-            if news.is_some() || stop() {
-                return news;
+            news.extend(self.environment().news());
+            let has_death = news.iter().any(|it| matches!(it.what, NodeEvent::Died { .. }));
+            if has_death || self.not_ready(&news).is_empty() || stop() {
+                break;
             }
         }
-        None
+        news
+    }
+
+    fn not_ready(&mut self, news: &[NodeNews]) -> Vec<NodeId> {
+        let is_ready = |node| news.contains(&NodeNews { node, what: NodeEvent::Serving });
+        self.nodes().into_iter().filter(|node| !is_ready(*node)).collect()
     }
 }
 
 /// It has to be used on a thread in the clients' network.
-pub(crate) struct RealNode<'a> {
+pub(crate) struct RealNodes<'a> {
     pub(crate) environment: &'a mut dyn Environment,
     pub(crate) client: AnyClient,
     pub(crate) runtime: &'a tokio::runtime::Runtime,
@@ -62,7 +68,7 @@ pub(crate) struct RealNode<'a> {
     pub(crate) logs: PathBuf,
 }
 
-impl NodeDriver for RealNode<'_> {
+impl NodeDriver for RealNodes<'_> {
     fn environment(&mut self) -> &mut dyn Environment {
         self.environment
     }
@@ -80,22 +86,22 @@ impl NodeDriver for RealNode<'_> {
         self.runtime.block_on(async { tokio::time::sleep(length).await });
     }
 
-    fn invoke(&mut self, op: &Op) -> Outcome {
-        self.runtime.block_on(self.client.invoke(NODE, op))
+    fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
+        self.runtime.block_on(self.client.invoke(node, op))
     }
 
-    fn last_log_lines(&mut self) -> Vec<String> {
-        node_logs::last_lines(&self.logs, NODE)
+    fn last_log_lines(&mut self, node: NodeId) -> Vec<String> {
+        node_logs::last_lines(&self.logs, node)
     }
 }
 
-pub(crate) struct SimulatedNode<'a> {
+pub(crate) struct SimulatedNodes<'a> {
     pub(crate) world: &'a mut Box<dyn Simulation>,
     /// The world's time when the run began.
     pub(crate) start_ns: u64,
 }
 
-impl NodeDriver for SimulatedNode<'_> {
+impl NodeDriver for SimulatedNodes<'_> {
     fn environment(&mut self) -> &mut dyn Environment {
         self.world
     }
@@ -113,8 +119,8 @@ impl NodeDriver for SimulatedNode<'_> {
         while self.world.advance(until_ns) != Advanced::Time {}
     }
 
-    fn invoke(&mut self, op: &Op) -> Outcome {
-        self.world.invoke(0, NODE, op);
+    fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
+        self.world.invoke(0, node, op);
         loop {
             if let Advanced::Completed(completion) = self.world.advance(u64::MAX) {
                 return completion.outcome;
@@ -122,7 +128,7 @@ impl NodeDriver for SimulatedNode<'_> {
         }
     }
 
-    fn last_log_lines(&mut self) -> Vec<String> {
-        self.world.servers().map(|it| node_logs::last_lines_of(it.log(NODE))).unwrap_or_default()
+    fn last_log_lines(&mut self, node: NodeId) -> Vec<String> {
+        self.world.servers().map(|it| node_logs::last_lines_of(it.log(node))).unwrap_or_default()
     }
 }
