@@ -144,18 +144,11 @@ pub(super) fn listening_ports(pids: &[i32]) -> BTreeSet<u16> {
 
 /// The inodes of a process's sockets.
 fn inodes(pid: i32) -> impl Iterator<Item = u64> {
-    let descriptors = fs::read_dir(format!("/proc/{pid}/fd"));
-    // A pod's agent may have only SYS_PTRACE, which suffices for `fdinfo` since Linux 5.14.
-    let details = descriptors.is_err().then(|| fs::read_dir(format!("/proc/{pid}/fdinfo")).ok());
-    let by_details = details.flatten().into_iter().flatten().flatten().filter_map(|entry| {
-        let text = fs::read_to_string(entry.path()).ok()?;
-        text.lines().find_map(|line| line.strip_prefix("ino:")?.trim().parse().ok())
-    });
-    let by_links = descriptors.into_iter().flatten().flatten().filter_map(|entry| {
+    let descriptors = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
+    descriptors.filter_map(|entry| {
         let target = fs::read_link(entry.path()).ok()?;
         target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
-    });
-    by_links.chain(by_details)
+    })
 }
 
 /// A line of `/proc/net/tcp` and its like.
