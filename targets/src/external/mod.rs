@@ -49,7 +49,6 @@ pub use file::SystemFile;
 pub use leader::LeaderWatch;
 pub use maelstrom::is_missing_key;
 pub use node_probe::NodeProbe;
-pub(crate) use node_probe::reacts_to_close;
 pub use operator::{Operator, StepError};
 pub use roles::{Role, Topology, TopologyNode, Upgrade};
 pub use seat::CONFIG_DIRECTORY;

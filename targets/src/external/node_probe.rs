@@ -4,6 +4,7 @@ use super::greeting::look;
 use super::{ExternalSystem, SystemConfig, is_missing_key};
 use crate::address_book::AddressBook;
 use crate::client::Client;
+use crate::environments::cluster::port_probe::{ANSWER_WITHIN, reacts_to_close};
 use crate::environments::cluster::shell::{NodeShell, PortCheck};
 use crate::environments::cluster::{ClientsNetwork, NODE_PORT, RealCluster};
 use crate::interfaces::Interface;
@@ -13,12 +14,10 @@ use crate::system::{ClientSeat, System};
 use checkers::history::{Op, Outcome};
 use checkers::still_answering::Probe;
 use std::io::{self, Read};
-use std::net::{Shutdown, SocketAddr, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-
-const ANSWER_WITHIN: Duration = Duration::from_millis(400);
 
 /// How long a tunnel may take to open its port again after a kill, or to pass on a refusal.
 const TUNNEL_DELAY: Duration = Duration::from_millis(200);
@@ -139,14 +138,6 @@ impl NodeProbe {
             Outcome::Info(_) => false,
         })
     }
-}
-
-/// The kernel accepts connections for a paused server, but neither greets nor closes them.
-pub(crate) fn reacts_to_close(address: SocketAddr) -> io::Result<usize> {
-    let mut stream = TcpStream::connect_timeout(&address, ANSWER_WITHIN)?;
-    stream.set_read_timeout(Some(ANSWER_WITHIN))?;
-    stream.shutdown(Shutdown::Write)?;
-    stream.read(&mut [0])
 }
 
 /// A tunnel, or a server that is still exiting, accepts a connection and then closes it.

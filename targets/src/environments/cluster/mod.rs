@@ -20,6 +20,7 @@ mod members;
 pub(crate) mod names;
 pub(crate) mod network;
 pub(crate) mod output;
+pub(crate) mod port_probe;
 pub(crate) mod process;
 pub(crate) mod shell;
 mod spec;

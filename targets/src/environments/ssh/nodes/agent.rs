@@ -15,6 +15,7 @@ use super::words::{
 use super::{command, discovery, survey};
 use crate::environment::{EnvironmentError, NodeEvent};
 use crate::environments::cluster::output::NewsDesk;
+use crate::environments::cluster::port_probe::reacts_to_close;
 use crate::environments::cluster::process::{self, Node, Place, Program};
 use crate::environments::cluster::shell::{NodeCommand, PortCheck};
 use crate::environments::linux::clock::{self, Which};
@@ -508,7 +509,7 @@ impl Seat {
         let of_service = self.part.running.as_ref().map(|it| (it.address.ip(), port).into());
         let address = Listeners::now().address_of(port).or(of_service);
         threads::try_spawn("port check", move || {
-            let error = address.and_then(|it| crate::external::reacts_to_close(it).err());
+            let error = address.and_then(|it| reacts_to_close(it).err());
             let is_ignored = error.is_some_and(|it| it.kind() == io::ErrorKind::WouldBlock);
             say(&Said::Answer { id, answer: Ok(Answer::Confirmed(is_ignored)) });
         })
