@@ -20,6 +20,7 @@ pub(super) fn scenario(name: &str, store: &Path) -> Result<Ending, Failure> {
     let steps = match written {
         Some(steps) => steps.split(';').map(|step| step.trim().to_owned()).collect(),
         None => {
+            case.spec.crash_states = None;
             let loaded = history_file::load(&run.history()?, ReadAs::default())?;
             injected::as_steps(&loaded.reading.history, &record.plan, &case.node_names())
         }

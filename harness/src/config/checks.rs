@@ -17,6 +17,8 @@ converge-within=DURATION
     how long nodes may lag after the faults are healed [default: 30s]
 recover-within=DURATION
     fail if an outage lasts longer than this while no fault is active
+first-start=false
+    leave out the crash states before the first response
 log-pattern=REGEX
     fail if a line of a node's output matches";
 
@@ -27,7 +29,11 @@ pub(crate) const FACT: &str = "checks";
 const NAMES: [&str; 6] =
     ["durability", "convergence", "crashes", "integrity", "progress", "recovery"];
 
-const OTHER_KEYS: [&str; 4] = ["all", "converge-within", "recover-within", LOG_PATTERN];
+const OTHER_KEYS: [&str; 5] =
+    ["all", FIRST_START, "converge-within", "recover-within", LOG_PATTERN];
+
+/// Whether a system has to recover from a crash during its first start.
+pub(crate) const FIRST_START: &str = "first-start";
 
 /// The only key whose values add up.
 const LOG_PATTERN: &str = "log-pattern";
@@ -69,7 +75,7 @@ impl FromStr for CheckSetting {
             ("converge-within", value) => duration(value).map(Self::ConvergeWithin),
             ("recover-within", value) => duration(value).map(Self::RecoverWithin),
             (LOG_PATTERN, value) => compile(value).map(|_| Self::LogPattern(value.to_owned())),
-            (key, _) if key != "all" && !NAMES.contains(&key) => {
+            (key, _) if !["all", FIRST_START].contains(&key) && !NAMES.contains(&key) => {
                 let known = NAMES.into_iter().chain(OTHER_KEYS);
                 Err(suggest::unknown("key", key, known, "tribunal run --help"))
             }
@@ -158,7 +164,7 @@ impl Checks {
                 let is_meant = |name: &&str| {
                     key == "all" || key == *name || (key, *name) == ("progress", "recovery")
                 };
-                for name in NAMES.into_iter().filter(is_meant) {
+                for name in NAMES.into_iter().chain([FIRST_START]).filter(is_meant) {
                     self.relaxed.retain(|relaxed| *relaxed != name);
                     self.relaxed.extend((!is_on).then_some(name));
                 }

@@ -37,6 +37,9 @@ const STORED_MAX: usize = 20;
 /// One finding gets so many runs of the shrinker, which leaves time for the others.
 const SHRINK_RUNS_MAX: u64 = 400;
 
+/// A tentative run may take as long as the rest of the calibration, or this long.
+const TENTATIVE_MIN: Duration = Duration::from_secs(5);
+
 const POLL: Duration = Duration::from_millis(50);
 const SAVE_EVERY: Duration = Duration::from_secs(2);
 
@@ -187,16 +190,20 @@ impl Search<'_> {
         if self.journal().knowledge.profile.is_some() {
             return Ok(());
         }
+        let counted_time = OnceLock::new();
         let profile = self.hunt.strategy.calibrate(&|case, calibration| {
             let stop = || self.runner.is_stopped();
             let Some(_slot) = self.runner.capacity.acquire(Purpose::Case, &stop) else {
                 return Ok(None);
             };
+            // A system that rejects a setting would use up every timeout of the run.
+            let (began, is_tentative) = (Instant::now(), calibration == Calibration::Tentative);
+            let limit = is_tentative.then(|| *counted_time.get_or_init(|| self.began.elapsed()));
+            let is_late = || limit.is_some_and(|limit| began.elapsed() > limit.max(TENTATIVE_MIN));
             let mut observed =
-                match self.runner.run(case, &format!("calibration-{}", case.seed.0), &|| false) {
-                    Ok(observed) if calibration == Calibration::Tentative => {
-                        return Ok(Some(observed));
-                    }
+                match self.runner.run(case, &format!("calibration-{}", case.seed.0), &is_late) {
+                    result if is_tentative && !stop() => return Ok(result.ok()),
+                    Ok(_) if is_tentative => return Ok(None),
                     Ok(observed) => self.follow_up(observed),
                     Err(AttemptError::Interrupted) => {
                         self.runner.halt(Ending::Interrupted, String::new());

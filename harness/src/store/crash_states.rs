@@ -47,6 +47,8 @@ pub(crate) struct CrashStatesFile {
     pub(crate) wall_ms: u64,
     /// Why the first inconclusive state has no verdict.
     pub(crate) doubt: Option<String>,
+    /// Whether the state that has failed is one before the first response.
+    pub(crate) is_of_first_start: bool,
     /// Where a limit has left states out.
     pub(crate) limits: Vec<String>,
     /// Lines that explain the last power failures.

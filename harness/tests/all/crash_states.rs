@@ -64,17 +64,22 @@ fn a_bug_is_found_under_the_first_model_that_allows_it() {
 }
 
 #[test]
-fn a_correct_store_passes_on_both_disks() {
-    for (mode, flags) in [("rename", "--disk-model=bytes"), ("msync", "--disk-model=posix")] {
+fn both_disks_honor_each_kind_of_sync_for_its_range_only() {
+    for (mode, expected) in
+        [("rename", 0), ("msync", 0), ("msync-elsewhere", 1), ("dsync", 0), ("dsync-elsewhere", 1)]
+    {
         for on in ["--on=sim --time=400ms", "--on=local --time=3s"] {
             let Some(directory) = disk_store(mode) else { return };
-            let (code, text) =
-                run(&directory, &format!("{LOAD} {on} {flags} --crash-states=15"), None);
+            let (code, text) = run(
+                &directory,
+                &format!("{LOAD} {on} --disk-model=posix --crash-states={}", 15 + 500 * expected),
+                None,
+            );
             assert!(
-                code == 0 && text.contains("known crash states tried under"),
+                code == expected && text.contains("known crash states tried under"),
                 "{mode} {on}: {text}"
             );
-            assert!(!directory.path().join("store/latest/crash-images").exists());
+            assert_eq!(directory.path().join("store/latest/crash-images").exists(), expected == 1);
         }
     }
 }
@@ -92,6 +97,9 @@ fn the_first_start_is_crashed_also_in_a_cluster_but_not_in_an_initialization_ste
             code == 1 && text.contains("before its first response") && text.contains("no header"),
             "{text}"
         );
+
+        let (code, text) = run(&directory, &format!("{flags} --check=first-start=false"), None);
+        assert_eq!(code, 0, "{text}");
 
         let file = directory.path().join("tribunal.toml");
         fs::write(

@@ -30,6 +30,9 @@ def put(key, value):
                 os.fsync(file)
         os.rename("new", str(key))
         os.fsync(root)
+    elif mode.startswith("dsync"):
+        os.pwrite(table, record * 2, key * SLOT)
+        os.pwritev(table, [record], key * SLOT + (4096 if mode == "dsync-elsewhere" else 0), os.RWF_DSYNC)
     elif pages is not None:
         pages[key * SLOT : key * SLOT + 16] = record * 2
         pages.flush(key * SLOT + (4096 if mode == "msync-elsewhere" else 0), 4096)

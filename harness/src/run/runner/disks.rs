@@ -25,6 +25,8 @@ const IMAGED_FAULTS_MAX: usize = 6;
 /// A recorded sync takes this long, so that other requests overlap it as they do on a real disk.
 const RECORDED_SYNC_US: u32 = 500;
 
+const FIRST_START_HINT: &str =
+    "  nothing was acknowledged yet; to leave such states out: --check first-start=false";
 const WRITTEN_BACK: &str = "a disk reached its limit of 256 MiB of unsynced updates or 512 MiB of \
     removed files, and made the older ones durable";
 const TRUNCATED: &str = "a recording reached its limit of 256 MiB of updates or 512 MiB of removed \
@@ -124,9 +126,11 @@ pub(crate) fn check_crash_states(
             explanation.extend(explain(&format!("{node} lost power {when}"), report, run, image));
         }
     }
+    explanation.extend(found.is_of_first_start.then(|| FIRST_START_HINT.to_owned()));
     let file = CrashStatesFile {
         model: case.spec.disk_model.unwrap_or_default(),
         counts: found.counts,
+        is_of_first_start: found.is_of_first_start,
         wall_ms: began.elapsed().as_millis() as u64,
         doubt: found.doubt.as_deref().map(harmless_sentence),
         limits: Vec::from_iter(found.is_truncated.then(|| TRUNCATED.to_owned())),

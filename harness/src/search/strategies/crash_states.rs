@@ -10,6 +10,7 @@ use super::events::Events;
 use super::{Calibration, Knowledge, Measure, Strategy};
 use crate::case::{CaseDraft, TestCase};
 use crate::config::PartialSpec;
+use crate::config::checks::{CheckSetting, FIRST_START};
 use crate::exit::Failure;
 use crate::run::executor::outcome::CaseOutcome;
 use crate::search::observation::Observation;
@@ -46,6 +47,8 @@ pub(crate) struct CrashKnowledge {
     states_per_case: Option<u32>,
     /// Whether the last recording had no file operation, or its states had no verdict.
     is_rewinding_useless: bool,
+    /// Every recording has the first start, so a failure there would hide all others.
+    has_failed_first_start: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -70,9 +73,10 @@ pub(super) fn create<const IS_ALONE: bool>(
     given: &PartialSpec,
 ) -> Result<Option<Box<dyn Strategy>>, Failure> {
     Ok(Events::new(base, case, given)?.map(|events| {
+        let has_states = case.spec.nodes == 1 || case.checks().enforces(FIRST_START);
         let can_pad = case.supports_value_size() && case.spec.value_size.is_none();
         let (can_rewind, states_per_case) =
-            (case.why_not_rewound().is_none(), case.spec.crash_states);
+            (case.why_not_rewound().is_none() && has_states, case.spec.crash_states);
         Box::new(CrashStates { events, is_alone: IS_ALONE, can_rewind, can_pad, states_per_case })
             as _
     }))
@@ -112,6 +116,7 @@ impl CrashStates {
             _ if is_cluster
                 && can_rewind
                 && stops_all
+                && !crashes.has_failed_first_start
                 && crashes.turns % FIRST_START_EVERY == 3 =>
             {
                 Rewound
@@ -190,7 +195,11 @@ impl Strategy for CrashStates {
             }
             _ => {
                 let states = states.unwrap_or(affordable_states(1, profile.startup_ms + STATE_MS));
-                self.recording(seed, profile, states).resolve()?
+                let mut draft = self.recording(seed, profile, states);
+                if knowledge.crash_states.has_failed_first_start {
+                    draft.spec.checks.push(CheckSetting::Disable(FIRST_START.to_owned()));
+                }
+                draft.resolve()?
             }
         };
         let is_padded = case.supports_value_size() && stream.below(2) == 0;
@@ -206,6 +215,7 @@ impl Strategy for CrashStates {
         let (crashes, file) = (&mut knowledge.crash_states, &seen.crash_states);
         crashes.model = seen.case.spec.disk_model.unwrap_or_default();
         crashes.counts += file.counts;
+        crashes.has_failed_first_start |= file.is_of_first_start;
         if seen.case.spec.crash_states.is_none() {
             return self.events.observe(seen, knowledge);
         }

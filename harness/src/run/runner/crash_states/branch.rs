@@ -63,7 +63,7 @@ pub(super) struct Branch<'a> {
     recorder: Recorder,
     crash_ns: u64,
     /// Nothing of the main phase was acknowledged before the crash.
-    is_before_service: bool,
+    pub(super) is_before_service: bool,
     /// The power failures after which the node has not been ready yet.
     unhealed: Vec<u32>,
     process: u32,

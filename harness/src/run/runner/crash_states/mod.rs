@@ -19,6 +19,7 @@ mod probes;
 pub(crate) use node::{NodeDriver, RealNodes, SimulatedNodes};
 
 use crate::case::TestCase;
+use crate::config::checks::FIRST_START;
 use crate::exit::Failure;
 use crate::store::crash_states::StateCounts;
 use crate::terminal::progress::Progress;
@@ -52,6 +53,8 @@ pub(crate) struct Exploration {
     pub(crate) is_truncated: bool,
     /// The history of the branch that has failed.
     pub(crate) history: Option<History>,
+    /// Whether that branch begins before the first response.
+    pub(crate) is_of_first_start: bool,
     /// Its power failures, each with when it came.
     pub(crate) crashes: Vec<(NodeId, String, CrashReport)>,
 }
@@ -154,8 +157,8 @@ impl<'a> Explorer<'a> {
         let serving_ns = self.probes.first_response_ns.saturating_add(started_ns);
         let recordings = || self.rewinders.iter().map(|rewinder| rewinder.recording(0));
         // An operator would repeat an interrupted `initdb`, which start scripts do not.
-        let skips_start =
-            recordings().any(|it| it.has_helper_before(started_ns) || it.is_truncated());
+        let skips_start = !self.probes.case.checks().enforces(FIRST_START)
+            || recordings().any(|it| it.has_helper_before(started_ns) || it.is_truncated());
         let is_wanted = |state: &CrashState| match state.until_ns <= serving_ns {
             true => !skips_start,
             false => self.rewinders.len() == 1,
@@ -248,6 +251,7 @@ impl<'a> Explorer<'a> {
                 break;
             }
         }
+        self.result.is_of_first_start = attempt.branch.is_before_service;
         self.result.history = Some(attempt.branch.history().clone());
         self.result.crashes.push(attempt.crash);
         // The violation stands without its images.

@@ -20,6 +20,7 @@ use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, Metadata, OpenOptions, Permissions};
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::{
     DirBuilderExt, FileExt, FileTypeExt, MetadataExt, OpenOptionsExt, PermissionsExt, chown,
     symlink,
@@ -43,6 +44,8 @@ struct Known {
     /// The names of each open directory, as of the start of its listing.
     listings: HashMap<u64, Vec<OsString>>,
     last: u64,
+    /// By thread and inode, what an `O_DSYNC` write has written. The kernel syncs that next.
+    synchronous: HashMap<(u32, INodeNo), Range<u64>>,
 }
 
 /// The server of one mount.
@@ -177,13 +180,14 @@ impl Server {
         Ok(data.len() as u32)
     }
 
-    /// The kernel does not pass on the range of a sync, so it covers the whole file.
+    /// The kernel does not pass on the range of a sync, so that of `msync` is the whole file.
     fn sync(&self, request: &Request, inode: INodeNo, reply: ReplyEmpty) {
         let (watched, thread) =
             (self.watched_path(self.inode(inode), None), request.pid().cast_signed());
+        let bytes = self.known().synchronous.remove(&(request.pid(), inode)).unwrap_or(0..u64::MAX);
         let sync = move |server: &Self, must_fail| {
             let mut disk = server.disk()?;
-            let scope = disk.log.scope_of(&server.inode(inode)?, 0..u64::MAX)?;
+            let scope = disk.log.scope_of(&server.inode(inode)?, bytes)?;
             if must_fail {
                 disk.log.fail_sync(scope)?;
                 return Err(system(UNPLUGGED));
@@ -519,16 +523,25 @@ impl Filesystem for Server {
     fn write(
         &self,
         request: &Request,
-        _: INodeNo,
+        inode: INodeNo,
         handle: FileHandle,
         offset: u64,
         data: &[u8],
         _: WriteFlags,
-        _: OpenFlags,
+        flags: OpenFlags,
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        let respond = |result: io::Result<u32>| answer!(reply, result, it => reply.written(it));
+        let writer = (request.pid(), inode);
+        let server = (flags.0 & libc::O_DSYNC != 0 && request.pid() != 0).then(|| self.clone());
+        let respond = move |result: io::Result<u32>| {
+            if let (Some(server), Ok(length)) = (server, &result) {
+                // A large write comes in parts.
+                server.known().synchronous.entry(writer).or_insert(offset..offset).end =
+                    offset + u64::from(*length);
+            }
+            answer!(reply, result, it => reply.written(it));
+        };
         if self.watch.is_none() {
             return respond(self.write_at(handle, offset, data));
         }
