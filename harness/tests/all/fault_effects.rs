@@ -217,3 +217,10 @@ fn a_damaged_node_is_excused_only_if_it_exits() {
     let Some(wedged) = with_strict_front("down") else { return };
     expect(&wedged, &run("sim", "flip-bit front in spare"), 2, "no final read succeeded on front");
 }
+
+#[test]
+fn random_damage_that_finds_its_node_stopped_by_earlier_damage_is_a_warning() {
+    let Some(strict) = with_strict_front("correct") else { return };
+    let run = "run --on sim --time 15s --faults flip-bit@front,truncate@front";
+    expect(&strict, run, 0, "refuses to run with its damaged files (test it in a run of its own)");
+}

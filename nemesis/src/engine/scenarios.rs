@@ -351,7 +351,10 @@ impl<E: Environment> Engine<E> {
                 self.roster.candidates.iter().copied().filter(|node| *node != leader).collect()
             }
         };
-        pool.retain(|node| self.state(*node) == NodeState::Up);
+        // Waiting would not bring these back, and the step reports why it is skipped.
+        if !pool.iter().all(|node| self.is_beyond_repair(*node)) {
+            pool.retain(|node| self.state(*node) == NodeState::Up);
+        }
         Some(vec![*self.stream.pick(&pool)?])
     }
 
