@@ -131,7 +131,7 @@ impl CrashStates {
         let mut draft = template.draw_load(seed, Focus::CrashStates);
         let drawn_ms = match self.is_cluster() {
             true => profile.warm_up_ms,
-            false => profile.warm_up_ms.saturating_sub(1000) + stream.spread(200, 2000),
+            false => profile.warm_up_ms.saturating_sub(1000) + stream.between(300, 2500),
         };
         let length_ms = template.run_time.map_or(drawn_ms, |time| time.as_millis() as u64);
         template.set_steps(&mut draft, &format!("wait {length_ms}ms; end"), length_ms + 1000);
@@ -144,6 +144,12 @@ impl CrashStates {
         if draft.clone().resolve().is_err() {
             let base = &template.options.spec;
             (draft.spec.workload, draft.spec.keys) = (base.workload.clone(), base.keys);
+        }
+        // Only writes lead to compactions and new files.
+        let mut writing = draft.clone();
+        writing.spec.mix = (1, 3, 1);
+        if is_free("mix") && writing.clone().resolve().is_ok() {
+            return writing;
         }
         draft
     }

@@ -43,6 +43,10 @@ const FIRST_NEW_STATE: u64 = 3;
 
 /// A node is restarted so soon after a failed sync, before it overwrites what that has lost.
 const FAILED_SYNC_MS: u64 = 10;
+const FAILED_SYNCS: usize = 8;
+
+/// The simulator delays the start of a node that exits more often than this.
+const SIMULATED_UPTIME_MS: u64 = 4200;
 
 /// Which faults a case is drawn from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -106,6 +110,17 @@ impl CaseTemplate {
             draw.plan(&mut options, faults, length_ms);
             return options.resolve();
         }
+        let rest_ms = if self.is_simulated() { SIMULATED_UPTIME_MS } else { 500 };
+        if focus == Focus::FailedSyncs
+            && let Some(steps) = draw.failed_syncs(rest_ms)
+        {
+            self.set_steps(
+                &mut options,
+                &steps,
+                FAILED_SYNCS as u64 * (rest_ms + profile.startup_ms) + SPARE_MS,
+            );
+            return options.resolve();
+        }
         let kind = draw.stream.below(10);
         let may_lag = profile.victims > 2 && !profile.is_exclusive && length_ms.is_none();
         let outage = (kind == 0 && may_lag).then(|| draw.long_outage()).flatten();
@@ -127,13 +142,13 @@ impl CaseTemplate {
         options.resolve()
     }
 
+    fn is_simulated(&self) -> bool {
+        self.options.environment().is_ok_and(|it| it.is_simulated())
+    }
+
     /// A simulation skips only idle time, so it tries more faults under a lighter load.
     fn scaled(&self, rate: u32) -> u32 {
-        if self.options.environment().is_ok_and(|it| it.is_simulated()) {
-            rate / SIMULATED_RATE_DIVISOR
-        } else {
-            rate
-        }
+        if self.is_simulated() { rate / SIMULATED_RATE_DIVISOR } else { rate }
     }
 
     pub(super) fn draw_load(&self, seed: Seed, focus: Focus) -> CaseDraft {
@@ -345,6 +360,19 @@ impl Draw<'_> {
             format!("{}; wait 500ms; end", steps.join("; ")),
             3 * planned_ms + outage_ms.unwrap_or(0),
         ))
+    }
+
+    /// Steps that fail frequent syncs in turn, and meanwhile a rare one and one during a recovery.
+    fn failed_syncs(&mut self, rest_ms: u64) -> Option<String> {
+        let mut steps = vec![format!("wait {}ms", self.profile.warm_up_ms)];
+        for _ in 0..FAILED_SYNCS {
+            let (step, length_ms) = self.step_at(Timing::Frequent)?;
+            steps.push(format!("{step}; wait {length_ms}ms; heal; wait {rest_ms}ms"));
+        }
+        let background =
+            [Timing::Rare, Timing::Startup].into_iter().filter_map(|it| Some(self.step_at(it)?.0));
+        steps.splice(1..1, background);
+        Some(steps.join("; ") + "; end")
     }
 
     /// A crash may be short; whatever else is meant to outlast a failover.
