@@ -54,7 +54,7 @@ def get(key):
 
 
 def answer(client):
-    for line in open(client, "rb"):
+    for line in os.fdopen(client, "rb"):
         if line.startswith((b"GET /", b"PUT /")):
             key, _, value = line.split()[1][1:].partition(b"/")
             with lock:

@@ -89,7 +89,7 @@ pub fn await_answers(
                     Outcome::Ok(_) => served = true,
                     Outcome::Fail(why) if is_missing_key(&why) => served = true,
                     Outcome::Fail(why) | Outcome::Info(why) => {
-                        last = Some((node, why, has_no_client))
+                        last = Some((node, why, has_no_client));
                     }
                 }
             }

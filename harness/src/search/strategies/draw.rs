@@ -347,7 +347,7 @@ impl Draw<'_> {
         let timings =
             [vec![Timing::Startup; startup_steps], vec![Timing::Rare; RARE_STEPS]].concat();
         let background = timings.into_iter().filter_map(|timing| self.step_at(timing));
-        let ((outage, outage_ms), has_outage) = (outage.clone().unzip(), outage.is_some());
+        let (has_outage, (outage, outage_ms)) = (outage.is_some(), outage.unzip());
         let mut steps = Vec::from_iter(outage.into_iter().chain(background.map(|(step, _)| step)));
         // Some files are written only for the first requests, so their steps cannot wait.
         let arms_early = self.focus == Focus::CrashStates && !has_outage;

@@ -58,6 +58,11 @@ impl Pending {
         self.entries.keys().nth(self.entries.len() / 2).map_or(self.next, |mark| mark + 1)
     }
 
+    /// A clone costs as much as the capacity.
+    pub(super) fn shrink_to_fit(&mut self) {
+        self.last_of_cell.shrink_to_fit();
+    }
+
     pub(crate) fn weight(&self) -> u64 {
         self.weight
     }

@@ -5,10 +5,10 @@ use super::digest::ImageDigest;
 use super::pending::Pending;
 use super::report::CrashReport;
 use super::states::{Pattern, StateSpace};
-use super::update::{Change, Fate, Inode, Operation, hash};
+use super::update::{Cell, Change, Fate, Inode, Operation, hash};
 use crate::events::{Event, mask_path};
 use crate::seed::Stream;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::mem::discriminant;
@@ -34,7 +34,9 @@ pub struct CrashState {
     /// How many operations came before.
     point: usize,
     pattern: Pattern,
-    /// The last time at which it could; `u64::MAX` after the last operation.
+    /// The first time at which it could.
+    pub since_ns: u64,
+    /// The last one; `u64::MAX` after the last operation.
     pub until_ns: u64,
     /// Equal for states that differ only in which occurrence of an event they are at.
     pub class: u64,
@@ -83,6 +85,7 @@ impl Recording {
         CrashState {
             point,
             pattern: Pattern::EVERYTHING,
+            since_ns: self.time_before(point),
             until_ns,
             class: 0,
             is_initial: point == 0,
@@ -113,10 +116,19 @@ impl Recording {
                     let image = digest.after(&space.rollback(&fates));
                     if states.get(&image).is_none_or(|known| known.point < point) {
                         let class = Classes::of(event.as_ref(), &labels, &fates);
+                        let since_ns =
+                            states.get(&image).map_or(self.time_before(point), |it| it.since_ns);
                         let until_ns = next.map_or(u64::MAX, |(time_ns, _)| *time_ns);
                         states.insert(
                             image,
-                            CrashState { point, pattern, until_ns, class, is_initial: image == 0 },
+                            CrashState {
+                                point,
+                                pattern,
+                                since_ns,
+                                until_ns,
+                                class,
+                                is_initial: image == 0,
+                            },
                         );
                     }
                 }
@@ -133,6 +145,16 @@ impl Recording {
         let mut states = Vec::from_iter(states);
         states.sort_unstable_by_key(|(image, state)| (state.point, *image));
         states.into_iter().map(|(_, state)| state).collect()
+    }
+
+    fn time_before(&self, point: usize) -> u64 {
+        self.operations[..point].last().map_or(0, |(time_ns, _)| *time_ns)
+    }
+
+    /// The files and directories that are created from this operation on.
+    fn created(&self, point: usize) -> impl Iterator<Item = Inode> {
+        let updates = self.operations[point..].iter().flat_map(|it| it.1.updates());
+        updates.filter_map(|update| update.inode_that_becomes(true))
     }
 
     fn event_at(&self, point: usize) -> Option<Event> {
@@ -202,6 +224,15 @@ impl Rewinder {
         self.levels.push((recording, Vec::new()));
     }
 
+    /// Forgets the states of the run up to this time, before any is listed. Loading a large data
+    /// set then adds nothing to the cost of a state.
+    pub fn skip_until(&mut self, until_ns: u64) {
+        let Recording { start, operations, .. } = &mut self.levels[0].0;
+        let skipped = operations.partition_point(|(time_ns, _)| *time_ns <= until_ns);
+        operations.drain(..skipped).for_each(|(_, operation)| drop(start.apply(&operation)));
+        start.shrink_to_fit();
+    }
+
     /// The recording of a level.
     pub fn recording(&self, level: usize) -> &Recording {
         &self.levels[level].0
@@ -217,8 +248,7 @@ impl Rewinder {
         let (mut changes, mut discarded) = (Vec::new(), Vec::new());
         for (recording, applied) in self.levels.drain(level + 1..).rev() {
             changes.extend(applied.iter().map(Change::reversed).chain(recording.undo(0)));
-            let updates = recording.operations.iter().flat_map(|it| it.1.updates());
-            discarded.extend(updates.filter_map(|update| update.inode_that_becomes(true)));
+            discarded.extend(recording.created(0));
         }
         let (recording, applied) = &mut self.levels[level];
         changes.extend(applied.iter().map(Change::reversed));
@@ -226,7 +256,13 @@ impl Rewinder {
         recording.operations[..state.point].iter().for_each(|it| drop(pending.apply(&it.1)));
         let space = StateSpace::new(&pending);
         let fates = space.fates(state.pattern);
-        *applied = Change::compose(recording.undo(state.point).chain(space.rollback(&fates)));
+        // A file that does not exist yet only has to lose its name.
+        let later = FxHashSet::from_iter(recording.created(state.point));
+        let is_visible =
+            |it: &Change| matches!(it.cell, Cell::Entry(..)) || !later.contains(&it.cell.inode());
+        *applied = Change::compose(
+            recording.undo(state.point).chain(space.rollback(&fates)).filter(is_visible),
+        );
         let changes = Change::compose(changes.into_iter().chain(applied.iter().cloned()));
         (Rewrite { changes, discarded }, space.report(&fates), recording.event_at(state.point))
     }

@@ -50,7 +50,7 @@ pub(super) fn judge(case: &TestCase, history: &History) -> Outcome {
             Verdict::Invalid { .. } => return Outcome::Violated,
             _ if judgement.has_reason(Reason::NotRecovered) => outcome = Outcome::NotRecovered,
             Verdict::Unknown { why } if outcome == Outcome::Passed => {
-                outcome = Outcome::Inconclusive(why)
+                outcome = Outcome::Inconclusive(why);
             }
             Verdict::Unknown { .. } => {}
         }
@@ -92,7 +92,7 @@ impl<'a> Branch<'a> {
                 (Some(Note::Phase(Phase::Main)), _) => is_main = true,
                 (Some(Note::Phase(_)), _) => break,
                 (Some(Note::Fault(note)), _) if note.step == FaultStep::Asked => {
-                    unhealed.push(note.id)
+                    unhealed.push(note.id);
                 }
                 (Some(Note::Fault(note)), _) if note.step == FaultStep::Healed => unhealed.clear(),
                 (_, EventType::Invoke) => _ = open.insert(event.process, *event),

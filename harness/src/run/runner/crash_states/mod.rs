@@ -31,7 +31,7 @@ use std::path::Path;
 use targets::environment::{Disk, EnvironmentError};
 use targets::events::Event;
 use targets::links::NodeId;
-use targets::persistence::{CrashReport, CrashState, DiskReply, DiskRequest, Recording, Rewinder};
+use targets::persistence::{CrashReport, CrashState, DiskReply, DiskRequest, Rewinder};
 use targets::seed::Stream;
 
 /// One recovery is crashed again in at most so many ways that are new.
@@ -155,22 +155,24 @@ impl<'a> Explorer<'a> {
     fn first_crashes(&mut self) -> Vec<(NodeId, CrashState)> {
         let started_ns = self.driver.origin_ns();
         let serving_ns = self.probes.first_response_ns.saturating_add(started_ns);
-        let recordings = || self.rewinders.iter().map(|rewinder| rewinder.recording(0));
+        let mut recordings = self.rewinders.iter().map(|rewinder| rewinder.recording(0));
         // An operator would repeat an interrupted `initdb`, which start scripts do not.
         let skips_start = !self.probes.case.checks().enforces(FIRST_START)
-            || recordings().any(|it| it.has_helper_before(started_ns) || it.is_truncated());
-        let is_wanted = |state: &CrashState| match state.until_ns <= serving_ns {
-            true => !skips_start,
-            false => self.rewinders.len() == 1,
-        };
-        let of_node = |(node, recording): (u8, &Recording)| {
-            recording
+            || recordings.any(|it| it.has_helper_before(started_ns) || it.is_truncated());
+        if skips_start {
+            self.rewinders.iter_mut().for_each(|rewinder| rewinder.skip_until(serving_ns));
+        }
+        let is_wanted =
+            |state: &CrashState| self.rewinders.len() == 1 || state.until_ns <= serving_ns;
+        let of_node = |(node, rewinder): (u8, &Rewinder)| {
+            rewinder
+                .recording(0)
                 .states(&mut self.stream)
                 .into_iter()
                 .filter(is_wanted)
                 .map(move |it| (NodeId(node), it))
         };
-        (0..).zip(recordings()).flat_map(of_node).collect()
+        (0..).zip(&self.rewinders).flat_map(of_node).collect()
     }
 
     /// Kills the nodes, and says whether all that they did since the last rewind can be undone.
@@ -289,8 +291,7 @@ impl<'a> Explorer<'a> {
         let is_last = |state: &CrashState| state.until_ns == u64::MAX;
         // Crashes in the middle of its writes are like those of the run itself.
         let writes_ns = recovery.writes_began_ns.saturating_add(self.driver.origin_ns());
-        let after_start_ns = states.iter().map(|it| it.until_ns).find(|ns| *ns > writes_ns);
-        states.retain(|it| is_last(it) || !it.is_initial && Some(it.until_ns) <= after_start_ns);
+        states.retain(|it| is_last(it) || !it.is_initial && it.since_ns < writes_ns);
         self.result.counts.known += states.len() as u64;
         self.stream.shuffle(&mut states);
         let mut chosen = Vec::new();

@@ -97,7 +97,7 @@ impl Warden {
                     calls::answer(self.listener(), &call, None);
                 }
                 Ok(Some(call)) if matches!(call.number, libc::SYS_sync | libc::SYS_syncfs) => {
-                    self.sync(call)
+                    self.sync(call);
                 }
                 Ok(Some(call)) if has_deadline(&call) => {
                     let clocks = self.clocks.state().clocks();

@@ -35,7 +35,7 @@ impl Program {
                 self.disk.log.lose_power(&survivors)?;
             }
             Action::AskDisk(request) => {
-                self.report.disk_reply = Some(self.disk.log.answer(request)?)
+                self.report.disk_reply = Some(self.disk.log.answer(request)?);
             }
             Action::Terminate => {
                 self.is_terminating = true;

@@ -1,6 +1,6 @@
 """Serves an embedded storage engine over HTTP, so that its crash states can be checked.
 
-    server.py ENGINE ADDRESS DIRECTORY
+    engines.py ENGINE ADDRESS DIRECTORY
 
 An engine whose name ends in `-nosync` acknowledges writes without syncing them.
 """
@@ -67,7 +67,7 @@ def answer(client: socket.socket, engine: Engine, lock: threading.Lock) -> None:
                     if value:
                         put(key, value)
                     body = b"" if value else get(key)
-                except Exception as error:
+                except Exception as error:  # noqa: BLE001 - RocksDB raises no narrower type.
                     # After an I/O error, only a recovery can tell what the disk holds.
                     print(f"fatal: {error!r}", file=sys.stderr, flush=True)
                     os._exit(1)
