@@ -8,6 +8,7 @@ use crate::exit::{Ending, Failure};
 use crate::run::executor::{self, ExecutionError, Output};
 use crate::run::trial::events::{self};
 use crate::store::RunDir;
+use crate::store::crash_states::STALLED;
 use crate::store::history_file::{self, ReadAs};
 use crate::terminal::screen::harmless_sentence;
 use checkers::reason::Reason;
@@ -133,7 +134,12 @@ impl<'a> Runner<'a> {
         }
         let store = self.directory.join(RUNS).join(name);
         let is_spared = OnceCell::new();
-        let is_late = || self.is_stopped() && !is_spared.get_or_init(|| is_stalled(case, &store));
+        let is_recovering = || RunDir::all(&store).iter().any(|run| run.file(STALLED).exists());
+        let is_late = || {
+            self.is_stopped()
+                && !is_recovering()
+                && !is_spared.get_or_init(|| is_stalled(case, &store))
+        };
         self.run_in(case, store.clone(), &|| self.is_aborted() || stop() || is_late())
     }
 

@@ -4,12 +4,21 @@ use super::RunDir;
 use crate::exit::Failure;
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::path::PathBuf;
 use targets::persistence::DiskModel;
 
 const FILE: &str = "crash-states.json";
 
 /// The directory of a run that holds the data as its power failures left it.
 pub(crate) const IMAGES: &str = "crash-images";
+
+/// This file exists while a recovery takes long, so that a hunt whose time is up awaits its result.
+pub(crate) const STALLED: &str = "recovery-stalled";
+
+/// Where a run keeps the image of this name. Nodes have another working directory.
+pub(crate) fn image_path(run: Option<&RunDir>, name: &str) -> Option<PathBuf> {
+    std::path::absolute(run?.file(IMAGES).join(name)).ok()
+}
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct StateCounts {

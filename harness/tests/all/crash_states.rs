@@ -129,6 +129,19 @@ fn a_second_crash_finds_the_bugs_of_a_recovery() {
 }
 
 #[test]
+fn a_node_that_starts_but_never_serves_fails_and_lets_a_hunt_wait_for_that() {
+    let Some(directory) = disk_store("rename-wedge") else { return };
+    let checks = "--check=recover-within=3s --check=first-start=false";
+    let (code, text) =
+        run(&directory, &format!("--time=2s {LOAD} --crash-states=500 {checks}"), None);
+    assert!(
+        code == 1 && text.contains("served reads before") && text.contains("lost power"),
+        "{text}"
+    );
+    assert!(directory.path().join("store/latest/recovery-stalled").exists());
+}
+
+#[test]
 fn a_step_states_its_survivors_and_a_failed_sync_drops_its_pages() {
     for (mode, action, expected) in [
         ("two-blocks", "power-off", 0),

@@ -19,14 +19,15 @@ if mode == "empty-header":
     if not os.path.exists("header"):
         os.write(os.open("header", os.O_WRONLY | os.O_CREAT | os.O_SYNC), b"v1")
     assert os.path.getsize("header"), "no header"
+is_wedged = mode == "rename-wedge" and os.path.exists("new") and os.path.exists("0")
 
 
 def put(key, value):
     record = value.ljust(8)
-    if mode in ("rename", "rename-unsynced"):
+    if mode.startswith("rename"):
         with open("new", "wb", buffering=0) as file:
             file.write(record)
-            if mode == "rename" or not os.path.exists(str(key)):
+            if mode != "rename-unsynced" or not os.path.exists(str(key)):
                 os.fsync(file)
         os.rename("new", str(key))
         os.fsync(root)
@@ -55,6 +56,8 @@ def get(key):
 
 def answer(client):
     for line in os.fdopen(client, "rb"):
+        if is_wedged:
+            return
         if line.startswith((b"GET /", b"PUT /")):
             key, _, value = line.split()[1][1:].partition(b"/")
             with lock:

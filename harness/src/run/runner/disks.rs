@@ -5,7 +5,7 @@ use super::crash_states::{self, NodeDriver};
 use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::store::RunDir;
-use crate::store::crash_states::{CrashStatesFile, IMAGES};
+use crate::store::crash_states::{CrashStatesFile, IMAGES, image_path};
 use crate::terminal::progress::Progress;
 use crate::terminal::screen::harmless_sentence;
 use checkers::history::jsonl::Writer;
@@ -13,7 +13,6 @@ use checkers::reason::Reason;
 use checkers::verdict::Verdict;
 use nemesis::scenario::Scenario;
 use reports::Warnings;
-use std::path::PathBuf;
 use std::time::Instant;
 use targets::environment::{Disk, Environment};
 use targets::links::NodeId;
@@ -31,10 +30,6 @@ const WRITTEN_BACK: &str = "a disk reached its limit of 256 MiB of unsynced upda
     removed files, and made the older ones durable";
 const TRUNCATED: &str = "a recording reached its limit of 256 MiB of updates or 512 MiB of removed \
     files, so some crash states are not known; use a shorter run or smaller values";
-
-fn image_path(run: Option<&RunDir>, name: &str) -> Option<PathBuf> {
-    std::path::absolute(run?.file(IMAGES).join(name)).ok()
-}
 
 /// To be called before the first start. Without a run, no image is kept.
 pub(crate) fn configure(
@@ -105,9 +100,8 @@ pub(crate) fn check_crash_states(
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<(), Failure> {
-    let (images, began) = (image_path(run, ""), Instant::now());
-    let found =
-        crash_states::explore(case, &recorded.history, driver, images.as_deref(), stop, progress)?;
+    let began = Instant::now();
+    let found = crash_states::explore(case, &recorded.history, driver, run, stop, progress)?;
     recorded.interrupted |= stop();
     let has_failed = found.history.map(|history| recorded.history = history).is_some();
     let Some(run) = run else { return Ok(()) };

@@ -21,13 +21,15 @@ pub(crate) use node::{NodeDriver, RealNodes, SimulatedNodes};
 use crate::case::TestCase;
 use crate::config::checks::FIRST_START;
 use crate::exit::Failure;
-use crate::store::crash_states::StateCounts;
+use crate::store::RunDir;
+use crate::store::crash_states::{STALLED, StateCounts, image_path};
 use crate::terminal::progress::Progress;
 use branch::{Branch, Outcome};
 use checkers::history::History;
 use probes::Probes;
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::time::{Duration, Instant};
 use targets::environment::{Disk, EnvironmentError};
 use targets::events::Event;
 use targets::links::NodeId;
@@ -42,6 +44,8 @@ const SECOND_CRASH_ODDS: u64 = 8;
 
 /// After so many states without a verdict, if they are the majority, the rest would be no better.
 const INCONCLUSIVE_MAX: u64 = 10;
+
+const STALLED_AFTER: Duration = Duration::from_secs(2);
 
 /// What the exploration of one run has shown.
 #[derive(Debug, Default)]
@@ -60,12 +64,12 @@ pub(crate) struct Exploration {
 }
 
 /// Checks as many states as `--crash-states` says, unless the run has failed by itself. The data
-/// of a failing state is copied into the directory `images`.
+/// of a failing state is copied into the run's directory.
 pub(crate) fn explore(
     case: &TestCase,
     history: &History,
     driver: &mut dyn NodeDriver,
-    images: Option<&Path>,
+    run: Option<&RunDir>,
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<Exploration, Failure> {
@@ -78,7 +82,7 @@ pub(crate) fn explore(
     let mut explorer = Explorer {
         probes,
         driver,
-        images,
+        run,
         stop,
         stream,
         rewinders,
@@ -105,7 +109,7 @@ struct Attempt<'a> {
 struct Explorer<'a> {
     probes: &'a Probes<'a>,
     driver: &'a mut dyn NodeDriver,
-    images: Option<&'a Path>,
+    run: Option<&'a RunDir>,
     stop: &'a dyn Fn() -> bool,
     stream: Stream,
     /// By node.
@@ -129,7 +133,7 @@ impl<'a> Explorer<'a> {
         }
         let states = self.first_crashes();
         self.result.counts.known = states.len() as u64;
-        let began = std::time::Instant::now();
+        let began = Instant::now();
         'states: for (round, (node, state)) in rarest_first(states, &mut self.stream) {
             let Some(recovery) = self.check((node, 0), &state, history, 0)? else { break };
             if recovery.has_served() && (round == 0 || self.stream.below(SECOND_CRASH_ODDS) == 0) {
@@ -257,8 +261,8 @@ impl<'a> Explorer<'a> {
         self.result.history = Some(attempt.branch.history().clone());
         self.result.crashes.push(attempt.crash);
         // The violation stands without its images.
-        if let Some(images) =
-            self.images.filter(|_| self.can_rewind && self.rewind(source, &failing).is_ok())
+        if let Some(images) = image_path(self.run, "")
+            .filter(|_| self.can_rewind && self.rewind(source, &failing).is_ok())
         {
             for node in self.driver.nodes() {
                 let export = DiskRequest::Export(images.join(node.to_string()).into());
@@ -280,7 +284,18 @@ impl<'a> Explorer<'a> {
         let mut branch = Branch::new(self.probes, history, until_ns, next_write);
         let when = branch.note_power_failure((level as u32 + 1, node), event, &report.survivors);
         self.driver.start_all()?;
-        let outcome = branch.recover(self.driver, self.stop);
+        let (began, marker) = (Instant::now(), OnceCell::new());
+        let outcome = branch.recover(self.driver, &|| {
+            if let Some(run) = self.run.filter(|_| began.elapsed() > STALLED_AFTER) {
+                marker.get_or_init(|| run.write(STALLED, b"").map(|()| run.file(STALLED)));
+            }
+            (self.stop)()
+        });
+        if let (Some(Ok(marker)), Outcome::Passed | Outcome::Inconclusive(_)) =
+            (marker.get(), &outcome)
+        {
+            let _ = std::fs::remove_file(marker);
+        }
         self.can_rewind = self.end_recording()?;
         Ok(Attempt { branch, outcome, crash: (node, when, report) })
     }
