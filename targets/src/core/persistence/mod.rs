@@ -63,6 +63,7 @@ impl fmt::Display for DiskModel {
 /// A name that is not that of a [`DiskModel`].
 #[derive(Debug, thiserror::Error)]
 #[error("expected ext4, posix or bytes")]
+#[non_exhaustive]
 pub struct UnknownDiskModel;
 
 impl std::str::FromStr for DiskModel {

@@ -33,6 +33,7 @@ pub(super) struct Listed {
     "expected nothing, everything, numbers from 1 such as 1-3,5 or 2[0..512], `all but 2`, \
      `state 7` or `random 42`"
 )]
+#[non_exhaustive]
 pub struct SurvivorsError;
 
 impl Survivors {
