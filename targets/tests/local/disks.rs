@@ -52,7 +52,8 @@ pub(crate) fn a_disk_that_lies_loses_what_was_synced(enclosed: Enclosed, folder:
     start(&mut local);
     assert!(folder.join("nodes/n1/data/log").exists());
     local.power_off(FIRST, None).unwrap();
-    assert!(!folder.join("nodes/n1/data").exists());
+    // The data directory itself is always durable.
+    assert_eq!(folder.join("nodes/n1/data").read_dir().expect("a directory").count(), 0);
 }
 
 /// Says whether there is room for a line, and whether all lines can be read.
