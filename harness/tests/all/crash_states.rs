@@ -169,6 +169,15 @@ fn a_step_states_its_survivors_and_a_failed_sync_drops_its_pages() {
 }
 
 #[test]
+fn a_kill_leaves_no_write_back_error_for_the_next_process() {
+    let Some(directory) = disk_store("msync") else { return };
+    let steps =
+        "meanwhile before write table: kill for 50ms; before 20th fsync table: kill; heal; end";
+    let (code, text) = run(&directory, &format!("--time=3m {LOAD}"), Some(steps));
+    assert!(code == 0 && text.contains("faults: 1 requested"), "{text}");
+}
+
+#[test]
 fn a_hunt_without_hints_explains_its_finding_and_keeps_the_image() {
     let Some(directory) = disk_store("two-blocks") else { return };
     let words = ["hunt", "--threads=1", "--stop-on=violation", "--json", "--progress=none"];

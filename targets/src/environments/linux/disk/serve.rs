@@ -527,13 +527,16 @@ impl Filesystem for Server {
         handle: FileHandle,
         offset: u64,
         data: &[u8],
-        _: WriteFlags,
+        origin: WriteFlags,
         flags: OpenFlags,
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
+        // The write-back of mapped pages is no event: the kernel would report the error of an
+        // abandoned one to the next process that syncs the file.
+        let is_write_back = origin.contains(WriteFlags::FUSE_WRITE_CACHE);
         let writer = (request.pid(), inode);
-        let server = (flags.0 & libc::O_DSYNC != 0 && request.pid() != 0).then(|| self.clone());
+        let server = (flags.0 & libc::O_DSYNC != 0 && !is_write_back).then(|| self.clone());
         let respond = move |result: io::Result<u32>| {
             if let (Some(server), Ok(length)) = (server, &result) {
                 // A large write comes in parts.
@@ -542,7 +545,7 @@ impl Filesystem for Server {
             }
             answer!(reply, result, it => reply.written(it));
         };
-        if self.watch.is_none() {
+        if self.watch.is_none() || is_write_back {
             return respond(self.write_at(handle, offset, data));
         }
         let (watched, data) = (self.watched_path(self.opened(handle), None), data.to_vec());
