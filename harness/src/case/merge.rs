@@ -179,4 +179,35 @@ mod tests {
 
         assert_eq!(parse("--on local").spec.on, "local");
     }
+
+    #[test]
+    fn a_file_can_list_cluster_sizes() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("kv.toml");
+        let parse = |nodes: &str| {
+            let text = format!(
+                "[client]\nprogram = './client'\n[vary]\na = [1, 2]\n[system]\nname = 'kv'\n\
+                 start = './kv {{vary:a}} {{nodes.n2:{{ip}}}}'\nnodes = {nodes}"
+            );
+            std::fs::write(&file, text).unwrap();
+            CaseDraft::parse([file.to_str().unwrap(), "--set=vary.a=2"])
+        };
+        let mut draft = parse("[3, 5]").unwrap();
+        assert_eq!(draft.spec.nodes, 3);
+        draft.spec.nodes = 5;
+        let case = draft.resolve().unwrap();
+        assert_eq!((case.node_names().len(), case.system.node_counts()), (5, vec![3, 5]));
+        assert!(parse("3").unwrap().system.node_counts().is_empty());
+        for (nodes, message) in [
+            ("[]", "empty"),
+            ("['3']", "such as [3, 5]"),
+            ("[3, 3]", "distinct"),
+            ("[3, 10]", "1 to 9"),
+            ("[3, 1]", "with nodes = 1"),
+            ("[3, 5]\n[roles.n2]", "with roles"),
+        ] {
+            let error = parse(nodes).unwrap_err().to_string();
+            assert!(error.contains(message), "{error}");
+        }
+    }
 }

@@ -64,9 +64,10 @@ pub(crate) fn schema() -> Value {
 impl Types {
     fn system(&self) -> Value {
         let Self { text, texts, number, command, ready, any, .. } = self;
+        let nodes = json!({ "anyOf": [number, { "type": "array", "items": number }] });
         let mut system = table(&[
             ("name", text, "The name used in reports"),
-            ("nodes", number, "The number of nodes, if there are no roles"),
+            ("nodes", &nodes, "The number of nodes without roles; a hunt chooses from a list"),
             ("start", command, "The command that starts a node"),
             (
                 "image",

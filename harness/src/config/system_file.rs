@@ -90,6 +90,11 @@ impl SystemUnderTest {
         Self::described(self.argument, config.with_value_size(sizes).map_err(|why| refuse(&why))?)
     }
 
+    /// The cluster sizes that a hunt may choose from; empty if the file gives no choice.
+    pub(crate) fn node_counts(self) -> Vec<u8> {
+        self.configuration.map(|config| config.node_counts().to_vec()).unwrap_or_default()
+    }
+
     /// How a user's system starts.
     pub(crate) fn start(self) -> Option<&'static Start> {
         Some(&self.configuration?.description.system)
@@ -126,8 +131,15 @@ pub(crate) fn load(path: &Path) -> Result<SystemConfig, Failure> {
     let folder = std::path::absolute(&file).map_err(|e| Failure::Usage(format!("{shown}: {e}")))?;
     let folder = folder.parent().unwrap_or(Path::new("/")).to_owned();
     let mut config = SystemConfig::new(folder, description);
+    config.set_node_counts(listed_node_counts(text).unwrap_or_default());
     config.read_files().map_err(|error| refusal(path, &error))?;
     Ok(config)
+}
+
+/// `nodes`, if it is a list. The released type of `[system]` keeps only its first value.
+fn listed_node_counts(text: &str) -> Option<Vec<u8>> {
+    let file: serde_json::Value = toml::from_str(text).ok()?;
+    serde_json::from_value(file["system"]["nodes"].clone()).ok()
 }
 
 fn refusal(path: &Path, error: &ConfigError) -> Failure {

@@ -23,7 +23,7 @@ pub struct Start {
     /// What it is called in reports.
     pub name: String,
     /// How many nodes it has.
-    #[serde(default = "three")]
+    #[serde(default = "three", deserialize_with = "super::node_counts::default_count")]
     pub nodes: u8,
     /// The command of a node, as one text or word by word. It has to stay in the foreground.
     #[serde(default, skip_serializing_if = "Command::is_missing")]

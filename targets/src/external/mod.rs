@@ -30,6 +30,7 @@ pub mod greeting;
 mod launch;
 mod leader;
 mod maelstrom;
+mod node_counts;
 mod node_probe;
 mod operator;
 mod roles;
@@ -94,6 +95,9 @@ pub struct SystemConfig {
     /// The range of the sizes that clients pad values to, in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     value_size: Option<(u32, u32)>,
+    /// The value of `nodes`, if it is a list.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    node_counts: Vec<u8>,
     /// The description and the templates as they are written, if they have settings that vary.
     #[serde(skip)]
     written: Option<Box<(SystemFile, BTreeMap<String, String>)>>,
@@ -125,6 +129,7 @@ impl SystemConfig {
             ready_headers: StorableHeaders::new(),
             files: BTreeMap::new(),
             value_size: None,
+            node_counts: Vec::new(),
             written,
         }
     }
@@ -138,6 +143,7 @@ impl SystemConfig {
         Self {
             files: files.iter().map(fill).collect(),
             value_size: self.value_size,
+            node_counts: self.node_counts.clone(),
             written: self.written.clone(),
             ..Self::new(self.folder.clone(), description.with_settings(chosen))
         }
@@ -206,7 +212,7 @@ impl SystemConfig {
 
     /// A checksum of the description and its templates.
     pub fn fingerprint(&self) -> u32 {
-        crc32fast::hash(self.texts().as_bytes())
+        crc32fast::hash(&[self.texts().as_bytes(), self.node_counts()].concat())
     }
 
     /// Every text that may name an environment variable.
@@ -223,6 +229,7 @@ impl SystemConfig {
             written.0.check_settings(&serde_json::to_string(written).unwrap_or_default())?;
         }
         self.description.check()?;
+        self.check_node_counts()?;
         let driver = self.description.driver()?;
         let addresses = driver.addresses(&self.description.direct_client());
         addresses.iter().try_for_each(|address| driver.check_address(address))
