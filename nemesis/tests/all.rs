@@ -5,4 +5,5 @@ mod adapt;
 mod engine;
 mod plans;
 mod registry;
+mod removal;
 mod support;

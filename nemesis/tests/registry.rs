@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
+use crate::removal::MemberCommands;
 use crate::support::{Cluster, Lie};
 use nemesis::engine::{Engine, EngineOptions, Happened, Step};
 use nemesis::ledger::Ledger;
@@ -24,6 +25,7 @@ const MAIN_PHASE_MS: u64 = 30_000;
 fn roster(nodes: usize) -> Roster {
     let mut roster = Roster::new((0..nodes).map(NodeLabel::numbered).collect());
     roster.upgradable = roster.victims();
+    roster.members = roster.victims();
     roster
 }
 
@@ -51,7 +53,7 @@ fn run(faults: &str, steps: &str, seed: Seed) -> (Vec<(String, Step, Value)>, Ve
         EngineOptions::default(),
     )
     .unwrap();
-    engine.follow(scenarios, roster, None);
+    engine.follow(scenarios, roster, Some(Box::new(MemberCommands::new(&cluster, 0..0))));
     let mut reports = Vec::new();
     for now_ms in (0..2 * MAIN_PHASE_MS).step_by(5) {
         cluster.with(|state| state.now_ns = now_ms * 1_000_000);

@@ -14,11 +14,12 @@ pub(crate) fn why_never(
 ) -> Option<String> {
     let why = match fault.feature {
         Some(Feature::Upgrade) if !is_program => Some("a bundled system has no second version"),
+        Some(Feature::Membership) if !is_program => Some("for a bundled system, use `members`"),
         Some(Feature::Deletion) if !is_program || !backend.deletes_nodes() => {
             Some("it needs existing pods, with --on k8s; see docs/kubernetes.md")
         }
         _ if is_program && fault.needs.contains(&Need::Members) => {
-            Some("only bundled systems support membership changes")
+            Some("only bundled systems support it; for your own, use remove-member")
         }
         _ => backend.refuses(fault, is_program),
     };
@@ -39,6 +40,9 @@ pub(crate) fn missing_feature(deployment: &dyn Deployment, fault: &FaultType) ->
         Feature::Deletion => Some(format!("cannot delete pods: {}", deployment.lacks_deletion()?)),
         Feature::Upgrade if !deployment.upgrades_nodes() => {
             Some("only nodes that have `start` or `image` can be upgraded".to_owned())
+        }
+        Feature::Membership if !deployment.upgrades_nodes() => {
+            Some("only nodes that have `start` or `image` can be removed".to_owned())
         }
         Feature::GracefulStop if !deployment.runs_commands() => {
             Some("these nodes cannot be stopped gracefully".to_owned())

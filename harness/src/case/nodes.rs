@@ -74,6 +74,10 @@ pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
                 leading.map_or_else(|| topology.servers(), |it| NodeId::select(&roster.labels, it));
             roster.client_nodes = Some(topology.client_nodes());
             (roster.spared, roster.upgradable) = (topology.spared(), topology.upgradable());
+            if let Some(membership) = file.and_then(|file| file.membership.as_ref()) {
+                roster.members = membership.members(&topology);
+                roster.members_keep_data = membership.keep_data;
+            }
             roster
         }
         None if spec.services.is_empty() => {

@@ -49,6 +49,7 @@ pub(crate) fn schema() -> Value {
         ("cluster", &types.cluster(), "Setup, readiness and teardown of the whole cluster"),
         ("leader", &types.leader(), "How to find the leader, unless the client can detect it"),
         ("faults", &named(&types.fault()), "Custom faults, defined as commands"),
+        ("membership", &types.membership(), "How a node leaves the cluster and joins it again"),
         ("client", &types.client(), "How clients connect to the system"),
         ("workload", &types.workload(), "Custom operations and checker"),
         ("test", &types.test(), "Default flags for tribunal run"),
@@ -152,6 +153,19 @@ impl Types {
         ])
     }
 
+    fn membership(&self) -> Value {
+        let Self { text, command, switch, .. } = self;
+        table(&[
+            ("leave", command, "The command that removes a node"),
+            ("join", command, "The command that adds a stopped node"),
+            ("start", command, "The start command of a node that has joined"),
+            ("environment", &named(text), "Environment variables of a node that has joined"),
+            ("keep-data", switch, "Whether a removed node keeps its data"),
+            ("on", text, "The role of the members"),
+            ("timeout", text, "The timeout of each attempt"),
+        ])
+    }
+
     fn request(&self) -> [(&'static str, &Value, &'static str); 4] {
         [
             ("send", &self.text, "The HTTP method and path"),
@@ -247,6 +261,7 @@ mod tests {
             ("[cluster.setup]", "/properties/cluster/properties/setup/anyOf/1"),
             ("[leader]", "/properties/leader"),
             ("[faults.a]", "/properties/faults/additionalProperties"),
+            ("[membership]", "/properties/membership"),
             ("[client]", "/properties/client"),
             ("[client.read]", "/properties/client/properties/read"),
             ("[workload]", "/properties/workload"),

@@ -77,6 +77,8 @@ impl Profile {
                 && (has_leader || !fault.needs_leader())
                 && (!fault.needs.contains(&Need::Members) || case.target.system.changes_members())
                 && (fault.feature != Some(Feature::Upgrade) || !roster.upgradable.is_empty())
+                && (fault.feature != Some(Feature::Membership)
+                    || roster.members.len() >= fault.min_nodes.into())
                 && !selection.excludes(fault.name)
         };
         let system = match (seen.is_existing_service, roster.is_users_system) {

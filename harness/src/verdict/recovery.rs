@@ -6,7 +6,7 @@ use checkers::history::notes::{FaultNote, FaultStep, Note};
 use checkers::history::{EventType, History};
 use checkers::recovery::{CHECKER, Expectation};
 use nemesis::fault::Fault;
-use nemesis::registry::FaultType;
+use nemesis::registry::{FaultType, Feature};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -87,7 +87,15 @@ fn has_unsurvivable_fault(case: &TestCase, history: &History) -> bool {
         matches!(note.step, FaultStep::Installed | FaultStep::Indeterminate)
             && (nemesis::registry::find(&note.fault).is_some_and(|it| it.may_need_repair)
                 || is_never_undone(&note.fault))
+            || is_abandoned_removal(&note)
     })
+}
+
+/// Whether `leave` or `join` was given up, so that nobody knows who is a member.
+fn is_abandoned_removal(note: &FaultNote) -> bool {
+    matches!(note.step, FaultStep::Indeterminate | FaultStep::HealFailed)
+        && nemesis::registry::find(&note.fault)
+            .is_some_and(|it| it.feature == Some(Feature::Membership))
 }
 
 fn has_restarted_nodes(note: &FaultNote) -> bool {

@@ -70,8 +70,9 @@ fn a_fault_is_accepted_exactly_where_the_list_says_so() {
             let is_listed =
                 shown["places_for_bundled_systems"].as_array().unwrap().contains(&on.into());
             assert_eq!(code, if is_listed { 0 } else { 64 }, "{on} {value}: {text}");
-            // That a system has no second version does not depend on the environment.
-            let names_place = text.contains(&format!("--on {on}")) || name == "upgrade";
+            // What a system lacks does not depend on the environment.
+            let names_place = text.contains(&format!("--on {on}"))
+                || ["upgrade", "remove-member"].contains(&name);
             assert!(text.contains(name) && names_place, "{on} {value}: {text}");
         }
     }

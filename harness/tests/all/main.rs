@@ -30,6 +30,7 @@ mod leader_faults;
 mod locks;
 mod maelstrom;
 mod maelstrom_responses;
+mod membership;
 mod mutants;
 mod mysql_tls;
 mod namesake;

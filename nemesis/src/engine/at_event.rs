@@ -93,7 +93,8 @@ impl<E: Environment> Engine<E> {
     pub(super) fn progress_event(&mut self, waiting: &mut Waiting) -> Outcome {
         let fired_on = waiting.trigger.fired_on();
         let runs = |node| matches!(self.state(node), NodeState::Up | NodeState::Starting { .. });
-        let Some(node) = fired_on.filter(|node| runs(*node)) else {
+        let Some(node) = fired_on.filter(|node| runs(*node) && !self.removals.is_joining(*node))
+        else {
             if let Some(id) = self.end_hold(waiting) {
                 return Outcome::Injected(id);
             }

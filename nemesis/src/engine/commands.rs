@@ -45,7 +45,7 @@ pub(super) struct ActiveCommand {
 }
 
 /// The mutex keeps the released engine `Sync`.
-type CommandResult = Mutex<Receiver<Result<String, String>>>;
+pub(super) type CommandResult = Mutex<Receiver<Result<String, String>>>;
 
 #[derive(Debug)]
 enum State {
@@ -175,7 +175,7 @@ impl<E: Environment> Engine<E> {
     }
 }
 
-fn poll(result: &CommandResult) -> Option<Result<String, String>> {
+pub(super) fn poll(result: &CommandResult) -> Option<Result<String, String>> {
     match result.lock().unwrap_or_else(PoisonError::into_inner).try_recv() {
         Ok(result) => Some(result),
         Err(TryRecvError::Empty) => None,

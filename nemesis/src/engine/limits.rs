@@ -56,7 +56,9 @@ impl<E: Environment> Engine<E> {
     /// What `max-down` limits: stopped nodes, and replicas that are unready for any reason.
     fn unavailable(&self) -> usize {
         let is_unavailable = |node: &NodeId| {
-            self.state(*node) != NodeState::Up || self.environment.is_unready(*node)
+            self.state(*node) != NodeState::Up
+                || self.environment.is_unready(*node)
+                || self.is_outside(*node)
         };
         self.all_nodes().filter(is_unavailable).count() + self.environment.other_replicas_down()
     }

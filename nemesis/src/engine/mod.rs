@@ -50,6 +50,7 @@ mod members;
 mod nodes;
 mod observe;
 mod postpone;
+mod removal;
 mod restart;
 mod scenarios;
 mod traffic;
@@ -315,6 +316,7 @@ pub struct Engine<E> {
     runner: Option<std::panic::AssertUnwindSafe<Box<dyn CommandRunner>>>,
     commands: Vec<commands::ActiveCommand>,
     stopping: Vec<restart::Stopping>,
+    removals: removal::Removals,
     active: Vec<Active>,
     nodes: Vec<NodeState>,
     /// For each node with damaged files, how often it has exited since the last damage.
@@ -374,6 +376,7 @@ impl<E: Environment> Engine<E> {
             runner: None,
             commands: Vec::new(),
             stopping: Vec::new(),
+            removals: removal::Removals::default(),
             waiting: plan.into(),
             schedule: None,
             active: Vec::new(),
@@ -529,6 +532,7 @@ impl<E: Environment> Engine<E> {
                     self.answered(change, result);
                     continue;
                 }
+                NodeEvent::Died { how } if self.excuse_exit(node, &how) => continue,
                 NodeEvent::Died { how } => {
                     if how.starts_with(targets::environment::CONTACT_LOST) {
                         self.lose_contact(node);

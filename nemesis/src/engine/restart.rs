@@ -64,6 +64,10 @@ impl<E: Environment> Engine<E> {
         self.stopping.push(Stopping { planned, node, upgrades, grace_ms, is_optional: false });
     }
 
+    pub(super) fn is_stopping(&self, node: NodeId) -> bool {
+        self.stopping.iter().any(|stopping| stopping.node == node)
+    }
+
     pub(super) fn progress_stops(&mut self) {
         for mut stopping in std::mem::take(&mut self.stopping) {
             // Remembered, because a refusal may come after its scenario has ended.

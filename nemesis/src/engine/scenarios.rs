@@ -64,6 +64,7 @@ impl<E: Environment> Engine<E> {
             waiting: None,
             background: Vec::new(),
         };
+        self.removals.note_other_faults(&self.waiting, &scenarios);
         self.scenarios = scenarios.into_iter().map(begin).collect();
         (self.roster, self.runner) = (roster, runner.map(std::panic::AssertUnwindSafe));
     }
@@ -71,6 +72,7 @@ impl<E: Environment> Engine<E> {
     /// Whether a scenario, a command or a graceful stop is under way.
     pub(super) fn follows_steps(&self) -> bool {
         !(self.scenarios.is_empty() && self.commands.is_empty() && self.stopping.is_empty())
+            || !self.removals.is_empty()
     }
 
     /// Whether this fault was drawn for `--faults`, and is not a step that the user wrote.
@@ -85,6 +87,7 @@ impl<E: Environment> Engine<E> {
         }
         self.progress_stops();
         self.progress_commands();
+        self.progress_removals();
         let mut scenarios = std::mem::take(&mut self.scenarios);
         scenarios.retain_mut(|progress| self.advance(progress));
         self.scenarios = scenarios;
@@ -385,6 +388,9 @@ impl<E: Environment> Engine<E> {
                     let stop_ms = if is_rolling { 0 } else { stop_ms };
                     return self.begin_stop((id, stop_ms), fault, nodes[0], seen);
                 }
+                Mechanism::Removal => {
+                    return self.begin_removal((id, stop_ms), fault.name, &nodes, seen);
+                }
                 Mechanism::Damage(damage) => {
                     return self.begin_damage(
                         (id, stop_ms),
@@ -431,6 +437,7 @@ impl<E: Environment> Engine<E> {
 
     /// Lets a fault end now.
     pub(super) fn end_fault(&mut self, id: u32) {
+        self.removals.end(id);
         let now_ms = self.now_ms;
         let planned = self.active.iter_mut().map(|it| &mut it.planned);
         let planned = planned.chain(self.stopping.iter_mut().map(|it| &mut it.planned));
@@ -450,6 +457,7 @@ impl<E: Environment> Engine<E> {
         self.index_of(id).is_some_and(is_unseen)
             || self.stopping.iter().any(|it| it.planned.id == id)
             || self.commands.iter().any(|it| it.id == id && it.is_running())
+            || self.removals.is_leaving(id, self.now_ms)
     }
 
     /// Whether it is neither healed nor given up.
@@ -457,5 +465,6 @@ impl<E: Environment> Engine<E> {
         self.index_of(id).is_some_and(|at| !matches!(self.active[at].stage, Stage::Failed))
             || self.stopping.iter().any(|it| it.planned.id == id)
             || self.commands.iter().any(|it| it.id == id)
+            || self.awaits_rejoin(id)
     }
 }

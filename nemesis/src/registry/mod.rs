@@ -3,13 +3,14 @@
 //! ```text
 //!   planned     the faults of the released catalogue     selection   the parser of `--faults`
 //!   shutdown    graceful stops and deletions             verbs       `kill TARGET` and its like
-//!   damage      damaged files
+//!   damage      damaged files                            removal     membership changes
 //! ```
 //!
 //! To add a fault, write a [`FaultType`] in a file of this directory, and list it in `TABLE`.
 
 mod damage;
 mod planned;
+mod removal;
 mod selection;
 mod shutdown;
 mod verbs;
@@ -35,6 +36,7 @@ const TABLE: &[FaultType] = &[
     damage::TRUNCATE,
     damage::LOST_WRITE,
     damage::MISDIRECTED_WRITE,
+    removal::REMOVE_MEMBER,
 ];
 
 static REGISTRY: OnceLock<Vec<FaultType>> = OnceLock::new();
@@ -87,6 +89,8 @@ pub enum Feature {
     Deletion,
     /// Changing the files of a node.
     Files,
+    /// Removing a node and adding it again, with the commands of `[membership]`.
+    Membership,
 }
 
 /// The systems whose hunts inject a fault by default. Each value includes those before it.
@@ -115,6 +119,8 @@ pub(crate) enum Mechanism {
     },
     /// Kills a node, and damages one of its files.
     Damage(FileDamage),
+    /// Runs the commands of `[membership]`.
+    Removal,
 }
 
 impl FaultType {

@@ -38,6 +38,10 @@ pub struct Roster {
     pub spared: Vec<NodeId>,
     /// The nodes that have a second version.
     pub upgradable: Vec<NodeId>,
+    /// The nodes that the commands of `[membership]` can remove and add.
+    pub members: Vec<NodeId>,
+    /// Whether a removed member keeps its data.
+    pub members_keep_data: bool,
     /// Whether the system is a user's. A fault of the leader then waits for an election, and the
     /// packets of clients are not corrupted.
     pub is_users_system: bool,
@@ -267,6 +271,7 @@ impl Action {
 fn implicit_target(fault: &FaultType, roster: &Roster) -> Target {
     match fault.mechanism {
         Mechanism::Planned(_) => Target::Nodes(roster.victims()),
+        Mechanism::Removal => Target::OneOf(roster.members.clone()),
         _ if fault.feature == Some(Feature::Upgrade) => Target::Nodes(roster.upgradable.clone()),
         _ => Target::OneOf(roster.victims()),
     }

@@ -364,6 +364,15 @@ pub(super) fn check(action: &Action, target: &Target, roster: &Roster) -> Result
         {
             Err("only nodes of a role that has `upgrade` can be upgraded".to_owned())
         }
+        Action::Named(fault, _)
+            if action.uses(Feature::Membership)
+                && roster.members.len() < fault.min_nodes.into() =>
+        {
+            Err(format!(
+                "{} needs a system file with [membership], and {} members",
+                fault.name, fault.min_nodes
+            ))
+        }
         _ if action.is(FaultType::damages_files) && pool > 1 => {
             Err("a step can damage the files of only one node".to_owned())
         }

@@ -339,6 +339,11 @@ impl Environment for Cluster {
         Some("exit code 0".to_owned())
     }
 
+    fn mark_rejoined(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.with(|state| state.calls.push(format!("rejoined {node}")));
+        Ok(())
+    }
+
     fn upgrade(&mut self, _: NodeId) -> Result<(), EnvironmentError> {
         Ok(())
     }

@@ -331,6 +331,12 @@ pub trait Environment: Send {
         None
     }
 
+    /// Makes a node that does not run start as `[membership]` says from now on.
+    fn mark_rejoined(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        let _ = node;
+        Err(unsupported("adding a node again"))
+    }
+
     /// Makes a node that does not run start as its second version from now on.
     fn upgrade(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
         let _ = node;
@@ -563,6 +569,10 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
 
     fn upgrade(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
         (**self).upgrade(node)
+    }
+
+    fn mark_rejoined(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        (**self).mark_rejoined(node)
     }
 
     fn wipe(&mut self, node: NodeId) -> Result<(), EnvironmentError> {

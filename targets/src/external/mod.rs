@@ -12,6 +12,7 @@
 //!   shape         what an operation can return       exact_json    JSON without rounding
 //!   settings      the values of `[vary]`             simulation    its start in the simulator
 //!   greeting      the first requests                 simulated_clients   its clients there
+//!   membership    leaving and joining                node_counts   `nodes` as a list
 //!   assertions    what the Antithesis SDKs report from nodes and test commands
 //!   maelstrom     nodes that speak Maelstrom's protocol; workload: what these serve
 //! ```
@@ -30,6 +31,7 @@ pub mod greeting;
 mod launch;
 mod leader;
 mod maelstrom;
+mod membership;
 mod node_counts;
 mod node_probe;
 mod operator;
@@ -49,6 +51,7 @@ mod workload;
 pub use file::SystemFile;
 pub use leader::LeaderWatch;
 pub use maelstrom::is_missing_key;
+pub use membership::Membership;
 pub use node_probe::NodeProbe;
 pub use operator::{Operator, StepError};
 pub use roles::{Role, Topology, TopologyNode, Upgrade};

@@ -4,6 +4,7 @@
 use super::SystemConfig;
 use super::clients::{self, HttpProbe};
 use super::description::Command;
+use super::membership::Membership;
 use super::roles::Topology;
 use super::seat::Seat;
 use super::steps::{RequestLine, Step, Timeout};
@@ -107,6 +108,19 @@ impl Operator {
     /// # Errors
     /// It failed, or took too long.
     pub fn run_fault(&self, name: &str, node: NodeId, is_undo: bool) -> Result<String, StepError> {
+        if let Some(membership) = &self.config.description.membership
+            && let Some(subject) = Membership::subject_of(name)
+        {
+            let via = &self.topology.nodes()[usize::from(node.0)].label.name;
+            let run = Some(membership.command(is_undo, via));
+            let step = Step { run, timeout: membership.timeout, ..Step::default() };
+            let timeout = Timeout::or_default(step.timeout);
+            return self.logged(
+                &step,
+                subject,
+                self.run_for(&step, node, subject, timeout, &|| false),
+            );
+        }
         let fault = &self.config.description.faults[name];
         let run = if is_undo { fault.undo.clone() } else { Some(fault.run.clone()) };
         let step = Step { run, timeout: fault.timeout, ..Step::default() };
@@ -185,7 +199,15 @@ impl Operator {
         node: NodeId,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<String, StepError> {
-        let result = self.run(step, node, Timeout::or_default(step.timeout), cancelled);
+        self.logged(step, node, self.run(step, node, Timeout::or_default(step.timeout), cancelled))
+    }
+
+    fn logged(
+        &self,
+        step: &Step,
+        node: NodeId,
+        result: Result<String, StepError>,
+    ) -> Result<String, StepError> {
         let (end, output) =
             result.as_ref().map_or_else(|it| (&*it.why, &it.output), |it| ("succeeded", it));
         let _ = writeln!(log::open(&self.log), "== {node}: {}: {end}\n{output}", shown(step));
@@ -200,15 +222,33 @@ impl Operator {
         timeout: Duration,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<String, StepError> {
+        self.run_for(step, node, node, timeout, cancelled)
+    }
+
+    /// The same with the placeholders of `subject`, except for `{data}`.
+    fn run_for(
+        &self,
+        step: &Step,
+        node: NodeId,
+        subject: NodeId,
+        timeout: Duration,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<String, StepError> {
         let nodes = if step.run.is_some() { self.addresses_at(node) } else { self.book.all() };
         let me = usize::from(node.0);
         let data = self.shells[me].as_ref().map(|shell| shell.data_directory()).unwrap_or_default();
-        let seat = Seat { data: &data, ..Seat::new(me, &nodes) };
+        let seat = Seat { data: &data, ..Seat::new(subject.0.into(), &nodes) };
         let mut output = String::new();
         let mut attempt = || {
             match (&step.run, &step.request) {
                 (Some(command), _) => {
-                    self.execute(command, seat, timeout, cancelled, &mut output)?;
+                    let shell = self.shells[me]
+                        .as_ref()
+                        .ok_or("this environment cannot run commands on nodes")?;
+                    let (result, printed) =
+                        shell.run(&self.expand(command, seat, timeout)?, cancelled);
+                    output = printed;
+                    result?;
                 }
                 (None, request) => {
                     self.fetch(request.as_deref().unwrap_or_default(), seat, timeout, &mut output)?;
@@ -229,16 +269,12 @@ impl Operator {
         }
     }
 
-    fn execute(
+    fn expand(
         &self,
         command: &Command,
         seat: Seat<'_>,
         timeout: Duration,
-        cancelled: &dyn Fn() -> bool,
-        output: &mut String,
-    ) -> Result<(), String> {
-        let shell =
-            self.shells[seat.me].as_ref().ok_or("this environment cannot run commands on nodes")?;
+    ) -> Result<NodeCommand, String> {
         let start =
             self.topology.nodes()[seat.me].role.over(&self.config.description.system, false);
         let variable = |(name, value): (String, String)| Ok((name, seat.fill(&value)?));
@@ -248,11 +284,7 @@ impl Operator {
             Ok((seat.fill_words(&command.words().unwrap_or_default())?, environment))
         };
         let (words, environment) = filled().map_err(|error| error.to_string())?;
-        let command =
-            NodeCommand { words, environment, directory: self.config.folder.clone(), timeout };
-        let (result, printed) = shell.run(&command, cancelled);
-        *output = printed;
-        result
+        Ok(NodeCommand { words, environment, directory: self.config.folder.clone(), timeout })
     }
 
     fn fetch(

@@ -109,12 +109,16 @@ impl SystemConfig {
         let mut nodes = Vec::new();
         for (me, node) in topology.nodes().iter().enumerate() {
             let seat = Seat { labels: &labels, ..Seat::new(me, &addresses) };
-            let [first, upgraded] = [false, true].map(|is_upgraded| {
-                let roles =
-                    file.roles_on(node).map(|(_, role)| role.over(&file.system, is_upgraded));
+            let launch = |is_upgraded, has_rejoined| {
+                let roles = file
+                    .roles_on(node)
+                    .map(|(_, role)| file.start_of(role, is_upgraded, has_rejoined));
                 self.launch(seat, &Vec::from_iter(roles), &base(me, lines.is_none()))
-            });
-            nodes.push([first?, upgraded?]);
+            };
+            nodes.push([
+                [launch(false, false)?, launch(false, true)?],
+                [launch(true, false)?, launch(true, true)?],
+            ]);
         }
         if let Some(lines) = lines {
             return Ok(Launches { nodes, transport: Transport::Lines(lines), leader_log: None });

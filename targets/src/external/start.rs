@@ -18,7 +18,7 @@ use super::seat::Seat;
 use super::steps::RequestLine;
 use super::supervisor::supervise;
 use crate::environments::cluster::NODE_PORT;
-use crate::environments::cluster::process::UPGRADED;
+use crate::environments::cluster::process::{REJOINED, UPGRADED};
 use crate::environments::linux::sys::{exit_now, leave_behind};
 use crate::links::NodeId;
 use crate::node::{NodeConfig, NodeError, Status};
@@ -57,9 +57,10 @@ pub(super) fn become_node(
         write_files(files, seat)?;
         let own = &topology.nodes()[me];
         let is_upgraded = std::env::var_os(UPGRADED).is_some();
+        let has_rejoined = std::env::var_os(REJOINED).is_some();
         let (mut commands, mut asked) = (Vec::new(), Vec::new());
         for (name, role) in description.roles_on(own) {
-            let start = role.over(&description.system, is_upgraded);
+            let start = description.start_of(role, is_upgraded, has_rejoined);
             commands.push((name.clone(), command(&start, role, folder, seat)?));
             asked.extend(question(description, role, seat)?);
         }

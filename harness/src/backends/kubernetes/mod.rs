@@ -44,6 +44,7 @@ impl Backend for Kubernetes {
 
     fn refuses(&self, fault: &FaultType, is_program: bool) -> Option<&'static str> {
         match fault.feature {
+            Some(Feature::Membership) => Some("existing pods cannot be removed from their cluster"),
             Some(Feature::Upgrade) => Some("existing pods cannot be upgraded"),
             _ => guard::refusal(fault.entry()?, is_program),
         }

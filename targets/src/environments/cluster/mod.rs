@@ -181,8 +181,7 @@ impl Announcer {
 const EVENT_LINE_BYTES_MAX: usize = 4096;
 
 /// The ends of a process that are crashes even while it shuts down.
-pub(crate) const FATAL_SIGNALS: [&str; 5] =
-    ["signal 4", "signal 6", "signal 7", "signal 8", "signal 11"];
+pub const FATAL_SIGNALS: &[&str] = &["signal 4", "signal 6", "signal 7", "signal 8", "signal 11"];
 
 /// The network in which clients live. Threads that enter it open their sockets there.
 #[derive(Clone, Debug)]
@@ -489,6 +488,10 @@ impl Environment for RealCluster {
         self.notice_deaths();
         self.stopping.get(&node)?.as_ref()?;
         self.stopping.remove(&node)?
+    }
+
+    fn mark_rejoined(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.node(node)?.mark_rejoined()
     }
 
     fn upgrade(&mut self, node: NodeId) -> Result<(), EnvironmentError> {

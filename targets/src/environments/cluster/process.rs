@@ -56,6 +56,9 @@ pub(crate) struct Program {
 /// The environment variable that tells a node to start as its second version.
 pub(crate) const UPGRADED: &str = "TRIBUNAL_UPGRADED";
 
+/// The environment variable that tells a node that it has left the cluster and was added again.
+pub(crate) const REJOINED: &str = "TRIBUNAL_REJOINED";
+
 /// Why a node cannot be slowed down.
 pub(crate) const NO_PACE: &str = "a CPU limit can be set only on containers that the run creates";
 
@@ -119,6 +122,12 @@ pub(crate) trait Place: std::fmt::Debug + Send {
     fn upgrade(&mut self) -> Result<(), EnvironmentError> {
         let reason = "the run does not control which program this node runs".to_owned();
         Err(EnvironmentError::Unsupported { what: "upgrading a node", reason })
+    }
+
+    /// Lets the node start as `[membership]` says from now on.
+    fn mark_rejoined(&mut self) -> Result<(), EnvironmentError> {
+        let reason = "the run does not control how this node starts".to_owned();
+        Err(EnvironmentError::Unsupported { what: "adding a node again", reason })
     }
 
     /// What runs commands on the node, if anything can.
@@ -214,6 +223,7 @@ pub(crate) struct Node {
     clocks: Arc<NodeClocks>,
     follows_clocks: bool,
     is_upgraded: bool,
+    has_rejoined: bool,
     disk: Option<NodeDisk>,
     state: State,
     how_gone: String,
@@ -241,6 +251,7 @@ impl Node {
             clocks: Arc::default(),
             follows_clocks: false,
             is_upgraded: false,
+            has_rejoined: false,
             disk: None,
             state,
             how_gone,
@@ -409,6 +420,7 @@ impl Place for Node {
         }
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command.envs(self.is_upgraded.then_some((UPGRADED, "1")));
+        command.envs(self.has_rejoined.then_some((REJOINED, "1")));
         let label = crate::node_names::installed().get(usize::from(self.id.0));
         prepare_child(&mut command, self.network.clone(), label.map(|label| label.name.as_str()));
         self.clocks.begin();
@@ -466,6 +478,11 @@ impl Place for Node {
 
     fn upgrade(&mut self) -> Result<(), EnvironmentError> {
         self.is_upgraded = true;
+        Ok(())
+    }
+
+    fn mark_rejoined(&mut self) -> Result<(), EnvironmentError> {
+        self.has_rejoined = true;
         Ok(())
     }
 

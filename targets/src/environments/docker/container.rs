@@ -318,6 +318,10 @@ impl Place for Container {
         Ok(())
     }
 
+    fn mark_rejoined(&mut self) -> Result<(), EnvironmentError> {
+        self.recreate("reconfigure", |recipe| recipe.has_rejoined = true)
+    }
+
     fn upgrade(&mut self) -> Result<(), EnvironmentError> {
         self.recreate("upgrade", |recipe| recipe.is_upgraded = true)
     }

@@ -57,6 +57,7 @@ impl Deployment for &'static Prepared {
             hosts: hosts.clone(),
             has_disk: false,
             is_upgraded: false,
+            has_rejoined: false,
         };
         let containers = at_once(spec.node_ids().map(recipe).collect(), |recipe| {
             let container = Container::new(recipe.node, recipe.directory.clone(), recipe);

@@ -6,7 +6,7 @@ use super::outer::STOP_SIGNAL;
 use super::{Own, Prepared, RUN_LABEL, extend, mount};
 use crate::environments::cluster::NodeSpec;
 use crate::environments::cluster::names::NameFile;
-use crate::environments::cluster::process::{NODE_FILE, UPGRADED};
+use crate::environments::cluster::process::{NODE_FILE, REJOINED, UPGRADED};
 use crate::links::NodeId;
 use crate::node::{DISK_COMES, LOSES_POWER};
 use serde_json::{Value, json};
@@ -26,6 +26,7 @@ pub(super) struct Recipe {
     pub(super) hosts: Option<NameFile>,
     pub(super) has_disk: bool,
     pub(super) is_upgraded: bool,
+    pub(super) has_rejoined: bool,
 }
 
 impl Recipe {
@@ -58,6 +59,7 @@ impl Recipe {
             (LOSES_POWER, self.has_disk),
             (DISK_COMES, self.has_disk),
             (UPGRADED, self.is_upgraded),
+            (REJOINED, self.has_rejoined),
         ];
         let environment: Vec<_> =
             switches.iter().filter(|it| it.1).map(|it| format!("{}=1", it.0)).collect();

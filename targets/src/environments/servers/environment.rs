@@ -90,7 +90,8 @@ impl Environment for ServerWorld {
 
     fn start(&mut self, node: NodeId) -> Seen {
         let at = self.find("start", node, Some(false))?;
-        self.launch(at, self.launches.nodes[at][usize::from(self.hosts[at].is_upgraded)].clone());
+        let version = &self.launches.nodes[at][usize::from(self.hosts[at].is_upgraded)];
+        self.launch(at, version[usize::from(self.hosts[at].has_rejoined)].clone());
         self.greet(node);
         self.hub().into_iter().for_each(|hub| hub.node_starts(node));
         self.trace_node(node, format_args!("started"));
@@ -145,6 +146,12 @@ impl Environment for ServerWorld {
 
     fn has_stopped(&mut self, node: NodeId) -> Option<String> {
         self.node(node).filter(|host| host.is_stopping)?.end.clone()
+    }
+
+    fn mark_rejoined(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        let at = self.find("reconfigure", node, Some(false))?;
+        self.hosts[at].has_rejoined = true;
+        Ok(())
     }
 
     fn upgrade(&mut self, node: NodeId) -> Result<(), EnvironmentError> {

@@ -34,6 +34,7 @@ pub(super) struct Host {
     pub(super) is_paused: bool,
     pub(super) is_stopping: bool,
     pub(super) is_upgraded: bool,
+    pub(super) has_rejoined: bool,
     pub(super) clocks: SimulatedClocks,
     /// The input of its next step.
     pub(super) actions: Vec<Action>,

@@ -58,8 +58,8 @@ pub(crate) enum Transport {
 /// How the processes of a world start.
 #[derive(Debug)]
 pub(crate) struct Launches {
-    /// For each node, its first and its upgraded version.
-    pub(crate) nodes: Vec<[Launch; 2]>,
+    /// For each node, its first and its upgraded version, each before and after a rejoin.
+    pub(crate) nodes: Vec<[[Launch; 2]; 2]>,
     pub(crate) transport: Transport,
     /// The line with which these nodes say that they lead.
     pub(crate) leader_log: Option<(regex::Regex, Vec<NodeId>)>,

@@ -5,6 +5,7 @@ mod validation;
 
 use super::clients::{self, ClientConfig, ClientDriver, ConfigError};
 use super::description::Start;
+use super::membership::Membership;
 use super::roles::{Proxy, Role, Topology};
 use super::steps::{ClusterSteps, FaultCommand, LeaderProbe};
 use super::user_workload::{self, UserWorkload};
@@ -39,6 +40,9 @@ pub struct SystemFile {
     /// Faults that are commands.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub faults: BTreeMap<String, FaultCommand>,
+    /// How a node leaves the cluster and joins it again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub membership: Option<Membership>,
     /// How clients reach it; empty if its nodes speak a protocol that says how.
     #[serde(default)]
     pub client: ClientConfig,
@@ -65,6 +69,7 @@ impl SystemFile {
             cluster: ClusterSteps::default(),
             leader: None,
             faults: BTreeMap::new(),
+            membership: None,
             client,
             workload: None,
             test: BTreeMap::new(),
@@ -138,7 +143,7 @@ impl SystemFile {
     pub fn has_commands(&self) -> bool {
         let mut steps =
             self.cluster.all().cloned().chain(self.leader.iter().filter_map(LeaderProbe::step));
-        !self.faults.is_empty() || steps.any(|step| step.run.is_some())
+        !self.faults.is_empty() || self.membership.is_some() || steps.any(|step| step.run.is_some())
     }
 
     /// The ports that the requests of its steps name, as in `GET :8008/primary`.

@@ -3,6 +3,7 @@
 use super::SystemFile;
 use crate::external::clients::ConfigError;
 use crate::external::description::{Command, Ready, Start, without_password};
+use crate::external::membership::Membership;
 use crate::external::roles::Role;
 use crate::external::seat::Seat;
 use crate::external::steps::{LeaderProbe, RequestLine, Step};
@@ -42,6 +43,9 @@ impl<'a> Validation<'a> {
         }
         cluster.all().try_for_each(|step| self.check_step(step))?;
         leader.iter().try_for_each(|probe| self.check_leader(probe))?;
+        if let Some(membership) = &self.file.membership {
+            self.check_membership(membership).map_err(|error| error.within("[membership]"))?;
+        }
         for (name, fault) in faults {
             check_name("[faults]", name)?;
             [&fault.run]
@@ -132,6 +136,32 @@ impl<'a> Validation<'a> {
             return Err("needs start, image or runs".into());
         }
         [false, true].into_iter().try_for_each(|it| self.check_process(&role.over(system, it)))
+    }
+
+    fn check_membership(&self, membership: &Membership) -> Result<(), ConfigError> {
+        let SystemFile { system, roles, .. } = self.file;
+        if system.compose.is_some() || system.speaks.is_some() || self.file.runs_already() {
+            return Err("it is not supported with `compose`, `runs` or `speaks`".into());
+        }
+        self.check_selector(membership.on.as_deref())?;
+        for is_join in [false, true] {
+            self.check_command(&membership.command(is_join, &self.labels[0].name))?;
+        }
+        let topology = self.file.topology(system.nodes.max(1));
+        for member in membership.members(&topology) {
+            let node = &topology.nodes()[usize::from(member.0)];
+            let is_shared = roles.values().any(|it| it.with.as_ref() == Some(&node.label.role));
+            if is_shared && !membership.keep_data {
+                return Err("another role shares the data of a member: set keep-data".into());
+            }
+            let upgrades = node.role.upgrade.as_ref().is_some_and(|it| !it.start.is_missing());
+            if upgrades && membership.start.is_some() {
+                return Err("`start` would undo `upgrade.start`: use `environment`".into());
+            }
+            membership.start.iter().try_for_each(|start| self.check_command(start))?;
+            self.check_process(&self.file.start_of(&node.role, false, true))?;
+        }
+        Ok(())
     }
 
     fn check_process(&self, start: &Start) -> Result<(), ConfigError> {

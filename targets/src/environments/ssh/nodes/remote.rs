@@ -127,6 +127,10 @@ impl Place for Remote {
         self.ask("stop", Order::Terminate).map(drop).inspect_err(|_| self.line.expect_stop(false))
     }
 
+    fn mark_rejoined(&mut self) -> Result<(), EnvironmentError> {
+        self.ask("reconfigure", Order::MarkRejoined).map(drop)
+    }
+
     fn upgrade(&mut self) -> Result<(), EnvironmentError> {
         self.ask("upgrade", Order::Upgrade).map(drop)
     }

@@ -52,6 +52,7 @@ pub(super) enum Order {
     Kill,
     Terminate,
     Upgrade,
+    MarkRejoined,
     /// Runs a command, and answers when it has ended.
     Run {
         words: Vec<String>,

@@ -1,0 +1,79 @@
+//! `[membership]`: the commands that remove a node from the cluster and add it again.
+
+use super::description::{Command, Start};
+use super::file::SystemFile;
+use super::roles::{Role, Topology};
+use super::steps::Timeout;
+use crate::links::NodeId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// No custom fault has a space in its name.
+const COMMAND_PREFIX: &str = "member ";
+
+/// How a node leaves and joins. Both commands run on another member, and must be idempotent.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct Membership {
+    /// Succeeds once the node is not a member.
+    pub leave: Command,
+    /// Succeeds once the stopped node may start as a member.
+    pub join: Command,
+    /// The start command of a node that has joined, if it differs.
+    pub start: Option<Command>,
+    /// Additional environment variables of such a node.
+    #[serde(default)]
+    pub environment: BTreeMap<String, String>,
+    /// Whether a node that has left keeps its data.
+    #[serde(default)]
+    pub keep_data: bool,
+    /// The role of the members; by default the nodes that serve clients.
+    pub on: Option<String>,
+    /// How long one attempt of a command may take.
+    pub timeout: Option<Timeout>,
+}
+
+impl Membership {
+    /// The name under which [`Operator::run_fault`](super::Operator::run_fault) removes this node.
+    /// Its undo adds the node again.
+    pub fn command_name(node: NodeId) -> String {
+        format!("{COMMAND_PREFIX}{}", node.0)
+    }
+
+    /// The inverse of [`Self::command_name`].
+    pub(super) fn subject_of(name: &str) -> Option<NodeId> {
+        name.strip_prefix(COMMAND_PREFIX)?.parse().ok().map(NodeId)
+    }
+
+    /// The nodes that may leave.
+    pub fn members(&self, topology: &Topology) -> Vec<NodeId> {
+        let mut members = topology.select(self.on.as_deref());
+        members.retain(|node| !topology.spared().contains(node));
+        members
+    }
+
+    /// `join` or `leave`, with `{via:PATTERN}` bound to the node of this name.
+    pub(super) fn command(&self, is_join: bool, via: &str) -> Command {
+        let bind = |text: &String| text.replace("{via:", &format!("{{nodes.{via}:"));
+        match if is_join { &self.join } else { &self.leave } {
+            Command::Text(text) => Command::Text(bind(text)),
+            Command::Words(words) => Command::Words(words.iter().map(bind).collect()),
+        }
+    }
+}
+
+impl SystemFile {
+    /// How a process of this role starts, given what has happened to its node.
+    pub(super) fn start_of(&self, role: &Role, is_upgraded: bool, has_rejoined: bool) -> Start {
+        let mut start = role.over(&self.system, is_upgraded);
+        if let Some(membership) = self.membership.clone()
+            && has_rejoined
+            && role.with.is_none()
+        {
+            start.start = membership.start.unwrap_or(start.start);
+            start.environment.extend(membership.environment);
+        }
+        start
+    }
+}
