@@ -125,6 +125,7 @@ impl Types {
         ]);
         let steps = json!({ "anyOf": [text, step, { "type": "array", "items": { "anyOf": [text, texts, step] } }] });
         table(&[
+            ("prepare", &steps, "Run on each local node before it starts; a hunt reuses the data"),
             ("setup", &steps, "Run once, when every node is ready"),
             ("ready", &steps, "Retried until they succeed"),
             ("teardown", &steps, "Run once, after the final reads"),

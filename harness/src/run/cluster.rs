@@ -30,6 +30,9 @@ use targets::threads;
 /// of a second, and much longer on a busy machine.
 const SERVING_WITHIN: Duration = Duration::from_secs(60);
 
+/// How often a thread that waits for news, which unpark it, looks for nodes that have exited.
+pub(crate) const EXIT_POLL: Duration = Duration::from_millis(30);
+
 /// A cluster that serves and has a leader.
 #[derive(Debug)]
 pub struct Cluster {
@@ -83,6 +86,15 @@ pub(crate) fn start_with(
     }
     let steps = ClusterSteps::new(case, run, &environment);
     let all: Vec<NodeId> = (0..case.spec.nodes).map(NodeId).collect();
+    // Crash states cover the initialization too.
+    let prepares =
+        case.environment.backend.uses_local_programs() && case.spec.crash_states.is_none();
+    if let Some(steps) = steps.as_ref().filter(|_| prepares) {
+        for node in &all {
+            let data = folder(run)?.join("nodes").join(node.to_string()).join("data");
+            steps.prepare(*node, &data, interrupted)?;
+        }
+    }
     for started in environment.start_together(&all) {
         started.map_err(|error| Failure::SetUp(error.to_string()))?;
     }
@@ -219,7 +231,9 @@ fn await_cluster(
             }
             return Err(did_not_start(run, NodeId(silent.unwrap_or_default() as u8), &how));
         }
-        std::thread::sleep(Duration::from_millis(2));
+        if !(leading && serving.iter().all(|serves| *serves)) {
+            std::thread::park_timeout(EXIT_POLL);
+        }
     }
     Ok(heard)
 }

@@ -3,9 +3,12 @@
 
 use crate::case::TestCase;
 use crate::exit::Failure;
+use crate::run::prepared_data::CacheEntry;
+use crate::run::shortcuts::Shortcuts;
 use crate::store::RunDir;
 use crate::terminal::screen::{harmless, harmless_lines, harmless_sentence};
 use nemesis::engine::CommandRunner;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use targets::address_book::AddressBook;
@@ -37,6 +40,36 @@ impl ClusterSteps {
         let operator = Arc::new(Operator::new(config, cluster, &run.file("commands.log")));
         let leader = LeaderWatch::new(&operator, cluster.announcer(), &run.file("nodes"));
         Some(Self { file, operator, leader, book: cluster.address_book() })
+    }
+
+    /// Fills the data directory of a local node before its disk is mounted, so that all of it is
+    /// durable, whether it comes from the steps or from the cache.
+    pub(crate) fn prepare(
+        &self,
+        node: NodeId,
+        data: &Path,
+        interrupted: &dyn Fn() -> bool,
+    ) -> Result<(), Failure> {
+        let Some(key) = self.operator.preparation_key(node) else { return Ok(()) };
+        let entry =
+            Shortcuts::of_this_process().data_cache.map(|cache| CacheEntry::new(cache, key));
+        let failed = |error| Failure::SetUp(format!("cannot prepare {}: {error}", data.display()));
+        if let Some(entry) = entry.as_ref().filter(|entry| entry.exists()) {
+            return entry.restore(data).map_err(failed);
+        }
+        std::fs::create_dir_all(data).map_err(failed)?;
+        match self.operator.prepare(node, interrupted) {
+            // Without an entry, the next run only takes longer.
+            Ok(()) => entry.iter().for_each(|entry| drop(entry.store(data))),
+            Err(_) if interrupted() => {}
+            Err(error) => {
+                return Err(Failure::SetUp(format!(
+                    "[cluster] prepare failed: {}",
+                    with_output(&error)
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Sets the cluster up, waits until it is ready, and begins to look for its leader.

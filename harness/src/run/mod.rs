@@ -6,6 +6,8 @@ pub(crate) mod executor;
 pub(crate) mod greeting;
 pub(crate) mod needs;
 pub mod panics;
+mod prepared_data;
 pub(crate) mod runner;
+pub(crate) mod shortcuts;
 pub(crate) mod test_data;
 pub(crate) mod trial;

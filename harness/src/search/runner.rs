@@ -6,6 +6,7 @@ use crate::backends::Selection;
 use crate::case::TestCase;
 use crate::exit::{Ending, Failure};
 use crate::run::executor::{self, ExecutionError, Output};
+use crate::run::shortcuts::Shortcuts;
 use crate::run::trial::events::{self};
 use crate::store::RunDir;
 use crate::store::crash_states::STALLED;
@@ -21,6 +22,12 @@ use std::time::{Duration, Instant};
 /// The directory below a hunt's that holds its runs.
 pub(crate) const RUNS: &str = "runs";
 
+/// The directory among the runs that holds prepared data.
+const DATA_CACHE: &str = "prepared";
+
+/// One case in so many prepares its own data, which may differ each time.
+const UNCACHED_ONE_IN: u64 = 8;
+
 /// A case that has been down for so long without a fault is finished even if the time is up.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
 
@@ -35,6 +42,8 @@ pub(crate) struct Runner<'a> {
     halt: OnceLock<(Ending, String)>,
     has_shared_nodes: AtomicBool,
     repetitions: AtomicU64,
+    /// Set once a run may have created it.
+    data_cache: OnceLock<PathBuf>,
 }
 
 /// Why a run has no verdict.
@@ -68,6 +77,7 @@ impl<'a> Runner<'a> {
             halt,
             has_shared_nodes: AtomicBool::new(false),
             repetitions: AtomicU64::new(0),
+            data_cache: OnceLock::new(),
         }
     }
 
@@ -149,7 +159,15 @@ impl<'a> Runner<'a> {
         store: PathBuf,
         stop: &dyn Fn() -> bool,
     ) -> Result<Observation, AttemptError> {
-        let output = Output::Logged { store: &store, log: "log.txt" };
+        // Repetitions show that a finding does not depend on the cache.
+        let is_repetition =
+            store.file_name().is_some_and(|it| it.as_encoded_bytes().starts_with(b"repeat-"));
+        let uses_cache = !is_repetition && !case.seed.0.is_multiple_of(UNCACHED_ONE_IN);
+        let data_cache = uses_cache.then(|| {
+            self.data_cache.get_or_init(|| self.directory.join(RUNS).join(DATA_CACHE)).clone()
+        });
+        let shortcuts = &Shortcuts { defers_report: true, data_cache };
+        let output = Output::Searched { store: &store, log: "log.txt", shortcuts };
         let observed = match executor::execute(case, output, stop) {
             Ok(execution) => {
                 let observed = execution.run.clone().and_then(|run| Observation::read(run).ok());
@@ -157,6 +175,7 @@ impl<'a> Runner<'a> {
                     && self.protect_service(&run, execution.ending)
                 {
                     // `tribunal heal` needs the run.
+                    crate::verdict::report_page::write_if_missing(&run);
                     return observed
                         .filter(|it| it.violation.is_some())
                         .ok_or(AttemptError::Interrupted);
@@ -212,6 +231,13 @@ impl<'a> Runner<'a> {
             None => return false,
         }
         true
+    }
+}
+
+impl Drop for Runner<'_> {
+    fn drop(&mut self) {
+        // What stays is removed when the hunt is resumed.
+        let _ = self.data_cache.get().map(std::fs::remove_dir_all);
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::store::crash_states::CrashStatesFile;
+use crate::store::history_file::{self, ReadAs};
 use crate::store::{self, RunDir, RunRecord, log_excerpts};
 use crate::terminal::shell;
 use crate::verdict::run_checks;
@@ -103,6 +104,19 @@ impl Page<'_> {
         let requirements = run_checks::requirements(case, &plan, &case.checks());
         let state = requirements.map(|requirements| FinalState::of(self.history, requirements));
         state.map(|state| state.lost_write_events()).unwrap_or_default()
+    }
+}
+
+/// Writes the report that a run has deferred. If that fails, `tribunal report` says why.
+pub(crate) fn write_if_missing(run: &RunDir) {
+    let path = run.file("report.html");
+    if !path.exists()
+        && let (Ok(record), Some(judgements), Ok(file)) =
+            (&run.record(), &run.judgements(), run.history())
+        && let Ok(loaded) = history_file::load(&file, ReadAs::default())
+    {
+        let history = &loaded.reading.history;
+        let _ = Page { run, record, history, judgements, trace: None }.write(&path);
     }
 }
 

@@ -35,6 +35,7 @@ mod mutants;
 mod mysql_tls;
 mod namesake;
 mod pairs;
+mod prepared_data;
 mod real_hunt;
 mod real_servers;
 mod reference;

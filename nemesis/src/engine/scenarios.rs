@@ -43,6 +43,18 @@ pub(super) struct Progress {
     background: Vec<Waiting>,
 }
 
+impl Progress {
+    /// See [`Engine::idle_until`].
+    pub(super) fn idle_until_ms(&self) -> u64 {
+        match self.scenario.steps.get(self.position).map(|step| &step.kind) {
+            _ if self.waiting.is_some() || !self.background.is_empty() => 0,
+            Some(StepKind::Wait { ms }) => self.since_ms.saturating_add(*ms),
+            Some(StepKind::At { ms }) => *ms,
+            _ => u64::MAX,
+        }
+    }
+}
+
 impl<E: Environment> Engine<E> {
     /// Follows these scenarios beside the plan. Random choices, also those of the plan, then leave
     /// out the nodes that the roster spares.

@@ -1,8 +1,10 @@
 //! When the engine wants to be polled although no node has news.
 
 use super::install::POSTPONE_MS_MAX;
+use super::scenarios::Progress;
 use super::{Active, Engine, Healing, Stage};
 use crate::script::Script;
+use std::time::Duration;
 use targets::environment::Environment;
 
 /// How often scenarios are looked at.
@@ -36,6 +38,18 @@ impl<E: Environment> Engine<E> {
             .chain(step_ms)
             .min()
             .map(|wake_ms| wake_ms.max(soon_ms))
+    }
+
+    /// The time of the main phase before which a real cluster needs a poll only for news or a
+    /// timeout. It is zero while a plan, a script, a command or an event has to be watched.
+    pub fn idle_until(&self) -> Duration {
+        let is_watching = self.stirred
+            || self.planned_ids > 0 && self.healing.is_none()
+            || !(self.commands.is_empty() && self.stopping.is_empty())
+            || self.active.iter().any(|active| active.script.is_some());
+        let faults = self.active.iter().filter_map(|active| self.wake_of(active));
+        let next_ms = faults.chain(self.scenarios.iter().map(Progress::idle_until_ms)).min();
+        Duration::from_millis(if is_watching { 0 } else { next_ms.unwrap_or(u64::MAX) })
     }
 
     /// The same of one fault.

@@ -22,13 +22,16 @@ use crate::threads;
 use checkers::history::{Datum, Op, Outcome};
 use std::panic::RefUnwindSafe;
 use std::path::Path;
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 /// The pause between two probes of a node; a command costs more than a request.
 const REQUEST_EVERY: Duration = Duration::from_millis(100);
 const COMMAND_EVERY: Duration = Duration::from_millis(300);
+
+/// So many probes of a follower in a row are skipped while nothing threatens the leader.
+const SKIPPED_PROBES_MAX: usize = 4;
 
 /// How long a cluster that answers clients may take to show a leader: one that `[leader]` describes
 /// has to, and one whose client merely can ask may have none.
@@ -47,6 +50,8 @@ struct Shared {
     announce: Box<dyn Fn(NodeId, Note) + Send + Sync + RefUnwindSafe>,
     /// What the pauses between probes are multiplied by.
     pause_factor: AtomicU32,
+    /// Not set in a simulation, where a skipped probe would change the run of a seed.
+    has_link_faults: OnceLock<Arc<AtomicBool>>,
 }
 
 impl std::fmt::Debug for Shared {
@@ -67,8 +72,10 @@ impl LeaderWatch {
     /// Begins to read the logs in the directories below `nodes`, if the leader is found there. To
     /// be called before the nodes start.
     pub fn new(operator: &Operator, announcer: Announcer, nodes: &Path) -> Self {
+        let has_link_faults = announcer.has_link_faults();
         let announce = move |node, note| announcer.announce(node, note);
         let shared = Self::announcing(operator.book.nodes(), announce).shared;
+        shared.has_link_faults.get_or_init(|| has_link_faults);
         let probe = operator.config.description.leader.clone().unwrap_or_default();
         let pattern = probe.log.and_then(|pattern| regex::bytes::Regex::new(&pattern).ok());
         let watch = |node: NodeId| {
@@ -91,7 +98,12 @@ impl LeaderWatch {
     ) -> Self {
         let (claims, announce) = (Mutex::new(Claims::new(nodes)), Box::new(announce));
         Self {
-            shared: Arc::new(Shared { claims, announce, pause_factor: 1.into() }),
+            shared: Arc::new(Shared {
+                claims,
+                announce,
+                pause_factor: 1.into(),
+                has_link_faults: OnceLock::new(),
+            }),
             _logs: Vec::new(),
         }
     }
@@ -253,14 +265,31 @@ fn repeat(
         shared.claims().nodes[usize::from(node.0)].words = words;
         shared.record(node, answer, true);
         let pause = pause * shared.pause_factor.load(Ordering::Relaxed);
+        let watch = Arc::downgrade(&shared);
         drop(shared);
-        std::thread::sleep(pause);
+        let mut seen = None;
+        let mut is_stable = || watch.upgrade().is_some_and(|it| it.is_leader_stable(&mut seen));
+        is_stable();
+        for _ in 0..=SKIPPED_PROBES_MAX {
+            std::thread::sleep(pause);
+            if answer != Answer::Follows || !is_stable() {
+                break;
+            }
+        }
     }
 }
 
 impl Shared {
     fn claims(&self) -> MutexGuard<'_, Claims> {
         self.claims.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether the links are clear, and the leader has confirmed itself since the last call.
+    fn is_leader_stable(&self, seen_answers: &mut Option<u64>) -> bool {
+        let claims = self.claims();
+        let answers = claims.leader().map(|leader| claims.nodes[usize::from(leader.0)].answers);
+        std::mem::replace(seen_answers, answers) < answers
+            && self.has_link_faults.get().is_some_and(|it| !it.load(Ordering::Relaxed))
     }
 
     /// A later line wins, whatever the earlier leaders have logged.
@@ -294,6 +323,8 @@ struct Claim {
     /// The same for people.
     words: String,
     follows: bool,
+    /// How often it has answered.
+    answers: u64,
     /// The rank with which it last claimed to lead, unless it has followed since.
     last_rank: Option<i64>,
     /// Whether it has ever claimed to lead while another node did so with the same rank.
@@ -310,6 +341,7 @@ impl Claims {
     fn record(&mut self, node: NodeId, answer: Answer) {
         let claim = &mut self.nodes[usize::from(node.0)];
         claim.answer = Some(answer);
+        claim.answers += 1;
         claim.last_rank = match answer {
             Answer::Leads { rank } => Some(rank),
             Answer::Follows => None,

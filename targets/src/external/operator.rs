@@ -12,6 +12,7 @@ use crate::address_book::AddressBook;
 use crate::environments::cluster::{ClientsNetwork, NodeCommand, NodeShell, RealCluster, log};
 use crate::links::NodeId;
 use crate::secrets::mask;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Write;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -65,6 +66,33 @@ impl Operator {
     ) -> Self {
         let topology = config.description.topology(book.nodes() as u8);
         Self { config, topology, book, network: ClientsNetwork::OWN, shells, log: log.into() }
+    }
+
+    /// Runs the `prepare` steps of a node that has not started yet.
+    ///
+    /// # Errors
+    /// The first step that fails or is `interrupted`.
+    pub fn prepare(&self, node: NodeId, interrupted: &dyn Fn() -> bool) -> Result<(), StepError> {
+        self.preparation(node)
+            .try_for_each(|step| self.run_logged(step, node, interrupted).map(drop))
+    }
+
+    /// A hash of all that those steps are given, except the path of `{data}`; nothing if the node
+    /// has none.
+    pub fn preparation_key(&self, node: NodeId) -> Option<u64> {
+        self.preparation(node).next()?;
+        let (nodes, mut hasher) = (self.addresses_at(node), DefaultHasher::new());
+        (node.0, nodes.len()).hash(&mut hasher);
+        for command in self.preparation(node).flat_map(|step| &step.run) {
+            let command = self.expand(command, Seat::new(node.0.into(), &nodes), Duration::ZERO);
+            command.map(|it| (it.words, it.environment)).hash(&mut hasher);
+        }
+        Some(hasher.finish())
+    }
+
+    fn preparation(&self, node: NodeId) -> impl Iterator<Item = &Step> {
+        let steps = self.config.description.cluster.prepare.iter();
+        steps.filter(move |step| self.topology.select(step.on.as_deref()).contains(&node))
     }
 
     /// Runs the set-up steps, and waits until the readiness checks succeed or the run is

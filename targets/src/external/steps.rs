@@ -18,6 +18,9 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ClusterSteps {
+    /// Run on each local node before its first start, to fill its data directory.
+    #[serde(deserialize_with = "steps", skip_serializing_if = "Vec::is_empty")]
+    pub prepare: Vec<Step>,
     /// Run once, in order, when every node is ready.
     #[serde(deserialize_with = "steps")]
     pub setup: Vec<Step>,
@@ -31,9 +34,10 @@ pub struct ClusterSteps {
 
 impl ClusterSteps {
     pub(super) fn is_empty(&self) -> bool {
-        self.all().next().is_none()
+        self.prepare.is_empty() && self.all().next().is_none()
     }
 
+    /// The steps that need running nodes.
     pub(super) fn all(&self) -> impl Iterator<Item = &Step> {
         self.setup.iter().chain(&self.ready).chain(&self.teardown)
     }

@@ -5,18 +5,22 @@ use super::{Execution, ExecutionError, Output};
 use crate::case::TestCase;
 use crate::config::CaseSpec;
 use crate::exit::Ending;
+use crate::run::shortcuts::Shortcuts;
 use crate::store::RunDir;
 use crate::terminal::Progress;
+use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
 use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
-/// How often a run that goes on is looked at.
-const POLL: Duration = Duration::from_millis(20);
+/// How often the caller is asked whether a run should end.
+const POLL: Duration = Duration::from_millis(100);
 
 /// So much of the end of a run's log may say why it failed.
 const LAST_BYTES_MAX: u64 = 4096;
@@ -29,7 +33,8 @@ pub(crate) fn execute(
     stop: &dyn Fn() -> bool,
 ) -> Result<Execution, ExecutionError> {
     match output {
-        Output::Logged { store, log } => run_logged(case, store, log, stop),
+        Output::Logged { store, log } => run_logged(case, store, log, &Shortcuts::default(), stop),
+        Output::Searched { store, log, shortcuts } => run_logged(case, store, log, shortcuts, stop),
         Output::Terminal => await_ending(command(case, &case.spec)?, None, stop),
     }
 }
@@ -38,13 +43,15 @@ fn run_logged(
     case: &TestCase,
     store: &Path,
     log: &str,
+    shortcuts: &Shortcuts,
     stop: &dyn Fn() -> bool,
 ) -> Result<Execution, ExecutionError> {
     // The caller reads the warnings, and decides what they mean.
     let (progress, json, deny_warnings) = (Progress::None, false, false);
     let settings =
         CaseSpec { store: store.to_owned(), progress, json, deny_warnings, ..case.spec.clone() };
-    let command = command(case, &settings)?;
+    let mut command = command(case, &settings)?;
+    shortcuts.pass_to(&mut command);
     let before = RunDir::all(store);
     let execution = await_logged(command, store, log, stop)?;
     let is_new = |run: &RunDir| before.iter().all(|old| old.path() != run.path());
@@ -114,18 +121,20 @@ fn await_ending(
 /// Waits for a run. Who ends this program ends the run too, which a signal to this process alone
 /// would not do.
 fn end_of(mut run: Child, cancelled: &dyn Fn() -> bool) -> std::io::Result<ExitStatus> {
-    let mut told = false;
-    loop {
-        if let Some(status) = run.try_wait()? {
-            return Ok(status);
+    let (pid, (running, ended)) = (Pid::from_raw(run.id().cast_signed()), channel::<()>());
+    // The thread does not reap the process, so the id stays its own.
+    std::thread::Builder::new().name("run".into()).spawn(move || {
+        let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
+        while waitid(Id::Pid(pid), flags) == Err(Errno::EINTR) {}
+        drop(running);
+    })?;
+    while ended.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
+        if cancelled() {
+            kill(pid, Signal::SIGTERM)?;
+            break;
         }
-        if cancelled() && !told {
-            told = true;
-            // It has not been waited for, so the id is still its own.
-            kill(Pid::from_raw(run.id().cast_signed()), Signal::SIGTERM)?;
-        }
-        std::thread::sleep(POLL);
     }
+    run.wait()
 }
 
 fn stored_outcome(run: &RunDir) -> Option<TriedCase> {

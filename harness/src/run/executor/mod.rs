@@ -7,6 +7,7 @@ pub(crate) use child_process::{execute, execute_words};
 
 use crate::backends::Selection;
 use crate::exit::{Ending, Failure};
+use crate::run::shortcuts::Shortcuts;
 use crate::store::RunDir;
 use outcome::TriedCase;
 use std::path::{Path, PathBuf};
@@ -16,6 +17,8 @@ use std::path::{Path, PathBuf};
 pub(crate) enum Output<'a> {
     /// The run in a store that no other run uses meanwhile, and what it prints in a file there.
     Logged { store: &'a Path, log: &'static str },
+    /// The same for a search.
+    Searched { store: &'a Path, log: &'static str, shortcuts: &'a Shortcuts },
     /// The run in the store of its specification, and what it prints on this terminal.
     Terminal,
 }

@@ -6,6 +6,7 @@
 
 use super::driver::NemesisReport;
 use super::interrupt::Interrupts;
+use crate::run::cluster::EXIT_POLL;
 use crate::verdict::node_logs;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use nemesis::engine::{self, Engine, Happened};
@@ -18,7 +19,7 @@ use targets::environment::Environment;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 
-/// The plan and the nodes are looked at this often.
+/// The plan and the nodes are looked at this often, unless the engine is idle.
 const POLL: Duration = Duration::from_millis(3);
 
 /// So many deaths get lines of their node's log: a node that cannot start dies ten times a second.
@@ -108,18 +109,21 @@ impl NemesisThread {
     pub fn start(&self) {
         // A thread that is gone has panicked; joining it says so.
         let _ = self.orders.send(Order::Start(Instant::now()));
+        self.thread.thread().unpark();
     }
 
     /// Undoes every fault; true if nothing of them can be left behind.
     pub async fn heal(&self) -> bool {
         let (answer, healed) = oneshot::channel();
         let _ = self.orders.send(Order::Heal(answer));
+        self.thread.thread().unpark();
         healed.await.unwrap_or(false)
     }
 
     /// Ends the thread and gives the environment back, or nothing if the thread panicked.
     pub fn join(self) -> Option<Box<dyn Environment>> {
         drop(self.orders);
+        self.thread.thread().unpark();
         self.thread.join().ok()
     }
 }
@@ -143,15 +147,21 @@ fn follow<E: Environment>(
     let mut heal: Option<Heal> = None;
     let mut blocked = [Duration::ZERO; 2];
     loop {
-        match orders.recv_timeout(POLL) {
+        let idle = match main_start {
+            Some(start) => engine.idle_until().saturating_sub(start.elapsed()),
+            None => EXIT_POLL,
+        };
+        // Orders and the news of nodes end the wait.
+        std::thread::park_timeout(idle.clamp(POLL, EXIT_POLL));
+        match orders.try_recv() {
             Ok(Order::Start(at)) => main_start = Some(at),
             Ok(Order::Heal(answer)) => {
                 main_start.get_or_insert_with(Instant::now);
                 engine.begin_heal();
                 heal = Some(Heal { answer, failed: false });
             }
-            Err(mpsc::RecvTimeoutError::Timeout) => {}
-            Err(mpsc::RecvTimeoutError::Disconnected) => return engine.into_environment(),
+            Err(mpsc::TryRecvError::Empty) => {}
+            Err(mpsc::TryRecvError::Disconnected) => return engine.into_environment(),
         }
         // After the main phase too: nodes go on having news.
         let Some(start) = main_start else {

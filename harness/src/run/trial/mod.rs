@@ -27,6 +27,7 @@ use crate::config::checks;
 use crate::exit::{Ending, Failure};
 use crate::run::runner::Recorded;
 use crate::run::runner::interrupt::Interrupts;
+use crate::run::shortcuts::Shortcuts;
 use crate::store::{FORMAT, RunDir, RunRecord};
 use crate::terminal::progress::Progress;
 use crate::terminal::screen::{self, say};
@@ -399,9 +400,12 @@ fn store(
     let mut failures = Vec::new();
     failures.extend(record.facts.history_damage.clone().map(Failure::ControlLost));
     failures.extend(run.write_judgements(verdict, judgements).err());
-    let report = match write_report(run, record, recorded, judgements, trace) {
-        Ok(path) => path,
-        Err(why) => format!("not generated: {why}"),
+    let is_deferred = matches!(ending, Ending::Valid | Ending::Unknown)
+        && Shortcuts::of_this_process().defers_report;
+    let report = match is_deferred {
+        true => "generated if the hunt keeps this run".to_owned(),
+        false => write_report(run, record, recorded, judgements, trace)
+            .unwrap_or_else(|why| format!("not generated: {why}")),
     };
     failures.extend(run.write_record(record).err());
     failures.extend(trace.and_then(|trace| simulated::write_trace(run, trace).err()));

@@ -58,6 +58,7 @@ use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// The port on which every node of a namespaced cluster serves.
@@ -159,6 +160,7 @@ pub struct RealCluster {
     capabilities: Capabilities,
     children: Option<Children>,
     has_disks: bool,
+    has_link_faults: Arc<AtomicBool>,
     networks: Arc<[Option<Arc<OwnedFd>>]>,
     members: Option<Asker>,
     names: Option<NameFile>,
@@ -169,11 +171,18 @@ pub struct RealCluster {
 
 /// Reports what was found out about nodes as if they had said it.
 #[derive(Clone, Debug)]
-pub struct Announcer(Arc<NewsDesk>);
+pub struct Announcer {
+    desk: Arc<NewsDesk>,
+    has_link_faults: Arc<AtomicBool>,
+}
 
 impl Announcer {
     pub(crate) fn announce(&self, node: NodeId, note: Note) {
-        self.0.tell(node, NodeEvent::Note(note));
+        self.desk.tell(node, NodeEvent::Note(note));
+    }
+
+    pub(crate) fn has_link_faults(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.has_link_faults)
     }
 }
 
@@ -219,6 +228,7 @@ impl RealCluster {
             capabilities,
             children,
             has_disks: false,
+            has_link_faults: Arc::default(),
             members: None,
             names: None,
             stopping: BTreeMap::new(),
@@ -238,7 +248,10 @@ impl RealCluster {
 
     /// Where the leader of a user's system is reported.
     pub fn announcer(&self) -> Announcer {
-        Announcer(Arc::clone(&self.desk))
+        Announcer {
+            desk: Arc::clone(&self.desk),
+            has_link_faults: Arc::clone(&self.has_link_faults),
+        }
     }
 
     /// Gives every node a disk that can fail. To be called before the first start; a node that
@@ -264,6 +277,8 @@ impl RealCluster {
     /// Watches the events of the nodes, whose logs are in the directories below `nodes`. To be
     /// called after [`Self::add_disks`] and before the first start.
     pub fn watch_events(&mut self, nodes: &Path) {
+        // Such runs are short, and mount a disk again after each power failure.
+        crate::sys::zero_large_blocks_lazily();
         let hub = Arc::new(EventHub::default());
         self.network.watch_events(&hub);
         let mut logs = Vec::new();
@@ -545,6 +560,7 @@ impl Environment for RealCluster {
     }
 
     fn set_links(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
+        self.has_link_faults.store(matrix.touched().next().is_some(), Ordering::Relaxed);
         self.network.set(matrix)
     }
 

@@ -5,9 +5,11 @@
 
 use crate::environment::{NodeEvent, NodeNews};
 use crate::links::NodeId;
+use crate::protocol::Note;
 use std::collections::VecDeque;
 use std::io::{BufRead, BufReader, Read};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::thread::{self, Thread};
 
 /// The longest status line.
 const LINE_BYTES_MAX: u64 = 64 << 10;
@@ -29,6 +31,8 @@ struct DeskState {
     /// The running generation by node number.
     generations: Vec<u64>,
     lost: u64,
+    /// The thread that last took news, which may be parked until there are more.
+    reader: Option<Thread>,
 }
 
 impl NewsDesk {
@@ -59,6 +63,10 @@ impl NewsDesk {
             // Its last words may still come.
             state.generations[usize::from(node.0)] = NOBODY;
         }
+        // Coverage notes can come with every operation.
+        if !matches!(what, NodeEvent::Note(Note::Sometimes { .. })) {
+            state.reader.iter().for_each(Thread::unpark);
+        }
         state.news.push_back(NodeNews { node, what });
     }
 
@@ -70,9 +78,11 @@ impl NewsDesk {
         }
     }
 
-    /// Takes all news, oldest first.
+    /// Takes all news, oldest first. Later news unpark the calling thread.
     pub(crate) fn take(&self) -> Vec<NodeNews> {
-        std::mem::take(&mut self.lock().news).into()
+        let mut state = self.lock();
+        state.reader = Some(thread::current());
+        std::mem::take(&mut state.news).into()
     }
 
     /// How many news were thrown away because nobody took them.

@@ -13,7 +13,7 @@ use super::tail::Tail;
 use checkers::assertions::Finding;
 use nix::fcntl::{OFlag, openat, renameat};
 use nix::sys::stat::{Mode, fchmod};
-use nix::unistd::{UnlinkatFlags, unlinkat};
+use nix::unistd::{Pid, UnlinkatFlags, gettid, unlinkat};
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -21,6 +21,9 @@ use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::time::{Duration, Instant};
 
 const READ_EVERY: Duration = Duration::from_millis(20);
+
+/// The same while there is no writer, and the first one would wake the thread.
+const READ_IDLE_EVERY: Duration = Duration::from_millis(500);
 
 /// How long a replaced file stays open in any case: a writer may have found it by its name and
 /// not have opened it yet.
@@ -40,6 +43,7 @@ const SHARED_FILE: &str = "programs that started concurrently shared an assertio
 pub(in crate::external) struct Collector {
     source: String,
     requests: Sender<Request>,
+    thread: Pid,
 }
 
 /// Asks for the findings so far.
@@ -55,6 +59,10 @@ pub(super) trait Source {
     fn read(&mut self, findings: &mut Findings);
     /// Reads unfinished lines, and cleans up.
     fn finish(&mut self, findings: &mut Findings);
+    /// Whether nothing can be written without waking the thread.
+    fn is_idle(&self) -> bool {
+        false
+    }
 }
 
 impl Collector {
@@ -77,14 +85,14 @@ impl Collector {
             sys::hold_signals();
             match open() {
                 Ok(sources) => {
-                    let _ = opened.send(Ok(()));
+                    let _ = opened.send(Ok(gettid()));
                     serve(sources, findings, &inbox);
                 }
                 Err(error) => _ = opened.send(Err(error)),
             }
         })?;
-        ready.recv().map_err(io::Error::other)??;
-        Ok(Self { source: source.to_owned(), requests })
+        let thread = ready.recv().map_err(io::Error::other)??;
+        Ok(Self { source: source.to_owned(), requests, thread })
     }
 
     /// The findings since the last call.
@@ -100,8 +108,17 @@ impl Collector {
     fn request(&self, is_last: bool) -> Vec<Finding> {
         let (reply, findings) = channel();
         let _ = self.requests.send(Request { is_last, reply });
+        sys::wake(self.thread);
         let lost = |_| vec![Finding::unchecked(&self.source, "the assertion reader died")];
         findings.recv().unwrap_or_else(lost)
+    }
+}
+
+impl Drop for Collector {
+    fn drop(&mut self) {
+        // The thread cleans up when it finds its channel closed.
+        self.requests = channel().0;
+        sys::wake(self.thread);
     }
 }
 
@@ -125,7 +142,8 @@ fn serve(mut sources: Vec<impl Source>, mut findings: Findings, inbox: &Receiver
         if is_last {
             return;
         }
-        sys::wait_for_writer(READ_EVERY);
+        let is_idle = sources.iter().all(Source::is_idle);
+        sys::wait_for_writer(if is_idle { READ_IDLE_EVERY } else { READ_EVERY });
     }
 }
 
@@ -139,6 +157,8 @@ struct Spool {
     replaced: Vec<(File, Tail, Instant)>,
     /// Whether several writers are known to have opened one file since the last read.
     is_shared: bool,
+    /// Whether a new name in the directory wakes the thread.
+    is_watched: bool,
 }
 
 impl Spool {
@@ -158,7 +178,8 @@ impl Spool {
         };
         let current = (current, Tail::default());
         let (replaced, is_shared) = (Vec::new(), false);
-        let mut spool = Self { directory, name, current, can_replace, replaced, is_shared };
+        let mut spool =
+            Self { directory, name, current, can_replace, replaced, is_shared, is_watched: false };
         spool.replace_if_opened()?;
         Ok(spool)
     }
@@ -221,7 +242,12 @@ impl Spool {
 }
 
 impl Source for Spool {
+    fn is_idle(&self) -> bool {
+        self.is_watched && self.replaced.is_empty() && sys::is_leased(&self.current.0)
+    }
+
     fn read(&mut self, findings: &mut Findings) {
+        self.is_watched = sys::watch_names(&self.directory);
         self.adopt_foreign_file();
         if self.replace_if_opened().is_err() {
             // Writers share the file from now on.

@@ -3,6 +3,7 @@
 
 use nix::libc;
 use nix::sys::signal::{SigSet, Signal};
+use nix::unistd::Pid;
 use std::fs::File;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
@@ -16,17 +17,35 @@ const WAKE_UP: Signal = Signal::SIGURG;
 const F_SETSIG: libc::c_int = 10;
 const F_SETOWN_EX: libc::c_int = 15;
 const F_OWNER_TID: libc::c_int = 0;
+const DN_CREATE: libc::c_int = 4;
 
 /// Takes a lease whose break wakes the calling thread. It fails if the file is open for writing,
 /// or if its file system has no leases.
 pub(super) fn lease(file: &File) -> bool {
+    subscribe(file, libc::F_SETLEASE, libc::F_RDLCK)
+}
+
+/// Wakes the calling thread once, when a file is created in this directory or moved there.
+pub(super) fn watch_names(directory: &File) -> bool {
+    subscribe(directory, libc::F_NOTIFY, DN_CREATE)
+}
+
+/// Ends the [`wait_for_writer`] of a thread of this process.
+pub(super) fn wake(thread: Pid) {
+    // SAFETY: the call takes numbers only.
+    unsafe {
+        libc::syscall(libc::SYS_tgkill, libc::getpid(), thread.as_raw(), WAKE_UP as libc::c_int)
+    };
+}
+
+fn subscribe(file: &File, command: libc::c_int, argument: libc::c_int) -> bool {
     let (file, owner) = (file.as_raw_fd(), [F_OWNER_TID, nix::unistd::gettid().as_raw()]);
     // SAFETY: `owner` has the layout of `struct f_owner_ex` and outlives the call; the other
     // arguments are numbers.
     unsafe {
         libc::fcntl(file, F_SETSIG, WAKE_UP as libc::c_int) == 0
             && libc::fcntl(file, F_SETOWN_EX, owner.as_ptr()) == 0
-            && libc::fcntl(file, libc::F_SETLEASE, libc::F_RDLCK) == 0
+            && libc::fcntl(file, command, argument) == 0
     }
 }
 

@@ -41,6 +41,13 @@ impl<'a> Validation<'a> {
         } else {
             self.check_roles()?;
         }
+        for step in &cluster.prepare {
+            self.check_step(step)?;
+            let words = step.run.as_ref().ok_or("[cluster] prepare needs `run`")?.words()?;
+            if words.iter().any(|word| word.contains("{file:")) {
+                return Err("[cluster] prepare runs before {file:PATH} is written".into());
+            }
+        }
         cluster.all().try_for_each(|step| self.check_step(step))?;
         leader.iter().try_for_each(|probe| self.check_leader(probe))?;
         if let Some(membership) = &self.file.membership {

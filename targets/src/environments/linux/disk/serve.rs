@@ -55,6 +55,7 @@ pub(super) struct Server {
     /// The power has failed since if the ground is at another.
     session: u64,
     root: Arc<File>,
+    root_path: Arc<Path>,
     known: Arc<Mutex<Known>>,
     watch: Option<Watch>,
 }
@@ -70,7 +71,9 @@ impl Server {
         session: u64,
         watch: Option<Watch>,
     ) -> io::Result<Self> {
-        Ok(Self { ground, session, root: Arc::new(place(folder)?), known: Arc::default(), watch })
+        let root = Arc::new(place(folder)?);
+        let root_path = fs::read_link(path(&root))?.into();
+        Ok(Self { ground, session, root, root_path, known: Arc::default(), watch })
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {

@@ -32,7 +32,7 @@ impl Server {
         let watch = self.watch.as_ref()?;
         let mut whole = read_link(path(&*file.ok()?)).ok()?;
         whole.extend(name);
-        let inside = whole.strip_prefix(read_link(path(&self.root)).ok()?).ok()?;
+        let inside = whole.strip_prefix(&self.root_path).ok()?;
         let text = inside.strip_prefix(watch.data).unwrap_or(inside).to_string_lossy();
         let text = if text.is_empty() { "." } else { &text };
         (!text.ends_with(" (deleted)")).then(|| text.to_owned())

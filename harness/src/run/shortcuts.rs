@@ -1,0 +1,30 @@
+//! Work that a search spares its runs. None of it changes a verdict, so it is not part of a case,
+//! and reaches the child process through its environment.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+const DEFERS_REPORT: &str = "TRIBUNAL_DEFERS_REPORT";
+const DATA_CACHE: &str = "TRIBUNAL_DATA_CACHE";
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Shortcuts {
+    /// Whether a run without a violation leaves its report to the caller, who may delete the run.
+    pub(crate) defers_report: bool,
+    /// The directory in which runs share the results of `[cluster] prepare`.
+    pub(crate) data_cache: Option<PathBuf>,
+}
+
+impl Shortcuts {
+    pub(crate) fn of_this_process() -> Self {
+        Self {
+            defers_report: std::env::var_os(DEFERS_REPORT).is_some(),
+            data_cache: std::env::var_os(DATA_CACHE).map(PathBuf::from),
+        }
+    }
+
+    pub(crate) fn pass_to(&self, command: &mut Command) {
+        command.envs(self.defers_report.then_some((DEFERS_REPORT, "1")));
+        command.envs(self.data_cache.iter().map(|directory| (DATA_CACHE, directory)));
+    }
+}
