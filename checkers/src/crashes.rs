@@ -68,11 +68,7 @@ struct Finding {
 
 /// Judges whether every node stayed up unless a fault took it down.
 pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judgement {
-    let mut scan = Scan { disk_faults, ..Scan::default() };
-    for &index in history.notes() {
-        scan.note(history, index as usize);
-    }
-    scan.add_nodes_that_stayed_down(history);
+    let scan = Scan::of(history, disk_faults);
     let Scan { findings, expected, unreachable, unsearched, has_failed_restart, .. } = scan;
     let reason = match unsearched {
         Some(_) => Reason::LogIncomplete,
@@ -103,6 +99,12 @@ pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judg
     Judgement { checker: "crashes".to_owned(), claim, verdict, figures }.with_reason(reason)
 }
 
+/// The evidence of each crash by itself. That of [`check`] has only the first few.
+pub fn each(history: &History, disk_faults: &[DiskFault]) -> Vec<OrderEvidence> {
+    let findings = Scan::of(history, disk_faults).findings;
+    findings.chunks(1).filter_map(|finding| evidence(history, finding)).collect()
+}
+
 #[derive(Default)]
 struct Scan<'a> {
     disk_faults: &'a [DiskFault],
@@ -119,7 +121,16 @@ struct Scan<'a> {
     has_failed_restart: bool,
 }
 
-impl Scan<'_> {
+impl<'a> Scan<'a> {
+    fn of(history: &History, disk_faults: &'a [DiskFault]) -> Self {
+        let mut scan = Scan { disk_faults, ..Scan::default() };
+        for &index in history.notes() {
+            scan.note(history, index as usize);
+        }
+        scan.add_nodes_that_stayed_down(history);
+        scan
+    }
+
     fn note(&mut self, history: &History, index: usize) {
         let event = &history.events()[index];
         // Parsing every fault is slow, and most runs have no use for it.

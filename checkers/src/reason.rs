@@ -75,6 +75,7 @@ reasons! {
     SettingIgnored = "setting-ignored": "A setting has no effect in this mode."
     SlowRecovery = "slow-recovery": "In a hunt, the system took very long to recover."
     OtherBuild = "other-build": "A resumed hunt includes cases that another build ran."
+    KnownFinding = "known-finding": "A note on whether a known finding of a hunt still occurs."
     EffectUnverified = "effect-unverified":
         "A process was killed or paused, but no probe could show that it was the node's server."
     DamagedNodeDown = "damaged-node-down": "A node refuses to run with its damaged files."

@@ -25,6 +25,10 @@ pub struct HuntPage {
     pub warnings: Vec<String>,
     /// The distinct findings.
     pub findings: Vec<FindingRow>,
+    /// For each known finding, whether it still occurs, and the relative paths of its reports.
+    pub known: Vec<(String, Vec<String>)>,
+    /// Assertion and panic lines of the nodes' logs, each with its number of cases.
+    pub log_lines: Vec<(String, u64)>,
     /// The cases whose events were counted.
     pub cases: u64,
     /// Every event that was seen.
@@ -71,6 +75,8 @@ pub struct FindingRow {
     pub file: String,
     /// The relative path of a run's report.
     pub report: String,
+    /// The same for the cases that are counted with it, and may be a different bug.
+    pub similar_reports: Vec<String>,
 }
 
 /// An event.

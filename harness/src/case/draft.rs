@@ -57,6 +57,10 @@ impl CaseDraft {
                     .to_owned(),
             ));
         }
+        if case.spec.restart_crashed && case.runs_in_memory() {
+            let text = "--restart-crashed is not supported for a simulated bundled system";
+            return Err(Failure::Usage(text.to_owned()));
+        }
         case.check_steps(|fault| case.why_never(fault)).map_err(Failure::Usage)?;
         Ok(case)
     }

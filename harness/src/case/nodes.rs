@@ -93,6 +93,7 @@ pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
         ),
     };
     roster.is_users_system = file.is_some();
+    roster.restarts_crashed = spec.restart_crashed;
     roster.has_single_channel = file.is_some_and(|file| file.system.speaks.is_some());
     let commands = file.iter().flat_map(|file| &file.faults);
     roster.commands = commands.map(|(name, fault)| (name.clone(), fault.on.clone())).collect();

@@ -66,6 +66,9 @@ pub(crate) struct HuntFlags {
     /// Stop at the first violation, without minimizing it
     #[arg(long, value_enum, value_name = "CONDITION")]
     pub(crate) stop_on: Option<StopOn>,
+    /// File of known findings, which are reported but do not fail the hunt
+    #[arg(long, value_name = "FILE")]
+    pub(crate) known: Option<PathBuf>,
     /// Exit with code 2 if a hunt without findings has warnings
     #[arg(long)]
     pub(crate) deny_warnings: bool,

@@ -74,6 +74,9 @@ pub(crate) enum Action {
     Merge {
         #[command(flatten)]
         args: MergeArgs,
+        /// Known findings of the hunts [default: those that they were given]
+        #[arg(long, value_name = "FILE")]
+        known: Option<PathBuf>,
         /// Fail tests that have warnings, such as dropped or shortened faults
         #[arg(long)]
         deny_warnings: bool,

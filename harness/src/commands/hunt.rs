@@ -6,12 +6,14 @@ use crate::cli::hunt::{HuntArgs, HuntFlags};
 use crate::cli::invocation::{Action, Invocation};
 use crate::config::PartialSpec;
 use crate::config::system_file::SystemUnderTest;
+use crate::config::values::StopOn;
 use crate::exit::{Ending, Failure};
 use crate::run::needs;
 use crate::run::runner::interrupt::Interrupts;
 use crate::search::directory;
 use crate::search::hunt::Hunt;
 use crate::search::journal::{Journal, Subject};
+use crate::search::known::{self, KnownFinding};
 use crate::search::runner::Runner;
 use crate::search::shard::Shard;
 use crate::search::strategies::{self, Strategy};
@@ -54,6 +56,8 @@ pub(super) struct Settings {
     pub(super) strategy: Box<dyn Strategy>,
     stops_on_violation: bool,
     cases_max: u64,
+    known: Vec<KnownFinding>,
+    known_cases: Vec<(usize, CaseDraft)>,
     pub(super) warnings: Vec<String>,
 }
 
@@ -66,6 +70,7 @@ pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure
     let _lock = directory::lock(&path)?;
     let (mut journal, note) = settings.open(args, &path, new)?;
     settings.warnings.iter().for_each(|it| _ = journal.add_warning(Reason::SettingIgnored, it));
+    journal.set_known(&settings.known);
     journal.start();
     journal.write(&path).map_err(|failure| Failure::SetUp(failure.to_string()))?;
 
@@ -90,6 +95,7 @@ pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure
         runner: &runner,
         cases_max: *cases_max,
         stops_on_violation: *stops_on_violation,
+        known_cases: &settings.known_cases,
         store: Some(&args.store.store),
     };
     let (mut journal, mut failure) = hunt.run(journal, Progress::new(args.progress), &announce);
@@ -110,7 +116,7 @@ pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure
     if args.json {
         let endings = [
             (journal.incomplete.is_some(), "broken"),
-            (*stops_on_violation && !journal.findings.is_empty(), "found"),
+            (*stops_on_violation && journal.new_findings().next().is_some(), "found"),
             (cancelled(), "cancelled"),
             (journal.position >= *cases_max, "cases"),
         ];
@@ -171,6 +177,25 @@ fn given_settings(args: &HuntArgs, flags: &HuntFlags) -> Result<PartialSpec, Fai
     }
 }
 
+/// The run of a known finding's scenario. The hunt's settings override those of its entry.
+fn known_case(
+    system: SystemUnderTest,
+    common: &PartialSpec,
+    own: PartialSpec,
+) -> Result<CaseDraft, Failure> {
+    let common = PartialSpec {
+        seed: own.seed.or(Some(None)),
+        time: None,
+        crash_states: None,
+        stop_on: Some(Some(StopOn::Violation)),
+        ..common.clone()
+    };
+    let mut draft = CaseDraft::merge(system, common.over(own))?;
+    draft.clone().resolve()?;
+    draft.spec.events = draft.spec.crash_states.is_none();
+    Ok(draft)
+}
+
 /// The flags by which a journal is recognized.
 fn identifying_flags(mut given: PartialSpec, is_in_memory: bool) -> Vec<String> {
     given.on = given.on.filter(|_| !is_in_memory);
@@ -215,7 +240,7 @@ impl Settings {
         if !system.target.system.is_a_program() {
             common.on.get_or_insert_with(|| Selection::simulator().to_string());
         }
-        let draft = CaseDraft::merge(system, common)?;
+        let draft = CaseDraft::merge(system, common.clone())?;
         let base = draft.clone().resolve()?;
         let strategy = strategies::create(flags.strategy.as_deref(), &draft, &base, &given)?;
 
@@ -228,10 +253,34 @@ impl Settings {
         if args.keep_going && flags.stop_on.is_some() {
             warnings.push("--keep-going has no effect in a hunt with --stop-on".to_owned());
         }
+        if flags.known.is_some() && base.runs_in_memory() {
+            return refuse("--known is not supported for a simulated bundled system".into());
+        }
+        let known = flags.known.as_deref().map(known::read).transpose()?.unwrap_or_default();
+        let mut known_cases = Vec::new();
+        for (position, entry) in known.iter().enumerate() {
+            match entry.settings()?.map(|own| known_case(system, &common, own)).transpose() {
+                Ok(draft) => known_cases.extend(draft.map(|it| (position, it))),
+                Err(why) => warnings.push(format!(
+                    "the scenario of known finding {} cannot run: {why}",
+                    harmless(&entry.name)
+                )),
+            }
+        }
         let stops_on_violation =
             flags.stop_on.is_some() || base.runs_in_memory() && !args.keep_going;
         let checksum = system.configuration.map(SystemConfig::fingerprint).unwrap_or_default();
-        Ok(Self { given, base, checksum, strategy, stops_on_violation, cases_max, warnings })
+        Ok(Self {
+            given,
+            base,
+            checksum,
+            strategy,
+            stops_on_violation,
+            cases_max,
+            known,
+            known_cases,
+            warnings,
+        })
     }
 
     fn has_same_flags(&self, stored: &Subject, new: &Subject) -> bool {
@@ -288,6 +337,7 @@ impl Settings {
             return start_over(new, "this hunt replaces an earlier one");
         }
         let mut journal = Journal::read(path)?;
+        journal.set_known(&self.known);
         let (stored, asked) = (&journal.subject, &new.subject);
         let difference = match self.has_same_flags(stored, asked) {
             true => {
@@ -306,7 +356,7 @@ impl Settings {
             )));
         }
         let finished = match journal.position {
-            _ if self.stops_on_violation && !journal.findings.is_empty() => {
+            _ if self.stops_on_violation && journal.new_findings().next().is_some() => {
                 Some(("the hunt had stopped at a finding".to_owned(), "--keep-going"))
             }
             done if done >= self.cases_max => {

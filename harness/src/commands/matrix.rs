@@ -351,6 +351,7 @@ impl Maker<'_> {
             runner: &runner,
             cases_max,
             stops_on_violation: !correct,
+            known_cases: &[],
             store: None,
         };
         let hunted = journal::Subject {

@@ -16,11 +16,21 @@ use std::path::Path;
 const VALUES_MAX: usize = 5;
 
 /// Merges, and ends as one suite with all of these tests would have ended.
-pub(super) fn merge(args: &MergeArgs, deny_warnings: bool) -> Result<Ending, Failure> {
+pub(super) fn merge(
+    args: &MergeArgs,
+    deny_warnings: bool,
+    known: Option<&Path>,
+) -> Result<Ending, Failure> {
     if args.folders.iter().any(|directory| !search::merge::hunts_in(directory).is_empty()) {
-        let merged = search::merge::merge(&args.folders, &args.out)?;
+        let known = known.map(search::known::read).transpose()?;
+        let merged = search::merge::merge(&args.folders, &args.out, known)?;
         say(&merged.text(&args.out));
         return merged.conclude(deny_warnings);
+    }
+    if known.is_some() {
+        return Err(Failure::Usage(
+            "--known applies to hunts; in a suite, use the key `known`".to_owned(),
+        ));
     }
     fs::create_dir_all(&args.out).map_err(|error| refused(&args.out, &error))?;
     let out = fs::canonicalize(&args.out).map_err(|error| refused(&args.out, &error))?;

@@ -50,7 +50,9 @@ pub(crate) fn dispatch(command: Action, environment: Option<Selection>) -> ExitC
         Action::Try(args) => try_system::try_system(&args, environment),
         Action::Hunt { args, flags } => conclude(hunt::hunt(&args, &flags)),
         Action::Suite { args, deny_warnings } => conclude(suite::suite(&args, deny_warnings)),
-        Action::Merge { args, deny_warnings } => conclude(merge::merge(&args, deny_warnings)),
+        Action::Merge { args, deny_warnings, known } => {
+            conclude(merge::merge(&args, deny_warnings, known.as_deref()))
+        }
         Action::Matrix(args) => conclude(matrix::matrix(&args, &or_default())),
         Action::Replay { args, flags } => replay::replay(&args, environment, &flags),
         Action::Shrink { args, has_budget } => conclude(shrink::shrink(&args, has_budget)),

@@ -44,6 +44,7 @@ const SETTINGS: &[(&str, &str, &str)] = &[
     ("progress", "plain", "suite hunt"),
     ("rate", "11", ""),
     ("reads", "lease", "own"),
+    ("restart-crashed", "", "sim+bundled"),
     ("scenario", "kill n1; heal", "hunt"),
     ("seed", "42", "suite"),
     ("set", "heartbeat=21", "own"),

@@ -352,6 +352,7 @@ impl RunArgs {
         }
         spec.options.extend(spec.scenario.map(|steps| format!("scenario={steps}")));
         spec.options.extend(spec.events.then(|| "events=on".to_owned()));
+        spec.options.extend(spec.restart_crashed.then(|| "restart-crashed=on".to_owned()));
         let services =
             ServiceArgs { compose: spec.compose, names: spec.services, hosts: hosts_of(&spec.on) };
         let on = spec.on.parse().map_or(On::Local, |selection| On::closest_to(&selection));

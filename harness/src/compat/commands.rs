@@ -27,7 +27,7 @@ pub fn execute(command: Command) -> ExitCode {
         }
         Command::Hunt(args) => Action::Hunt { args, flags: Default::default() },
         Command::Suite(args) => Action::Suite { args, deny_warnings: false },
-        Command::Merge(args) => Action::Merge { args, deny_warnings: false },
+        Command::Merge(args) => Action::Merge { args, deny_warnings: false, known: None },
         Command::Replay(args) => Action::Replay { args, flags: Default::default() },
         Command::Shrink(args) => Action::Shrink { args, has_budget: false },
         Command::Check(args) => Action::Check { args, functions: Default::default() },

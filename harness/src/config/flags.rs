@@ -81,6 +81,8 @@ impl PartialSpec {
                 typed.scenario = Some(Some(steps.to_owned()));
             } else if option == "events=on" {
                 typed.events = Some(true);
+            } else if option == "restart-crashed=on" {
+                typed.restart_crashed = Some(true);
             } else {
                 typed.options.get_or_insert_default().push(option);
             }
@@ -91,6 +93,7 @@ impl PartialSpec {
         self.disk_model.take_if(|model| model.is_none());
         self.crash_states.take_if(|count| count.is_none());
         self.events.take_if(|records| !*records);
+        self.restart_crashed.take_if(|restarts| !*restarts);
         Ok(self.over(typed))
     }
 
@@ -173,6 +176,7 @@ impl CaseSpec {
             ("link-delay", micros(self.link_delay)),
             ("sync-delay", micros(self.sync_delay)),
             ("stop-on", choice(self.stop_on)),
+            ("restart-crashed", switch(self.restart_crashed)),
             ("fabric", choice(Some(self.fabric))),
             ("store", each([self.store.display()])),
             ("allow-missing-faults", switch(self.allow_missing_faults)),

@@ -202,6 +202,9 @@ settings! {
     /// Stop the workload early on this condition, then heal the faults and check the whole history
     #[arg(long, value_enum, value_name = "CONDITION", help_heading = "Checking")]
     stop_on: Option<StopOn>,
+    /// Restart a node that crashes and continue, even with --stop-on; the run is still invalid
+    #[arg(long, help_heading = "Checking")]
+    restart_crashed: bool,
     /// Keep the nodes' data directories in the run directory
     #[arg(long, help_heading = "Output")]
     keep_data: bool,

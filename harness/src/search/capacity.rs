@@ -34,6 +34,7 @@ struct State {
     waiting_repetitions: usize,
     waiting_cases: usize,
     repetitions_in_a_row: usize,
+    are_cases_suspended: bool,
     peak: usize,
     sampled: Instant,
     /// Idle and total clock ticks at that time.
@@ -62,6 +63,7 @@ impl Capacity {
             waiting_repetitions: 0,
             waiting_cases: 0,
             repetitions_in_a_row: 0,
+            are_cases_suspended: false,
             peak: 0,
             sampled: Instant::now(),
             ticks: cpu_ticks().unwrap_or_default(),
@@ -76,6 +78,11 @@ impl Capacity {
 
     pub(crate) fn admit_only_one(&self) {
         self.state().fixed = Some(1);
+    }
+
+    /// While cases are suspended, repetitions get every slot.
+    pub(super) fn suspend_cases(&self, are_suspended: bool) {
+        self.state().are_cases_suspended = are_suspended;
     }
 
     /// The most runs that it may admit at once.
@@ -128,6 +135,7 @@ impl State {
         let is_search_due =
             self.cases == 0 && self.repetitions_in_a_row >= REPETITIONS_IN_A_ROW_MAX;
         let yields = match purpose {
+            _ if self.are_cases_suspended => purpose == Purpose::Case,
             Purpose::Case => {
                 self.waiting_repetitions > 0 && 3 * (self.cases + 1) > running + 1 && !is_search_due
             }

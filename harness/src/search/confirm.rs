@@ -3,6 +3,7 @@
 
 use super::observation::Observation;
 use super::runner::Runner;
+use super::symptom::Symptom;
 use crate::config::checks;
 use crate::verdict::recovery::{CONFIRMED_AFTER, SUSPECTED_AFTER};
 use std::time::Duration;
@@ -19,7 +20,11 @@ pub(super) enum Confirmation {
 }
 
 /// Repeats the faults that the case has injected, and the case as it was drawn, in turn.
-pub(super) fn confirm(runner: &Runner<'_>, suspect: &Observation) -> Confirmation {
+pub(super) fn confirm(
+    runner: &Runner<'_>,
+    suspect: &Observation,
+    is_new: &dyn Fn(&Symptom) -> bool,
+) -> Confirmation {
     let deadline = checks::CheckSetting::RecoverWithin(CONFIRMED_AFTER);
     let mut recipe = suspect.recipe();
     let mut drawn = suspect.case.draft();
@@ -33,11 +38,12 @@ pub(super) fn confirm(runner: &Runner<'_>, suspect: &Observation) -> Confirmatio
     });
     for spec in specs.take_while(|_| !runner.is_aborted()) {
         let Ok(observed) = runner.repeat_to_the_end(&spec) else { continue };
-        if observed.violation.is_some() {
+        // Another symptom, such as a known crash, says nothing about the outage.
+        if observed.violations().iter().any(|it| it.symptom.is_outage() || is_new(&it.symptom)) {
             return Confirmation::Violation(Box::new(observed));
         }
         let recovery = Duration::from_millis(observed.longest_recovery_ms);
-        if !observed.has_not_recovered() && recovery >= SUSPECTED_AFTER {
+        if !observed.has_unexplained_outage() && recovery >= SUSPECTED_AFTER {
             return Confirmation::SlowRecovery;
         }
     }

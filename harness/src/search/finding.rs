@@ -3,7 +3,7 @@
 use super::observation::Observation;
 use super::recipe::{Rate, Recipe};
 use super::runner::RUNS;
-use super::symptom::{Cause, Symptom};
+use super::symptom::{Cause, Symptom, includes_all};
 use crate::run::executor::outcome::CaseOutcome;
 use serde::{Deserialize, Serialize};
 use std::fs;
@@ -17,6 +17,8 @@ pub(super) const EARLIER: &str = "before-";
 
 const EXPLAINED_FAULTS_MAX: usize = 3;
 
+const SIMILAR_RUNS_MAX: usize = 5;
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Finding {
@@ -29,6 +31,15 @@ pub(crate) struct Finding {
     pub(crate) cases: u64,
     /// A run that shows it, see [`Self::run_path`].
     pub(crate) run: Option<String>,
+    /// The runs of cases that are counted with it, and may still be a different bug.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) similar_runs: Vec<String>,
+    /// The name of the entry of `--known` that explains it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) known: Option<String>,
+    /// Whether its case has passed without the causes of the findings that it resembles.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_attributed: bool,
     pub(crate) scenario: Vec<String>,
     pub(crate) faults: usize,
     pub(crate) causes: Vec<Cause>,
@@ -90,6 +101,22 @@ impl Finding {
         Some(new)
     }
 
+    /// One for each symptom of a case. They share its run.
+    pub(super) fn all_of(observed: &mut Observation, directory: &Path) -> Vec<Self> {
+        if observed.run.is_none() {
+            return Vec::from_iter(Self::new(observed, directory));
+        }
+        let findings = observed.violations().into_iter().filter_map(|violation| {
+            observed.focus_on(&violation.symptom);
+            Self::new(observed, directory)
+        });
+        findings.collect()
+    }
+
+    pub(super) fn runs(&self) -> impl Iterator<Item = &String> {
+        self.run.iter().chain(&self.similar_runs)
+    }
+
     /// The directory of its run. That of a bundled simulation is in the hunt's store.
     pub(crate) fn run_path(&self, directory: &Path) -> Option<PathBuf> {
         let run = self.run.as_deref()?;
@@ -132,12 +159,40 @@ impl Finding {
         std::mem::replace(&mut self.run, observed.keep(directory))
     }
 
-    /// Whether the other one is taken to be the same bug: a crash with the same message, or a
-    /// violation whose run has all the faults that this one needs.
-    pub(super) fn explains(&self, other: &Self) -> bool {
-        let has = |needed| other.causes.iter().any(|cause| cause.includes(needed));
+    /// Whether it waits to be minimized.
+    pub(super) fn is_pending(&self) -> bool {
+        !self.is_minimized && self.known.is_none()
+    }
+
+    /// Whether enough is known to compare it with other findings.
+    pub(super) fn is_identified(&self) -> bool {
+        self.symptom.crash.is_some() || self.is_minimized || self.is_attributed
+    }
+
+    /// Sorts it before the findings that it may explain.
+    pub(super) fn generality(&self) -> (bool, usize) {
+        (!self.is_minimized, if self.is_minimized { self.causes.len() } else { 0 })
+    }
+
+    /// Whether the other one has the same message, or else all the faults that this one needs.
+    pub(super) fn may_explain(&self, other: &Self) -> bool {
         self.symptom.is_like(&other.symptom)
-            && (self.symptom.crash.is_some() || self.is_minimized && self.causes.iter().all(has))
+            && (self.symptom.crash.is_some()
+                || self.is_minimized && includes_all(&other.causes, &self.causes))
+    }
+
+    pub(super) fn is_same_as(&self, other: &Self) -> bool {
+        self.known == other.known
+            && (self.known.is_some() || other.is_identified() && self.may_explain(other))
+    }
+
+    /// Counts the cases of another finding. Only an equal message makes its runs redundant.
+    pub(super) fn absorb(&mut self, other: &Self) {
+        self.cases += other.cases;
+        if self.symptom.crash.is_none() || self.symptom != other.symptom {
+            self.similar_runs.extend(other.runs().cloned());
+            self.similar_runs.truncate(SIMILAR_RUNS_MAX);
+        }
     }
 
     /// The name of its scenario's file.

@@ -3,11 +3,12 @@
 pub(crate) use super::subject::Subject;
 
 use super::coverage::add_counts;
-use super::finding::{Finding, store_of};
+use super::finding::{Finding, remove_run, store_of};
+use super::known::Listed;
 use super::migrate;
 use super::observation::Observation;
 use super::strategies::Knowledge;
-use super::symptom::Cause;
+use super::suspicious::SuspiciousLines;
 use crate::exit::Failure;
 use crate::search::tally::Tally;
 use crate::store::write_whole;
@@ -22,14 +23,6 @@ use std::time::UNIX_EPOCH;
 
 pub(super) const FILE: &str = "findings.json";
 const FORMAT: u32 = 1;
-
-/// So many failing cases wait to be minimized, and so many findings have a run. Further cases are
-/// counted with a finding like them, which bounds the disk space.
-const PENDING_MAX: usize = 12;
-const FINDINGS_MAX: usize = 100;
-
-/// A failing case that ran in memory needs no run: its command line repeats it.
-const CASES_MAX: usize = 1000;
 
 /// So many cases without a result keep their run.
 const EXAMPLES_MAX: usize = 8;
@@ -80,7 +73,15 @@ pub(crate) struct Journal {
     /// The directories from which `merge` took only the findings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) earlier_hunts: Vec<String>,
-    last_number: usize,
+    /// The entries of `--known`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) known: Vec<Listed>,
+    /// The failing cases that went on after their crashes, and passed every other check.
+    #[serde(default)]
+    pub(super) otherwise_passed: u64,
+    #[serde(default)]
+    pub(super) suspicious_lines: SuspiciousLines,
+    pub(super) last_number: usize,
 }
 
 impl Journal {
@@ -107,6 +108,9 @@ impl Journal {
             started_ms: 0,
             is_unfinished: false,
             earlier_hunts: Vec::new(),
+            known: Vec::new(),
+            otherwise_passed: 0,
+            suspicious_lines: SuspiciousLines::default(),
             last_number: 0,
         }
     }
@@ -156,6 +160,7 @@ impl Journal {
         }
         let known = self.tally.reasons.clone();
         self.tally.add(&observed.tried);
+        self.otherwise_passed += u64::from(observed.has_otherwise_passed());
         let new = self.tally.reasons.keys().find(|reason| !known.contains_key(*reason));
         if let Some(reason) = new
             && (self.examples.len() < EXAMPLES_MAX || observed.has_stayed_down())
@@ -170,8 +175,20 @@ impl Journal {
 
     /// The directories below `runs` that have to stay.
     pub(crate) fn kept_stores(&self) -> Vec<PathBuf> {
-        let runs = self.findings.iter().flat_map(|it| &it.run).chain(self.examples.values());
+        let runs = self.findings.iter().flat_map(Finding::runs).chain(self.examples.values());
         runs.filter_map(|run| store_of(run)).collect()
+    }
+
+    /// Removes those of these runs that no finding needs.
+    pub(super) fn release_runs(&self, directory: &Path, runs: &[String]) {
+        let is_unused =
+            |run: &&String| store_of(run).is_some_and(|it| !self.kept_stores().contains(&it));
+        runs.iter().filter(is_unused).for_each(|run| remove_run(directory, run));
+    }
+
+    /// The cases that were checked to their end.
+    pub(super) fn conclusive_cases(&self) -> u64 {
+        self.tally.valid + self.otherwise_passed
     }
 
     /// Says whether the warning is new.
@@ -183,86 +200,16 @@ impl Journal {
         is_new
     }
 
-    /// Adds a failing case or the finding of another shard. Returns it if it is a duplicate.
-    pub(crate) fn add(&mut self, new: Finding) -> Option<Finding> {
-        if new.scenario.is_empty() && new.replays {
-            let is_known =
-                self.findings.iter().any(|it| it.seed == new.seed && it.sentence == new.sentence);
-            return if is_known || self.findings.len() >= CASES_MAX {
-                Some(new)
-            } else {
-                self.push(new)
-            };
-        }
-        let is_pending = |it: &Finding| !it.is_minimized && it.symptom.is_like(&new.symptom);
-        let is_full = !new.is_minimized
-            && self.findings.iter().filter(|it| is_pending(it)).count() >= PENDING_MAX;
-        let mut known = self.findings.iter().position(|it| it.explains(&new));
-        known = known.or_else(|| self.findings.iter().rposition(is_pending).filter(|_| is_full));
-        known = known.or((self.findings.len() >= FINDINGS_MAX).then_some(FINDINGS_MAX - 1));
-        if let Some(position) = known {
-            self.findings[position].cases += new.cases;
-            return Some(new);
-        }
-        self.push(new)
-    }
-
-    fn push(&mut self, mut new: Finding) -> Option<Finding> {
-        self.last_number += 1;
-        new.number = self.last_number;
-        self.findings.push(new);
-        None
-    }
-
-    /// Marks a finding as minimized, joins it with its duplicates, and returns those.
-    pub(crate) fn finish(&mut self, number: usize) -> Vec<Finding> {
-        self.findings
-            .iter_mut()
-            .filter(|it| it.number == number)
-            .for_each(|it| it.is_minimized = true);
-        let mut duplicates = Vec::new();
-        for finding in std::mem::take(&mut self.findings) {
-            match self.findings.iter_mut().find(|known| known.explains(&finding)) {
-                Some(known) => {
-                    known.cases += finding.cases;
-                    duplicates.push(finding);
-                }
-                None => self.findings.push(finding),
-            }
-        }
-        duplicates
-    }
-
-    /// The findings, with the cases that wait to be minimized as one for each symptom.
-    pub(crate) fn distinct(&self) -> Vec<Finding> {
-        if self.subject.build.is_some() {
-            return self.findings.clone();
-        }
-        let mut distinct: Vec<Finding> = Vec::new();
-        for finding in &self.findings {
-            let is_alike = |it: &&mut Finding| {
-                !it.is_minimized && !finding.is_minimized && it.symptom.is_like(&finding.symptom)
-            };
-            match distinct.iter_mut().find(is_alike) {
-                Some(known) => known.cases += finding.cases,
-                None => distinct.push(finding.clone()),
-            }
-        }
-        distinct
-    }
-
-    /// One cause of each finding, without which it should not come again.
-    pub(crate) fn known_causes(&self) -> Vec<Cause> {
-        let reproduced = self.findings.iter().filter(|it| it.is_minimized && it.rate.failed > 0);
-        let rarest = |it: &Finding| {
-            it.causes.iter().max_by_key(|it| (it.event.is_some(), it.hits_most)).cloned()
-        };
-        reproduced.filter_map(rarest).collect()
-    }
-
     /// Adds what another shard has tried, but not its findings.
     pub(crate) fn merge_counts(&mut self, other: Self) {
         self.tally.merge(other.tally);
+        self.otherwise_passed += other.otherwise_passed;
+        self.suspicious_lines.add(other.suspicious_lines.new);
+        for ours in &mut self.known {
+            for theirs in other.known.iter().filter(|it| it.entry.name == ours.entry.name) {
+                (ours.runs, ours.passes) = (ours.runs + theirs.runs, ours.passes + theirs.passes);
+            }
+        }
         add_counts(&mut self.reason_codes, other.reason_codes);
         for text in &other.warnings {
             self.add_warning(other.warning_codes.get(text).copied().unwrap_or(Reason::Other), text);
@@ -286,49 +233,7 @@ impl Journal {
 
 #[cfg(test)]
 mod tests {
-    use super::{Cause, Finding, Journal, PENDING_MAX, Subject, store_of};
-    use crate::search::shard::Shard;
-    use serde_json::json;
-
-    fn failing(crash: Option<&str>, faults: &[&str]) -> Finding {
-        let causes: Vec<Cause> =
-            faults.iter().map(|it| Cause::new(it, it.ends_with("all"))).collect();
-        let finding = json!({
-            "number": 0, "check": "durability", "crash": crash, "sentence": "", "found_after_ms": 0,
-            "cases": 1, "run": "runs/x/y", "scenario": [], "faults": 0, "causes": causes,
-            "command": [], "rate": {"failed": 0, "runs": 0}, "is_minimized": false,
-        });
-        serde_json::from_value(finding).unwrap()
-    }
-
-    #[test]
-    fn failing_cases_are_grouped_by_crash_message_or_by_the_faults_that_matter() {
-        let subject = Subject {
-            system: String::new(),
-            flags: Vec::new(),
-            checksum: 0,
-            shard: Shard::ALL,
-            build: None,
-        };
-        let mut journal = Journal::new(subject, 1);
-        for faults in [&["power-all"][..], &["pause-one", "power-all"], &["power-one"]] {
-            assert!(journal.add(failing(None, faults)).is_none());
-        }
-        assert_eq!(journal.distinct().len(), 1);
-        assert_eq!(journal.finish(1).len(), 1);
-        for (crash, faults, is_new) in [
-            (None, "power-all", false),
-            (Some("bad index"), "power-all", true),
-            (Some("bad index"), "pause-one", false),
-            (Some("bad term"), "pause-one", true),
-        ] {
-            assert_eq!(journal.add(failing(crash, &[faults])).is_none(), is_new, "{crash:?}");
-        }
-        (0..100).for_each(|_| drop(journal.add(failing(None, &["kill-one"]))));
-        assert_eq!(journal.findings.len(), 3 + PENDING_MAX);
-        let cases: Vec<u64> = journal.distinct().iter().map(|finding| finding.cases).collect();
-        assert_eq!(cases, [3, 101, 2, 1]);
-    }
+    use super::store_of;
 
     #[test]
     fn a_journal_cannot_name_a_directory_outside_its_runs() {

@@ -39,6 +39,8 @@ pub(crate) struct Recipe {
     pub(crate) warm_up_ms: u64,
     /// Delays all steps, which gives a simulated run with the same seed another chance to fail.
     pub(crate) shift_ms: u64,
+    /// Whether the later steps are taken even if an event does not come.
+    pub(crate) skips_missing_events: bool,
 }
 
 impl Recipe {
@@ -58,6 +60,7 @@ impl Recipe {
             main_ms,
             warm_up_ms: 0,
             shift_ms: 0,
+            skips_missing_events: false,
         }
     }
 
@@ -93,6 +96,30 @@ impl Recipe {
         self.script().lines
     }
 
+    /// For a step at start-up, the step after which it is armed, before its node starts. That
+    /// is the first one that was still in force when it fired, but none before it was armed.
+    fn armed_after(&self, position: usize) -> Option<usize> {
+        let step = Some(&self.steps[position]).filter(|it| it.is_at_startup())?;
+        let earlier = || (0..position).filter(|at| !self.steps[*at].is_at_startup());
+        let in_force = earlier().find(|at| self.steps[*at].healed_ms >= step.start_ms);
+        let before_arming = earlier().rfind(|at| self.steps[*at].start_ms <= step.armed_ms());
+        match in_force {
+            Some(_) => in_force.max(before_arming),
+            None => earlier().next_back(),
+        }
+    }
+
+    fn text_of(&self, step: &TimedStep) -> String {
+        let within = format!(" within {}", seconds(step.within_ms()));
+        match step.text() {
+            text if step.is_at_startup() => format!("meanwhile {}", text.replace(&within, "")),
+            text if self.skips_missing_events => {
+                text.replace(&within, &format!("{within} or skip"))
+            }
+            text => text,
+        }
+    }
+
     fn script(&self) -> Script {
         if self.is_rewound() {
             let longest_ms = self.options.spec.time.as_millis() as u64;
@@ -106,21 +133,30 @@ impl Recipe {
             // Of the faults so far: when the last began, the last ended, and all were healed.
             let (mut began_ms, mut ended_ms, mut healed_ms) = (0, 0, 0);
             for (position, step) in self.steps.iter().enumerate() {
+                if self.armed_after(position).is_some() {
+                    // Its own time says little once earlier steps have been removed.
+                    let fired_ms = step.start_ms.min(healed_ms);
+                    ended_ms = ended_ms.max(fired_ms + step.length_ms.unwrap_or(0));
+                    healed_ms =
+                        healed_ms.max(fired_ms + step.healed_ms.saturating_sub(step.start_ms));
+                    continue;
+                }
                 let armed_ms = step.armed_ms().max(began_ms);
                 if position == 0 {
                     let warm_up_ms = step.armed_ms().min(self.warm_up_ms + REST_MS);
                     script.wait(
                         limit(step.armed_ms()).max(warm_up_ms).max(REST_MS / 2) + self.shift_ms,
                     );
-                } else if step.trigger.as_ref().is_some_and(|it| it.while_starting) {
-                    // It has to be armed before the node starts.
                 } else if armed_ms < healed_ms {
                     script.wait(armed_ms - began_ms);
                 } else {
                     script.heal_after(ended_ms - began_ms);
                     script.wait(limit(armed_ms - healed_ms));
                 }
-                script.lines.push(step.text());
+                script.lines.push(self.text_of(step));
+                let armed =
+                    (0..self.steps.len()).filter(|it| self.armed_after(*it) == Some(position));
+                script.lines.extend(armed.map(|it| self.text_of(&self.steps[it])));
                 script.longest_ms +=
                     step.within_ms() + step.healed_ms.saturating_sub(step.start_ms);
                 began_ms = step.start_ms;
@@ -185,6 +221,8 @@ impl Script {
 #[cfg(test)]
 mod tests {
     use super::{CaseDraft, Recipe, TimedStep};
+    use nemesis::engine::FiredTrigger;
+    use targets::events::Event;
 
     #[test]
     fn a_compact_scenario_keeps_overlaps_and_shortens_the_rest() {
@@ -208,5 +246,33 @@ mod tests {
              kill n3 for 0.2s; wait 0.2s; heal; wait 1s; end"
         );
         assert!(!recipe.command().unwrap().contains(&"--seed".to_owned()));
+    }
+
+    #[test]
+    fn a_step_at_startup_is_armed_before_its_node_starts_inside_an_overlap() {
+        let step = |text: &str, start_ms, length_ms, healed_ms| TimedStep {
+            words: (text.to_owned(), String::new()),
+            start_ms,
+            length_ms: Some(length_ms),
+            healed_ms,
+            ..TimedStep::default()
+        };
+        let mut trigger = FiredTrigger::new(Event::Transfer, 0, "kill".to_owned());
+        (trigger.while_starting, trigger.waited_ms) = (true, 1500);
+        trigger.when += " while starting";
+        let at_startup = TimedStep { trigger: Some(trigger), ..step("", 1500, 50, 1900) };
+        let steps = [
+            step("kill n1", 1000, 100, 1500),
+            step("pause n2", 1400, 900, 2300),
+            at_startup,
+            step("kill n3", 1800, 100, 2000),
+        ];
+        let case = CaseDraft::parse(["raft"]).unwrap().resolve().unwrap();
+        assert_eq!(
+            Recipe::new(&case, &steps, 3000).lines().join("; "),
+            "wait 1s; kill n1 for 0.1s; meanwhile after transfer while starting: kill for 0.05s; \
+             wait 0.4s; pause n2 for 0.9s; wait 0.4s; kill n3 for 0.1s; wait 0.5s; heal; wait 1s; \
+             end"
+        );
     }
 }

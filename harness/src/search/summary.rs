@@ -2,6 +2,8 @@
 
 use super::finding::{Finding, is_set_aside};
 use super::journal::Journal;
+use super::known::{KnownStatus, Listed, NEW_ENTRIES, entry_text};
+use super::suspicious::SuspiciousLine;
 use crate::exit::{Ending, Failure};
 use crate::store::write_whole;
 use crate::terminal::output::tell;
@@ -18,6 +20,10 @@ pub(crate) const PAGE: &str = "index.html";
 
 /// So many findings are printed; the page has all.
 const SHOWN_MAX: usize = 20;
+const SHOWN_LINES_MAX: usize = 5;
+
+/// Known findings may end so many cases for each one that is checked to its end.
+const ENDED_PER_CONCLUSIVE_MAX: u64 = 4;
 
 /// Random settings leave some cases of any system inconclusive. In a very short hunt, so many can
 /// be the majority by chance.
@@ -99,6 +105,8 @@ impl Finding {
         lines.extend(
             run.iter().map(|run| format!("report  {}", shell::path(&run.join("report.html")))),
         );
+        let similar = self.similar_runs.iter().take(SHOWN_LINES_MAX);
+        lines.extend(similar.map(|run| format!("similar {}", shell::path(&directory.join(run)))));
         lines.push(format!("run it  {}", inert::without_controls(&self.command_in(directory))));
         let unshrunk = run.filter(|_| self.scenario.is_empty());
         lines.extend(unshrunk.map(|run| format!("shrink  tribunal shrink {}", shell::path(&run))));
@@ -112,16 +120,19 @@ impl Journal {
     }
 
     pub(super) fn is_mostly_inconclusive(&self) -> bool {
-        let inconclusive = self.tally.cases.saturating_sub(self.tally.valid);
+        let inconclusive = self.tally.cases.saturating_sub(self.tally.valid + self.tally.findings);
         // The valid cases of a calibration already give a short hunt that allowance.
         let allowance = if self.calibration_cases == 0 { INCONCLUSIVE_BY_CHANCE } else { 0 };
-        inconclusive >= self.tally.valid && inconclusive > allowance
+        inconclusive >= self.conclusive_cases() && inconclusive > allowance
     }
 
     /// A hunt without findings passes only if it got past calibration, most cases have tested
     /// something, and each fault that was asked for has taken effect. This says why not.
     pub(super) fn why_unknown(&self) -> Option<String> {
-        let (valid, cases) = (self.tally.valid, self.cases_and_time());
+        let (valid, cases) = (self.conclusive_cases(), self.cases_and_time());
+        let ended = self.tally.findings.saturating_sub(self.otherwise_passed);
+        let searched =
+            (valid + self.calibration_inconclusive).saturating_sub(self.calibration_cases);
         let untested = self.knowledge.profile.iter().flat_map(|it| it.untested(&self.tally.faults));
         let untested = Vec::from_iter(untested).join(", ");
         Some(if self.unrecovered > 0 {
@@ -136,15 +147,18 @@ impl Journal {
                  schema, create that at every start, or else hunt with -- --check \
                  recover-within=90s"
             )
-        } else if self.incomplete.is_some() || self.is_unfinished || !self.findings.is_empty() {
+        } else if self.incomplete.is_some()
+            || self.is_unfinished
+            || self.new_findings().next().is_some()
+        {
             format!("the hunt is incomplete after {cases}")
         } else if !self.has_searched() {
             format!("no case finished in {}, apart from calibration", duration(self.wall_ms))
+        } else if ended > ENDED_PER_CONCLUSIVE_MAX * searched {
+            format!("known findings ended {ended} of {cases}, which leaves too few for other bugs")
         } else if !self.is_mostly_inconclusive() && !untested.is_empty() {
             format!("{untested} never took effect in {cases}")
-        } else if self.is_mostly_inconclusive()
-            || valid + self.calibration_inconclusive <= self.calibration_cases
-        {
+        } else if self.is_mostly_inconclusive() || searched == 0 {
             format!(
                 "only {valid} of {} had a conclusive result; increase --run-time or --rate",
                 self.cases()
@@ -155,7 +169,7 @@ impl Journal {
     }
 
     pub(crate) fn ending(&self) -> Ending {
-        if self.findings.iter().any(|finding| !finding.harness_panicked) {
+        if self.new_findings().any(|finding| !finding.harness_panicked) {
             return Ending::Invalid;
         }
         self.why_unknown().map_or(Ending::Valid, |_| Ending::Unknown)
@@ -163,7 +177,7 @@ impl Journal {
 
     /// How the command ends. A panic of the harness is no finding about the system.
     pub(crate) fn conclude(&self, denies_warnings: bool) -> Result<Ending, Failure> {
-        match (self.ending(), self.findings.first()) {
+        match (self.ending(), self.new_findings().next()) {
             (Ending::Unknown, Some(Finding { sentence, words, .. })) => Err(Failure::Internal(
                 format!("{sentence}\nrepeat with: {}", shell::command(words)),
             )),
@@ -189,12 +203,51 @@ impl Journal {
 
     pub(crate) fn headline(&self) -> String {
         let cases = self.cases_and_time();
+        let (noun, nothing) = match self.known.is_empty() {
+            true => ("finding", "nothing"),
+            false => ("new finding", "nothing new"),
+        };
         match self.ending() {
             Ending::Invalid => {
-                format!("{} in {cases}", count(self.distinct().len() as u64, "finding"))
+                format!("{} in {cases}", count(self.distinct().len() as u64, noun))
             }
-            _ => self.why_unknown().unwrap_or_else(|| format!("nothing found in {cases}")),
+            _ => self.why_unknown().unwrap_or_else(|| format!("{nothing} found in {cases}")),
         }
+    }
+
+    fn known_line(&self, listed: &Listed) -> String {
+        let (name, Listed { runs, passes, .. }) = (&listed.entry.name, listed);
+        let status = match (self.occurrence(listed), self.status(listed)) {
+            (Some(it), _) => {
+                format!("still occurs, in {}: {}", count(it.cases, "run"), it.sentence)
+            }
+            (_, KnownStatus::NoLongerOccurs) => {
+                format!("no longer occurs: its scenario passed {passes} times")
+            }
+            _ if *runs == 0 => "was not seen, but its scenario was not run".to_owned(),
+            _ => format!("was not seen, but {passes} conclusive of {runs} runs do not rule it out"),
+        };
+        harmless_sentence(&format!("known finding {name} {status}"))
+    }
+
+    /// A sentence for each entry of `--known`.
+    pub(crate) fn known_lines(&self) -> impl Iterator<Item = String> {
+        self.known.iter().map(|listed| self.known_line(listed))
+    }
+
+    /// The assertion and panic lines that are no finding's message, the most frequent first.
+    fn log_lines(&self) -> Vec<&SuspiciousLine> {
+        let messages = Vec::from_iter(self.findings.iter().flat_map(|it| &it.symptom.crash));
+        let is_reported = |masked: &str| messages.iter().any(|it| it.contains(masked));
+        let lines = self.suspicious_lines.new.iter().filter(|it| !is_reported(it.0));
+        let mut lines = Vec::from_iter(lines.map(|it| it.1));
+        lines.sort_by_key(|it| std::cmp::Reverse(it.cases));
+        lines
+    }
+
+    /// The entries for the file of known findings.
+    fn new_entries(&self) -> String {
+        self.distinct().iter().filter(|it| !it.scenario.is_empty()).map(entry_text).collect()
     }
 
     pub(crate) fn coded_warnings(&self) -> Warnings {
@@ -331,6 +384,12 @@ impl Journal {
             .take(SHOWN_MAX)
             .map(|it| format!("\n{}\n", it.text(directory)))
             .collect();
+        text.extend(self.known_lines().map(|line| format!("\n{line}\n")));
+        let lines = self.log_lines();
+        text.extend(lines.first().map(|_| "\nnew assertion and panic lines in the nodes' logs:\n"));
+        for SuspiciousLine { line, cases } in lines.into_iter().take(SHOWN_LINES_MAX) {
+            text += &format!("  {}: {}\n", count(*cases, "case"), harmless_sentence(line));
+        }
         text += &screen::warnings(&self.coded_warnings());
         let word = match self.ending() {
             Ending::Invalid => "INVALID",
@@ -342,7 +401,11 @@ impl Journal {
             text +=
                 &format!("  {} without a result: {}\n", count(*cases, "case"), harmless(reason));
         }
-        if self.findings.iter().any(|it| !it.is_minimized && !it.scenario.is_empty()) {
+        if !self.new_entries().is_empty() {
+            let file = shell::path(&directory.join(NEW_ENTRIES));
+            text += &format!("  to accept the findings, append {file} to the file of --known\n");
+        }
+        if self.findings.iter().any(|it| it.is_pending() && !it.scenario.is_empty()) {
             text += "  to finish minimizing, run the hunt again with --resume\n";
         }
         text
@@ -350,7 +413,14 @@ impl Journal {
 
     pub(crate) fn document(&self, directory: &Path) -> Value {
         let (tried, pairs) = self.pairs();
+        let known = Vec::from_iter(self.known.iter().map(|it| {
+            json!({
+                "name": it.entry.name, "status": self.status(it), "runs": it.runs,
+                "passes": it.passes, "finding": self.occurrence(it),
+            })
+        }));
         json!({
+            "known": known, "log_lines": self.log_lines(),
             "target": self.subject.system, "seed": self.seed, "shard": self.subject.shard.to_string(),
             "directory": directory.display().to_string(), "wall_ms": self.wall_ms, "tally": self.tally,
             "events": self.knowledge.coverage.events.len(), "pairs": pairs, "pairs_tried": tried,
@@ -370,6 +440,16 @@ impl Journal {
             (self.event_rows(), self.reasons(), self.knowledge.coverage.cases);
         page.warnings.clone_from(&self.warnings);
         page.faults = self.tally.faults.clone().into_iter().collect();
+        let report_of = |run: &String| format!("{run}/report.html");
+        for listed in &self.known {
+            let runs = self.occurrence(listed).into_iter().flat_map(Finding::runs);
+            page.known.push((self.known_line(listed), runs.map(report_of).collect()));
+        }
+        page.log_lines =
+            self.log_lines().into_iter().map(|it| (it.line.clone(), it.cases)).collect();
+        if self.subject.build.is_none() {
+            write_whole(&directory.join(NEW_ENTRIES), self.new_entries().as_bytes())?;
+        }
         for finding in self.distinct() {
             if !finding.scenario.is_empty() {
                 finding.write_scenario(directory)?;
@@ -385,6 +465,7 @@ impl Journal {
             row.report = report.unwrap_or_default().display().to_string();
             (row.check, row.sentence, row.steps) =
                 (finding.symptom.check, finding.sentence, finding.scenario);
+            row.similar_reports = finding.similar_runs.iter().map(report_of).collect();
             row.crash_states = finding.crash_states;
             page.findings.push(row);
         }

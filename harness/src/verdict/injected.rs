@@ -55,6 +55,8 @@ struct Injected {
     start_ms: u64,
     effect: Option<FaultNote>,
     end_ms: Option<u64>,
+    /// How long it lasted until its undo began, if the history says so.
+    held_ms: Option<u64>,
 }
 
 /// A fault of a run, as the step that injects it again. Times count from the start of the main
@@ -93,6 +95,11 @@ fn takes_length(fault: &str) -> bool {
 }
 
 impl TimedStep {
+    /// Whether it waited for an event of a node that was starting.
+    pub(crate) fn is_at_startup(&self) -> bool {
+        self.trigger.as_ref().is_some_and(|it| it.while_starting)
+    }
+
     /// When it began to wait for its event, or else to act.
     pub(crate) fn armed_ms(&self) -> u64 {
         self.start_ms.saturating_sub(self.trigger.as_ref().map_or(0, |it| it.waited_ms))
@@ -140,7 +147,13 @@ pub(crate) fn timed_steps(
                 (FaultStep::Asked, _) => {
                     faults.insert(
                         note.id,
-                        Injected { asked: note, start_ms: time_ms, effect: None, end_ms: None },
+                        Injected {
+                            asked: note,
+                            start_ms: time_ms,
+                            effect: None,
+                            end_ms: None,
+                            held_ms: None,
+                        },
                     );
                 }
                 (FaultStep::Installed | FaultStep::Indeterminate, Some(fault)) => {
@@ -148,6 +161,7 @@ pub(crate) fn timed_steps(
                 }
                 (FaultStep::Healed | FaultStep::HealFailed, Some(fault)) => {
                     fault.end_ms = Some(time_ms);
+                    fault.held_ms = fault.held_ms.or(note.seen["held_ms"].as_u64());
                 }
                 _ => {}
             },
@@ -164,6 +178,7 @@ fn step(fault: &Injected, plan: &[PlannedFault], names: &[String]) -> Option<Tim
     let planned = plan.iter().find(|planned| planned.id == *id);
     let lasted_ms = fault.end_ms.map(|end_ms| end_ms.saturating_sub(fault.start_ms));
     let length_ms = planned.map(|it| it.stop_ms - it.start_ms).or(seen["length_ms"].as_u64());
+    let length_ms = length_ms.into_iter().chain(fault.held_ms).min();
     let length_ms = length_ms.or(lasted_ms).unwrap_or(1000).max(1);
     let mut step = TimedStep {
         fault: name.clone(),

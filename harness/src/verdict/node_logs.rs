@@ -3,6 +3,7 @@
 
 use checkers::crashes::{LOG_GAP_NOTE, LOG_MATCH_NOTE};
 use regex::bytes::Regex;
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -31,7 +32,7 @@ const FATAL_WORDS: [&str; 6] =
     ["panic", "fatal", "crashed", "assertion", "segmentation fault", "exception in thread"];
 
 /// The logs in a node's directory, in a fixed order.
-fn logs_of(nodes: &Path, node: NodeId) -> Vec<PathBuf> {
+pub(crate) fn logs_of(nodes: &Path, node: NodeId) -> Vec<PathBuf> {
     let entries = fs::read_dir(nodes.join(node.to_string())).into_iter().flatten().flatten();
     // A node can create anything there, and opening a FIFO would block.
     let files = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()));
@@ -43,35 +44,72 @@ fn logs_of(nodes: &Path, node: NodeId) -> Vec<PathBuf> {
 
 /// The last line of a node's logs that sounds fatal, and their last lines.
 pub(crate) fn last_lines(nodes: &Path, node: NodeId) -> Vec<String> {
-    let tails = logs_of(nodes, node).into_iter().filter_map(|log| read_tail(&log).ok());
-    tails.flat_map(|tail| excerpt(&tail)).collect()
+    CrashLogs::default().read(nodes, node)
 }
 
-/// The same of a log in memory.
+/// The same of a log in memory. Stored simulations replay only with exactly these lines.
 pub(crate) fn last_lines_of(log: &str) -> Vec<String> {
-    excerpt(&log[log.floor_char_boundary(log.len().saturating_sub(TAIL_BYTES as usize))..])
+    excerpt(tail_of(log, 0), false)
 }
 
-fn read_tail(log: &Path) -> io::Result<String> {
+/// Quotes only what a node has logged since its previous crash, whose message would otherwise be
+/// taken for that of the next.
+#[derive(Default)]
+pub(crate) struct CrashLogs {
+    file_ends: BTreeMap<PathBuf, u64>,
+    text_ends: BTreeMap<NodeId, usize>,
+}
+
+impl CrashLogs {
+    pub(crate) fn read(&mut self, nodes: &Path, node: NodeId) -> Vec<String> {
+        let read =
+            |log: PathBuf| read_tail(&log, self.file_ends.entry(log.clone()).or_default()).ok();
+        logs_of(nodes, node)
+            .into_iter()
+            .filter_map(read)
+            .flat_map(|tail| excerpt(&tail, true))
+            .collect()
+    }
+
+    pub(crate) fn read_text(&mut self, log: &str, node: NodeId) -> Vec<String> {
+        let start = self.text_ends.insert(node, log.len()).filter(|end| *end <= log.len());
+        excerpt(tail_of(log, start.unwrap_or(0)), true)
+    }
+}
+
+fn tail_of(log: &str, start: usize) -> &str {
+    &log[log.floor_char_boundary(log.len().saturating_sub(TAIL_BYTES as usize).max(start))..]
+}
+
+/// Reads nothing before `position`, unless the log was rotated, and moves that to the end.
+fn read_tail(log: &Path, position: &mut u64) -> io::Result<String> {
     let mut file = File::open(log)?;
-    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
+    let length = file.metadata()?.len();
+    let start =
+        length.saturating_sub(TAIL_BYTES).max(if *position <= length { *position } else { 0 });
+    file.seek(SeekFrom::Start(start))?;
     let mut bytes = Vec::new();
-    file.take(TAIL_BYTES).read_to_end(&mut bytes)?;
+    *position = start + file.take(TAIL_BYTES).read_to_end(&mut bytes)? as u64;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-fn excerpt(tail: &str) -> Vec<String> {
+/// With `is_thorough`, a message may also end in a parenthesis, or continue on the next line.
+fn excerpt(tail: &str, is_thorough: bool) -> Vec<String> {
     let lines = tail.lines().map(|line| &line[line.len() - without_stamp(line.as_bytes()).len()..]);
     let lines: Vec<&str> = lines.filter(|line| !line.trim().is_empty()).collect();
     let (earlier, last) = lines.split_at(lines.len().saturating_sub(TAIL_LINES));
     // Frames of a stack trace are indented or end in an argument list, and may say `panic` too.
-    let is_fatal = |line: &&&str| {
+    let is_fatal = |line: &&str| {
         let lower = line.to_lowercase();
-        let is_frame = line.starts_with(char::is_whitespace) || line.ends_with(')');
+        let is_call = line.ends_with(')') && !(is_thorough && line.contains(": "));
+        let is_frame = line.starts_with(char::is_whitespace) || is_call;
         !is_frame && FATAL_WORDS.iter().any(|word| lower.contains(word))
     };
-    let cause = earlier.iter().rfind(is_fatal).filter(|_| !last.iter().any(|l| is_fatal(&l)));
-    cause.into_iter().chain(last).map(|line| shorten(line)).collect()
+    let start = earlier.iter().rposition(is_fatal).filter(|_| !last.iter().any(is_fatal));
+    let cause = start.into_iter().flat_map(|at| {
+        earlier[at..].iter().take(1 + usize::from(is_thorough && earlier[at].ends_with(':')))
+    });
+    cause.chain(last).map(|line| shorten(line)).collect()
 }
 
 fn shorten(line: &str) -> String {
@@ -162,14 +200,24 @@ fn matching_part(line: &[u8], patterns: &[Regex]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{LOG_GAP, LOG_GAP_NOTE, PatternSearch, excerpt, search};
+    use super::{CrashLogs, LOG_GAP, LOG_GAP_NOTE, NodeId, PatternSearch, excerpt, search};
     use regex::bytes::Regex;
 
     #[test]
     fn the_cause_of_a_crash_is_quoted_although_a_long_trace_follows() {
         let trace = "runtime.gopanic(0x1)\n\t/go/panic.go:9\n".repeat(50);
-        let lines = excerpt(&format!("serving\npanic: nil map\n\n{trace}"));
+        let lines = excerpt(&format!("serving\npanic: nil map\n\n{trace}"), true);
         assert_eq!((lines.len(), lines[0].as_str()), (4, "panic: nil map"));
+    }
+
+    #[test]
+    fn each_crash_gets_its_own_whole_message() {
+        let (mut logs, trace) = (CrashLogs::default(), "  at frame\n".repeat(9));
+        let mut log = format!("thread 'main' panicked at a.rs:1:2:\nno term\n{trace}");
+        assert_eq!(logs.read_text(&log, NodeId(0))[1], "no term");
+        log += &format!("panic: no snapshot (not found)\n{trace}");
+        assert_eq!(logs.read_text(&log, NodeId(0))[0], "panic: no snapshot (not found)");
+        assert_eq!(logs.read_text(&(log + "serving\n"), NodeId(0)), ["serving"]);
     }
 
     #[test]

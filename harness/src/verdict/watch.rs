@@ -24,6 +24,7 @@ use checkers::history::notes::Note;
 use checkers::history::{Event, EventType, History};
 use checkers::linearizable::{Live, Violation};
 use checkers::verdict::{Evidence, Verdict};
+use nemesis::engine::NOT_RESTARTED;
 use nemesis::plan::PlannedFault;
 use std::thread::{self, JoinHandle};
 use workloads::eventual::EVENTUAL;
@@ -48,6 +49,8 @@ pub struct Watch {
 struct Crashes {
     plan: Vec<PlannedFault>,
     nodes: Vec<String>,
+    /// Whether only a node that keeps crashing ends the run.
+    are_restarted: bool,
 }
 
 /// Questions that are asked again and again.
@@ -99,7 +102,11 @@ impl Watch {
     /// The same for a run on real nodes, which a crash ends as well.
     pub(crate) fn with_crashes(case: &TestCase, plan: &[PlannedFault]) -> Option<Self> {
         case.spec.stop_on?;
-        let crashes = Crashes { plan: plan.to_vec(), nodes: case.node_names() };
+        let crashes = Crashes {
+            plan: plan.to_vec(),
+            nodes: case.node_names(),
+            are_restarted: case.spec.restart_crashed,
+        };
         let crashes = case.checks().enforces("crashes").then_some(crashes);
         let (live, again) = Self::for_case(case).map(|it| (it.live, it.again)).unwrap_or_default();
         Some(Self { live, again, crashes })
@@ -116,7 +123,11 @@ impl Watch {
 
 impl Crashes {
     fn event(&self, index: usize, event: &Event, history: &History) -> Option<Violation> {
-        let Note::Died { .. } = Note::from_event(history, event)? else { return None };
+        match Note::from_event(history, event)? {
+            Note::Died { how, .. } if !self.are_restarted || how.starts_with(NOT_RESTARTED) => {}
+            Note::Fault(note) if note.seen["keeps_crashing"] == true => {}
+            _ => return None,
+        }
         let plan = [&self.plan[..], &injected::unplanned(history)].concat();
         let disk_faults = run_checks::disk_faults(&plan, &self.nodes);
         let Verdict::Invalid { evidence } = crashes::check("", history, &disk_faults).verdict
@@ -125,7 +136,7 @@ impl Crashes {
         };
         // Its other findings, such as a node that is not ready yet, may still be revoked.
         let is_this_death = evidence.ops().iter().any(|op| op.invoke_index == index);
-        is_this_death.then(|| Violation {
+        (is_this_death || self.are_restarted).then(|| Violation {
             index,
             key: None,
             sentence: evidence.sentence().to_owned(),

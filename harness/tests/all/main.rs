@@ -24,6 +24,7 @@ mod history_conventions;
 mod hosts;
 mod hunt;
 mod hunt_results;
+mod known_findings;
 mod kubernetes;
 mod kubernetes_mock;
 mod leader_faults;

@@ -21,7 +21,8 @@
 //!   it has nobody else to take, it takes one of the running nodes by lot;
 //! * a paused node can be killed: it then belongs to the kill, and the pause has nothing to resume;
 //! * the end of a fault brings back its own nodes, and a fault has healed when they all serve;
-//! * a node that died by itself belongs to nobody. That is a finding: it stays dead until the heal;
+//! * a node that died by itself belongs to nobody. That is a finding: it stays dead until the heal,
+//!   unless [`Roster::restarts_crashed`] is set;
 //! * but one that died while a disk fault made its disk fail belongs to that fault.
 //!
 //! **Clocks, disks, paces** are layered as links are. **Members**: whoever a fault has asked to
@@ -42,6 +43,7 @@ mod action;
 mod adapt;
 mod at_event;
 mod commands;
+mod crashed;
 mod damage;
 mod install;
 mod limits;
@@ -61,6 +63,7 @@ mod watch;
 pub use adapt::Adaptation;
 pub use at_event::FiredTrigger;
 pub use commands::CommandRunner;
+pub use crashed::NOT_RESTARTED;
 
 use crate::fault::Fault;
 use crate::ledger::{EntryId, Ledger, LedgerError, Undo};
@@ -321,6 +324,7 @@ pub struct Engine<E> {
     nodes: Vec<NodeState>,
     /// For each node with damaged files, how often it has exited since the last damage.
     exits_after_damage: Vec<Option<u8>>,
+    exits: Vec<crashed::Exits>,
     /// For each node, the ledger's entry of a process that could outlive the run.
     orphans: Vec<Option<EntryId>>,
     leader: Option<(NodeId, u64)>,
@@ -382,6 +386,7 @@ impl<E: Environment> Engine<E> {
             active: Vec::new(),
             nodes: vec![NodeState::Up; nodes],
             exits_after_damage: vec![None; nodes],
+            exits: vec![crashed::Exits::default(); nodes],
             orphans: vec![None; nodes],
             leader: None,
             elected: Vec::new(),
@@ -418,6 +423,7 @@ impl<E: Environment> Engine<E> {
         self.look_at_clocks();
         self.revive_due();
         self.restart_damaged();
+        self.restart_crashed();
         // First, while the news are fresh: the others may wait for probes.
         self.run_scripts();
         if self.schedule.is_some() {

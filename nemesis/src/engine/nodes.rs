@@ -55,7 +55,8 @@ impl<E: Environment> Engine<E> {
 
     pub(super) fn set_state(&mut self, node: NodeId, state: NodeState) {
         self.stirred = true;
-        self.nodes[usize::from(node.0)] = state;
+        let before = std::mem::replace(&mut self.nodes[usize::from(node.0)], state);
+        self.exits[usize::from(node.0)].leave_state(before, self.now_ms);
     }
 
     pub(super) fn owned_by(&self, id: u32) -> Vec<NodeId> {
@@ -70,6 +71,7 @@ impl<E: Environment> Engine<E> {
         });
         self.repair_after_exit(node);
         self.gone(node, by.filter(|_| !self.is_beyond_repair(node)));
+        self.count_exit(node);
     }
 
     pub(super) fn gone(&mut self, node: NodeId, by: Option<u32>) {
@@ -110,6 +112,8 @@ impl<E: Environment> Engine<E> {
             }
             NodeState::Up | NodeState::Paused { .. } => match kill(&mut self.environment, node) {
                 Ok(seen @ ProcessSeen::Gone { .. }) => {
+                    // Its next exit follows this kill, and is no part of a crash loop.
+                    self.exits[usize::from(node.0)] = Default::default();
                     self.gone(node, Some(id));
                     Taken::Confirmed(seen)
                 }
@@ -172,6 +176,7 @@ impl<E: Environment> Engine<E> {
     /// Starts dead nodes, and says what went wrong. They serve when their news say so.
     pub(super) fn start(&mut self, nodes: &[NodeId]) -> Vec<String> {
         self.stirred = true;
+        let nodes = Vec::from_iter(nodes.iter().copied().filter(|node| self.may_start(*node)));
         // In virtual time nobody has to wait for the one before.
         let together = if self.environment.is_in_real_time() { nodes.len().max(1) } else { 1 };
         let mut failures = Vec::new();

@@ -75,12 +75,15 @@ impl<E: Environment> Engine<E> {
         let busy = self.follows_steps()
             || self.active.iter().any(is_due)
             || self.active.iter().any(|active| undoing(&active.stage));
-        let strays = self.strays();
+        let mut strays = self.strays();
+        strays.retain(|node| self.keeps_crashing(*node) || !self.is_hopeless(*node));
         // Every fault that is being undone has a deadline of its own.
-        if !busy && (strays.is_empty() || self.now_ms > deadline_ms) {
+        if !busy
+            && (strays.iter().all(|node| self.keeps_crashing(*node)) || self.now_ms > deadline_ms)
+        {
             self.healing = Some(Healing::Over);
             for node in strays {
-                let how = "could not be started again".to_owned();
+                let how = super::NOT_RESTARTED.to_owned();
                 self.report(Happened::Died { node, how });
             }
         } else if self.now_ms >= retry_ms {
@@ -224,7 +227,7 @@ impl<E: Environment> Engine<E> {
             }
             reasons.extend(self.add_again(index));
             let left = self.owned_by(id);
-            let undone = left.is_empty()
+            let undone = left.iter().all(|node| self.is_hopeless(*node))
                 && self.active[index].stage.links_are_clear()
                 && self.machines_are_right(index)
                 && self.active[index].changes.away.is_empty();
@@ -299,10 +302,17 @@ impl<E: Environment> Engine<E> {
             words.push("nothing of it was left to undo".to_owned());
         }
         let links = links.map(|links| links.seen);
-        let names: Vec<String> = left.iter().map(ToString::to_string).collect();
+        let is_to_blame = |node: &&NodeId| self.keeps_crashing(**node) || !self.is_hopeless(**node);
+        let names: Vec<String> = left.iter().filter(is_to_blame).map(ToString::to_string).collect();
         // Who is only not known to vote hinders nobody: it is the system that has to say so.
         let hinders = !right || !left.is_empty();
-        let seen = json!({ "links": links, "not_serving": names, "hinders": hinders });
+        let mut seen = json!({ "links": links, "not_serving": names, "hinders": hinders });
+        if self.restarts_crashed() {
+            seen["keeps_crashing"] = left.iter().any(|node| self.keeps_crashing(*node)).into();
+            // Without the time that its nodes took to start, or to fail to.
+            seen["held_ms"] =
+                planned.stop_ms.min(self.now_ms).saturating_sub(planned.start_ms).into();
+        }
         if clear && left.is_empty() {
             self.close(index);
             self.report_step(&planned, Step::Healed, words.join("; "), seen);

@@ -36,6 +36,7 @@ impl<E: Environment> Engine<E> {
             .chain(start_ms)
             .chain(heal_ms)
             .chain(step_ms)
+            .chain(self.all_nodes().filter_map(|node| self.restart_ms(node)))
             .min()
             .map(|wake_ms| wake_ms.max(soon_ms))
     }

@@ -48,6 +48,9 @@ pub struct Roster {
     /// Whether the nodes are a service that was running before. One that goes down by itself is
     /// then not started, and is a [breach](crate::engine::Engine::breach).
     pub is_existing_service: bool,
+    /// Whether a node that crashes is restarted at once. One that keeps crashing stays down, and
+    /// ends the main phase.
+    pub restarts_crashed: bool,
     /// Whether faults cannot reach the links between clients and nodes, and leave them alone.
     pub spares_clients: bool,
     /// How many of the first nodes the clients connect to, if not all.
@@ -323,9 +326,12 @@ impl Scenario {
 
     /// The first step whose fault is excluded.
     pub fn excluded_step(&self, selection: &FaultSelection, roster: &Roster) -> Option<&str> {
-        let is_excluded =
-            |step: &&Step| step.equivalent_fault(roster).is_some_and(|it| selection.excludes(it));
-        self.steps.iter().find(is_excluded).map(|step| step.text.as_str())
+        self.equivalent_faults(roster).find(|(_, fault)| selection.excludes(fault)).map(|it| it.0)
+    }
+
+    /// The text of each step that injects a fault, with the value of `--faults` that does the same.
+    pub fn equivalent_faults(&self, roster: &Roster) -> impl Iterator<Item = (&str, &str)> {
+        self.steps.iter().filter_map(|it| Some((it.text.as_str(), it.equivalent_fault(roster)?)))
     }
 
     /// The first step that needs a missing primitive, and why that is missing.

@@ -7,6 +7,7 @@ use crate::search::journal::Journal;
 use crate::search::summary::PAGE;
 use crate::suite::Test;
 use crate::terminal::shell;
+use checkers::reason::Reason;
 use std::path::Path;
 
 /// The command line of a test that has the key `hunt`, without the program's name.
@@ -19,13 +20,15 @@ pub(super) fn words(test: &Test, store: &Path) -> Option<Vec<String>> {
     if environment.is_empty() && !crate::config::system_file::is_path(target) {
         environment.push("--on=local".to_owned());
     }
+    let (known, flags): (Vec<String>, Vec<String>) =
+        flags.into_iter().partition(|it| it.starts_with("--known="));
     let own = [
         "hunt".to_owned(),
         target.clone(),
         format!("--time={time}"),
         format!("--store={}", store.display()),
     ];
-    Some([&own[..], &environment, &["--".to_owned()], &flags].concat())
+    Some([&own[..], &environment, &known, &["--".to_owned()], &flags].concat())
 }
 
 pub(super) fn attempt(test: &Test, store: &Path, cancelled: &dyn Fn() -> bool) -> Option<Attempt> {
@@ -46,9 +49,10 @@ pub(super) fn attempt(test: &Test, store: &Path, cancelled: &dyn Fn() -> bool) -
             return Some(Attempt { interrupted, ..without_verdict(&execution.last_lines) });
         }
     };
-    let first = journal.findings.first().map(|finding| format!(": {}", finding.sentence));
+    let first = journal.new_findings().next().map(|finding| format!(": {}", finding.sentence));
     let repeat = [vec!["tribunal".to_owned()], words(test, Path::new("store"))?].concat();
     let mut warnings = journal.coded_warnings();
+    warnings.note(Reason::KnownFinding, journal.known_lines());
     warnings.reasons.extend(journal.reason_codes.keys().filter(|_| verdict == "unknown"));
     Some(Attempt {
         verdict: Some(verdict),

@@ -95,6 +95,9 @@ fn options_of(test: &Test) -> Result<CaseDraft, Failure> {
     if let Some(words) = super::hunt::words(test, "store".as_ref()) {
         return super::super::hunt::validate(&words);
     }
+    if test.words.iter().any(|word| word.starts_with("--known=")) {
+        return Err(Failure::Usage("`known` applies only to a test with `hunt`".to_owned()));
+    }
     let options = CaseDraft::parse(test.words.iter().map(String::as_str))?;
     if options.spec.workload == super::super::run_all::ALL {
         return Err(Failure::Usage(

@@ -143,6 +143,7 @@ fn follow<E: Environment>(
     signals: &Signals,
 ) -> E {
     let (mut deaths, mut leader) = (0, None);
+    let mut crash_logs = node_logs::CrashLogs::default();
     let mut main_start: Option<Instant> = None;
     let mut heal: Option<Heal> = None;
     let mut blocked = [Duration::ZERO; 2];
@@ -180,11 +181,15 @@ fn follow<E: Environment>(
                 continue;
             }
             if let (Happened::Died { node, how }, Some(logs)) = (&mut happened, logs)
-                && deaths < DEATHS_QUOTED_MAX
+                && (deaths < DEATHS_QUOTED_MAX || engine.restarts_crashed())
             {
                 deaths += 1;
                 std::thread::sleep(LOG_DELAY);
-                how.extend(node_logs::last_lines(logs, *node).iter().flat_map(|line| ["\n", line]));
+                let lines = match engine.restarts_crashed() {
+                    true => crash_logs.read(logs, *node),
+                    false => node_logs::last_lines(logs, *node),
+                };
+                how.extend(lines.iter().flat_map(|line| ["\n", line]));
             }
             if let Some(heal) = &mut heal {
                 heal.failed |= may_remain(&happened);

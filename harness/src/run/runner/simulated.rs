@@ -180,6 +180,7 @@ fn simulate(
         }),
         until_ns: inspection.until_ns.unwrap_or(u64::MAX),
         is_program,
+        crash_logs: args.restart_crashed.then(Default::default),
         leader: None,
         start_ns,
         running: vec![None; args.clients as usize],
@@ -255,6 +256,7 @@ struct Stage<'a> {
     /// The run's time at which everything stops as it is.
     until_ns: u64,
     is_program: bool,
+    crash_logs: Option<node_logs::CrashLogs>,
     /// The leader of programs, which is confirmed with every probe, and its term.
     leader: Option<(NodeId, u64)>,
     /// How often the user and the progress line are looked at; a power of two.
@@ -427,7 +429,10 @@ impl Stage<'_> {
                     continue;
                 }
                 (Happened::Died { node, how }, Some(servers)) => {
-                    let lines = node_logs::last_lines_of(servers.log(*node));
+                    let lines = match &mut self.crash_logs {
+                        Some(logs) => logs.read_text(servers.log(*node), *node),
+                        None => node_logs::last_lines_of(servers.log(*node)),
+                    };
                     how.extend(lines.iter().flat_map(|line| ["\n", line]));
                 }
                 _ => {}

@@ -67,7 +67,7 @@ impl Shrinker<'_> {
         if self.best.case.is_simulated() && !self.recipe.is_rewound() {
             self.passes_for_programs();
         }
-        !self.is_over()
+        !self.is_over() && !self.needs_more_time
     }
 
     /// A run of a program takes seconds, so it gets only the passes that remove most.

@@ -19,8 +19,9 @@ use crate::search::observation::Observation;
 use crate::search::pool::Pool;
 use crate::search::recipe::{Rate, Recipe};
 use crate::search::runner::{AttemptError, Runner};
-use crate::search::symptom::Symptom;
+use crate::search::symptom::{CRASHES, Symptom};
 use checkers::verdict::{Judgement, Verdict};
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use targets::seed::{Seed, Stream};
 
@@ -118,6 +119,16 @@ pub(crate) struct Shrinker<'a> {
     pub(super) effort: u64,
     /// The part of the budget that is kept for the last pass.
     pub(super) reserve_percent: u32,
+    /// The runs for which time is kept, so that a result has a rate.
+    pub(super) reserved_runs: u32,
+    /// How often the scenarios of candidates have passed.
+    pub(super) passed: BTreeMap<Vec<String>, usize>,
+    /// That of the best case.
+    pub(super) rate: Rate,
+    /// Whether time ran out before its faults were minimal and had a rate.
+    pub(crate) needs_more_time: bool,
+    /// Hears of each symptom of a candidate that the original is not minimized for.
+    pub(crate) on_other_symptom: &'a (dyn Fn(&mut Observation, &Symptom) + Sync),
     budget: ShrinkBudget,
     began: Instant,
     /// How often candidates were offered, which names the random streams.
@@ -129,16 +140,31 @@ impl<'a> Shrinker<'a> {
     /// Nothing if the run has not failed this check, or any check if none is named.
     pub(crate) fn new(
         runner: &'a Runner<'a>,
-        original: Observation,
+        mut original: Observation,
         check: Option<&str>,
         budget: ShrinkBudget,
         listener: Listener<'a>,
     ) -> Option<Self> {
         let is_in_memory = original.case.runs_in_memory();
+        let mut symptom = original.violation.clone()?.0;
+        if !is_in_memory && !original.focus_on(&symptom) {
+            symptom = original.violations().into_iter().next()?.symptom;
+            original.focus_on(&symptom);
+        }
+        let mut recipe = original.recipe();
+        // A node that cannot start would make each repetition wait for its timeouts.
+        recipe.options.spec.restart_crashed |=
+            symptom.check == CRASHES && !original.case.is_simulated() && !runner.has_shared_nodes();
+        let has_several = !is_in_memory && original.violations().len() > 1;
         Some(Self {
-            symptom: original.violation.clone()?.0,
-            best: Found::of(&original, check)?,
-            recipe: original.recipe(),
+            best: Found::of(&original, check.or(has_several.then_some(&symptom.check)))?,
+            symptom,
+            recipe,
+            reserved_runs: 0,
+            passed: BTreeMap::new(),
+            rate: Rate::default(),
+            needs_more_time: false,
+            on_other_symptom: &|_, _| {},
             reserve_percent: if is_in_memory { RESERVE_PERCENT } else { 0 },
             runs: u64::from(is_in_memory),
             runner,
@@ -157,9 +183,12 @@ impl<'a> Shrinker<'a> {
         (self.budget.runs_max - reserve).saturating_sub(self.runs)
     }
 
-    fn out_of_time(&self) -> impl Fn() -> bool + Sync + use<'a> {
+    pub(super) fn out_of_time(&self) -> impl Fn() -> bool + Sync + use<'a> {
         let time = self.budget.time.map(|time| time / 100 * (100 - self.reserve_percent));
         let (runner, began) = (self.runner, self.began);
+        let until_deadline = runner.deadline.map(|it| it.saturating_duration_since(began));
+        let reserve = began.elapsed().div_f64(self.runs.max(1) as f64) * self.reserved_runs;
+        let time = time.into_iter().chain(until_deadline).min().map(|it| it - reserve.min(it / 3));
         move || runner.is_stopped() || time.is_some_and(|time| began.elapsed() >= time)
     }
 
@@ -179,14 +208,36 @@ impl<'a> Shrinker<'a> {
         // Most of a real run that has lost writes is the wait for them. Only a rate needs it.
         let is_quick =
             mode != Mode::Measure && !best.case.is_simulated() && symptom.is_of_lost_writes();
-        let failing = |observed: Observation| {
+        let on_other_symptom = self.on_other_symptom;
+        let failing = |mut observed: Observation| {
+            let mut check = None;
+            if !observed.case.runs_in_memory() {
+                let symptoms =
+                    Vec::from_iter(observed.violations().into_iter().map(|it| it.symptom));
+                // A shortened wait or a script may cause what a whole run would not have.
+                let is_whole_run = !is_quick && observed.case.operations.is_none();
+                for other in symptoms
+                    .iter()
+                    .filter(|it| !it.is_like(symptom) && (is_whole_run || it.crash.is_some()))
+                {
+                    on_other_symptom(&mut observed, other);
+                }
+                observed.focus_on(symptom).then_some(())?;
+                check = observed
+                    .violation
+                    .as_ref()
+                    .filter(|_| symptoms.len() > 1)
+                    .map(|it| it.0.check.clone());
+            }
             let (seen, case) = (&observed.violation.as_ref()?.0, &observed.case);
             // Real timing decides which check notices a lost write. Otherwise it must be the same.
             let is_exact = case.runs_in_memory() || case.operations.is_some();
-            let found = Found::of(&observed, is_exact.then_some(&best.judgement.checker))?;
+            let found = Found::of(
+                &observed,
+                is_exact.then_some(&*best.judgement.checker).or(check.as_deref()),
+            )?;
             let is_whole = case.operations.as_ref().is_none_or(|it| it.len() == found.done.len());
-            let is_like =
-                case.runs_in_memory() || seen.is_like(symptom) && !(is_quick && seen.may_be_lag());
+            let is_like = !(is_quick && seen.may_be_lag());
             (is_whole && is_like).then_some((found, observed))
         };
         let work = |number, is_obsolete: &dyn Fn() -> bool| {
@@ -196,6 +247,8 @@ impl<'a> Shrinker<'a> {
                 .extend(is_quick.then_some(CheckSetting::ConvergeWithin(QUICK_DEADLINE)));
             match runner.repeat(&case, &|| is_obsolete() || is_late()) {
                 Err(AttemptError::Interrupted) if is_obsolete() || is_late() => None,
+                // The replay that confirms it may have been cut short.
+                Ok(observed) if case.is_simulated() && !observed.replays() && is_late() => None,
                 observed => Some(observed.ok().and_then(failing)),
             }
         };
@@ -222,6 +275,7 @@ impl<'a> Shrinker<'a> {
     /// Makes a failing run the best one.
     pub(super) fn adopt(&mut self, recipe: &Recipe, failing: Option<Failing>, rate: Rate) {
         let (found, mut observed) = failing.unzip();
+        self.rate = rate;
         (self.listener.improved)(recipe, observed.as_mut(), rate);
         found.into_iter().for_each(|found| self.best = found);
     }

@@ -24,6 +24,9 @@ const MEASURED_RUNS: usize = 10;
 /// A variant is taken if so many of them fail.
 const RELIABLE_RUNS: usize = 9;
 
+/// Variants rarely help a crash or a chain of faults, so they are tried only below this rate.
+const USEFUL_RUNS: usize = 5;
+
 /// Before that it has to fail in every run of these batches.
 const SCREENING_BATCHES: [usize; 2] = [2, 3];
 
@@ -48,14 +51,24 @@ const SHIFT_MS: u64 = 37;
 const GUESSES: usize = 12;
 const NEAREST: usize = 3;
 
+/// The lengths of the chains that are guessed, which end with the last fault before the evidence.
+const CHAIN_LENGTHS: [usize; 4] = [2, 3, 5, 8];
+
 impl Shrinker<'_> {
     pub(super) fn minimize_steps(&mut self) {
         if self.recipe.is_rewound() {
-            return self.turn_into_steps();
+            self.turn_into_steps();
+            self.needs_more_time = self.out_of_time()();
+            return;
         }
+        self.reserved_runs = if self.recipe.is_simulated() { 0 } else { MEASURED_RUNS as u32 + 2 };
         let whole = self.recipe.clone();
-        if self.guess() || self.adopt_first(&[whole], 4) {
+        let is_reproduced = self.guess() || self.adopt_first(&[whole], 4);
+        if is_reproduced {
             self.remove_faults();
+        }
+        self.needs_more_time = self.out_of_time()();
+        if is_reproduced {
             if !self.recipe.is_compact {
                 self.adopt_first(&[Recipe { is_compact: true, ..self.recipe.clone() }], 2);
             }
@@ -64,8 +77,28 @@ impl Shrinker<'_> {
         // A simulated run needs no rate of reproduction: it replays.
         if self.recipe.is_simulated() {
             self.adopt_first(&[Recipe { ends_at_once: true, ..self.recipe.clone() }], 1);
-        } else {
+            return;
+        }
+        if is_reproduced && (self.symptom.crash.is_some() || self.recipe.steps.len() > 2) {
+            self.measure();
+        }
+        if self.rate.failed < USEFUL_RUNS {
             self.make_reliable();
+        }
+        if self.rate.runs == 0 {
+            self.recipe = with_most_rounds(self.recipe.clone());
+            self.measure();
+        }
+        self.reserved_runs = 0;
+        self.needs_more_time |= self.rate.runs == 0 && self.out_of_time()();
+    }
+
+    fn measure(&mut self) {
+        self.reserved_runs = 0;
+        let recipe = self.recipe.clone();
+        let (rate, observed) = self.count(&recipe, MEASURED_RUNS, Mode::Measure);
+        if rate.runs > 0 {
+            self.adopt(&recipe, observed, rate);
         }
     }
 
@@ -105,21 +138,44 @@ impl Shrinker<'_> {
     }
 
     fn run_recipes(&mut self, recipes: &[Recipe], mode: Mode) -> (usize, Vec<(u64, Failing)>) {
-        self.run_all(recipes.len() as u64, mode, |_, number| recipes[number as usize].spec().ok())
+        // A measurement may use the time that was kept for it.
+        let reserved_runs = self.reserved_runs;
+        self.reserved_runs = if mode == Mode::Measure { 0 } else { reserved_runs };
+        let result = self
+            .run_all(recipes.len() as u64, mode, |_, number| recipes[number as usize].spec().ok());
+        self.reserved_runs = reserved_runs;
+        result
     }
 
     /// Adopts the first candidate that fails in one of so many tries, and gives its position.
     fn first_failing(&mut self, candidates: &[Recipe], tries: usize) -> Option<usize> {
         // One failing run is enough in simulation, where more tries stand in for the rounds.
         let tries = if self.recipe.is_simulated() { tries * ROUNDS_MAX } else { tries };
-        let of_try =
-            |number| candidates.iter().map(move |it| with_most_rounds(shifted(it, number)));
-        let recipes: Vec<Recipe> = (0..tries).flat_map(of_try).collect();
-        let (number, failing) = self.run_recipes(&recipes, Mode::UntilFailure).1.pop()?;
+        let (mut planned, mut positions, mut recipes) =
+            (self.passed.clone(), Vec::new(), Vec::new());
+        for number in 0..tries {
+            for (position, candidate) in candidates.iter().enumerate() {
+                // Guesses and removals often arrive at the same candidate.
+                let earlier_tries = planned.entry(candidate.lines()).or_default();
+                if *earlier_tries <= number {
+                    *earlier_tries += 1;
+                    positions.push(position);
+                    recipes.push(match number == 0 && self.symptom.crash.is_some() {
+                        true => candidate.clone(),
+                        false => with_most_rounds(shifted(candidate, number)),
+                    });
+                }
+            }
+        }
+        let failure = self.run_recipes(&recipes, Mode::UntilFailure).1.pop();
+        for position in &positions[..failure.as_ref().map_or(positions.len(), |it| it.0 as usize)] {
+            *self.passed.entry(candidates[*position].lines()).or_default() += 1;
+        }
+        let (number, failing) = failure?;
         let recipe = &recipes[number as usize];
         self.adopt(recipe, Some(failing), Rate::default());
         self.recipe = Recipe { rounds: 1, ..recipe.clone() };
-        Some(number as usize % candidates.len())
+        Some(positions[number as usize])
     }
 
     fn adopt_first(&mut self, candidates: &[Recipe], tries: usize) -> bool {
@@ -132,14 +188,27 @@ impl Shrinker<'_> {
 
     /// Most violations come right before or after their cause, which saves most of a bisection.
     fn guess(&mut self) -> bool {
+        let crashed_ms = self.original.evidence_ms.first().filter(|_| self.symptom.crash.is_some());
         let steps = &self.recipe.steps;
+        let steps =
+            &steps[..steps.partition_point(|it| crashed_ms.is_none_or(|ms| it.start_ms <= *ms))];
         let guesses = likely_causes(steps, &self.original.evidence_ms).into_iter();
         let guesses: Vec<Recipe> = guesses.map(|steps| self.with_steps(steps)).collect();
         // A crash may have hit a narrow window by luck, and then fails again only if it is aimed.
         let mut aimed = guesses.iter().flat_map(|it| &it.steps).map(|it| self.aimed_at_files(it));
         let aimed = aimed.find(|recipes| !recipes.is_empty()).into_iter().flatten();
         let (mut candidates, nearest) = (guesses.clone(), guesses.len().min(1 + NEAREST));
+        let chains = likely_chains(steps, &self.original.evidence_ms)
+            .into_iter()
+            .map(|it| self.with_steps(it));
         candidates.splice(nearest..nearest, aimed.map(|it| Recipe { ends_at_once: true, ..it }));
+        // A crash follows its cause at once, whereas a wrong value may be read much later.
+        let at = if crashed_ms.is_some() {
+            nearest.min(2)
+        } else {
+            nearest + candidates.len() - guesses.len()
+        };
+        candidates.splice(at..at, chains);
         candidates
             .splice(1..1, whole_outages(steps).into_iter().map(|it| self.with_steps(vec![it])));
         let compact = candidates.into_iter().map(|recipe| Recipe { is_compact: true, ..recipe });
@@ -150,11 +219,17 @@ impl Shrinker<'_> {
 
     fn remove_faults(&mut self) {
         ddmin::minimize(&self.recipe.steps.clone(), |removals| {
-            // The guesses have tried a run without faults.
-            let candidates = (0..removals.count()).map(|number| removals.without(number));
-            let candidates = candidates.filter(|steps| !steps.is_empty());
-            let candidates: Vec<Recipe> = candidates.map(|steps| self.with_steps(steps)).collect();
-            self.first_failing(&candidates, 2)
+            // The guesses have tried a run without faults, and no node starts without a fault.
+            let candidates = (0..removals.count()).map(|number| (number, removals.without(number)));
+            let candidates =
+                candidates.filter(|(_, steps)| !steps.iter().all(TimedStep::is_at_startup));
+            let (numbers, candidates): (Vec<_>, Vec<_>) =
+                candidates.map(|(number, steps)| (number, self.with_steps(steps))).unzip();
+            // Only the removal of a single fault decides that it is needed.
+            let is_single =
+                candidates.iter().all(|it| it.steps.len() + 1 >= self.recipe.steps.len());
+            self.first_failing(&candidates, 1 + usize::from(is_single))
+                .map(|position| numbers[position])
         });
     }
 
@@ -185,7 +260,7 @@ impl Shrinker<'_> {
     fn make_reliable(&mut self) {
         let [first_batch, second_batch] = SCREENING_BATCHES;
         let (mut likeliest, mut measured) =
-            ((0, with_most_rounds(self.recipe.clone())), None::<Rate>);
+            ((0, with_most_rounds(self.recipe.clone())), Some(self.rate).filter(|it| it.runs > 0));
         for variants in self.variants() {
             let batch: Vec<Recipe> =
                 variants.iter().flat_map(|it| vec![it.clone(); first_batch]).collect();
@@ -333,12 +408,12 @@ fn likely_causes(steps: &[TimedStep], evidence_ms: &[u64]) -> Vec<Vec<TimedStep>
         evidence_ms.iter().map(to).min()
     };
     let mut order: Vec<usize> = (0..steps.len()).collect();
-    order.sort_by_key(|position| distance(&steps[*position]));
+    // Of the faults that were in force, the latest is the likeliest.
+    order.sort_by_key(|position| (distance(&steps[*position]), Reverse(*position)));
     order.truncate(GUESSES);
     let (nearest, others) = order.split_at(NEAREST.min(order.len()));
     // A fault during start-up needs the crash before it.
-    let is_at_startup =
-        |at: &usize| steps[*at].trigger.as_ref().is_some_and(|it| it.while_starting);
+    let is_at_startup = |at: &usize| steps[*at].is_at_startup();
     let alone = |at: &usize| {
         let crash = (0..=*at).rev().find(|before| !is_at_startup(before)).filter(|it| it != at);
         crash.into_iter().chain([*at]).collect::<Vec<_>>()
@@ -348,6 +423,15 @@ fn likely_causes(steps: &[TimedStep], evidence_ms: &[u64]) -> Vec<Vec<TimedStep>
     let guesses = nearest.iter().map(alone).chain(others.iter().map(alone)).chain(pairs);
     let guesses = [Vec::new()].into_iter().chain(guesses);
     guesses.map(|guess| guess.iter().map(|at| steps[*at].clone()).collect()).collect()
+}
+
+/// Ever more of the faults that came last before the evidence, and then all faults.
+fn likely_chains(steps: &[TimedStep], evidence_ms: &[u64]) -> Vec<Vec<TimedStep>> {
+    let end =
+        steps.partition_point(|it| evidence_ms.iter().max().is_none_or(|ms| it.start_ms <= *ms));
+    let chains = CHAIN_LENGTHS.map(|length| &steps[end.saturating_sub(length)..end]);
+    let chains = chains.into_iter().filter(|it| it.first().is_some_and(|it| !it.is_at_startup()));
+    chains.chain([steps]).map(<[_]>::to_vec).collect()
 }
 
 #[cfg(test)]

@@ -3,23 +3,26 @@
 //! Cases that run in memory repeat exactly. They are counted in order of their numbers, so a seed
 //! gives the same hunt on any number of threads, and those lost in a crash simply run again.
 
+mod findings;
+mod recheck;
+
 use super::capacity::Purpose;
 use super::confirm::{Confirmation, confirm};
-use super::finding::{Finding, PANIC, remove_run};
+use super::finding::{Finding, PANIC};
 use super::journal::Journal;
 use super::observation::Observation;
 use super::pool::Pool;
 use super::runner::{AttemptError, RUNS, Runner};
-use super::shrink::{Listener, ShrinkBudget, Shrinker};
 use super::strategies::swarm::case_seed;
 use super::strategies::{Calibration, Strategy};
+use super::suspicious;
+use super::symptom::{CRASHES, Cause, Symptom, includes_all};
 use crate::case::{CaseDraft, TestCase};
 use crate::exit::{Ending, Failure};
 use crate::run::executor::outcome::CaseOutcome;
 use crate::run::trial::simulated::keep;
 use crate::store::RunDir;
 use crate::terminal::progress::Progress;
-use crate::terminal::screen::harmless_sentence;
 use checkers::reason::Reason;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -34,9 +37,6 @@ const FAILURES_MAX: u32 = 5;
 /// So many findings that ran in memory are run again into the store.
 const STORED_MAX: usize = 20;
 
-/// One finding gets so many runs of the shrinker, which leaves time for the others.
-const SHRINK_RUNS_MAX: u64 = 400;
-
 /// A tentative run may take as long as the rest of the calibration, or this long.
 const TENTATIVE_MIN: Duration = Duration::from_secs(5);
 
@@ -50,6 +50,8 @@ pub(crate) struct Hunt<'a> {
     /// How many cases of the shard are begun at most.
     pub(crate) cases_max: u64,
     pub(crate) stops_on_violation: bool,
+    /// The scenarios of the journal's known findings, each with the position of its entry.
+    pub(crate) known_cases: &'a [(usize, CaseDraft)],
     /// Without one, nothing is written.
     pub(crate) store: Option<&'a Path>,
 }
@@ -134,7 +136,10 @@ impl Search<'_> {
             if !self.is_in_memory {
                 scope.spawn(|| self.minimize_findings(&is_searching));
             }
-            self.search();
+            std::thread::scope(|scope| {
+                scope.spawn(|| self.recheck_known());
+                self.search();
+            });
             is_searching.store(false, Ordering::Relaxed);
         });
     }
@@ -178,7 +183,8 @@ impl Search<'_> {
             let is_case = !entry.file_name().to_string_lossy().starts_with("repeat-");
             match run.filter(|_| is_case).and_then(|run| Observation::read(run).ok()) {
                 Some(observed) if observed.has_failed() || observed.has_stayed_down() => {
-                    self.record(None, &mut self.follow_up(observed.owning(store)));
+                    let mut observed = self.follow_up(observed.owning(store));
+                    self.record(None, self.examine(&mut observed), &mut observed);
                 }
                 _ if is_needed => {}
                 _ => drop(std::fs::remove_dir_all(store)),
@@ -196,6 +202,7 @@ impl Search<'_> {
             let Some(_slot) = self.runner.capacity.acquire(Purpose::Case, &stop) else {
                 return Ok(None);
             };
+            let case = &self.continuing(case.clone());
             // A system that rejects a setting would use up every timeout of the run.
             let (began, is_tentative) = (Instant::now(), calibration == Calibration::Tentative);
             let limit = is_tentative.then(|| *counted_time.get_or_init(|| self.began.elapsed()));
@@ -211,10 +218,10 @@ impl Search<'_> {
                     }
                     Err(error) => return Err(Failure::SetUp(error.to_string())),
                 };
-            self.record(None, &mut observed);
+            self.record(None, self.examine(&mut observed), &mut observed);
             let mut journal = self.journal();
             journal.calibration_cases = journal.tally.cases;
-            journal.calibration_inconclusive = journal.tally.cases - journal.tally.valid;
+            journal.calibration_inconclusive = journal.tally.cases - journal.conclusive_cases();
             Ok(Some(observed))
         })?;
         let mut journal = self.journal();
@@ -227,7 +234,7 @@ impl Search<'_> {
 
     fn search(&self) {
         let stops = self.hunt.stops_on_violation;
-        if stops && !self.journal().findings.is_empty() {
+        if stops && self.journal().new_findings().next().is_some() {
             return self.runner.halt(Ending::Invalid, String::new());
         }
         let first = self.journal().position;
@@ -236,16 +243,33 @@ impl Search<'_> {
             purpose: Purpose::Case,
             jobs: first..self.hunt.cases_max,
             is_ordered: self.is_in_memory,
-            is_last: &|observed: &Observation| stops && observed.has_failed(),
+            is_last: &|(_, observed): &(_, Observation)| {
+                stops && self.is_in_memory && observed.has_failed()
+            },
             is_stopped: &|| self.runner.is_stopped(),
         };
         let uncounted = pool.run(
-            |position, stop| self.try_case(position, stop).map_err(|it| self.fail(it)).ok()?,
-            |position, mut observed| self.record(Some(position), &mut observed),
+            |position, stop| {
+                let mut observed =
+                    self.try_case(position, stop).map_err(|it| self.fail(it)).ok()??;
+                Some((self.examine(&mut observed), observed))
+            },
+            |position, (findings, mut observed)| {
+                self.record(Some(position), findings, &mut observed)
+            },
         );
-        for (position, mut observed) in uncounted {
-            self.add_finding(&mut self.journal(), position, &mut observed);
+        for (position, (findings, _)) in uncounted {
+            self.add_findings(&mut self.journal(), position, findings);
         }
+    }
+
+    /// Lets a case go on after a crash, unless others use its nodes, which the first run shows.
+    fn continuing(&self, mut case: TestCase) -> TestCase {
+        case.spec.restart_crashed |= !self.is_in_memory
+            && case.checks().enforces(CRASHES)
+            && !self.runner.has_shared_nodes()
+            && (case.is_simulated() || self.journal().tally.cases > 0);
+        case
     }
 
     fn try_case(
@@ -255,7 +279,7 @@ impl Search<'_> {
     ) -> Result<Option<Observation>, Failure> {
         let mut journal = self.journal();
         let index = journal.subject.shard.index(position);
-        let (seed, known) = (Seed(case_seed(journal.seed, index)), journal.known_causes());
+        let (seed, known) = (Seed(case_seed(journal.seed, index)), journal.known_causes(position));
         let case = self.hunt.strategy.propose(seed, &mut journal.knowledge, &known)?;
         let needs_faults =
             journal.knowledge.profile.as_ref().is_some_and(|it| !it.faults.is_empty());
@@ -265,6 +289,7 @@ impl Search<'_> {
             self.save(&journal);
         }
         drop(journal);
+        let case = self.continuing(case);
         match self.runner.run(&case, &format!("case-{index}"), stop) {
             Ok(mut observed) => {
                 self.failures_in_a_row.store(0, Ordering::Relaxed);
@@ -287,27 +312,38 @@ impl Search<'_> {
     }
 
     /// Decides what it means if the system did not recover. A failing repetition replaces the case.
-    fn follow_up(&self, observed: Observation) -> Observation {
+    fn follow_up(&self, mut observed: Observation) -> Observation {
         if observed.has_stayed_down() && self.runner.has_shared_nodes() {
             let why = "the service has not recovered from its faults, so it gets no more";
             self.runner.halt(Ending::Unknown, why.to_owned());
         }
-        if !observed.has_not_recovered() || self.is_in_memory {
+        if self.is_in_memory || !observed.has_unexplained_outage() {
             return observed;
         }
-        let is_known = |it: &Finding| it.symptom.check == checkers::recovery::CHECKER;
-        if !self.runner.has_shared_nodes() && !self.journal().findings.iter().any(is_known) {
+        let known = self.journal().known.clone();
+        let faults = Vec::from_iter(observed.steps.iter().map(Cause::of));
+        let mut outages = known.iter().filter(|it| it.entry.symptom().is_outage());
+        let may_be_known = outages.any(|it| includes_all(&faults, &it.entry.causes()));
+        let is_new =
+            |symptom: &Symptom| known.iter().all(|it| !it.entry.symptom().is_like(symptom));
+        let is_found = self.journal().new_findings().any(|it| it.symptom.is_outage());
+        if !self.runner.has_shared_nodes() && !is_found {
             self.announce(
                 "the system did not recover in one case; repeating it with a longer wait".into(),
             );
-            match confirm(self.runner, &observed) {
-                Confirmation::Violation(repetition) => return *repetition,
+            match confirm(self.runner, &observed, &is_new) {
+                Confirmation::Violation(repetition) => {
+                    let findings = self.examine(&mut observed);
+                    self.add_findings(&mut self.journal(), 0, findings);
+                    return *repetition;
+                }
                 Confirmation::SlowRecovery => {
                     let text = "the system recovers very slowly; give its deadline with \
                                 -- --check recover-within=DURATION";
                     self.journal().add_warning(Reason::SlowRecovery, text);
                     return observed;
                 }
+                Confirmation::NotReproduced if may_be_known => return observed,
                 Confirmation::NotReproduced => {}
             }
         }
@@ -316,8 +352,15 @@ impl Search<'_> {
     }
 
     /// Counts a case, and keeps it if it is a new finding.
-    fn record(&self, position: Option<u64>, observed: &mut Observation) {
+    fn record(&self, position: Option<u64>, findings: Vec<Finding>, observed: &mut Observation) {
+        let nodes = observed.case.spec.nodes;
+        let lines =
+            observed.run.as_ref().map(|run| suspicious::in_run(run, nodes)).unwrap_or_default();
         let journal = &mut *self.journal();
+        match journal.tally.cases == 0 && observed.steps.is_empty() {
+            true => journal.suspicious_lines.usual = lines.into_keys().collect(),
+            false => journal.suspicious_lines.add(lines),
+        }
         journal.position = journal.position.max(position.map_or(0, |position| position + 1));
         journal.count_case(observed, &self.runner.directory);
         self.hunt.strategy.observe(observed, &mut journal.knowledge);
@@ -338,31 +381,9 @@ impl Search<'_> {
         for text in &observed.events.setup_warnings {
             journal.add_warning(observed.warnings.code_of(text), text);
         }
-        self.add_finding(journal, position.unwrap_or(0), observed);
+        self.add_findings(journal, position.unwrap_or(0), findings);
         if !self.is_in_memory {
             self.save(journal);
-        }
-    }
-
-    fn add_finding(&self, journal: &mut Journal, position: u64, observed: &mut Observation) {
-        let directory = &self.runner.directory;
-        let Some(finding) = Finding::new(observed, directory) else { return };
-        let is_first = journal.findings.iter().all(|it| !it.symptom.is_like(&finding.symptom));
-        let text = format!("found ({}): {}", finding.symptom.check, finding.sentence);
-        let (index, found_after_ms) = (journal.subject.shard.index(position), journal.wall_ms);
-        match journal.add(Finding { index, found_after_ms, ..finding }) {
-            Some(duplicate) => duplicate.run.iter().for_each(|run| remove_run(directory, run)),
-            None if journal.findings.len() <= STORED_MAX => {
-                journal.findings.last_mut().into_iter().for_each(|new| self.store_run(new));
-                self.save(journal);
-            }
-            None => {}
-        }
-        if is_first {
-            self.announce(harmless_sentence(&text));
-        }
-        if self.hunt.stops_on_violation {
-            self.runner.halt(Ending::Invalid, String::new());
         }
     }
 
@@ -385,55 +406,5 @@ impl Search<'_> {
             Err(failure) => vec![failure],
         };
         finding.damage = failures.iter().map(|it| it.to_string().replace('\n', "; ")).collect();
-    }
-
-    /// Minimizes one finding after the other, for as long as more may come.
-    fn minimize_findings(&self, is_searching: &AtomicBool) {
-        while !self.runner.is_stopped() {
-            let may_come = is_searching.load(Ordering::Relaxed);
-            let next = self.journal().findings.iter().find(|it| !it.is_minimized).cloned();
-            match next {
-                Some(finding) => self.minimize_finding(&finding),
-                None if may_come => std::thread::sleep(POLL),
-                None => return,
-            }
-        }
-    }
-
-    fn minimize_finding(&self, finding: &Finding) {
-        let (directory, number) = (&self.runner.directory, finding.number);
-        let mut improved = |recipe: &_, observed: Option<&mut _>, rate| {
-            let mut journal = self.journal();
-            let finding = journal.findings.iter_mut().find(|it| it.number == number);
-            let replaced = finding.and_then(|it| it.improve(recipe, observed, rate, directory));
-            self.save(&journal);
-            replaced.iter().for_each(|run| remove_run(directory, run));
-        };
-        // A finding whose run was deleted stays as it is.
-        let original =
-            finding.run_path(directory).and_then(|run| Observation::read(RunDir::at(run)).ok());
-        let listener = Listener { improved: &mut improved, progress: &mut |_| {} };
-        let budget = ShrinkBudget::runs(SHRINK_RUNS_MAX);
-        if let Some(mut shrinker) =
-            original.and_then(|it| Shrinker::new(self.runner, it, None, budget, listener))
-        {
-            shrinker.run();
-        }
-        if self.runner.is_stopped() {
-            return;
-        }
-        let mut journal = self.journal();
-        let duplicates = journal.finish(number);
-        self.save(&journal);
-        for duplicate in duplicates {
-            duplicate.run.iter().for_each(|run| remove_run(directory, run));
-            let _ = std::fs::remove_file(directory.join(duplicate.file()));
-        }
-        if let Err(failure) = journal.write_report(directory) {
-            self.fail(failure);
-        }
-        if let Some(finding) = journal.findings.iter().find(|it| it.number == number) {
-            self.announce(format!("minimized: {}", directory.join(finding.file()).display()));
-        }
     }
 }

@@ -1,0 +1,63 @@
+//! Findings that do not hide each other, and the file of known findings.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
+use crate::events::crash_store;
+use crate::support::{tribunal, words};
+use crate::your_system::SERVERS;
+use std::fs;
+use std::path::Path;
+
+fn expect(directory: &Path, command: &str, wanted: i32, phrase: &str) -> String {
+    let (code, text) = tribunal(directory, &words(command));
+    assert!(code == wanted && text.contains(phrase), "{command}: exit code {code}\n{text}");
+    text
+}
+
+#[test]
+fn three_bugs_are_three_findings_and_once_they_are_known_only_a_fourth_fails_the_hunt() {
+    let Some(directory) = crash_store("none") else { return };
+    let path = directory.path();
+    let system = fs::read_to_string(format!("{SERVERS}/four_bugs.toml")).unwrap()
+        + "[checks]\nconverge-within = '1s'\n\
+           [test]\nworkload = 'register'\nrate = 60\nclients = 2\nkeys = 16\nsettle = '100ms'\n";
+    fs::copy(format!("{SERVERS}/four_bugs.py"), path.join("four_bugs.py")).unwrap();
+    fs::write(path.join("tribunal.toml"), &system).unwrap();
+    let hunt = "hunt --seed 1 --seeds 6 --threads 10 --run-time 3s --strategy events \
+                --faults kill,power,pause";
+    let text = expect(path, hunt, 1, "INVALID: 3 findings");
+    assert_eq!(text.matches("; reproduced in").count(), 3, "{text}");
+    assert!(text.contains("assertion failed: epoch"), "{text}");
+    let entries = path.join("store/hunts/four-bugs-real-1/new-findings.toml");
+    fs::copy(entries, path.join("known.toml")).unwrap();
+
+    let hunt = format!("{hunt} --fresh --known known.toml --stop-on violation");
+    let text = expect(path, &hunt, 0, "nothing new found");
+    assert_eq!(text.matches("still occurs").count(), 3, "{text}");
+    expect(path, "merge store --out accepted", 0, "still occurs");
+    fs::write(path.join("empty.toml"), "").unwrap();
+    expect(path, "merge store --out refused --known empty.toml", 1, "3 findings");
+
+    fs::write(path.join("tribunal.toml"), system.replace("watchdog", "watchdog,epoch")).unwrap();
+    expect(path, &hunt, 1, "the epoch overflows");
+}
+
+#[test]
+fn a_bad_file_of_known_findings_is_refused_with_its_cause() {
+    let directory = tempfile::tempdir().unwrap();
+    let (path, hunt) = (directory.path(), "hunt raft --on local --known known.toml");
+    expect(path, hunt, 64, "No such file");
+    let entry = "[[finding]]\nname = 'a'\ncheck = 'durability'\ncauses = []\n";
+    for (text, cause) in [
+        (entry.repeat(2), "used twice"),
+        (entry.replace("causes = []", ""), "missing field `causes`"),
+        (entry.replace("durability", "crashes"), "needs its `message`"),
+        (format!("{entry}flags = '--rat 5'"), "--rat"),
+    ] {
+        fs::write(path.join("known.toml"), text).unwrap();
+        expect(path, hunt, 64, cause);
+    }
+    let suite = "[[test]]\nname = 'a'\ntarget = 'raft'\nhunt = '1s'\nknown = 'known.toml'\n";
+    fs::write(path.join("suite.toml"), suite).unwrap();
+    expect(path, "suite suite.toml", 64, "--rat");
+}

@@ -1,0 +1,103 @@
+//! Restarts nodes that crash, if the roster says so, and gives up on those that keep crashing.
+
+use super::nodes::NodeState;
+use super::{Active, Engine, Stage};
+use crate::fault::Fault;
+use targets::environment::Environment;
+use targets::links::NodeId;
+
+/// The text of the last death of a node that no fault has stopped, if it stays down.
+pub const NOT_RESTARTED: &str = "could not be started again";
+
+/// A node that exits so often in a row is not started again.
+const EXITS_MAX: u8 = 3;
+
+/// Exits after a disk error are no violation, whereas staying down is one, so it gets more tries.
+const EXITS_AFTER_DISK_ERROR_MAX: u8 = 10;
+
+/// A node that has served for so long has recovered from its earlier exits.
+const STABLE_MS: u64 = 1000;
+
+/// Lets the last output of a process be read before the next one adds to its log.
+const RESTART_DELAY_MS: u64 = 100;
+
+/// The recent exits of one node.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Exits {
+    in_a_row: u8,
+    is_given_up: bool,
+    state_since_ms: u64,
+    restart_ms: u64,
+}
+
+impl Exits {
+    pub(super) fn leave_state(&mut self, state: NodeState, now_ms: u64) {
+        if state == NodeState::Up && now_ms >= self.state_since_ms + STABLE_MS {
+            (self.in_a_row, self.is_given_up) = (0, false);
+        }
+        self.state_since_ms = now_ms;
+    }
+}
+
+impl<E: Environment> Engine<E> {
+    /// Whether a node that crashes is started again before the final heal.
+    pub fn restarts_crashed(&self) -> bool {
+        self.roster.restarts_crashed && !self.roster.is_existing_service && self.lost.is_none()
+    }
+
+    /// Counts an exit, unless the node's disk is failing or has lost its data.
+    pub(super) fn count_exit(&mut self, node: NodeId) {
+        let explains = |active: &Active| match &active.planned.does {
+            Fault::Wipe { on } => on.contains(&node),
+            Fault::Disks { on, .. } => on.contains(&node) && matches!(active.stage, Stage::Holding),
+            _ => false,
+        };
+        let index = usize::from(node.0);
+        if !self.restarts_crashed()
+            || self.exits_after_damage[index].is_some()
+            || self.active.iter().any(explains)
+        {
+            return;
+        }
+        let limit = self.deadly_disk(node).map_or(EXITS_MAX, |_| EXITS_AFTER_DISK_ERROR_MAX);
+        let exits = &mut self.exits[index];
+        exits.in_a_row = exits.in_a_row.saturating_add(1);
+        exits.is_given_up = exits.in_a_row >= limit;
+        exits.restart_ms = self.now_ms + RESTART_DELAY_MS;
+        // The next steps would only wait for it.
+        self.is_ended |= exits.is_given_up;
+    }
+
+    pub(super) fn keeps_crashing(&self, node: NodeId) -> bool {
+        self.exits[usize::from(node.0)].is_given_up
+    }
+
+    /// Whether waiting for a node is futile. It may need one that keeps crashing to become ready.
+    pub(super) fn is_hopeless(&self, node: NodeId) -> bool {
+        let is_starting = matches!(self.state(node), NodeState::Starting { .. });
+        self.keeps_crashing(node) || is_starting && self.exits.iter().any(|it| it.is_given_up)
+    }
+
+    pub(super) fn may_start(&self, node: NodeId) -> bool {
+        let exits = self.exits[usize::from(node.0)];
+        !exits.is_given_up && self.now_ms >= exits.restart_ms
+    }
+
+    /// When a crashed node that belongs to no fault is started again.
+    pub(super) fn restart_ms(&self, node: NodeId) -> Option<u64> {
+        let exits = self.exits[usize::from(node.0)];
+        let is_waiting = exits.in_a_row > 0
+            && !exits.is_given_up
+            && self.state(node) == (NodeState::Dead { by: None });
+        (is_waiting && self.restarts_crashed()).then_some(exits.restart_ms)
+    }
+
+    pub(super) fn restart_crashed(&mut self) {
+        for node in self.all_nodes() {
+            let is_due = self.restart_ms(node).is_some_and(|ms| ms <= self.now_ms);
+            if is_due && !self.start(&[node]).is_empty() {
+                self.count_exit(node);
+            }
+        }
+    }
+}
