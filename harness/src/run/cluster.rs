@@ -3,6 +3,7 @@
 use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::run::cluster_steps::ClusterSteps;
+use crate::run::runner::nemesis_thread::EXIT_POLL;
 use crate::store::RunDir;
 use crate::store::log_excerpts::log_end;
 use nemesis::fault::Need;
@@ -29,9 +30,6 @@ use targets::threads;
 /// How long the nodes may take until all of them serve and, where they elect, one leads: a fraction
 /// of a second, and much longer on a busy machine.
 const SERVING_WITHIN: Duration = Duration::from_secs(60);
-
-/// How often a thread that waits for news, which unpark it, looks for nodes that have exited.
-pub(crate) const EXIT_POLL: Duration = Duration::from_millis(30);
 
 /// A cluster that serves and has a leader.
 #[derive(Debug)]

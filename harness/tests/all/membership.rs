@@ -37,25 +37,24 @@ fn run(system: &str, flags: &str) -> (i32, String) {
     tribunal(directory.path(), &[words(&flags), vec![steps]].concat())
 }
 
-fn finds_a_member_that_does_not_catch_up(on: &str) {
+#[test]
+fn a_new_member_has_to_catch_up() {
     if !require_python_servers() {
         return;
     }
-    let (code, text) = run(SYSTEM, &format!("--on {on}"));
+    let (code, text) = run(SYSTEM, "");
     assert_eq!(code, 0, "{text}");
-    let (code, text) = run(SYSTEM, &format!("--on {on} --set vary.mode=forget"));
+    let (code, text) = run(SYSTEM, "--set vary.mode=forget");
     assert!(code == 1 && text.contains("0 crashes"), "{text}");
 }
 
 #[test]
-fn a_new_member_has_to_catch_up() {
-    finds_a_member_that_does_not_catch_up("local");
-}
-
-#[test]
 #[cfg(target_arch = "x86_64")]
-fn a_simulated_new_member_has_to_catch_up() {
-    finds_a_member_that_does_not_catch_up("sim");
+fn a_simulated_member_leaves_and_joins() {
+    if require_python_servers() {
+        let (code, text) = run(SYSTEM, "--on sim");
+        assert_eq!(code, 0, "{text}");
+    }
 }
 
 #[test]

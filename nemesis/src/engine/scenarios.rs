@@ -83,8 +83,10 @@ impl<E: Environment> Engine<E> {
 
     /// Whether a scenario, a command or a graceful stop is under way.
     pub(super) fn follows_steps(&self) -> bool {
-        !(self.scenarios.is_empty() && self.commands.is_empty() && self.stopping.is_empty())
-            || !self.removals.is_empty()
+        !(self.scenarios.is_empty()
+            && self.commands.is_empty()
+            && self.stopping.is_empty()
+            && self.removals.is_empty())
     }
 
     /// Whether this fault was drawn for `--faults`, and is not a step that the user wrote.

@@ -1,8 +1,7 @@
 //! `[membership]`: the commands that remove a node from the cluster and add it again.
 
-use super::description::{Command, Start};
-use super::file::SystemFile;
-use super::roles::{Role, Topology};
+use super::description::Command;
+use super::roles::Topology;
 use super::steps::Timeout;
 use crate::links::NodeId;
 use serde::{Deserialize, Serialize};
@@ -60,20 +59,5 @@ impl Membership {
             Command::Text(text) => Command::Text(bind(text)),
             Command::Words(words) => Command::Words(words.iter().map(bind).collect()),
         }
-    }
-}
-
-impl SystemFile {
-    /// How a process of this role starts, given what has happened to its node.
-    pub(super) fn start_of(&self, role: &Role, is_upgraded: bool, has_rejoined: bool) -> Start {
-        let mut start = role.over(&self.system, is_upgraded);
-        if let Some(membership) = self.membership.clone()
-            && has_rejoined
-            && role.with.is_none()
-        {
-            start.start = membership.start.unwrap_or(start.start);
-            start.environment.extend(membership.environment);
-        }
-        start
     }
 }

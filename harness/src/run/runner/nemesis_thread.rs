@@ -6,7 +6,6 @@
 
 use super::driver::NemesisReport;
 use super::interrupt::Interrupts;
-use crate::run::cluster::EXIT_POLL;
 use crate::verdict::node_logs;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use nemesis::engine::{self, Engine, Happened};
@@ -21,6 +20,9 @@ use tokio::sync::oneshot;
 
 /// The plan and the nodes are looked at this often, unless the engine is idle.
 const POLL: Duration = Duration::from_millis(3);
+
+/// How often a thread that waits for news, which unpark it, looks for nodes that have exited.
+pub(crate) const EXIT_POLL: Duration = Duration::from_millis(30);
 
 /// So many deaths get lines of their node's log: a node that cannot start dies ten times a second.
 const DEATHS_QUOTED_MAX: u32 = 20;

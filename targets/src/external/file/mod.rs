@@ -154,6 +154,19 @@ impl SystemFile {
         steps.filter_map(|step| port(step.request?)).collect()
     }
 
+    /// How a process of this role starts, given what has happened to its node.
+    pub(super) fn start_of(&self, role: &Role, is_upgraded: bool, has_rejoined: bool) -> Start {
+        let mut start = role.over(&self.system, is_upgraded);
+        if let Some(membership) = self.membership.clone()
+            && has_rejoined
+            && role.with.is_none()
+        {
+            start.start = membership.start.unwrap_or(start.start);
+            start.environment.extend(membership.environment);
+        }
+        start
+    }
+
     /// The image of a role, or else that of `[system]`.
     pub fn image_of(&self, role: &Role, is_upgraded: bool) -> Option<String> {
         role.over(&self.system, is_upgraded).image
