@@ -255,7 +255,7 @@ impl Search<'_> {
                 Some((self.examine(&mut observed), observed))
             },
             |position, (findings, mut observed)| {
-                self.record(Some(position), findings, &mut observed)
+                self.record(Some(position), findings, &mut observed);
             },
         );
         for (position, (findings, _)) in uncounted {

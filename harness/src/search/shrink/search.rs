@@ -125,6 +125,8 @@ pub(crate) struct Shrinker<'a> {
     pub(super) passed: BTreeMap<Vec<String>, usize>,
     /// That of the best case.
     pub(super) rate: Rate,
+    /// How often the best case takes its steps, which it may need in order to fail.
+    pub(super) best_rounds: usize,
     /// Whether time ran out before its faults were minimal and had a rate.
     pub(crate) needs_more_time: bool,
     /// Hears of each symptom of a candidate that the original is not minimized for.
@@ -164,6 +166,7 @@ impl<'a> Shrinker<'a> {
             passed: BTreeMap::new(),
             rate: Rate::default(),
             needs_more_time: false,
+            best_rounds: 1,
             on_other_symptom: &|_, _| {},
             reserve_percent: if is_in_memory { RESERVE_PERCENT } else { 0 },
             runs: u64::from(is_in_memory),
@@ -275,7 +278,7 @@ impl<'a> Shrinker<'a> {
     /// Makes a failing run the best one.
     pub(super) fn adopt(&mut self, recipe: &Recipe, failing: Option<Failing>, rate: Rate) {
         let (found, mut observed) = failing.unzip();
-        self.rate = rate;
+        (self.rate, self.best_rounds) = (rate, recipe.rounds);
         (self.listener.improved)(recipe, observed.as_mut(), rate);
         found.into_iter().for_each(|found| self.best = found);
     }

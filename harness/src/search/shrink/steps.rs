@@ -86,7 +86,6 @@ impl Shrinker<'_> {
             self.make_reliable();
         }
         if self.rate.runs == 0 {
-            self.recipe = with_most_rounds(self.recipe.clone());
             self.measure();
         }
         self.reserved_runs = 0;
@@ -95,7 +94,7 @@ impl Shrinker<'_> {
 
     fn measure(&mut self) {
         self.reserved_runs = 0;
-        let recipe = self.recipe.clone();
+        let recipe = Recipe { rounds: self.best_rounds, ..self.recipe.clone() };
         let (rate, observed) = self.count(&recipe, MEASURED_RUNS, Mode::Measure);
         if rate.runs > 0 {
             self.adopt(&recipe, observed, rate);
