@@ -108,6 +108,25 @@ fn an_action_hits_the_node_of_its_event_unless_it_chooses_its_own() {
 }
 
 #[test]
+fn a_step_can_refer_to_earlier_victims_and_to_the_leader() {
+    for (steps, killed) in [
+        ("isolate n2 n4; kill the same nodes", "n2n4"),
+        ("isolate n2; pause n4; kill the others", "n1n3n5"),
+        ("isolate n2; heal; pause n4; kill the others", "n1n2n3n5"),
+        ("isolate n1 n2; pause n3 n4; kill another node", "n5"),
+        ("after transfer: isolate; kill the same nodes", "n3"),
+        ("pause the leader; wait for a new leader within 1s or skip; kill the old leader", "n1"),
+        ("kill the followers", "n2n3n4n5"),
+        ("pause n2 n3; kill a minority", "n4n5"),
+        ("pause n2 n3 n4; kill the leader's minority", "n1n5"),
+    ] {
+        let (_, calls) = run("none", steps, Seed(1));
+        let nodes = String::from_iter(calls.iter().filter_map(|it| it.strip_prefix("kill ")));
+        assert_eq!(nodes, killed, "{steps}");
+    }
+}
+
+#[test]
 fn an_exclusion_also_removes_the_faults_that_include_it() {
     let kills = |faults| run(faults, "", Seed(1)).1.iter().any(|call| call.starts_with("kill "));
     assert!(kills("all") && !kills("all,-kill") && !kills("all@n2,-kill"));

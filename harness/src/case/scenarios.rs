@@ -37,14 +37,6 @@ impl TestCase {
         selection: &FaultSelection,
     ) -> Result<(), Failure> {
         let scenarios = self.parse_scenarios()?;
-        if self.is_simulated()
-            && !self.target.system.is_a_program()
-            && (self.watches_events() || scenarios.iter().any(Scenario::has_end))
-        {
-            return Err(Failure::Usage(
-                "events and `end` need real nodes for a bundled system: use --on local".into(),
-            ));
-        }
         for scenario in scenarios {
             let refusal = if let Some((step, why)) = scenario.unsupported_step(supported) {
                 self.refuse_step(step, &why)

@@ -72,8 +72,12 @@ pub(crate) struct HuntFlags {
     /// Exit with code 2 if a hunt without findings has warnings
     #[arg(long)]
     pub(crate) deny_warnings: bool,
-    /// How cases are generated: events, crash-states, or mixed for both in turns [default: mixed;
-    /// swarm for a simulated bundled system]
+    /// Keep the cases that showed something new in this directory, and start from those that
+    /// earlier hunts and other shards have left there
+    #[arg(long, value_name = "DIR", value_hint = clap::ValueHint::DirPath)]
+    pub(crate) corpus: Option<std::path::PathBuf>,
+    /// How cases are generated: guided, crash-states, mixed for both in turns, or events [default:
+    /// mixed; swarm for a simulated bundled system]
     #[arg(long, value_name = "NAME")]
     pub(crate) strategy: Option<String>,
     /// What survives a power failure: ext4, posix or bytes [default: ext4]

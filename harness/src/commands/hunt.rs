@@ -10,6 +10,7 @@ use crate::config::values::StopOn;
 use crate::exit::{Ending, Failure};
 use crate::run::needs;
 use crate::run::runner::interrupt::Interrupts;
+use crate::search::corpus_directory::CorpusDirectory;
 use crate::search::directory;
 use crate::search::hunt::Hunt;
 use crate::search::journal::{Journal, Subject};
@@ -67,6 +68,8 @@ pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure
     needs::check_installed(base.system, &base.environment)?;
     base.install_node_names();
     let (path, new) = settings.locate(args)?;
+    let corpus =
+        flags.corpus.as_ref().map(|it| CorpusDirectory::open(it, &new.subject)).transpose()?;
     let _lock = directory::lock(&path)?;
     let (mut journal, note) = settings.open(args, &path, new)?;
     settings.warnings.iter().for_each(|it| _ = journal.add_warning(Reason::SettingIgnored, it));
@@ -97,6 +100,7 @@ pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure
         stops_on_violation: *stops_on_violation,
         known_cases: &settings.known_cases,
         store: Some(&args.store.store),
+        corpus: corpus.as_ref(),
     };
     let (mut journal, mut failure) = hunt.run(journal, Progress::new(args.progress), &announce);
 
@@ -252,6 +256,9 @@ impl Settings {
         let mut warnings: Vec<String> = ignored.iter().map(warning).collect();
         if args.keep_going && flags.stop_on.is_some() {
             warnings.push("--keep-going has no effect in a hunt with --stop-on".to_owned());
+        }
+        if flags.corpus.is_some() && !strategy.keeps_corpus() {
+            return refuse("--corpus needs --strategy guided, or mixed for processes".into());
         }
         if flags.known.is_some() && base.runs_in_memory() {
             return refuse("--known is not supported for a simulated bundled system".into());

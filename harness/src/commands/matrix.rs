@@ -352,6 +352,7 @@ impl Maker<'_> {
             cases_max,
             stops_on_violation: !correct,
             known_cases: &[],
+            corpus: None,
             store: None,
         };
         let hunted = journal::Subject {

@@ -27,11 +27,12 @@ const SETTINGS: &[(&str, &str, &str)] = &[
     ("crash-states", "5", "bundled"),
     ("deny-warnings", "", ""),
     ("disk-model", "posix", "sim+bundled"),
-    ("events", "", "sim+bundled"),
+    ("events", "", ""),
     ("fabric", "loopback", "sim"),
     ("fault-interval", "1234ms", "hunt+local hunt+own"),
     ("fault-length", "1234ms", "hunt+local hunt+own"),
     ("faults", "pause-one", ""),
+    ("idle-rate", "7", ""),
     ("json", "", "suite hunt"),
     ("keep-data", "", "sim"),
     ("keys", "77", ""),
@@ -115,7 +116,9 @@ fn hunted_cases(words: &[String], name: &str) -> Result<Vec<TestCase>, Failure> 
         ..Profile::default()
     };
     let mut knowledge = Knowledge { profile: Some(profile), ..Knowledge::default() };
-    let cases = (0..12).map(|seed| hunt.strategy.propose(Seed(seed), &mut knowledge, &[]));
+    // Only the rare heavy cases have a plan.
+    let count = if ["faults", "time"].contains(&name) { 300 } else { 12 };
+    let cases = (0..count).map(|seed| hunt.strategy.propose(Seed(seed), &mut knowledge, &[]));
     let mut cases = cases.collect::<Result<Vec<_>, _>>()?;
     // Only the cases without faults are recorded.
     cases.retain(|case| name != "crash-states" || !case.spec.events);
@@ -183,8 +186,15 @@ fn a_setting_of_a_simulated_run_changes_its_history_or_its_checks() {
     let unchanged = SETTINGS
         .iter()
         .filter(|it| it.0 != "on" && run(Some(word(it.0, it.1))).as_ref() == Some(&usual));
-    let of_output =
-        ["allow-missing-faults", "check-budget", "deny-warnings", "json", "progress", "store"];
+    let of_output = [
+        "allow-missing-faults",
+        "check-budget",
+        "deny-warnings",
+        "events",
+        "json",
+        "progress",
+        "store",
+    ];
     assert_eq!(Vec::from_iter(unchanged.map(|row| row.0)), of_output);
 }
 

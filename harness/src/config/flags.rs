@@ -43,7 +43,7 @@ impl FromArgMatches for PartialSpec {
 }
 
 /// The released argument types have no field for these, and carry them as `--set NAME=VALUE`.
-pub(crate) const NEWER_FLAGS: [&str; 3] = ["value-size", "disk-model", "crash-states"];
+pub(crate) const NEWER_FLAGS: [&str; 4] = ["idle-rate", "value-size", "disk-model", "crash-states"];
 
 impl PartialSpec {
     /// The parser of what follows `tribunal run`.
@@ -89,6 +89,7 @@ impl PartialSpec {
         }
         // A complete case has "no scenario" and "no events" as values, which must not win.
         self.scenario.take_if(|steps| steps.is_none());
+        self.idle_rate.take_if(|rate| rate.is_none());
         self.value_size.take_if(|sizes| sizes.is_none());
         self.disk_model.take_if(|model| model.is_none());
         self.crash_states.take_if(|count| count.is_none());
@@ -159,6 +160,7 @@ impl CaseSpec {
             ("clients", each([self.clients])),
             ("clients-per-node", switch(self.clients_per_node)),
             ("rate", each(self.rate)),
+            ("idle-rate", each(self.idle_rate)),
             ("keys", each(self.keys)),
             ("ops-per-key", vec![format!("{}..{}", self.ops_per_key.0, self.ops_per_key.1)]),
             ("mix", vec![format!("{},{},{}", self.mix.0, self.mix.1, self.mix.2)]),

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// Clusters mostly wait, so a core carries several.
-const RUNS_PER_CORE_MAX: usize = 6;
+const RUNS_PER_CORE_MAX: usize = 12;
 
 /// The share of CPU time up to which runs are admitted.
 const BUSY_MAX: f64 = 0.7;

@@ -215,6 +215,7 @@ impl Journal {
             self.add_warning(other.warning_codes.get(text).copied().unwrap_or(Reason::Other), text);
         }
         self.knowledge.coverage.merge(other.knowledge.coverage);
+        self.knowledge.corpus.merge(other.knowledge.corpus);
         self.knowledge.crash_states.counts += other.knowledge.crash_states.counts;
         self.knowledge.crash_states.model = other.knowledge.crash_states.model;
         self.position += other.position;

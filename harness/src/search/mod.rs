@@ -9,8 +9,10 @@
 
 mod capacity;
 mod confirm;
+pub(crate) mod corpus_directory;
 mod coverage;
 pub(crate) mod directory;
+mod features;
 pub(crate) mod finding;
 mod grouping;
 pub(crate) mod hunt;

@@ -1,13 +1,16 @@
 //! What a search learns from one run.
 
+use super::features::{self, Feature};
 use super::recipe::Recipe;
 use super::symptom::Symptom;
+use crate::backends::Site;
 use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::run::executor::outcome::{CaseOutcome, TriedCase, outcome};
 use crate::run::panics;
+use crate::run::runner::simulated::Inspection;
 use crate::run::trial::events::{self, EventsFile};
-use crate::run::trial::simulated::try_out;
+use crate::run::trial::simulated::try_out_with;
 use crate::store::RunDir;
 use crate::store::crash_states::CrashStatesFile;
 use crate::store::history_file::{self, ReadAs};
@@ -19,6 +22,8 @@ use checkers::reason::Reason;
 use checkers::verdict::Judgement;
 use checkers::verdict::Verdict;
 use reports::Warnings;
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// What a run has shown. Its directory is removed with it, unless it is kept.
@@ -38,6 +43,10 @@ pub(crate) struct Observation {
     pub(crate) evidence_ms: Vec<u64>,
     pub(crate) steps: Vec<TimedStep>,
     pub(crate) events: EventsFile,
+    /// Empty unless events were watched.
+    pub(super) features: BTreeSet<Feature>,
+    /// Of the acknowledged operations, if events were watched.
+    pub(super) slowest_operation_ms: Option<u64>,
     pub(crate) crash_states: CrashStatesFile,
     pub(crate) main_ms: u64,
     /// When a new leader was seen.
@@ -64,6 +73,8 @@ impl Observation {
             evidence_ms: Vec::new(),
             steps: Vec::new(),
             events: EventsFile::default(),
+            features: BTreeSet::new(),
+            slowest_operation_ms: None,
             crash_states: CrashStatesFile::default(),
             main_ms: 0,
             elections_ms: Vec::new(),
@@ -80,14 +91,23 @@ impl Observation {
         case: TestCase,
         stop: &dyn Fn() -> bool,
     ) -> Result<Option<Self>, Failure> {
-        let played = match panics::caught(|| try_out(&case, stop)) {
+        let hub = OnceCell::new();
+        let inspection = Inspection { events: Some(&hub), ..Inspection::default() };
+        let played = match panics::caught(|| try_out_with(&case, &inspection, stop)) {
             Ok(played) => played?,
             Err(panic) => {
                 return Ok(Some(Self::without_history(case, CaseOutcome::Panicked(panic))));
             }
         };
         Ok(played.map(|(simulated, checked)| {
-            let mut observed = Self::new(case, simulated.recorded.history, checked.judgements);
+            let history = simulated.recorded.history;
+            let watched = hub.get().map(|hub| {
+                let events = EventsFile::new(&Warnings::default(), &Site::simulated(), Some(hub));
+                (timed_steps(&history, &case.plan, &case.node_names()), events)
+            });
+            let mut observed = Self::new(case, history, checked.judgements);
+            (observed.steps, observed.events) = watched.unwrap_or_default();
+            observed.features.extend(features::of_events(&observed.events));
             observed.tried.simulated_ns = simulated.simulated_ns;
             observed.tried.places = simulated.places;
             observed
@@ -105,6 +125,7 @@ impl Observation {
         let steps = timed_steps(&history, &case.plan, &case.node_names());
         let mut observed = Self::new(case, history, judgements);
         (observed.steps, observed.events) = (steps, events::read(&run));
+        observed.features.extend(features::of_events(&observed.events));
         observed.warnings = crate::run::trial::warnings::read(&run);
         observed.crash_states = CrashStatesFile::read(&run).unwrap_or_default();
         // The history has at most the branch that failed.
@@ -122,6 +143,10 @@ impl Observation {
     fn new(case: TestCase, history: History, mut judgements: Vec<Judgement>) -> Self {
         let mut observed = Self::without_history(case, CaseOutcome::Valid);
         let main_ns = observed.count(&history);
+        if observed.case.spec.events {
+            observed.features = features::of_history(&history);
+            observed.slowest_operation_ms = slowest_operation_ms(&history);
+        }
         if let Some((symptom, evidence)) = Symptom::of(&judgements) {
             let ops = judgements.iter().flat_map(|judgement| match &judgement.verdict {
                 Verdict::Invalid { evidence } => evidence.ops(),
@@ -253,6 +278,15 @@ impl Observation {
         let path = self.run.as_ref()?.path();
         Some(path.strip_prefix(directory).unwrap_or(path).display().to_string())
     }
+}
+
+fn slowest_operation_ms(history: &History) -> Option<u64> {
+    let mut began_ns = BTreeMap::new();
+    let latencies = history.events().iter().filter_map(|event| {
+        let since_ns = began_ns.insert(event.process, event.time_ns)?;
+        (event.kind == EventType::Ok).then(|| event.time_ns.saturating_sub(since_ns) / 1_000_000)
+    });
+    latencies.max()
 }
 
 impl Drop for Observation {

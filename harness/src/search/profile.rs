@@ -14,6 +14,11 @@ use targets::events::Event;
 /// No election is assumed to be quicker.
 const FAILOVER_MS_MIN: u64 = 500;
 
+/// The same for chains of faults, which also wait for conditions.
+const ELECTION_MS_MIN: u64 = 300;
+
+const WARM_UP_MS: u64 = 1000;
+
 /// Calibration waits so long for a new leader.
 pub(super) const FAILOVER_MS_MAX: u64 = 45_000;
 
@@ -40,6 +45,12 @@ pub(crate) struct Profile {
     /// The largest padded value that the system has accepted.
     #[serde(default)]
     pub(crate) value_bytes_max: Option<u32>,
+    /// The measured failover time, which may be less than `failover_ms`.
+    #[serde(default)]
+    pub(crate) election_ms: Option<u64>,
+    /// In a run without faults.
+    #[serde(default)]
+    pub(crate) slowest_operation_ms: Option<u64>,
 }
 
 /// Refuses the `--faults` of a hunt that a run of this case would refuse.
@@ -86,13 +97,17 @@ impl Profile {
             (false, true) => Hunted::Disposable,
             (false, false) => Hunted::Bundled,
         };
+        let is_claimed = |it: &FaultType| {
+            system == Hunted::Bundled && case.target.system.survives().contains(&it.name)
+        };
         let (mut faults, mut requested) = (Vec::<String>::new(), BTreeMap::new());
         let mut dropped = BTreeMap::<&str, Vec<&str>>::new();
         for name in selection.requested() {
             let is_default = name == DEFAULT_FAULTS;
             let is_command = !is_default && roster.commands.contains_key(name);
             let is_meant = |it: &FaultType| {
-                !is_command && it.belongs_to(name) || is_default && it.hunted >= system
+                !is_command && it.belongs_to(name)
+                    || is_default && (it.hunted >= system || is_claimed(it))
             };
             let (mut names, mut why) = (
                 Vec::new(),
@@ -141,9 +156,11 @@ impl Profile {
             victims,
             has_leader,
             is_exclusive,
-            warm_up_ms: 1000,
+            warm_up_ms: WARM_UP_MS,
             startup_ms: 1000,
             value_bytes_max: None,
+            election_ms: None,
+            slowest_operation_ms: None,
             failover_ms,
         })
     }
@@ -199,6 +216,16 @@ impl Profile {
 
     pub(crate) fn set_failover_ms(&mut self, measured_ms: u64) {
         self.failover_ms = measured_ms.max(FAILOVER_MS_MIN);
+        self.election_ms = Some(measured_ms);
+    }
+
+    pub(super) fn measured_failover_ms(&self) -> u64 {
+        self.election_ms.unwrap_or(self.failover_ms).max(ELECTION_MS_MIN)
+    }
+
+    /// How long the system takes to acknowledge its first write.
+    pub(super) fn first_write_ms(&self) -> u64 {
+        self.warm_up_ms.saturating_sub(WARM_UP_MS)
     }
 
     /// The verbs that need no event. To pause the only node would test nothing.

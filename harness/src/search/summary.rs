@@ -307,6 +307,10 @@ impl Journal {
                 count(tally.acknowledged, "operation")
             ),
         ];
+        let (kept, features) = self.knowledge.corpus.size();
+        lines.extend((kept > 0).then(|| {
+            format!("{features} features seen; the corpus has {}", count(kept as u64, "case"))
+        }));
         lines.extend(self.incomplete.iter().flat_map(|why| why.lines()).map(harmless_sentence));
         if let Some(last) = self.earlier_hunts.last() {
             lines.push(format!(

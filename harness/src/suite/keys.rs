@@ -10,7 +10,7 @@ pub(super) const VERDICTS: [&str; 3] = ["valid", "invalid", "unknown"];
 const TAKEN: [&str; 4] = ["store", "progress", "seed", "json"];
 
 /// The keys that are no flags.
-const OWN: [(&str, Takes, &str); 9] = [
+const OWN: [(&str, Takes, &str); 10] = [
     ("name", Takes::Name, "The test's name in results and filters"),
     (
         "target",
@@ -19,6 +19,7 @@ const OWN: [(&str, Takes, &str); 9] = [
     ),
     ("expect", Takes::Verdict, "The expected verdict"),
     ("hunt", Takes::Value, "Hunt for this duration instead of doing one run"),
+    ("corpus", Takes::Value, "The corpus directory of a hunt"),
     ("known", Takes::Value, "The file of known findings of a hunt"),
     (
         "may-fail",

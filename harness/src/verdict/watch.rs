@@ -33,6 +33,9 @@ use workloads::question::Question;
 /// What looking on may cost.
 const BYTES_MAX: u64 = 256 << 20;
 
+/// The same for the short cases of a hunt, where a hard key costs more than ending early saves.
+const HUNTED_BYTES_MAX: u64 = 1 << 20;
+
 /// A history of fewer events is not judged before its end.
 const EVENTS_MIN: usize = 500;
 
@@ -86,7 +89,9 @@ impl Watch {
             return None;
         }
         let questions = (case.workload.questions)(&case.settings());
-        let live = questions.iter().filter_map(|question| question.watch(BYTES_MAX)).collect();
+        let is_hunted = case.spec.events && (case.spec.restart_crashed || case.runs_in_memory());
+        let bytes_max = if is_hunted { HUNTED_BYTES_MAX } else { BYTES_MAX };
+        let live = questions.iter().filter_map(|question| question.watch(bytes_max)).collect();
         let is_asked_again =
             |question: &Question| question.watch(0).is_none() && question.holds_of_the_whole();
         let questions: Vec<Question> = questions.into_iter().filter(is_asked_again).collect();

@@ -20,6 +20,7 @@ mod fault_selection;
 mod file_operations;
 mod foreign_histories;
 mod formats;
+mod guided;
 mod history_conventions;
 mod hosts;
 mod hunt;

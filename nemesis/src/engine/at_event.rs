@@ -53,6 +53,15 @@ pub(super) struct Waiting {
     holding: Option<u32>,
 }
 
+impl Waiting {
+    /// The node that its fault has singled out, if any.
+    pub(super) fn victim(&self) -> Option<NodeId> {
+        self.trigger
+            .fired_on()
+            .filter(|_| !self.step.hits_all && !self.step.action.is_cluster_wide())
+    }
+}
+
 /// How far such a step is.
 pub(super) enum Outcome {
     Pending,
@@ -82,6 +91,7 @@ impl<E: Environment> Engine<E> {
         match target {
             Target::Nodes(nodes) | Target::OneOf(nodes) => nodes.clone(),
             Target::Leader => leader.into_iter().collect(),
+            Target::Relative(_) => unreachable!("it is resolved before its step is armed"),
             Target::Follower => {
                 let follows = |node: &NodeId| leader.is_some_and(|leader| leader != *node);
                 self.roster.candidates.iter().copied().filter(follows).collect()

@@ -52,6 +52,7 @@ mod members;
 mod nodes;
 mod observe;
 mod postpone;
+mod relative;
 mod removal;
 mod restart;
 mod scenarios;
@@ -328,6 +329,10 @@ pub struct Engine<E> {
     /// For each node, the ledger's entry of a process that could outlive the run.
     orphans: Vec<Option<EntryId>>,
     leader: Option<(NodeId, u64)>,
+    /// The last two different nodes that have led, the later one first.
+    recent_leaders: [Option<NodeId>; 2],
+    /// When a fault last began or ended, or a leader was elected.
+    last_change_ms: u64,
     /// Who has said since the last step of the scripts that it leads.
     elected: Vec<(NodeId, u64)>,
     happened: Vec<Happened>,
@@ -389,6 +394,8 @@ impl<E: Environment> Engine<E> {
             exits: vec![crashed::Exits::default(); nodes],
             orphans: vec![None; nodes],
             leader: None,
+            recent_leaders: [None; 2],
+            last_change_ms: 0,
             elected: Vec::new(),
             happened: Vec::new(),
             healing: None,
@@ -486,7 +493,7 @@ impl<E: Environment> Engine<E> {
     }
 
     fn report_step(&mut self, planned: &PlannedFault, step: Step, text: String, mut seen: Value) {
-        self.stirred = true;
+        (self.stirred, self.last_change_ms) = (true, self.now_ms);
         if step == Step::Asked {
             let nodes = self.environment.nodes();
             action::record(&action::of_fault(&planned.fault, &planned.does, nodes), &mut seen);
@@ -516,6 +523,12 @@ impl<E: Environment> Engine<E> {
                     let later = self.leader.is_none_or(|(_, known)| term >= known);
                     if later && !state.is_dead() {
                         let is_new = self.leader.replace((node, term)) != Some((node, term));
+                        if is_new {
+                            self.last_change_ms = self.now_ms;
+                        }
+                        if self.recent_leaders[0] != Some(node) {
+                            self.recent_leaders = [Some(node), self.recent_leaders[0]];
+                        }
                         if let Some(hub) = self.environment.events().filter(|_| is_new) {
                             hub.observe(node, &targets::events::Event::Election);
                         }

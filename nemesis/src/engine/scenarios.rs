@@ -5,6 +5,7 @@
 
 use super::at_event::{Outcome, Waiting};
 use super::nodes::NodeState;
+use super::relative::EarlierVictims;
 use super::{CommandRunner, Engine, Stage, Step as FaultStep};
 use crate::fault::{Fault, Victims};
 use crate::plan::PlannedFault;
@@ -21,6 +22,10 @@ const UNTIL_HEALED_MS: u64 = u64::MAX / 4;
 /// How long a step waits for its target.
 const TARGET_WITHIN_MS: u64 = 60_000;
 
+/// A burst of load begins so long before a fault, and lasts so long after a change.
+const BURST_BEFORE_MS: u64 = 80;
+const BURST_AFTER_MS: u64 = 120;
+
 /// How far a scenario is.
 #[derive(Debug)]
 pub(super) struct Progress {
@@ -35,6 +40,9 @@ pub(super) struct Progress {
     /// The faults that `heal` undoes.
     injected: Vec<u32>,
     has_injected: bool,
+    victims: EarlierVictims,
+    /// The nodes of the current step.
+    chosen: Vec<NodeId>,
     /// Who led when the last fault began.
     last_leader: Option<NodeId>,
     /// The current step, if it waits for an event.
@@ -72,6 +80,8 @@ impl<E: Environment> Engine<E> {
             awaited: None,
             injected: Vec::new(),
             has_injected: false,
+            victims: Vec::new(),
+            chosen: Vec::new(),
             last_leader: None,
             waiting: None,
             background: Vec::new(),
@@ -79,6 +89,25 @@ impl<E: Environment> Engine<E> {
         self.removals.note_other_faults(&self.waiting, &scenarios);
         self.scenarios = scenarios.into_iter().map(begin).collect();
         (self.roster, self.runner) = (roster, runner.map(std::panic::AssertUnwindSafe));
+    }
+
+    /// Whether a fault is imminent, or has just begun or ended, or a leader was just elected.
+    pub fn is_near_fault(&self) -> bool {
+        let soon_ms = self.now_ms + BURST_BEFORE_MS;
+        let is_imminent = |progress: &Progress| {
+            let mut steps = progress.scenario.steps[progress.position..].iter().map(|it| &it.kind);
+            let due_ms = match steps.next() {
+                Some(StepKind::Wait { ms }) => progress.since_ms + ms,
+                Some(StepKind::At { ms }) => *ms,
+                // Events come with load, and a hold is meant to let requests overtake it.
+                _ => return progress.waiting.is_some(),
+            };
+            due_ms <= soon_ms
+                && matches!(steps.next(), Some(StepKind::Inject { .. } | StepKind::AtEvent(_)))
+        };
+        self.now_ms < self.last_change_ms + BURST_AFTER_MS
+            || self.waiting.front().is_some_and(|planned| planned.start_ms <= soon_ms)
+            || self.scenarios.iter().any(is_imminent)
     }
 
     /// Whether a scenario, a command or a graceful stop is under way.
@@ -117,7 +146,7 @@ impl<E: Environment> Engine<E> {
                 matches!(
                     step.kind,
                     StepKind::Inject { .. }
-                        | StepKind::AwaitLeader { .. }
+                        | StepKind::AwaitLeader { is_optional: false, .. }
                         | StepKind::AtEvent(EventStep { is_optional: false, .. })
                 )
             };
@@ -152,9 +181,11 @@ impl<E: Environment> Engine<E> {
                 false
             }
         });
-        while let Some(step) = progress.scenario.steps.get(progress.position).cloned() {
+        while let Some(kind) =
+            progress.scenario.steps.get(progress.position).map(|it| it.kind.clone())
+        {
             let is_late = progress.scenario.latest_fault_ms.is_some_and(|ms| self.now_ms > ms);
-            let is_fault = matches!(step.kind, StepKind::Inject { .. });
+            let is_fault = matches!(kind, StepKind::Inject { .. });
             if is_late
                 && is_fault
                 && progress.has_injected
@@ -163,7 +194,7 @@ impl<E: Environment> Engine<E> {
             {
                 return false;
             }
-            match self.take_step(progress, &step.kind) {
+            match self.take_step(progress, &kind) {
                 Ok(false) => return true,
                 Ok(true) => {
                     (progress.position, progress.since_ms) = (progress.position + 1, self.now_ms);
@@ -198,7 +229,14 @@ impl<E: Environment> Engine<E> {
     }
 
     fn await_event(&mut self, progress: &mut Progress, step: &EventStep) -> Result<bool, String> {
-        let mut waiting = progress.waiting.take().map_or_else(|| self.arm(step), Ok)?;
+        let mut waiting = match (progress.waiting.take(), &step.target) {
+            (Some(waiting), _) => waiting,
+            (None, Target::Relative(relative)) => {
+                let nodes = self.resolve(*relative, &progress.victims).unwrap_or_default();
+                self.arm(&EventStep { target: Target::Nodes(nodes), ..step.clone() })?
+            }
+            (None, _) => self.arm(step)?,
+        };
         if step.is_in_background {
             progress.background.push(waiting);
             return Ok(true);
@@ -216,6 +254,7 @@ impl<E: Environment> Engine<E> {
             Outcome::Injected(id) => {
                 progress.injected.push(id);
                 progress.has_injected = true;
+                self.remember_victims(&mut progress.victims, id, waiting.victim().as_slice());
                 progress.last_leader = leader.or(progress.last_leader);
             }
         }
@@ -246,8 +285,10 @@ impl<E: Environment> Engine<E> {
         match step {
             StepKind::Wait { ms } => Ok(waited_ms >= *ms),
             StepKind::At { ms } => Ok(self.now_ms >= *ms),
-            StepKind::AwaitLeader { is_new, within_ms } => match self.running_leader() {
+            StepKind::AwaitLeader { is_new, within_ms, is_optional } => match self.running_leader()
+            {
                 Some((leader, _)) if !is_new || Some(leader) != progress.last_leader => Ok(true),
+                _ if *is_optional => Ok(waited_ms > *within_ms),
                 _ if waited_ms > *within_ms => {
                     Err(format!("none within {} s", *within_ms as f64 / 1000.0))
                 }
@@ -291,7 +332,8 @@ impl<E: Environment> Engine<E> {
             }
         }
         if progress.queue.is_none() {
-            progress.queue = self.choose(target);
+            progress.queue = self.choose(target, &progress.victims);
+            progress.chosen = progress.queue.clone().unwrap_or_default();
             progress.last_leader =
                 self.running_leader().map(|(leader, _)| leader).or(progress.last_leader);
         }
@@ -313,7 +355,10 @@ impl<E: Environment> Engine<E> {
             !takes_processes
                 || !nodes.iter().any(|it| is_starting(it) || is_away(it) || lacks_room(it))
         };
-        let Some(nodes) = nodes.filter(is_ready).map(<[NodeId]>::to_vec) else {
+        let nodes = nodes.filter(is_ready).map(<[NodeId]>::to_vec);
+        let aimed = nodes
+            .and_then(|it| Some((self.choose_other_side(action, &it, &progress.victims)?, it)));
+        let Some((aimed, nodes)) = aimed else {
             let patience_ms =
                 TARGET_WITHIN_MS.max(self.options.serving_deadline.as_millis() as u64);
             let is_over = self.now_ms - progress.since_ms > patience_ms;
@@ -327,20 +372,15 @@ impl<E: Environment> Engine<E> {
         let id = self.next_id();
         let stop_ms = self.stop_after(length_ms);
         let mut seen = json!({ "length_ms": length_ms });
-        // Another run has another leader, so a repetition needs the target and not the node.
-        if let (
-            Action::Isolate(None) | Action::Kill | Action::Pause | Action::PowerOff(_),
-            Target::Leader | Target::Follower,
-        ) = (action, target)
-        {
-            let whom = if *target == Target::Leader { "the leader" } else { "a follower" };
-            seen["step"] = format!("{} {whom}{}", action.verb(), action.keeping()).into();
+        if let Some(text) = symbolic_step(action, target) {
+            seen["step"] = text.into();
         } else if let Action::PowerOff(Some(_)) = action {
             seen["step"] =
                 format!("power-off {}{}", Victims::Nodes(nodes.clone()), action.keeping()).into();
         }
         let first_report = self.happened.len();
-        self.begin_action(id, action, nodes, stop_ms, seen);
+        self.begin_action(id, &aimed, nodes, stop_ms, seen);
+        self.remember_victims(&mut progress.victims, id, &progress.chosen);
         // A step of a random schedule has to take effect only once.
         if progress.scenario.latest_fault_ms.is_some()
             && let Some(super::Happened::Fault { seen, .. }) = self.happened.get_mut(first_report)
@@ -356,12 +396,30 @@ impl<E: Environment> Engine<E> {
         Ok(is_done)
     }
 
+    /// The action, with the nodes after `from` if it is a cut; nothing while they are not known.
+    fn choose_other_side(
+        &mut self,
+        action: &Action,
+        nodes: &[NodeId],
+        earlier: &EarlierVictims,
+    ) -> Option<Action> {
+        match action {
+            Action::Isolate(Some(from)) if !matches!(from, Target::Nodes(_)) => {
+                let mut other = self.choose(from, earlier)?;
+                other.retain(|node| !nodes.contains(node));
+                (!other.is_empty()).then_some(Action::Isolate(Some(Target::Nodes(other))))
+            }
+            _ => Some(action.clone()),
+        }
+    }
+
     /// The nodes of a target; nothing while they are not known.
-    fn choose(&mut self, target: &Target) -> Option<Vec<NodeId>> {
+    fn choose(&mut self, target: &Target, earlier: &EarlierVictims) -> Option<Vec<NodeId>> {
         let leader = self.running_leader().map(|(leader, _)| leader);
         let mut pool = match target {
             Target::Nodes(nodes) => return Some(nodes.clone()),
             Target::Leader => return Some(vec![leader?]),
+            Target::Relative(relative) => return self.resolve(*relative, earlier),
             Target::OneOf(nodes) => nodes.clone(),
             Target::Follower => {
                 let leader = leader?;
@@ -417,7 +475,8 @@ impl<E: Environment> Engine<E> {
             },
             Action::FailOperation | Action::Hold => unreachable!("these follow only an event"),
             Action::Isolate(from) => {
-                let mut other = from.clone().unwrap_or(others);
+                let mut other =
+                    if let Some(Target::Nodes(from)) = from { from.clone() } else { others };
                 other.retain(|node| !nodes.contains(node));
                 Fault::Partition(Shape::Split { one: nodes, other })
             }
@@ -475,10 +534,27 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Whether it is neither healed nor given up.
-    fn is_in_force(&self, id: u32) -> bool {
+    pub(super) fn is_in_force(&self, id: u32) -> bool {
         self.index_of(id).is_some_and(|at| !matches!(self.active[at].stage, Stage::Failed))
             || self.stopping.iter().any(|it| it.planned.id == id)
             || self.commands.iter().any(|it| it.id == id)
             || self.awaits_rejoin(id)
+    }
+}
+
+/// Another run has another leader, so a repetition needs the target of a step and not its nodes.
+fn symbolic_step(action: &Action, target: &Target) -> Option<String> {
+    let whom = target.symbolic()?;
+    match action {
+        Action::Isolate(Some(from)) => Some(format!("cut {whom} from {}", from.symbolic()?)),
+        Action::Isolate(None) | Action::Kill | Action::Pause | Action::PowerOff(_) => {
+            Some(format!("{} {whom}{}", action.verb(), action.keeping()))
+        }
+        Action::Named(fault, _)
+            if matches!(target, Target::Relative(_)) && fault.entry().is_some() =>
+        {
+            Some(format!("{} on {whom}", fault.name))
+        }
+        _ => None,
     }
 }

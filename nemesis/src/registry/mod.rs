@@ -168,6 +168,11 @@ impl FaultType {
         self.entry().is_some_and(Entry::needs_leader)
     }
 
+    /// Whether it keeps its meaning if a step gives it one node as its target.
+    pub fn fits_one_node(&self) -> bool {
+        self.entry().is_none_or(|entry| entry.fits_one_node() && entry.min_nodes < 3)
+    }
+
     /// Whether it damages files. Random damage must always hit the same node of a run.
     pub fn damages_files(&self) -> bool {
         matches!(self.mechanism, Mechanism::Damage(_))

@@ -127,6 +127,7 @@ pub(crate) enum StepKind {
     AwaitLeader {
         is_new: bool,
         within_ms: u64,
+        is_optional: bool,
     },
     Heal,
     /// Ends the main phase before `--time` does.
@@ -160,7 +161,7 @@ pub(crate) struct EventStep {
 #[derive(Clone, Debug)]
 pub(crate) enum Action {
     /// Cuts it off from these nodes; by default from all others.
-    Isolate(Option<Vec<NodeId>>),
+    Isolate(Option<Target>),
     Kill,
     Pause,
     /// By default, nothing that was not synced survives.
@@ -187,6 +188,66 @@ pub(crate) enum Target {
     /// A random one of these that runs.
     OneOf(Vec<NodeId>),
     Nodes(Vec<NodeId>),
+    Relative(Relative),
+}
+
+/// Nodes that are known by their relation to the leader, or to the scenario's previous fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Relative {
+    Same,
+    /// Those that neither the previous fault nor another active one has hit.
+    Others,
+    /// A random one of the others.
+    Another,
+    OldLeader,
+    Followers,
+    /// The largest minority, without the leader.
+    Minority,
+    LeadersMinority,
+}
+
+impl Relative {
+    const ALL: [Self; 7] = [
+        Self::Same,
+        Self::Others,
+        Self::Another,
+        Self::OldLeader,
+        Self::Followers,
+        Self::Minority,
+        Self::LeadersMinority,
+    ];
+
+    fn words(self) -> &'static str {
+        match self {
+            Self::Same => "the same nodes",
+            Self::Others => "the others",
+            Self::Another => "another node",
+            Self::OldLeader => "the old leader",
+            Self::Followers => "the followers",
+            Self::Minority => "a minority",
+            Self::LeadersMinority => "the leader's minority",
+        }
+    }
+}
+
+impl Target {
+    /// Its text, if it stands for other nodes in another run.
+    pub(crate) fn symbolic(&self) -> Option<&'static str> {
+        match self {
+            Self::Leader => Some("the leader"),
+            Self::Follower => Some("a follower"),
+            Self::Relative(relative) => Some(relative.words()),
+            Self::OneOf(_) | Self::Nodes(_) => None,
+        }
+    }
+
+    fn needs_leader(&self) -> bool {
+        use Relative::{Followers, LeadersMinority, OldLeader};
+        matches!(
+            self,
+            Self::Leader | Self::Follower | Self::Relative(OldLeader | Followers | LeadersMinority)
+        )
+    }
 }
 
 impl Action {
@@ -303,7 +364,9 @@ impl Step {
             StepKind::AtEvent(step) => step.hits_all,
             _ => *target == Target::Nodes(roster.victims()),
         };
-        let on_some = if *target == Target::Leader { verb.on_leader } else { verb.on_one };
+        let hits_leader =
+            matches!(target, Target::Leader | Target::Relative(Relative::LeadersMinority));
+        let on_some = if hits_leader { verb.on_leader } else { verb.on_one };
         Some(verb.on_all.filter(|_| hits_all).unwrap_or(on_some))
     }
 }
@@ -398,11 +461,9 @@ impl Scenario {
     /// The first step that has to know the leader.
     pub fn step_that_needs_leader(&self) -> Option<&str> {
         let needs_leader = |step: &&Step| match &step.kind {
-            StepKind::Inject { target: Target::Leader | Target::Follower, .. }
-            | StepKind::AtEvent(
-                EventStep { target: Target::Leader | Target::Follower, .. }
-                | EventStep { event: Event::Election, .. },
-            )
+            _ if step.action().is_some_and(|(_, target)| target.needs_leader()) => true,
+            StepKind::Inject { action: Action::Isolate(Some(from)), .. } => from.needs_leader(),
+            StepKind::AtEvent(EventStep { event: Event::Election, .. })
             | StepKind::AwaitLeader { .. } => true,
             StepKind::Inject { action: Action::Exact(_, fault), .. } => fault.needs_leader(),
             _ => step.action().is_some_and(|(action, _)| action.is(FaultType::needs_leader)),

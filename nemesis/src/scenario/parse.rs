@@ -2,14 +2,14 @@
 //!
 //! ```text
 //!   FAULT [on] [TARGET] [for DURATION]      wait DURATION      at DURATION      heal
-//!   cut NODES from NODES [for DURATION]     wait for a [new] leader [within DURATION]
+//!   cut TARGET from TARGET [for DURATION]   wait for a [new] leader [within DURATION [or skip]]
 //!   NAME [for DURATION] as JSON             end
 //!   flip-bit|truncate TARGET [in PATH] [for DURATION]
 //! ```
 
 mod event;
 
-use super::{Action, Roster, Scenario, Step, StepKind, Target, implicit_target};
+use super::{Action, Relative, Roster, Scenario, Step, StepKind, Target, implicit_target};
 use crate::catalogue;
 use crate::fault::Fault;
 use crate::registry::{self, FaultType, Feature};
@@ -179,7 +179,15 @@ impl<'a> Words<'a> {
             );
         }
         let within_ms = if self.take(&["within"]) { self.duration_ms()? } else { LEADER_WITHIN_MS };
-        Ok(StepKind::AwaitLeader { is_new, within_ms })
+        Ok(StepKind::AwaitLeader { is_new, within_ms, is_optional: self.or_skip()? })
+    }
+
+    fn or_skip(&mut self) -> Parsed<bool> {
+        let is_optional = self.take(&["or"]);
+        if is_optional && !self.take(&["skip"]) {
+            return Err(self.error(self.peek(), "expected `or skip`"));
+        }
+        Ok(is_optional)
     }
 
     fn injection(&mut self, name: &'a str) -> Parsed<StepKind> {
@@ -201,7 +209,12 @@ impl<'a> Words<'a> {
             if !self.take(&["from", "|"]) {
                 return Err(self.error(self.peek(), "expected `from` and the other nodes"));
             }
-            action = Action::Isolate(Some(self.nodes()?));
+            let from = if self.is_name(self.peek()) {
+                Target::Nodes(self.nodes()?)
+            } else {
+                self.target()?
+            };
+            action = Action::Isolate(Some(from));
         }
         self.file_pattern(&mut action)?;
         self.survivors(&mut action)?;
@@ -303,15 +316,36 @@ impl<'a> Words<'a> {
         Ok(StepKind::Inject { action, target: Target::Nodes(Vec::new()), length_ms })
     }
 
+    fn is_name(&self, word: &str) -> bool {
+        !NodeId::select(&self.roster.labels, word).is_empty()
+    }
+
+    /// The name of a node or a role takes precedence, as in `the followers`.
+    fn relative(&mut self) -> Option<Relative> {
+        let start = self.rest;
+        for relative in Relative::ALL {
+            let mut words = relative.words().split(' ');
+            let is_name =
+                words.clone().skip_while(|it| ["the", "a"].contains(it)).all(|it| self.is_name(it));
+            if !is_name && words.all(|word| self.take(&[word])) {
+                return Some(relative);
+            }
+            self.rest = start;
+        }
+        None
+    }
+
     fn target(&mut self) -> Parsed<Target> {
+        if let Some(relative) = self.relative() {
+            return Ok(Target::Relative(relative));
+        }
         self.take(&["the"]);
         let is_one = self.take(&["a", "an", "any", "one"]);
-        let is_node = |word| !NodeId::select(&self.roster.labels, word).is_empty();
         Ok(match self.peek() {
             "leader" if self.take(&["leader"]) => Target::Leader,
             "follower" if self.take(&["follower"]) => Target::Follower,
             "all" if self.take(&["all"]) => Target::Nodes(self.roster.victims()),
-            "node" if !is_node("node") && self.take(&["node"]) => {
+            "node" if !self.is_name("node") && self.take(&["node"]) => {
                 Target::OneOf(self.roster.victims())
             }
             word if is_one && AFTER_NODES.contains(&word) => Target::OneOf(self.roster.victims()),
@@ -356,6 +390,12 @@ pub(super) fn check(action: &Action, target: &Target, roster: &Roster) -> Result
         Target::Nodes(nodes) => (nodes.len(), nodes),
         Target::OneOf(nodes) => (1, nodes),
         Target::Leader | Target::Follower => (1, &roster.candidates),
+        Target::Relative(relative) if victims.len() < 2 => {
+            return Err(format!("`{}` needs at least 2 nodes", relative.words()));
+        }
+        Target::Relative(Relative::OldLeader | Relative::Another) => (1, &victims),
+        Target::Relative(_) if action.is(FaultType::damages_files) => (victims.len(), &victims),
+        Target::Relative(_) => (1, &victims),
     };
     match action {
         _ if action.uses(Feature::Upgrade)
@@ -449,6 +489,8 @@ mod tests {
             ("after election: clock", "clock", "is a group"),
             ("after write while starting: stop", "stop", "is ready"),
             ("truncate db-1 in", "", "expected a path"),
+            ("flip-bit the others", "flip-bit", "only one node"),
+            ("wait for a leader within 1s or not", "not", "expected `or skip`"),
             ("# nothing", "", "no steps"),
         ] {
             let error = Scenario::parse(text, &roster()).unwrap_err();

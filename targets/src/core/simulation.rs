@@ -70,6 +70,9 @@ pub trait Simulation: Environment {
     /// See [`World::take_trace`](crate::sim::World::take_trace).
     fn take_trace(&mut self) -> Option<Trace>;
 
+    /// Lets a bundled system report [events](Environment::events). Call it before a node starts.
+    fn watch_events(&mut self) {}
+
     /// Whether a node's program could not be simulated. Nothing that follows means anything.
     fn has_failed(&self) -> bool {
         false

@@ -10,6 +10,11 @@ use crate::terminal::shell;
 use checkers::reason::Reason;
 use std::path::Path;
 
+/// The key of this flag, if only a hunt has it.
+pub(super) fn hunt_key(word: &str) -> Option<&'static str> {
+    ["known", "corpus"].into_iter().find(|key| word.starts_with(&format!("--{key}=")))
+}
+
 /// The command line of a test that has the key `hunt`, without the program's name.
 pub(super) fn words(test: &Test, store: &Path) -> Option<Vec<String>> {
     let time = test.words.iter().find_map(|word| word.strip_prefix("--hunt="))?;
@@ -20,15 +25,15 @@ pub(super) fn words(test: &Test, store: &Path) -> Option<Vec<String>> {
     if environment.is_empty() && !crate::config::system_file::is_path(target) {
         environment.push("--on=local".to_owned());
     }
-    let (known, flags): (Vec<String>, Vec<String>) =
-        flags.into_iter().partition(|it| it.starts_with("--known="));
+    let (of_hunt, flags): (Vec<String>, Vec<String>) =
+        flags.into_iter().partition(|it| hunt_key(it).is_some());
     let own = [
         "hunt".to_owned(),
         target.clone(),
         format!("--time={time}"),
         format!("--store={}", store.display()),
     ];
-    Some([&own[..], &environment, &known, &["--".to_owned()], &flags].concat())
+    Some([&own[..], &environment, &of_hunt, &["--".to_owned()], &flags].concat())
 }
 
 pub(super) fn attempt(test: &Test, store: &Path, cancelled: &dyn Fn() -> bool) -> Option<Attempt> {

@@ -95,8 +95,8 @@ fn options_of(test: &Test) -> Result<CaseDraft, Failure> {
     if let Some(words) = super::hunt::words(test, "store".as_ref()) {
         return super::super::hunt::validate(&words);
     }
-    if test.words.iter().any(|word| word.starts_with("--known=")) {
-        return Err(Failure::Usage("`known` applies only to a test with `hunt`".to_owned()));
+    if let Some(key) = test.words.iter().find_map(|word| super::hunt::hunt_key(word)) {
+        return Err(Failure::Usage(format!("`{key}` applies only to a test with `hunt`")));
     }
     let options = CaseDraft::parse(test.words.iter().map(String::as_str))?;
     if options.spec.workload == super::super::run_all::ALL {

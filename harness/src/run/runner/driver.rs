@@ -119,15 +119,15 @@ impl<C: Client> Driver<C> {
     /// Carries out one phase of a run until its generator is exhausted and every thread is idle, or
     /// the user wants it to end. `observe` sees the recorder now and then, for the progress line.
     pub async fn run(&mut self, scheduler: &mut Scheduler, observe: impl FnMut(&Recorder, u64)) {
-        self.run_until(scheduler, observe, || false).await;
+        self.run_until(scheduler, observe, |_| false).await;
     }
 
-    /// The same for a phase that also ends when `is_ended` says so.
+    /// The same for a phase that also ends when `is_ended` says so, which may adjust the load.
     pub(super) async fn run_until(
         &mut self,
         scheduler: &mut Scheduler,
         mut observe: impl FnMut(&Recorder, u64),
-        is_ended: impl Fn() -> bool,
+        is_ended: impl Fn(&mut Scheduler) -> bool,
     ) {
         let mut in_flight = FuturesUnordered::new();
         let mut stopping = *self.stop.borrow();
@@ -145,7 +145,7 @@ impl<C: Client> Driver<C> {
             if self.recorder.is_over() {
                 scheduler.stop();
             }
-            let next = if is_ended() { scheduler.done() } else { scheduler.next(now_ns) };
+            let next = if is_ended(scheduler) { scheduler.done() } else { scheduler.next(now_ns) };
             let until_ns = match next {
                 NextStep::Done => return,
                 NextStep::Invoke { thread, process, node, op } => {

@@ -112,9 +112,14 @@ impl<C: Client> RealRun<'_, C> {
             nemesis.set_outage(outages.observe(recorder.counts(), now_ns));
             progress.tick(now_ns, length, recorder.counts());
         };
-        driver.run_until(&mut scheduler, &mut observe, || nemesis.is_ended()).await;
+        let follow_faults = |scheduler: &mut Scheduler| {
+            scheduler.throttle(args.idle_rate.filter(|_| !nemesis.is_near_fault()));
+            nemesis.is_ended()
+        };
+        driver.run_until(&mut scheduler, &mut observe, follow_faults).await;
+        scheduler.throttle(None);
         if nemesis.needs_more_time() && scheduler.extend_main(0, OVERTIME_MAX) {
-            driver.run_until(&mut scheduler, observe, || !nemesis.needs_more_time()).await;
+            driver.run_until(&mut scheduler, observe, |_| !nemesis.needs_more_time()).await;
         }
 
         if let Some(end_ms) = case.script_ends_ms().filter(|_| !driver.is_over()) {

@@ -45,6 +45,7 @@ enum Order {
 #[derive(Debug, Default)]
 struct Signals {
     is_ended: AtomicBool,
+    is_near_fault: AtomicBool,
     needs_more_time: AtomicBool,
     is_in_outage: AtomicBool,
 }
@@ -95,6 +96,11 @@ impl NemesisThread {
     /// Whether a scenario has ended the main phase.
     pub(super) fn is_ended(&self) -> bool {
         self.signals.is_ended.load(Ordering::Relaxed)
+    }
+
+    /// See [`Engine::is_near_fault`].
+    pub(super) fn is_near_fault(&self) -> bool {
+        self.signals.is_near_fault.load(Ordering::Relaxed)
     }
 
     /// See [`Engine::needs_more_time`].
@@ -174,6 +180,7 @@ fn follow<E: Environment>(
         let polled = Instant::now();
         let reported = engine.poll(polled - start);
         blocked = [blocked[1], polled.elapsed()];
+        signals.is_near_fault.store(engine.is_near_fault(), Ordering::Relaxed);
         for mut happened in reported {
             mark_late_end(&mut happened, blocked);
             // The leader of a user's system is confirmed several times a second.

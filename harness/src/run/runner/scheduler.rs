@@ -88,6 +88,9 @@ pub struct Scheduler {
     stopped: bool,
     /// Nothing begins before this time.
     resume_ns: u64,
+    /// The least time between generated operations, and when the last one began.
+    gap_ns: u64,
+    generated_ns: u64,
 }
 
 impl Scheduler {
@@ -112,6 +115,8 @@ impl Scheduler {
             processes,
             stopped: false,
             resume_ns: 0,
+            gap_ns: 0,
+            generated_ns: 0,
         }
     }
 
@@ -132,6 +137,11 @@ impl Scheduler {
         let Source::Generated { phases, .. } = &mut self.source else { return false };
         self.resume_ns = from_ns;
         phases.extend_main(length)
+    }
+
+    /// Limits the operations per second below the workload's rate, or lifts the limit.
+    pub(super) fn throttle(&mut self, rate: Option<u32>) {
+        self.gap_ns = rate.map_or(0, |rate| 1_000_000_000 / u64::from(rate.max(1)));
     }
 
     /// The main phase is over: go on with the final reads.
@@ -164,6 +174,11 @@ impl Scheduler {
             };
         }
         match &mut self.source {
+            Source::Generated { .. }
+                if self.gap_ns > 0 && now_ns < self.generated_ns + self.gap_ns =>
+            {
+                NextStep::Wait { until_ns: Some(self.generated_ns + self.gap_ns) }
+            }
             Source::Generated { phases, .. } => {
                 let context = Context { now_ns, free: &self.free, threads: &self.threads };
                 match phases.next(&context) {
@@ -247,6 +262,7 @@ impl Scheduler {
     }
 
     fn generated(&mut self, now_ns: u64, thread: ThreadId, op: Op) -> NextStep {
+        self.generated_ns = now_ns;
         self.take(thread);
         let Source::Generated { phases, choice } = &mut self.source else {
             unreachable!("a generator has chosen this operation")

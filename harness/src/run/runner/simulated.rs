@@ -32,9 +32,11 @@ use checkers::history::notes::{FaultStep, Note, Phase};
 use checkers::history::trace::Trace;
 use nemesis::engine::{Engine, EngineOptions, Happened};
 use nemesis::ledger::Ledger;
+use std::cell::OnceCell;
+use std::sync::Arc;
 use std::time::Duration;
 use targets::environment::{NodeEvent, NodeNews};
-use targets::events::EventCount;
+use targets::events::EventHub;
 use targets::links::NodeId;
 use targets::protocol;
 use targets::sim::{Advanced, Calm, Completion, ProgramOutput, Simulation};
@@ -84,6 +86,8 @@ pub(crate) struct Inspection<'a> {
     pub(crate) until_ns: Option<u64>,
     /// Where crash states and their images are stored.
     pub(crate) run: Option<&'a RunDir>,
+    /// Gets the events of the nodes, if they were watched.
+    pub(crate) events: Option<&'a OnceCell<Arc<EventHub>>>,
     /// Gets the world at the end of the run, if that holds external programs.
     pub(crate) last_look: Option<&'a LastLook<'a>>,
 }
@@ -101,8 +105,6 @@ pub(crate) struct Programs {
     pub(crate) history_length: usize,
     /// Whether the run has reached [`Inspection::until_ns`].
     pub(crate) has_halted: bool,
-    /// The nodes' events, if they were watched.
-    pub(crate) events: Option<Vec<EventCount>>,
 }
 
 /// As [`play`], with what the nodes leave if they are external programs.
@@ -140,6 +142,8 @@ fn simulate(
     let mut world = world.map_err(|error| failure(error.to_string()))?;
     if is_program {
         disks::configure(case, inspection.run, &mut world)?;
+    } else if case.watches_events() {
+        world.watch_events();
     }
     let (news, commands) = match world.servers() {
         Some(servers) => {
@@ -179,8 +183,8 @@ fn simulate(
             false => Watch::for_case(case),
         }),
         until_ns: inspection.until_ns.unwrap_or(u64::MAX),
-        is_program,
         crash_logs: args.restart_crashed.then(Default::default),
+        idle_rate: args.idle_rate,
         leader: None,
         start_ns,
         running: vec![None; args.clients as usize],
@@ -193,7 +197,9 @@ fn simulate(
     let final_reads = stage.phases(case);
     let has_halted = stage.is_halted();
     let (mut simulated, mut world) = stage.finish(final_reads);
-    let events = world.events().map(|hub| hub.counts());
+    if let (Some(wanted), Some(hub)) = (inspection.events, world.events()) {
+        wanted.get_or_init(|| hub);
+    }
     if final_reads && args.crash_states.is_some() {
         let (mut node, recorded) =
             (SimulatedNodes { world: &mut world, start_ns }, &mut simulated.recorded);
@@ -202,7 +208,7 @@ fn simulate(
     simulated.trace = world.take_trace().map(|trace| since_start(trace, start_ns));
     let Some(output) = world.take_program_output() else { return Ok((simulated, None)) };
     let history_length = simulated.recorded.history.len();
-    let programs = Programs { output, start_ns, history_length, has_halted, events };
+    let programs = Programs { output, start_ns, history_length, has_halted };
     let mut failure = programs.output.failure.clone();
     if let (None, Some(last_look)) = (&failure, inspection.last_look) {
         inspection.run.map_or(Ok(()), |run| disks::store_power_failures(case, run, &mut world))?;
@@ -255,8 +261,8 @@ struct Stage<'a> {
     healed: bool,
     /// The run's time at which everything stops as it is.
     until_ns: u64,
-    is_program: bool,
     crash_logs: Option<node_logs::CrashLogs>,
+    idle_rate: Option<u32>,
     /// The leader of programs, which is confirmed with every probe, and its term.
     leader: Option<(NodeId, u64)>,
     /// How often the user and the progress line are looked at; a power of two.
@@ -362,7 +368,10 @@ impl Stage<'_> {
                 self.scheduler.stop();
             }
             let now_ns = self.now_ns();
-            let is_ended = self.is_program && length.is_some() && self.engine.is_ended();
+            self.scheduler.throttle(
+                self.idle_rate.filter(|_| length.is_some() && !self.engine.is_near_fault()),
+            );
+            let is_ended = length.is_some() && self.engine.is_ended();
             match if is_ended { self.scheduler.done() } else { self.scheduler.next(now_ns) } {
                 NextStep::Done => return,
                 NextStep::Invoke { thread, process, node, op } => {

@@ -6,7 +6,7 @@ use crate::store::RunDir;
 use nemesis::registry::{self, FaultType, Feature};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use targets::events::EventCount;
+use targets::events::{EventCount, EventHub};
 
 const FILE: &str = "events.json";
 
@@ -15,6 +15,12 @@ pub(crate) struct EventsFile {
     /// Each event as a step names it, for people.
     steps: Vec<String>,
     pub(crate) events: Vec<EventCount>,
+    /// Hashes of the sequences of message sizes between the nodes.
+    #[serde(default)]
+    pub(crate) message_sequences: Vec<u16>,
+    /// Hashes of the `Sometimes` and `Reachable` assertions that were satisfied.
+    #[serde(default)]
+    pub(crate) satisfied_assertions: Vec<u32>,
     /// The values of `--faults` that are supported and allowed.
     pub(crate) supported_faults: Vec<String>,
     /// Why the others are not.
@@ -29,38 +35,40 @@ pub(crate) struct EventsFile {
     pub(crate) is_exclusive: bool,
 }
 
-/// A run that watches no events has the file only if its repetitions must take turns.
-pub(super) fn write(
-    run: &RunDir,
-    setup: &reports::Warnings,
-    site: &Site,
-    events: Option<Vec<EventCount>>,
-) -> Result<(), Failure> {
-    let deployment =
-        if let Nodes::Real { deployment, .. } = &site.nodes { Some(deployment) } else { None };
-    let outlives_run = deployment.is_some_and(|it| it.outlives_run());
-    let why_not = |fault: &FaultType| match (fault.entry(), deployment) {
-        (Some(entry), _) => site.why_not(entry),
-        (None, None) if fault.feature == Some(Feature::Deletion) => Some("it needs pods".into()),
-        _ => fault.missing(&site.capabilities).or_else(|| missing_feature(&**deployment?, fault)),
-    };
-    let faults = registry::all().iter().map(|fault| (fault.name.to_owned(), why_not(fault)));
-    let (is_watched, events) = (events.is_some(), events.unwrap_or_default());
-    let file = EventsFile {
-        steps: events.iter().map(|count| count.event.in_step(count.while_starting)).collect(),
-        events,
-        supported_faults: faults.clone().filter(|it| it.1.is_none()).map(|it| it.0).collect(),
-        unsupported_faults: faults.filter_map(|(name, why)| Some((name, why?))).collect(),
-        setup_warnings: setup.warnings.clone(),
-        is_existing_service: outlives_run,
-        // Nodes without links of their own share the ports of their machine.
-        is_exclusive: outlives_run || site.guard.is_some() || site.capabilities.links.is_err(),
-    };
-    if !is_watched && !file.is_exclusive {
-        return Ok(());
+impl EventsFile {
+    pub(crate) fn new(setup: &reports::Warnings, site: &Site, hub: Option<&EventHub>) -> Self {
+        let deployment =
+            if let Nodes::Real { deployment, .. } = &site.nodes { Some(deployment) } else { None };
+        let outlives_run = deployment.is_some_and(|it| it.outlives_run());
+        let why_not = |fault: &FaultType| match (fault.entry(), deployment) {
+            (Some(entry), _) => site.why_not(entry),
+            (None, None) if fault.feature == Some(Feature::Deletion) => {
+                Some("it needs pods".into())
+            }
+            _ => {
+                fault.missing(&site.capabilities).or_else(|| missing_feature(&**deployment?, fault))
+            }
+        };
+        let faults = registry::all().iter().map(|fault| (fault.name.to_owned(), why_not(fault)));
+        let events = hub.map(EventHub::counts).unwrap_or_default();
+        Self {
+            message_sequences: hub.map(EventHub::message_sequences).unwrap_or_default(),
+            satisfied_assertions: Vec::new(),
+            steps: events.iter().map(|count| count.event.in_step(count.while_starting)).collect(),
+            events,
+            supported_faults: faults.clone().filter(|it| it.1.is_none()).map(|it| it.0).collect(),
+            unsupported_faults: faults.filter_map(|(name, why)| Some((name, why?))).collect(),
+            setup_warnings: setup.warnings.clone(),
+            is_existing_service: outlives_run,
+            // Nodes without links of their own share the ports of their machine.
+            is_exclusive: outlives_run || site.guard.is_some() || site.capabilities.links.is_err(),
+        }
     }
-    let json = serde_json::to_vec_pretty(&file);
-    run.write(FILE, &json.map_err(|error| Failure::Internal(format!("{FILE}: {error}")))?)
+
+    pub(super) fn write(&self, run: &RunDir) -> Result<(), Failure> {
+        let json = serde_json::to_vec_pretty(self);
+        run.write(FILE, &json.map_err(|error| Failure::Internal(format!("{FILE}: {error}")))?)
+    }
 }
 
 /// That of a stored run; empty if it has none.

@@ -136,7 +136,8 @@ pub(super) fn take_place(
     });
     drop(health);
     let mut environment: Option<Box<dyn Environment>> = nemesis.join();
-    let (mut warnings, events) = (reports::Warnings::default(), events.map(|hub| hub.counts()));
+    let mut warnings = reports::Warnings::default();
+    let mut seen = super::events::EventsFile::new(of_setup, site, events.as_deref());
     let stored = environment.as_mut().map(|it| disks::store_power_failures(case, run, it));
     warnings.warn(Reason::Other, stored.and_then(Result::err).map(|failure| failure.to_string()));
     let recorded = recorded.and_then(|(mut recorded, clock)| {
@@ -164,7 +165,10 @@ pub(super) fn take_place(
         Ok(recorded)
     });
     warnings.warn(Reason::CleanupFailed, steps.into_iter().flat_map(|steps| steps.tear_down()));
-    let written = super::events::write(run, of_setup, site, events);
+    seen.satisfied_assertions
+        .extend(assertions.iter().flat_map(targets::external::assertions::Assertions::satisfied));
+    // A run that watches no events has the file only if its repetitions must take turns.
+    let written = if events.is_some() || seen.is_exclusive { seen.write(run) } else { Ok(()) };
     warnings.warn(Reason::Other, written.err().map(|failure| failure.to_string()));
     let mut recorded = match recorded {
         Ok(recorded) => recorded,

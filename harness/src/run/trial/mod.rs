@@ -182,10 +182,11 @@ impl Trial<'_> {
             Nodes::Simulated => {
                 let stop = || interrupts.interrupted();
                 let mut progress = Progress::new(case.spec.progress);
+                let hub = std::cell::OnceCell::new();
                 let (simulated, left) =
-                    simulated::take_place(self.case, run, None, &stop, &mut progress)?;
-                if let Some(seen) = left.as_ref().and_then(|it| it.events.clone()) {
-                    events::write(run, &of_setup, self.site, Some(seen))?;
+                    simulated::take_place(self.case, run, None, Some(&hub), &stop, &mut progress)?;
+                if let Some(hub) = hub.get() {
+                    events::EventsFile::new(&of_setup, self.site, Some(hub)).write(run)?;
                 }
                 programs = left;
                 (simulated.recorded, Warnings::default())

@@ -7,7 +7,7 @@ use crate::exit::{Ending, Failure};
 use crate::run::panics;
 use crate::run::runner::interrupt::Interrupts;
 use crate::run::runner::recorder::Recorder;
-use crate::run::runner::simulated::{Inspection, Programs, Simulated, play, play_with_programs};
+use crate::run::runner::simulated::{Inspection, Programs, Simulated, play_with_programs};
 use crate::store::{RunDir, RunRecord};
 use crate::terminal;
 use crate::terminal::progress::Progress;
@@ -17,8 +17,11 @@ use crate::verdict::node_logs::PatternSearch;
 use checkers::history::History;
 use checkers::history::trace::Trace;
 use checkers::verdict::Verdict;
+use std::cell::OnceCell;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
+use targets::events::EventHub;
 use targets::links::NodeId;
 use targets::sim::Simulation;
 
@@ -34,6 +37,7 @@ pub(super) fn take_place(
     case: &TestCase,
     run: &RunDir,
     halt: Option<Halt>,
+    events: Option<&OnceCell<Arc<EventHub>>>,
     stop: &dyn Fn() -> bool,
     progress: &mut Progress,
 ) -> Result<(Simulated, Option<Programs>), Failure> {
@@ -48,8 +52,13 @@ pub(super) fn take_place(
             .map_or(Ok(()), |node| programs::await_debugger(run, world, node, stop))
     };
     let until_ns = halt.map(|it| u64::try_from(it.at.as_nanos()).unwrap_or(u64::MAX));
-    let inspection =
-        Inspection { trace_ns: None, until_ns, run: Some(run), last_look: Some(&last_look) };
+    let inspection = Inspection {
+        trace_ns: None,
+        until_ns,
+        run: Some(run),
+        events,
+        last_look: Some(&last_look),
+    };
     let (mut simulated, programs) = play_caught(case, recorder, &inspection, stop, progress)?;
     if programs.is_some() {
         let (patterns, recorded) = (case.checks().log_patterns, &mut simulated.recorded);
@@ -90,9 +99,17 @@ pub(crate) fn try_out(
     case: &TestCase,
     stop: &dyn Fn() -> bool,
 ) -> Result<Option<(Simulated, HistoryVerdict)>, Failure> {
+    try_out_with(case, &Inspection::default(), stop)
+}
+
+pub(crate) fn try_out_with(
+    case: &TestCase,
+    inspection: &Inspection<'_>,
+    stop: &dyn Fn() -> bool,
+) -> Result<Option<(Simulated, HistoryVerdict)>, Failure> {
     let recorder = Recorder::in_memory(case.spec.nodes);
     let mut silent = Progress::new(terminal::Progress::None);
-    let simulated = play(case, recorder, None, stop, &mut silent)?;
+    let (simulated, _) = play_with_programs(case, recorder, inspection, stop, &mut silent)?;
     if simulated.recorded.interrupted {
         return Ok(None);
     }
@@ -161,7 +178,7 @@ pub(crate) fn keep_until(
     run.write_record_with_case(&record, Some(&case.stored_spec()))?;
     let nodes = case.spec.nodes;
     let mut progress = Progress::new(terminal::Progress::None);
-    let (mut simulated, programs) = take_place(case, &run, halt, &stop, &mut progress)?;
+    let (mut simulated, programs) = take_place(case, &run, halt, None, &stop, &mut progress)?;
     let has_halted = programs.is_some_and(|it| it.has_halted);
     note_what_was_recorded(&mut record, &simulated.recorded);
     let spend = Spend::time(case.spec.check_budget);

@@ -8,6 +8,7 @@ mod recheck;
 
 use super::capacity::Purpose;
 use super::confirm::{Confirmation, confirm};
+use super::corpus_directory::CorpusDirectory;
 use super::finding::{Finding, PANIC};
 use super::journal::Journal;
 use super::observation::Observation;
@@ -42,6 +43,7 @@ const TENTATIVE_MIN: Duration = Duration::from_secs(5);
 
 const POLL: Duration = Duration::from_millis(50);
 const SAVE_EVERY: Duration = Duration::from_secs(2);
+const EXCHANGE_EVERY: Duration = Duration::from_secs(30);
 
 /// What to hunt.
 pub(crate) struct Hunt<'a> {
@@ -54,6 +56,7 @@ pub(crate) struct Hunt<'a> {
     pub(crate) known_cases: &'a [(usize, CaseDraft)],
     /// Without one, nothing is written.
     pub(crate) store: Option<&'a Path>,
+    pub(crate) corpus: Option<&'a CorpusDirectory>,
 }
 
 impl Hunt<'_> {
@@ -77,9 +80,10 @@ impl Hunt<'_> {
             failures_in_a_row: AtomicU32::new(0),
             failure: OnceLock::new(),
         };
+        search.exchange_corpus(announce);
         std::thread::scope(|scope| {
             let thread = scope.spawn(|| (search.run(), search.news.send(None)));
-            let mut saved = Instant::now();
+            let (mut saved, mut exchanged) = (Instant::now(), Instant::now());
             loop {
                 match lines.recv_timeout(POLL) {
                     Ok(Some(line)) => progress.suspend(|| announce(&line)),
@@ -88,6 +92,10 @@ impl Hunt<'_> {
                 }
                 let now_ns = search.began.elapsed().as_nanos() as u64;
                 progress.line(now_ns, || search.journal().progress_line());
+                if exchanged.elapsed() >= EXCHANGE_EVERY {
+                    search.exchange_corpus(&|_| {});
+                    exchanged = Instant::now();
+                }
                 if search.is_in_memory && saved.elapsed() >= SAVE_EVERY {
                     search.save(&search.journal());
                     saved = Instant::now();
@@ -95,6 +103,7 @@ impl Hunt<'_> {
             }
         });
         progress.finish();
+        search.exchange_corpus(&|_| {});
         let journal = search.journal().clone();
         (journal, search.failure.into_inner())
     }
@@ -142,6 +151,19 @@ impl Search<'_> {
             });
             is_searching.store(false, Ordering::Relaxed);
         });
+    }
+
+    /// Takes what other hunts have stored in the corpus directory, and stores the union.
+    fn exchange_corpus(&self, announce: &dyn Fn(&str)) {
+        let Some(directory) = self.hunt.corpus else { return };
+        let (stored, notes) = directory.read();
+        notes.iter().for_each(|note| announce(&format!("NOTE: {note}")));
+        announce(&format!("cases read from the corpus: {}", stored.size().0));
+        let mut journal = self.journal();
+        journal.knowledge.corpus.merge(stored);
+        if let Err(failure) = directory.write(&journal.knowledge.corpus) {
+            journal.add_warning(Reason::Other, &format!("the corpus was not saved: {failure}"));
+        }
     }
 
     fn announce(&self, line: String) {

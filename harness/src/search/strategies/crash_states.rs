@@ -1,12 +1,12 @@
 //! The strategy that tries the states that a power failure can leave, alone or in turns with the
-//! `events` strategy.
+//! `guided` strategy.
 //!
 //! A single node is recorded once and recovered many times (`--crash-states`). A cluster gets that
 //! only for its first start. Its other cases cut the power at file events, and take the next state
 //! of each.
 
 use super::draw::Focus;
-use super::events::Events;
+use super::guided::Guided;
 use super::{Calibration, Knowledge, Measure, Strategy};
 use crate::case::{CaseDraft, TestCase};
 use crate::config::PartialSpec;
@@ -33,7 +33,10 @@ const REWINDING_MS: u64 = 10_000;
 const STATE_MS: u64 = 300;
 
 /// One in so many cases of a cluster is about its first start.
-const FIRST_START_EVERY: usize = 12;
+const FIRST_START_EVERY: usize = 40;
+
+/// The same for power failures at file events. Such a case costs as much as several guided ones.
+const LIVE_EVERY: usize = 20;
 
 /// A recording is dense, since only its operations matter and not its length.
 const RECORDED_RATE: u32 = 1000;
@@ -59,7 +62,7 @@ enum Turn {
 }
 
 struct CrashStates {
-    events: Events,
+    guided: Guided,
     is_alone: bool,
     can_rewind: bool,
     can_pad: bool,
@@ -72,12 +75,13 @@ pub(super) fn create<const IS_ALONE: bool>(
     case: &TestCase,
     given: &PartialSpec,
 ) -> Result<Option<Box<dyn Strategy>>, Failure> {
-    Ok(Events::new(base, case, given)?.map(|events| {
+    let guided = (!case.runs_in_memory()).then(|| Guided::new(base, case, given)).transpose()?;
+    Ok(guided.map(|guided| {
         let has_states = case.spec.nodes == 1 || case.checks().enforces(FIRST_START);
         let can_pad = case.supports_value_size() && case.spec.value_size.is_none();
         let (can_rewind, states_per_case) =
             (case.why_not_rewound().is_none() && has_states, case.spec.crash_states);
-        Box::new(CrashStates { events, is_alone: IS_ALONE, can_rewind, can_pad, states_per_case })
+        Box::new(CrashStates { guided, is_alone: IS_ALONE, can_rewind, can_pad, states_per_case })
             as _
     }))
 }
@@ -93,7 +97,7 @@ fn affordable_states(states: u64, wall_ms: u64) -> u32 {
 
 impl CrashStates {
     fn is_cluster(&self) -> bool {
-        self.events.template.options.spec.nodes > 1
+        self.guided.events.template.options.spec.nodes > 1
     }
 
     fn next_turn(&self, knowledge: &mut Knowledge) -> Turn {
@@ -109,7 +113,8 @@ impl CrashStates {
                 &[Rewound, Live(Focus::FailedSyncs), OtherFaults, Rewound, OtherFaults]
             }
             (false, true) => &[Live(Focus::CrashStates)],
-            (false, false) => &[OtherFaults, Live(Focus::CrashStates), OtherFaults],
+            (false, false) if crashes.turns % LIVE_EVERY == 1 => &[Live(Focus::CrashStates)],
+            (false, false) => &[OtherFaults],
         };
         crashes.turns += 1;
         match turns[(crashes.turns - 1) % turns.len()] {
@@ -127,11 +132,11 @@ impl CrashStates {
     }
 
     fn recording(&self, seed: Seed, profile: &Profile, states: u32) -> CaseDraft {
-        let (template, mut stream) = (&self.events.template, seed.stream("recording"));
+        let (template, mut stream) = (&self.guided.events.template, seed.stream("recording"));
         let mut draft = template.draw_load(seed, Focus::CrashStates);
         let drawn_ms = match self.is_cluster() {
             true => profile.warm_up_ms,
-            false => profile.warm_up_ms.saturating_sub(1000) + stream.between(300, 2500),
+            false => profile.first_write_ms() + stream.between(300, 2500),
         };
         let length_ms = template.run_time.map_or(drawn_ms, |time| time.as_millis() as u64);
         template.set_steps(&mut draft, &format!("wait {length_ms}ms; end"), length_ms + 1000);
@@ -156,7 +161,7 @@ impl CrashStates {
 
     fn accepts_values(&self, bytes: u32, profile: &Profile, measure: &Measure<'_>) -> Option<bool> {
         let steps = format!("wait {}ms; end", profile.warm_up_ms);
-        let mut draft = self.events.template.with_steps(&steps).ok()?.draft();
+        let mut draft = self.guided.events.template.with_steps(&steps).ok()?.draft();
         draft.spec.value_size = Some((bytes, bytes));
         let observed = measure(&draft.resolve().ok()?, Calibration::Tentative).ok()??;
         Some(observed.tried.outcome == CaseOutcome::Valid)
@@ -165,7 +170,7 @@ impl CrashStates {
 
 impl Strategy for CrashStates {
     fn calibrate(&self, measure: &Measure<'_>) -> Result<Option<Profile>, Failure> {
-        let Some(mut profile) = self.events.calibrate(measure)? else { return Ok(None) };
+        let Some(mut profile) = self.guided.calibrate(measure)? else { return Ok(None) };
         if self.is_alone && !can_cut_power(&profile) {
             let why = "--faults excludes them, or the environment lacks them (tribunal doctor)";
             return Err(Failure::SetUp(format!(
@@ -192,13 +197,17 @@ impl Strategy for CrashStates {
         let is_avoided =
             !self.is_alone && known.iter().any(|cause| any_power_failure.includes(cause));
         if turn == Turn::OtherFaults || is_avoided || !can_cut_power(profile) {
-            return self.events.propose(seed, knowledge, known);
+            return self.guided.propose(seed, knowledge, known);
         }
         let states = self.states_per_case.or(knowledge.crash_states.states_per_case);
         let case = match turn {
-            Turn::Live(focus) => {
-                self.events.template.draw(seed, profile, &mut knowledge.coverage, known, focus)?
-            }
+            Turn::Live(focus) => self.guided.events.template.draw(
+                seed,
+                profile,
+                &mut knowledge.coverage,
+                known,
+                focus,
+            )?,
             _ => {
                 let states = states.unwrap_or(affordable_states(1, profile.startup_ms + STATE_MS));
                 let mut draft = self.recording(seed, profile, states);
@@ -223,13 +232,17 @@ impl Strategy for CrashStates {
         crashes.counts += file.counts;
         crashes.has_failed_first_start |= file.is_of_first_start;
         if seen.case.spec.crash_states.is_none() {
-            return self.events.observe(seen, knowledge);
+            return self.guided.observe(seen, knowledge);
         }
         let StateCounts { tried, known, inconclusive } = file.counts;
         if !seen.has_failed() && seen.run.is_some() {
             crashes.states_per_case = Some(affordable_states(tried, file.wall_ms));
             crashes.is_rewinding_useless = known <= 2 || 2 * inconclusive > tried;
         }
+    }
+
+    fn keeps_corpus(&self) -> bool {
+        !self.is_alone
     }
 
     fn overridden_settings(&self) -> &'static [&'static str] {

@@ -52,6 +52,8 @@ const SIMULATED_UPTIME_MS: u64 = 4200;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Focus {
     AllFaults,
+    /// The same, but half of the cases begin with a long outage.
+    LongOutages,
     /// Power failures at file events, each with the event's next state, and syncs that fail.
     CrashStates,
     /// Only syncs that fail, which a recording cannot show.
@@ -99,6 +101,8 @@ impl CaseTemplate {
         known: &[Cause],
         focus: Focus,
     ) -> Result<TestCase, Failure> {
+        let wants_outage = focus == Focus::LongOutages;
+        let focus = if wants_outage { Focus::AllFaults } else { focus };
         let mut options = self.draw_load(seed, focus);
         let mut stream = seed.stream("faults");
         let avoided = if stream.below(10) == 0 { &[] } else { known };
@@ -110,7 +114,7 @@ impl CaseTemplate {
             draw.plan(&mut options, faults, length_ms);
             return options.resolve();
         }
-        let rest_ms = if self.is_simulated() { SIMULATED_UPTIME_MS } else { 500 };
+        let rest_ms = if self.simulates_programs() { SIMULATED_UPTIME_MS } else { 500 };
         if focus == Focus::FailedSyncs
             && let Some(steps) = draw.failed_syncs(rest_ms)
         {
@@ -123,7 +127,9 @@ impl CaseTemplate {
         }
         let kind = draw.stream.below(10);
         let may_lag = profile.victims > 2 && !profile.is_exclusive && length_ms.is_none();
-        let outage = (kind == 0 && may_lag).then(|| draw.long_outage()).flatten();
+        let outage = ((kind == 0 || wants_outage && kind < 5) && may_lag)
+            .then(|| draw.long_outage())
+            .flatten();
         if outage.is_some() {
             self.raise_load(&mut options);
         }
@@ -142,13 +148,14 @@ impl CaseTemplate {
         options.resolve()
     }
 
-    fn is_simulated(&self) -> bool {
-        self.options.environment().is_ok_and(|it| it.is_simulated())
+    fn simulates_programs(&self) -> bool {
+        self.options.system.configuration.is_some()
+            && self.options.environment().is_ok_and(|it| it.is_simulated())
     }
 
     /// A simulation skips only idle time, so it tries more faults under a lighter load.
     fn scaled(&self, rate: u32) -> u32 {
-        if self.is_simulated() { rate / SIMULATED_RATE_DIVISOR } else { rate }
+        if self.simulates_programs() { rate / SIMULATED_RATE_DIVISOR } else { rate }
     }
 
     pub(super) fn draw_load(&self, seed: Seed, focus: Focus) -> CaseDraft {
@@ -226,7 +233,7 @@ enum Timing {
 }
 
 /// Log lines outnumber the other events, and are seen too late to hit a narrow window.
-fn source(event: &Event) -> (u64, &'static str) {
+pub(super) fn source(event: &Event) -> (u64, &'static str) {
     match event {
         Event::File { .. } => (6, "file"),
         Event::Log { .. } => (2, "log"),
@@ -234,7 +241,7 @@ fn source(event: &Event) -> (u64, &'static str) {
     }
 }
 
-fn cause(action: &str, event: Option<&EventStats>) -> Cause {
+pub(super) fn cause(action: &str, event: Option<&EventStats>) -> Cause {
     let verb = action.split(' ').next().unwrap_or_default();
     let event = event.map(|stats| (stats.event.clone(), stats.while_starting));
     Cause { event, ..Cause::new(verb, action.ends_with("all") || action.ends_with("majority")) }

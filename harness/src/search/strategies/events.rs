@@ -27,7 +27,7 @@ pub(super) fn create(
     case: &TestCase,
     given: &PartialSpec,
 ) -> Result<Option<Box<dyn Strategy>>, Failure> {
-    Ok(Events::new(base, case, given)?.map(|events| Box::new(events) as _))
+    Ok(Some(Box::new(Events::new(base, case, given)?)))
 }
 
 impl Events {
@@ -35,18 +35,17 @@ impl Events {
         base: &CaseDraft,
         case: &TestCase,
         given: &PartialSpec,
-    ) -> Result<Option<Self>, Failure> {
-        if case.runs_in_memory() {
-            return Ok(None);
-        }
+    ) -> Result<Self, Failure> {
         let faults = given.faults.clone().unwrap_or_else(|| vec![DEFAULT_FAULTS.to_owned()]);
         validate_faults(case, &faults)?;
         let mut options = base.clone();
         options.spec.crash_states = None;
         (options.spec.events, options.spec.stop_on) = (true, Some(StopOn::Violation));
         let of_file = base.system.configuration.iter().flat_map(|it| it.description.test.keys());
-        let pinned: BTreeSet<String> =
-            of_file.cloned().chain(given.names().into_iter().map(String::from)).collect();
+        let pinned: BTreeSet<String> = of_file
+            .cloned()
+            .chain(given.names().into_iter().map(|it| it.replace('_', "-")))
+            .collect();
         // Final reads that are repeated until the nodes agree need no fixed wait before them.
         let awaits_nodes = run_checks::requirements(case, &[], &case.checks())
             .is_some_and(|it| it.awaits_convergence && it.awaits_durability);
@@ -56,7 +55,7 @@ impl Events {
             base.spec.settle
         };
         let template = CaseTemplate { options, pinned, run_time: given.time, settle_after_steps };
-        Ok(Some(Self { template, faults }))
+        Ok(Self { template, faults })
     }
 }
 
@@ -73,6 +72,7 @@ impl Strategy for Events {
         let (has_leader, first_write_ms) = (!calm.elections_ms.is_empty(), calm.first_write_ms);
         let mut profile = Profile::new(&calm.case, &self.faults, &calm.events, has_leader)?;
         profile.warm_up_ms += first_write_ms.unwrap_or(0);
+        profile.slowest_operation_ms = calm.slowest_operation_ms;
         // The system has started once, so a run that fails now only leaves an estimate in place.
         let measure = |steps: Option<String>| run(&steps?).ok()?;
         let (restart, failover) = std::thread::scope(|scope| {
@@ -108,7 +108,7 @@ impl Strategy for Events {
     }
 
     fn observe(&self, seen: &Observation, knowledge: &mut Knowledge) {
-        if seen.run.is_some() {
+        if seen.tried.events > 0 {
             knowledge.coverage.add(&seen.events.events, &seen.steps, seen.main_ms);
         }
     }

@@ -3,6 +3,7 @@
 mod crash_states;
 pub(crate) mod draw;
 mod events;
+pub(crate) mod guided;
 pub(crate) mod swarm;
 #[cfg(test)]
 mod toy;
@@ -24,6 +25,7 @@ const STRATEGIES: &[(&str, Create)] = &[
     ("mixed", crash_states::create::<false>),
     ("crash-states", crash_states::create::<true>),
     ("events", events::create),
+    ("guided", guided::create),
     #[cfg(test)]
     ("toy", toy::create),
 ];
@@ -52,6 +54,8 @@ pub(crate) struct Knowledge {
     pub(crate) coverage: Coverage,
     #[serde(default)]
     pub(crate) crash_states: crash_states::CrashKnowledge,
+    #[serde(default)]
+    pub(crate) corpus: guided::corpus::Corpus,
 }
 
 pub(crate) trait Strategy: Send + Sync {
@@ -70,19 +74,33 @@ pub(crate) trait Strategy: Send + Sync {
 
     fn observe(&self, _observation: &Observation, _knowledge: &mut Knowledge) {}
 
+    fn keeps_corpus(&self) -> bool {
+        false
+    }
+
+    /// Disables a part of it, to measure what that contributes. Returns false if it has no such part.
+    fn disable(&mut self, _part: &str) -> bool {
+        false
+    }
+
     /// The settings that it overrides even if the user gives them.
     fn overridden_settings(&self) -> &'static [&'static str] {
         &[]
     }
 }
 
-/// The strategy of this name, or the default one.
+/// The strategy of this name, or the default one. `NAME,-PART` disables a part of it.
 pub(crate) fn create(
     name: Option<&str>,
     base: &CaseDraft,
     case: &TestCase,
     given: &PartialSpec,
 ) -> Result<Box<dyn Strategy>, Failure> {
+    if let Some((name, part)) = name.and_then(|it| it.rsplit_once(",-")) {
+        let mut strategy = create(Some(name), base, case, given)?;
+        let unknown = format!("--strategy {name} has no part {part:?}; see docs/detection.md");
+        return strategy.disable(part).then_some(strategy).ok_or(Failure::Usage(unknown));
+    }
     let mut wanted = STRATEGIES.iter().filter(|it| name.is_none_or(|name| name == it.0)).peekable();
     let name = name.unwrap_or_default();
     if wanted.peek().is_none() {

@@ -59,10 +59,7 @@ impl<'a> Words<'a> {
         let written = written[..written.len() - self.rest.len()].split_whitespace();
         let when = written.fold(moment.to_owned(), |text, word| format!("{text} {word}"));
         let within_ms = self.take(&["within"]).then(|| self.duration_ms()).transpose()?;
-        let is_optional = self.take(&["or"]);
-        if is_optional && !self.take(&["skip"]) {
-            return Err(self.error(self.peek(), "expected `or skip`"));
-        }
+        let is_optional = self.or_skip()?;
         Ok(EventStep {
             event,
             when,
@@ -148,6 +145,7 @@ impl<'a> Words<'a> {
         let victims = match &step.target {
             _ if step.action.is_cluster_wide() => Target::Nodes(self.roster.victims()),
             Target::Nodes(nodes) => Target::OneOf(nodes.clone()),
+            Target::Relative(_) => Target::OneOf(self.roster.victims()),
             one => one.clone(),
         };
         check(&step.action, &victims, self.roster).map_err(|why| self.error(name, why))?;

@@ -3,7 +3,7 @@
 use super::Event;
 use crate::links::NodeId;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -23,6 +23,7 @@ struct State {
     counts: BTreeMap<(Event, bool), Occurrences>,
     armed: BTreeMap<u64, Armed>,
     last_id: u64,
+    message_sequences: BTreeSet<u16>,
     /// The time, if it is simulated.
     virtual_now: Option<Instant>,
 }
@@ -157,6 +158,19 @@ impl HeldOperation {
 impl EventHub {
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn now(&self) -> Instant {
+        self.state().now()
+    }
+
+    pub(crate) fn add_message_sequence(&self, hash: u16) {
+        self.state().message_sequences.insert(hash);
+    }
+
+    /// Hashes of the short sequences of message sizes that some node has sent and received.
+    pub fn message_sequences(&self) -> Vec<u16> {
+        self.state().message_sequences.iter().copied().collect()
     }
 
     /// Replaces the real time, of which only differences matter.

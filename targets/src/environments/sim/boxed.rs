@@ -8,7 +8,7 @@
 //! A parcel never leaves the process: it is not encoded, and what is in it was put in by the same
 //! protocol.
 
-use super::speech::Speech;
+use super::speech::{Speech, encoded_size};
 use crate::links::NodeId;
 use crate::protocol::{Context, Effect, Input, Protocol};
 use crate::service::Service;
@@ -229,6 +229,7 @@ pub(super) fn speech<P: Service>() -> Speech<Boxed> {
         member_request: |change| P::member_request(change).map(Parcel::new),
         member_answer: |response| P::member_answer(response.open()),
         describe: |Boxed(node)| node.describe(),
+        encoded_size: |message| encoded_size::<P::Message>(message.look()),
         timer: |Boxed(node), number| node.timer(number),
     }
 }

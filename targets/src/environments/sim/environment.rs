@@ -8,8 +8,10 @@ use crate::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, MemberChange,
     NodeNews, ProcessSeen,
 };
+use crate::events::EventHub;
 use crate::links::{Endpoint, LinkMatrix, NodeId};
 use crate::protocol::Protocol;
+use std::sync::Arc;
 use std::time::Duration;
 
 impl<P: Protocol> World<P> {
@@ -157,6 +159,10 @@ impl<P: Protocol + Send> Environment for World<P> {
     /// They take no time here.
     fn probes_max(&self) -> u32 {
         super::network::PROBES_MAX
+    }
+
+    fn events(&self) -> Option<Arc<EventHub>> {
+        self.hub().cloned()
     }
 
     fn counts_packets(&self) -> bool {

@@ -24,6 +24,7 @@ impl<P: Protocol> World<P> {
             self.queue.plan(self.now_ns + takes_ms * 1_000_000, What::Done { node: at as u8 });
         let (id, pid) = (node.id, node.starts);
         self.traces(|tracer, now_ns| tracer.node(now_ns, id, format_args!("started")));
+        self.hub().into_iter().for_each(|hub| hub.node_starts(id));
         Ok(ProcessSeen::Started { pid })
     }
 
@@ -44,6 +45,7 @@ impl<P: Protocol> World<P> {
         self.traces(|tracer, now_ns| {
             tracer.node(now_ns, id, format_args!("serves, records: {count}"));
         });
+        self.hub().into_iter().for_each(|hub| hub.node_is_ready(id));
         self.tell(at, NodeEvent::Serving);
         self.step(at, Input::Start);
         self.finish_turn(at);
@@ -72,6 +74,7 @@ impl<P: Protocol> World<P> {
     fn fall(&mut self, at: usize, how: String) {
         let id = NodeId(at as u8);
         self.traces(|tracer, now_ns| tracer.gone(now_ns, id, &how));
+        self.hub().into_iter().for_each(|hub| hub.abandon(id, |_| {}));
         let node = &mut self.nodes[at];
         node.forget();
         node.how_gone = how;

@@ -20,7 +20,7 @@
 //!   network   links, and what is under way on them        node     one node's state
 //!   callers   clients: requests, answers, silence          turn     what a node does with an input
 //!   disk      what survives a crash                        life     start, boot, kill, pause
-//!   places    what was reached
+//!   places    what was reached                             events   what faults can wait for
 //!   speech    how its clients speak                       boxed    a protocol of unknown type
 //!   tracing   for people who look at a run
 //! ```
@@ -35,6 +35,7 @@ mod boxed;
 mod callers;
 mod disk;
 mod environment;
+mod events;
 mod life;
 pub(crate) mod network;
 mod node;
@@ -120,6 +121,7 @@ pub struct World<P: Protocol> {
     has_news: bool,
     places: Places,
     tracer: Option<Tracer>,
+    watch: Option<Box<events::EventWatch>>,
     /// Empty between two steps.
     effects: Vec<Effect<P>>,
 }
@@ -161,6 +163,7 @@ impl<P: Protocol> World<P> {
             has_news: false,
             places: Places::default(),
             tracer: None,
+            watch: None,
             effects: Vec::new(),
             interface: Interface::Kv,
             spec,

@@ -1,5 +1,6 @@
 //! A world whose protocol is known only when the program runs.
 
+use super::events::EventWatch;
 use super::{Advanced, Simulation, World};
 use crate::links::NodeId;
 use crate::protocol::Protocol;
@@ -17,6 +18,10 @@ impl<P: Protocol + Send> Simulation for World<P> {
 
     fn invoke(&mut self, client: u32, node: NodeId, op: &Op) {
         self.invoke(client, node, op);
+    }
+
+    fn watch_events(&mut self) {
+        self.watch = Some(Box::new(EventWatch::new(self.nodes.len())));
     }
 
     fn places(&self) -> Vec<(String, u64)> {

@@ -19,6 +19,7 @@ pub(super) struct Speech<P: Protocol> {
     pub(super) member_request: fn(MemberChange) -> Option<P::Request>,
     pub(super) member_answer: fn(P::Response) -> Answer,
     pub(super) describe: fn(&P) -> String,
+    pub(super) encoded_size: fn(&P::Message) -> usize,
     /// A timer's name, for a trace.
     pub(super) timer: fn(&P, P::Timer) -> String,
 }
@@ -37,7 +38,13 @@ impl<P: Service> Speech<P> {
             member_request: P::member_request,
             member_answer: P::member_answer,
             describe: P::describe,
+            encoded_size,
             timer: |_, timer| format!("{timer:?}"),
         }
     }
+}
+
+/// The size of a message between real nodes, in bytes.
+pub(super) fn encoded_size<M: serde::Serialize>(message: &M) -> usize {
+    postcard::serialize_with_flavor(message, postcard::ser_flavors::Size::default()).unwrap_or(0)
 }

@@ -183,6 +183,7 @@ impl<P: Protocol> World<P> {
             Effect::Send { to, message } => {
                 let to = usize::from(to.0);
                 if to != at && to < self.nodes.len() {
+                    self.observe_message((at, to), &message);
                     self.transmit((at, to), Transport::Datagram, Cargo::Message(message));
                 }
             }
@@ -218,6 +219,7 @@ impl<P: Protocol> World<P> {
         let write = if replaces { Write::Replace(batch) } else { Write::Append(batch) };
         match self.disks.begin(id, write) {
             Begun::Takes { ns } => {
+                self.watch.iter_mut().for_each(|watch| watch.begin_write(at, replaces));
                 node.activity = Activity::Writing;
                 node.done = self.queue.plan(self.now_ns + ns, What::Done { node: id.0 });
                 self.traces(|tracer, now_ns| {
@@ -247,6 +249,9 @@ impl<P: Protocol> World<P> {
 
     /// What a node was busy with is over.
     pub(super) fn go_on(&mut self, at: usize) {
+        if self.nodes[at].activity == Activity::Writing && !self.complete_write(at) {
+            return;
+        }
         match std::mem::replace(&mut self.nodes[at].activity, Activity::Idle) {
             Activity::Booting => self.boot(at),
             Activity::Thinking { inputs } => self.turn(at, inputs),
@@ -262,7 +267,6 @@ impl<P: Protocol> World<P> {
     fn written(&mut self, at: usize) {
         let node = &mut self.nodes[at];
         let id = node.id;
-        self.disks.complete(id);
         let mut then = std::mem::take(&mut node.then);
         self.traces(|tracer, now_ns| tracer.node(now_ns, id, format_args!("has written")));
         for effect in then.drain(..) {

@@ -29,6 +29,7 @@ use super::SystemConfig;
 use crate::links::NodeId;
 use checkers::assertions::Finding;
 use spool::Collector;
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -59,6 +60,15 @@ impl Assertions {
             None => (0..nodes).map(NodeId).map(of_node).collect::<io::Result<_>>()?,
         };
         Ok(Self { collectors })
+    }
+
+    /// Hashes of the `Sometimes` and `Reachable` assertions that any node has satisfied so far.
+    pub fn satisfied(&self) -> BTreeSet<u32> {
+        self.collectors
+            .iter()
+            .filter_map(|it| Some(it.satisfied.lock().ok()?.clone()))
+            .flatten()
+            .collect()
     }
 
     /// What the nodes reported, and what the clients with this log did.

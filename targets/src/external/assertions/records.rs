@@ -3,12 +3,20 @@
 use crate::secrets::mask;
 use checkers::assertions::Finding;
 use serde::Deserialize;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The longest record that is read. The details of an assertion can be large.
 const LINE_BYTES_MAX: usize = 8 << 20;
 
 /// How many findings of one source are kept.
 const FINDINGS_MAX: usize = 10;
+
+/// How many satisfied assertions of one source are kept.
+const SATISFIED_MAX: usize = 1000;
+
+/// Hashes of the `Sometimes` and `Reachable` assertions that were satisfied.
+pub(super) type Satisfied = Arc<Mutex<BTreeSet<u32>>>;
 
 const RECORD_KEY: &str = "\"antithesis_assert\"";
 
@@ -26,6 +34,14 @@ struct Assertion {
 }
 
 impl Assertion {
+    fn is_satisfied(&self) -> bool {
+        match self.assert_type.as_str() {
+            "sometimes" => self.hit && self.condition,
+            "reachability" => self.hit && self.must_hit,
+            _ => false,
+        }
+    }
+
     /// An assertion that has to hold only sometimes cannot fail in a single run.
     fn has_failed(&self) -> bool {
         match self.assert_type.as_str() {
@@ -66,11 +82,17 @@ pub(in crate::external) struct Findings {
     source: String,
     failed: Vec<Finding>,
     unchecked: Option<Finding>,
+    pub(super) satisfied: Satisfied,
 }
 
 impl Findings {
     pub(in crate::external) fn new(source: &str) -> Self {
-        Self { source: source.to_owned(), failed: Vec::new(), unchecked: None }
+        Self {
+            source: source.to_owned(),
+            failed: Vec::new(),
+            unchecked: None,
+            satisfied: Arc::default(),
+        }
     }
 
     /// Reads the records of a line, and says whether it has any. Other text may surround them,
@@ -86,6 +108,13 @@ impl Findings {
                     let finding = Finding::failed(&self.source, &mask(&message));
                     if self.failed.len() < FINDINGS_MAX && !self.failed.contains(&finding) {
                         self.failed.push(finding);
+                    }
+                }
+                Some(assertion) if assertion.is_satisfied() => {
+                    let name = assertion.id.or(assertion.message).unwrap_or_default();
+                    let mut all = self.satisfied.lock().unwrap_or_else(PoisonError::into_inner);
+                    if all.len() < SATISFIED_MAX {
+                        all.insert(crc32fast::hash(name.as_bytes()));
                     }
                 }
                 Some(_) => {}

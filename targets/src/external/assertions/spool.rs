@@ -7,7 +7,7 @@
 //! share a file, which is read often.
 
 use super::output::{FALLBACK_FILE, SDK_FILE};
-use super::records::Findings;
+use super::records::{Findings, Satisfied};
 use super::sys;
 use super::tail::Tail;
 use checkers::assertions::Finding;
@@ -44,6 +44,7 @@ pub(in crate::external) struct Collector {
     source: String,
     requests: Sender<Request>,
     thread: Pid,
+    pub(super) satisfied: Satisfied,
 }
 
 /// Asks for the findings so far.
@@ -81,6 +82,7 @@ impl Collector {
     ) -> io::Result<Self> {
         let ((requests, inbox), (opened, ready)) = (channel(), channel());
         let findings = Findings::new(source);
+        let satisfied = Satisfied::clone(&findings.satisfied);
         crate::threads::try_spawn("assertions", move || {
             sys::hold_signals();
             match open() {
@@ -92,7 +94,7 @@ impl Collector {
             }
         })?;
         let thread = ready.recv().map_err(io::Error::other)??;
-        Ok(Self { source: source.to_owned(), requests, thread })
+        Ok(Self { source: source.to_owned(), requests, thread, satisfied })
     }
 
     /// The findings since the last call.

@@ -32,6 +32,21 @@ fn failures(findings: &[Finding]) -> Vec<&str> {
 }
 
 #[test]
+fn only_satisfied_sometimes_and_reachable_assertions_are_feedback() {
+    for (line, satisfied) in [
+        (record("sometimes", true, true, true, "a"), 1),
+        (record("sometimes", true, true, false, "a"), 0),
+        (record("reachability", true, true, true, "a"), 1),
+        (record("reachability", false, true, true, "a"), 0),
+        (always(true, "a"), 0),
+    ] {
+        let mut findings = Findings::new("n1");
+        findings.read_line(&line);
+        assert_eq!(findings.satisfied.lock().unwrap().len(), satisfied, "{line}");
+    }
+}
+
+#[test]
 fn only_assertions_that_were_reached_and_must_always_hold_fail() {
     let with_details = |details: &str| always(false, "details").replace("\"DETAILS\"", details);
     let nested = format!("{}{}", "[".repeat(500), "]".repeat(500));

@@ -70,7 +70,7 @@ pub(super) fn is_traffic(packet: &[u8]) -> bool {
     payload.is_some_and(|payload| Probe::decode(payload).is_none())
 }
 
-fn payload_start(packet: &[u8]) -> Option<usize> {
+pub(super) fn payload_start(packet: &[u8]) -> Option<usize> {
     let ip = VNET_HEADER_BYTES + ETHERNET_BYTES;
     let transport = ip + usize::from(packet.get(ip)? & 0x0f) * 4;
     let header_bytes = match *packet.get(ip + 9)? {

@@ -1,6 +1,7 @@
 //! Finds events in the packets between nodes: new connections and large transfers.
+//! Also records the sequences of message sizes, which stand in for the types of the messages.
 
-use super::packet::opened_port;
+use super::packet::{opened_port, payload_start};
 use crate::events::{Event, EventHub};
 use crate::links::NodeId;
 use std::sync::Arc;
@@ -9,25 +10,38 @@ use std::sync::Arc;
 const LARGE_BYTES: usize = 32 << 10;
 const WINDOW_NS: u64 = 10_000_000;
 
+/// Sequences of message sizes are hashed to so many bits, which bounds their number.
+const SEQUENCE_BITS: u32 = 12;
+
 #[derive(Debug)]
 pub(crate) struct TrafficWatch {
     hub: Arc<EventHub>,
     nodes: usize,
     /// For each directed link, when its window began and the bytes since.
     windows: Vec<(u64, usize)>,
+    /// For each node, the direction and size class of its last messages, a byte each.
+    recent_messages: Vec<u32>,
+    seen_sequences: Vec<bool>,
 }
 
 impl TrafficWatch {
     pub(crate) fn new(hub: Arc<EventHub>, nodes: usize) -> Self {
-        Self { hub, nodes, windows: vec![(0, 0); nodes * nodes] }
+        Self {
+            hub,
+            nodes,
+            windows: vec![(0, 0); nodes * nodes],
+            recent_messages: vec![0; nodes],
+            seen_sequences: vec![false; 1 << SEQUENCE_BITS],
+        }
     }
 
     /// `from` and `to` are positions of the switch, of which the last is the clients'.
     pub(super) fn inspect(&mut self, from: usize, to: usize, now_ns: u64, packet: &[u8]) {
-        self.observe((from, to), now_ns, opened_port(packet), packet.len());
+        let length = packet.len().saturating_sub(payload_start(packet).unwrap_or(0));
+        self.observe((from, to), now_ns, opened_port(packet), length);
     }
 
-    /// The same for a packet that is known by the port that it opens, if any, and its length.
+    /// The same for a packet that is known by the port that it opens, if any, and its data.
     pub(crate) fn observe(
         &mut self,
         (from, to): (usize, usize),
@@ -49,12 +63,44 @@ impl TrafficWatch {
             self.hub.observe(NodeId(to as u8), &Event::Transfer);
         }
         *bytes += length;
+        if length > 0 {
+            // Two classes for each doubling, since numbers in a message change its size a little.
+            let size_class = length.min(LARGE_BYTES).pow(2).ilog2() + 1;
+            self.extend_sequence(from, 2 * size_class);
+            self.extend_sequence(to, 2 * size_class + 1);
+        }
+    }
+
+    fn extend_sequence(&mut self, node: usize, symbol: u32) {
+        let recent = &mut self.recent_messages[node];
+        // A broadcast counts once, whatever the size of the cluster.
+        if *recent & 0xff == symbol {
+            return;
+        }
+        *recent = (*recent << 8 | symbol) & 0xff_ffff;
+        let hash = recent.wrapping_mul(0x9e37_79b1) >> (u32::BITS - SEQUENCE_BITS);
+        if !std::mem::replace(&mut self.seen_sequences[hash as usize], true) {
+            self.hub.add_message_sequence(hash as u16);
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::{Arc, EventHub, NodeId, TrafficWatch, WINDOW_NS};
+
+    #[test]
+    fn message_sequences_depend_on_sizes_and_not_on_nodes() {
+        let exchange = |from, to, reply_bytes| {
+            let hub = Arc::new(EventHub::default());
+            let mut watch = TrafficWatch::new(Arc::clone(&hub), 3);
+            watch.observe((from, to), 0, None, 100);
+            watch.observe((to, from), 0, None, reply_bytes);
+            hub.message_sequences()
+        };
+        assert_eq!(exchange(0, 1, 20), exchange(2, 0, 21));
+        assert_ne!(exchange(0, 1, 20), exchange(0, 1, 60));
+    }
 
     #[test]
     fn a_burst_between_nodes_is_a_transfer_and_a_steady_stream_is_not() {

@@ -1,0 +1,80 @@
+//! The requests and the cluster of a guided case. Pure.
+
+use super::ideas::{Idea, Ideas};
+use crate::case::TestCase;
+use crate::exit::Failure;
+use crate::search::profile::Profile;
+use crate::search::strategies::draw::{CaseTemplate, Focus};
+use crate::search::strategies::swarm::weighted;
+use std::time::Duration;
+use targets::catalogue::Interface;
+use targets::seed::Seed;
+
+/// A seed for each group of settings, so that a mutation changes one group. Stored seeds, unlike
+/// stored values, cannot override what the user has set or the system file allows.
+pub(super) type Load = [u32; 6];
+
+/// A time-out is at least so many times the slowest operation of the calibration.
+const TIMEOUT_FACTOR: u64 = 8;
+
+/// A case with this load and no faults.
+pub(super) fn apply(
+    load: Load,
+    template: &CaseTemplate,
+    profile: &Profile,
+    ideas: Ideas,
+) -> Result<TestCase, Failure> {
+    let [system, rates, clients, requests, values, nodes] = load.map(|it| Seed(it.into()));
+    let usual = template.draw_load(system, Focus::AllFaults).resolve()?;
+    let mut draft = usual.draft();
+    let (spec, is_free) = (&mut draft.spec, |flag| !template.pinned.contains(flag));
+
+    let mut stream = rates.stream("rates");
+    if is_free("rate") && ideas.has(Idea::Bursts) {
+        spec.rate = Some(stream.spread(60, 400) as u32);
+        spec.idle_rate = spec.idle_rate.or(Some(stream.spread(15, 60) as u32));
+    }
+    // Clients that wait for a node that is away observe nothing.
+    let mut stream = clients.stream("clients");
+    let shortest_ms = profile.slowest_operation_ms.map(|ms| (TIMEOUT_FACTOR * ms).max(200));
+    let usual_ms = spec.op_timeout.as_millis() as u64;
+    if let Some(shortest_ms) = shortest_ms.filter(|ms| *ms < usual_ms && has_cheap_clients(&usual))
+    {
+        if is_free("clients") {
+            spec.clients = stream.spread(5, 20) as u32;
+        }
+        if is_free("op-timeout") {
+            spec.op_timeout = Duration::from_millis(stream.spread(shortest_ms, usual_ms));
+        }
+    }
+    let mut stream = requests.stream("requests");
+    if is_free("keys") && usual.workload.has("keys") {
+        spec.keys = Some(stream.spread(1, 24) as u32);
+    }
+    if is_free("mix") && usual.workload.has("mix") {
+        spec.mix = weighted(&mut stream, &[(2, spec.mix), (2, (6, 1, 1)), (1, (1, 2, 1))]);
+    }
+    let mut stream = values.stream("values");
+    if let Some(bytes_max) = profile.value_bytes_max
+        && stream.below(4) == 0
+        && usual.supports_value_size()
+    {
+        let largest = stream.spread(256, bytes_max.into()) as u32;
+        spec.value_size = Some((largest / 16, largest));
+    }
+    let sizes = usual.system.node_counts();
+    if let Some(size) = nodes.stream("nodes").pick(&sizes).filter(|_| is_free("nodes")) {
+        spec.nodes = *size;
+    }
+    // A workload may need more keys or other operations.
+    Ok(draft.resolve().unwrap_or(usual))
+}
+
+/// A client program is a process, and the other workloads of a user's system may block by design.
+fn has_cheap_clients(case: &TestCase) -> bool {
+    case.system.configuration.map(|it| &it.description.client).is_none_or(|client| {
+        !client.has("program")
+            && client.timeout.is_none()
+            && case.workload.interface == Interface::Kv
+    })
+}

@@ -1,0 +1,236 @@
+//! The guided strategy: short cases with chains of faults, and a corpus of the novel ones.
+//!
+//! ```text
+//!   patterns --> generate --chains--> steps --+--> case --features--> corpus
+//!                   ^                  load --'                         |
+//!                   '------------------------ mutation -----------------'
+//! ```
+
+mod chain;
+pub(crate) mod corpus;
+mod generate;
+mod ideas;
+mod load;
+mod patterns;
+mod steps;
+#[cfg(test)]
+mod tests;
+
+use super::draw::Focus;
+use super::events::Events;
+use super::{Knowledge, Measure, Strategy};
+use crate::case::{CaseDraft, TestCase};
+use crate::config::PartialSpec;
+use crate::exit::Failure;
+use crate::search::coverage::Coverage;
+use crate::search::observation::Observation;
+use crate::search::profile::Profile;
+use crate::search::symptom::Cause;
+use chain::{LINKS_MAX, Start};
+use corpus::{Corpus, EVENTS_MAX, Input};
+use generate::Generator;
+use ideas::{Idea, Ideas};
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use steps::Writer;
+use targets::seed::Seed;
+
+/// The share of cases that aim at rare events, and of the others, that of mutations.
+const AIMED_PERCENT: u64 = 30;
+const MUTATED_PERCENT: u64 = 40;
+
+/// One in so many cases is long and has a heavy load.
+const HEAVY_EVERY: u64 = 30;
+
+/// More cases than this are never under way; an interrupted one is not observed.
+const PENDING_MAX: usize = 1024;
+
+/// What `--time` leaves beyond the steps. It ends a case whose steps wait for a leader in vain.
+const SPARE_MS: u64 = 10_000;
+
+pub(super) struct Guided {
+    pub(super) events: Events,
+    ideas: Ideas,
+    /// The inputs of the cases that are under way.
+    pending: Mutex<VecDeque<(Seed, Input)>>,
+}
+
+pub(super) fn create(
+    base: &CaseDraft,
+    case: &TestCase,
+    given: &PartialSpec,
+) -> Result<Option<Box<dyn Strategy>>, Failure> {
+    Ok(Some(Box::new(Guided::new(base, case, given)?)))
+}
+
+impl Guided {
+    pub(super) fn new(
+        base: &CaseDraft,
+        case: &TestCase,
+        given: &PartialSpec,
+    ) -> Result<Self, Failure> {
+        Ok(Self {
+            events: Events::new(base, case, given)?,
+            ideas: Ideas::default(),
+            pending: Mutex::default(),
+        })
+    }
+
+    fn pending(&self) -> MutexGuard<'_, VecDeque<(Seed, Input)>> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A new input, or a mutation of one in the corpus.
+    fn input(&self, generator: &mut Generator<'_>, corpus: &mut Corpus) -> Input {
+        if self.ideas.has(Idea::Events)
+            && generator.chance(AIMED_PERCENT)
+            && let Some(input) = aim_at_rare_events(generator, corpus)
+        {
+            return input;
+        }
+        // A small corpus says little about what is rare.
+        let is_mutated = generator.chance(MUTATED_PERCENT.min(2 * corpus.entries.len() as u64));
+        let parent = is_mutated.then(|| corpus.choose(&mut generator.stream, |_| true)).flatten();
+        let mut input = parent.map_or_else(
+            || Input {
+                load: std::array::from_fn(|_| generator.stream.draw() as u32),
+                chains: Vec::new(),
+            },
+            |it| it.input,
+        );
+        if let Some(other) = generator.stream.pick(&corpus.entries).filter(|_| is_mutated) {
+            (0..generator.stream.between(2, 8))
+                .for_each(|_| generator.mutate(&mut input, &other.input));
+        }
+        let failover_ms = generator.profile.measured_failover_ms();
+        let budget_ms = match self.events.template.run_time {
+            Some(time) => time.as_millis() as u64,
+            None => generator.stream.spread(3000, 8000).max(4 * failover_ms),
+        };
+        generator.fit(&mut input.chains, 100 * budget_ms / failover_ms);
+        input
+    }
+
+    /// Nothing if the hunt's faults leave nothing of the input.
+    fn case(
+        &self,
+        seed: Seed,
+        knowledge: &mut Knowledge,
+        known: &[Cause],
+    ) -> Result<Option<TestCase>, Failure> {
+        let Knowledge { profile: Some(profile), coverage, corpus, .. } = knowledge else {
+            return Ok(None);
+        };
+        let (template, ideas, mut stream) =
+            (&self.events.template, self.ideas, seed.stream("chains"));
+        let avoided = if stream.below(10) == 0 { &[] } else { known };
+        let input =
+            self.input(&mut Generator { stream, profile, coverage, avoided, ideas }, corpus);
+        let loaded = load::apply(input.load, template, profile, ideas)?;
+        let (roster, has_files) = (&loaded.roster(), !loaded.runs_in_memory());
+        // One measurement is rough, and a system has other time-outs than that of its elections.
+        let mut pace = Seed(input.load[1].into()).stream("pace");
+        let percent = if pace.below(100) < 20 { pace.spread(150, 400) } else { 100 };
+        let failover_ms = profile.measured_failover_ms() * percent / 100;
+        let stream = seed.stream("steps");
+        let steps = Writer { stream, profile, coverage, avoided, roster, has_files, failover_ms }
+            .write(&input.chains);
+        if steps.certain_faults == 0 {
+            return Ok(None);
+        }
+        let mut draft = loaded.draft();
+        draft.spec.seed = Some(seed.0);
+        template.set_steps(&mut draft, &steps.lines.join("; "), 2 * steps.expected_ms + SPARE_MS);
+        let mut pending = self.pending();
+        pending.push_front((seed, input));
+        pending.truncate(PENDING_MAX);
+        draft.resolve().map(Some)
+    }
+}
+
+/// Repeats an input that has caused rare events, with faults at the least-tried of them.
+fn aim_at_rare_events(generator: &mut Generator<'_>, corpus: &mut Corpus) -> Option<Input> {
+    let coverage = &generator.coverage;
+    let events = corpus.entries.iter().flat_map(|it| &it.events).filter(|it| is_rare(coverage, it));
+    let events = BTreeSet::from_iter(events.cloned());
+    let first = generator.link_at_event(|name| events.contains(name))?;
+    let Start::Event { name, .. } = &first.start else { return None };
+    let mut entry = corpus.choose(&mut generator.stream, |it| it.events.contains(name))?;
+    let is_of_entry =
+        |name: &str| events.contains(name) && entry.events.iter().any(|it| it == name);
+    let mut links = Vec::from_iter((0..3).filter_map(|_| generator.link_at_event(is_of_entry)));
+    links.insert(0, first);
+    let chain = entry.input.chains.first_mut()?;
+    chain.retain(|it| !matches!(&it.start, Start::Event { name, .. } if events.contains(name)));
+    chain.extend(links);
+    chain.truncate(LINKS_MAX);
+    Some(entry.input)
+}
+
+/// Whether most cases would wait for this event in vain.
+fn is_rare(coverage: &Coverage, event: &str) -> bool {
+    coverage.events.get(event).is_some_and(|stats| 3 * stats.cases <= coverage.cases)
+}
+
+impl Strategy for Guided {
+    fn calibrate(&self, measure: &Measure<'_>) -> Result<Option<Profile>, Failure> {
+        self.events.calibrate(measure)
+    }
+
+    fn propose(
+        &self,
+        seed: Seed,
+        knowledge: &mut Knowledge,
+        known: &[Cause],
+    ) -> Result<TestCase, Failure> {
+        let profile = knowledge.profile.as_ref().expect("calibration comes first");
+        let (coverage, turn) = (&mut knowledge.coverage, seed.stream("turn").below(HEAVY_EVERY));
+        // Chains take the quorum away on purpose, which a service with other users must be spared.
+        // They also choose their own targets.
+        let needs_plain_case = profile.is_exclusive
+            || profile.needing_a_plan().any(|(it, _)| !coverage.drawn_faults.contains_key(it))
+            || turn % 3 == 0 && profile.faults.iter().any(|name| name.contains('@'));
+        if turn == 1 && !needs_plain_case {
+            return self.events.template.draw(seed, profile, coverage, known, Focus::LongOutages);
+        }
+        let guided = if needs_plain_case { None } else { self.case(seed, knowledge, known)? };
+        guided.map_or_else(|| self.events.propose(seed, knowledge, known), Ok)
+    }
+
+    fn observe(&self, seen: &Observation, knowledge: &mut Knowledge) {
+        self.events.observe(seen, knowledge);
+        let mut pending = self.pending();
+        let position = pending.iter().position(|(seed, _)| *seed == seen.case.seed);
+        let Some((_, input)) = position.and_then(|at| pending.remove(at)) else { return };
+        // Mutations of a failing case would mostly find its bug again.
+        if !self.ideas.has(Idea::Feedback) || seen.has_failed() || seen.has_stayed_down() {
+            return;
+        }
+        let features = &seen.features;
+        if knowledge.corpus.count(features) {
+            let coverage = &knowledge.coverage;
+            let mut events = Vec::from_iter(
+                seen.events.events.iter().map(|it| it.event.in_step(it.while_starting)),
+            );
+            events.retain(|name| coverage.events.contains_key(name));
+            events.sort_by_key(|name| {
+                let stats = &coverage.events[name];
+                (!(stats.event.is_of_file() && is_rare(coverage, name)), stats.cases)
+            });
+            events.truncate(EVENTS_MAX);
+            knowledge.corpus.add(input, features, events);
+        }
+    }
+
+    fn keeps_corpus(&self) -> bool {
+        true
+    }
+
+    fn disable(&mut self, idea: &str) -> bool {
+        self.ideas.disable(idea)
+    }
+
+    fn overridden_settings(&self) -> &'static [&'static str] {
+        self.events.overridden_settings()
+    }
+}

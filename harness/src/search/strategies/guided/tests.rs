@@ -1,0 +1,85 @@
+use super::chain::{Link, Start, Target};
+use super::corpus::{ENTRIES_MAX, Input};
+use super::{CaseDraft, Cause, Guided, Knowledge, Observation, PartialSpec, Seed, Strategy};
+use crate::search::features;
+use serde_json::json;
+use std::collections::BTreeSet;
+
+fn calibrated(flags: &str) -> (Guided, Knowledge) {
+    let given = PartialSpec::parse(flags.split(' ')).unwrap();
+    let mut base = CaseDraft::parse("raft --on sim --faults none --seed 1".split(' ')).unwrap();
+    base.spec.nodes = given.nodes.unwrap_or(3);
+    let guided = Guided::new(&base, &base.clone().resolve().unwrap(), &given).unwrap();
+    let knowledge = std::sync::Mutex::new(Knowledge::default());
+    let profile = guided.calibrate(&|case, _| {
+        let seen = Observation::simulate(case.clone(), &|| false)?.unwrap();
+        guided.observe(&seen, &mut knowledge.lock().unwrap());
+        Ok(Some(seen))
+    });
+    (guided, Knowledge { profile: profile.unwrap(), ..knowledge.into_inner().unwrap() })
+}
+
+fn scenarios(guided: &Guided, knowledge: &mut Knowledge, known: &[Cause]) -> Vec<String> {
+    let case = |seed| guided.case(Seed(seed), knowledge, known).unwrap()?.spec.scenario;
+    (0..100).filter_map(case).collect()
+}
+
+#[test]
+fn every_cluster_size_gets_valid_scenarios_and_known_causes_are_mostly_avoided() {
+    for nodes in [1, 2, 3, 5] {
+        let (guided, mut knowledge) = calibrated(&format!("--nodes {nodes}"));
+        let [all, rest] = [&[][..], &[Cause::new("power-off", false)]].map(|known| {
+            let cases = scenarios(&guided, &mut knowledge, known);
+            assert!(cases.len() > 90, "{nodes} nodes");
+            cases.iter().filter(|it| it.contains("power")).count()
+        });
+        assert!(3 * rest < all, "{nodes} nodes: {rest} of {all}");
+    }
+}
+
+#[test]
+fn a_corpus_brings_no_fault_that_the_hunt_does_not_allow() {
+    let (guided, mut knowledge) = calibrated("--faults kill-one");
+    let link = |fault: &str| Link {
+        start: Start::Overlap,
+        delay: 0,
+        fault: fault.to_owned(),
+        target: Target::All,
+        length: 100,
+    };
+    let chain = ["kill", "kill", "wipe", "power-off", "kill all; wipe"].map(link).to_vec();
+    for seed in 0..30 {
+        let input = Input { load: [seed; 6], chains: vec![chain.clone()] };
+        knowledge.corpus.add(input, &BTreeSet::new(), Vec::new());
+    }
+    let cases = scenarios(&guided, &mut knowledge, &[]);
+    assert!(cases.len() > 90);
+    for case in cases {
+        assert!(!["wipe", "power", " all", "others"].iter().any(|it| case.contains(it)), "{case}");
+        let is_kill = |step: &&str| step.contains("kill") && !step.contains("while starting");
+        assert!(case.split("heal").all(|it| it.split(';').filter(is_kill).count() <= 1), "{case}");
+    }
+}
+
+#[test]
+fn random_log_text_fills_neither_the_corpus_nor_the_other_features() {
+    let seen = |events, assertions: &[u32]| {
+        let mut file = crate::run::trial::events::EventsFile::default();
+        (file.events, file.satisfied_assertions) = (events, assertions.to_vec());
+        BTreeSet::from_iter(features::of_events(&file))
+    };
+    let mut corpus = Knowledge::default().corpus;
+    for case in 0..300 {
+        let line = |line| {
+            let event = json!({"kind": "log", "text": format!("{case} {line}")});
+            serde_json::from_value(json!({"event": event, "while_starting": false, "times": 1}))
+                .unwrap()
+        };
+        let features = seen((0..50).map(line).collect(), &[]);
+        corpus.count(&features);
+        corpus.add(Input { load: [case; 6], chains: Vec::new() }, &features, Vec::new());
+    }
+    assert!(corpus.size().0 == ENTRIES_MAX && corpus.size().1 <= 4096);
+    let assertion = seen(Vec::new(), &[7]);
+    assert_eq!([corpus.count(&assertion), corpus.count(&assertion)], [true, false]);
+}
