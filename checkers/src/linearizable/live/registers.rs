@@ -208,7 +208,8 @@ impl Judge for Registers {
         end: At<'_>,
         symbols: &Symbols,
     ) -> Result<(), Stop> {
-        let Some(key) = self.acting[slot].as_ref().map(|acting| acting.key) else {
+        // An operation on a key that was given up has no slot.
+        let Some(key) = self.acting.get(slot).and_then(|it| Some(it.as_ref()?.key)) else {
             return Ok(());
         };
         let said = self
@@ -297,5 +298,32 @@ impl Registers {
             }
             _ => Ok(()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{EventType, Registers, Semantics, Symbols};
+    use crate::history::{Datum, Event, Process};
+    use crate::linearizable::Live;
+
+    #[test]
+    fn concurrent_operations_on_a_key_that_was_given_up_are_ignored() {
+        let mut live = Live::of(Box::new(Registers::new(&Semantics::default(), true, 0)));
+        let mut symbols = Symbols::default();
+        for index in 0..8_u32 {
+            let event = Event {
+                time_ns: index.into(),
+                value: symbols.compact(&Datum::from_json((index % 4).into())),
+                process: Process::client(index % 4),
+                f: symbols.intern("write"),
+                key: None,
+                node: None,
+                error: None,
+                kind: if index < 4 { EventType::Invoke } else { EventType::Ok },
+            };
+            assert!(live.event(index as usize, &event, &symbols).is_none());
+        }
+        assert!(live.undecided.is_some());
     }
 }
