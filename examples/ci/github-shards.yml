@@ -25,6 +25,12 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       # Build or install the system under test here.
+      # For hunts with `corpus = "tribunal-corpus"`. It is saved if the job passes.
+      - uses: actions/cache@v5
+        with:
+          path: tribunal-corpus
+          key: tribunal-corpus-${{ matrix.shard }}-${{ github.run_id }}
+          restore-keys: tribunal-corpus-${{ matrix.shard }}-
       - uses: OWNER/tribunal@REVISION
         with:
           suite: suite.toml

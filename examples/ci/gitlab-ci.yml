@@ -26,6 +26,10 @@ tribunal-test:
   stage: test
   image: python:3 # an image that can run the system under test, as root
   parallel: 3 # at most one job for each test is useful
+  cache: # for hunts with `corpus = "tribunal-corpus"`
+    key: tribunal-corpus-$CI_NODE_INDEX
+    paths: [tribunal-corpus/]
+    when: always
   script:
     - export PATH="$PWD/.tribunal/bin:$PATH"
     - tribunal suite suite.toml --deny-warnings --shard "$CI_NODE_INDEX/$CI_NODE_TOTAL" --out "part-$CI_NODE_INDEX"

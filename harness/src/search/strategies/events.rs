@@ -69,7 +69,8 @@ impl Strategy for Events {
             let Some(longer) = run("wait 15s; end")? else { return Ok(None) };
             calm = longer;
         }
-        let (has_leader, first_write_ms) = (!calm.elections_ms.is_empty(), calm.first_write_ms);
+        let (has_leader, first_write_ms) =
+            (!calm.elections_ms.is_empty() && calm.case.finds_leader(), calm.first_write_ms);
         let mut profile = Profile::new(&calm.case, &self.faults, &calm.events, has_leader)?;
         profile.warm_up_ms += first_write_ms.unwrap_or(0);
         profile.slowest_operation_ms = calm.slowest_operation_ms;
