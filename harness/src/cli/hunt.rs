@@ -75,7 +75,7 @@ pub(crate) struct HuntFlags {
     /// Keep the cases that showed something new in this directory, and start from those that
     /// earlier hunts and other shards have left there
     #[arg(long, value_name = "DIR", value_hint = clap::ValueHint::DirPath)]
-    pub(crate) corpus: Option<std::path::PathBuf>,
+    pub(crate) corpus: Option<PathBuf>,
     /// How cases are generated: guided, crash-states, mixed for both in turns, or events [default:
     /// mixed; swarm for a simulated bundled system]
     #[arg(long, value_name = "NAME")]

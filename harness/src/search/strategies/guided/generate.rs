@@ -251,7 +251,7 @@ impl Generator<'_> {
             let palette = palette.get_or_insert_with(|| self.palette());
             chains.push(self.chain(palette));
         }
-        while chains.len() > CHAINS_MAX || chains.len() > 1 && total(chains) > 2 * budget {
+        while chains.len() > CHAINS_MAX || chains.len() > 1 && 2 * total(chains) > 3 * budget {
             chains.remove(self.index(chains));
         }
     }

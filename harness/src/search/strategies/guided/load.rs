@@ -31,8 +31,11 @@ pub(super) fn apply(
 
     let mut stream = rates.stream("rates");
     if is_free("rate") && ideas.has(Idea::Bursts) {
-        spec.rate = Some(stream.spread(60, 400) as u32);
-        spec.idle_rate = spec.idle_rate.or(Some(stream.spread(15, 60) as u32));
+        // Operations take most of the CPU time of a cluster, so few cases get many.
+        let (low, high) = weighted(&mut stream, &[(3, (40, 120)), (1, (120, 400))]);
+        let rate = stream.spread(low, high) as u32;
+        spec.rate = Some(rate);
+        spec.idle_rate = spec.idle_rate.or(Some(10 + rate / 8));
     }
     // Clients that wait for a node that is away observe nothing.
     let mut stream = clients.stream("clients");
@@ -77,4 +80,12 @@ fn has_cheap_clients(case: &TestCase) -> bool {
             && client.timeout.is_none()
             && case.workload.interface == Interface::Kv
     })
+}
+
+/// The time that chains are scaled to. It is sometimes longer than the measured failover, since a
+/// system has other time-outs than that of its elections.
+pub(super) fn failover_ms([_, rates, ..]: Load, profile: &Profile) -> u64 {
+    let mut stream = Seed(rates.into()).stream("pace");
+    let percent = if stream.below(5) == 0 { stream.spread(150, 400) } else { 100 };
+    profile.measured_failover_ms() * percent / 100
 }

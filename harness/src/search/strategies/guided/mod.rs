@@ -102,12 +102,12 @@ impl Guided {
             (0..generator.stream.between(2, 8))
                 .for_each(|_| generator.mutate(&mut input, &other.input));
         }
-        let failover_ms = generator.profile.measured_failover_ms();
+        let failover_ms = load::failover_ms(input.load, generator.profile);
         let budget_ms = match self.events.template.run_time {
             Some(time) => time.as_millis() as u64,
-            None => generator.stream.spread(3000, 8000).max(4 * failover_ms),
+            None => generator.stream.spread(3000, 8000).max(3 * failover_ms),
         };
-        generator.fit(&mut input.chains, 100 * budget_ms / failover_ms);
+        generator.fit(&mut input.chains, (100 * budget_ms).div_ceil(failover_ms));
         input
     }
 
@@ -128,10 +128,7 @@ impl Guided {
             self.input(&mut Generator { stream, profile, coverage, avoided, ideas }, corpus);
         let loaded = load::apply(input.load, template, profile, ideas)?;
         let (roster, has_files) = (&loaded.roster(), !loaded.runs_in_memory());
-        // One measurement is rough, and a system has other time-outs than that of its elections.
-        let mut pace = Seed(input.load[1].into()).stream("pace");
-        let percent = if pace.below(100) < 20 { pace.spread(150, 400) } else { 100 };
-        let failover_ms = profile.measured_failover_ms() * percent / 100;
+        let failover_ms = load::failover_ms(input.load, profile);
         let stream = seed.stream("steps");
         let steps = Writer { stream, profile, coverage, avoided, roster, has_files, failover_ms }
             .write(&input.chains);

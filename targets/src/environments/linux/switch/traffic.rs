@@ -13,13 +13,16 @@ const WINDOW_NS: u64 = 10_000_000;
 /// Sequences of message sizes are hashed to so many bits, which bounds their number.
 const SEQUENCE_BITS: u32 = 12;
 
+/// The size of a larger message says more about its values than about its type.
+const CONTROL_BYTES_MAX: usize = 256;
+
 #[derive(Debug)]
 pub(crate) struct TrafficWatch {
     hub: Arc<EventHub>,
     nodes: usize,
     /// For each directed link, when its window began and the bytes since.
     windows: Vec<(u64, usize)>,
-    /// For each node, the direction and size class of its last messages, a byte each.
+    /// For each node and peer, the direction and size class of the last messages, a byte each.
     recent_messages: Vec<u32>,
     seen_sequences: Vec<bool>,
 }
@@ -30,7 +33,7 @@ impl TrafficWatch {
             hub,
             nodes,
             windows: vec![(0, 0); nodes * nodes],
-            recent_messages: vec![0; nodes],
+            recent_messages: vec![0; nodes * nodes],
             seen_sequences: vec![false; 1 << SEQUENCE_BITS],
         }
     }
@@ -65,15 +68,15 @@ impl TrafficWatch {
         *bytes += length;
         if length > 0 {
             // Two classes for each doubling, since numbers in a message change its size a little.
-            let size_class = length.min(LARGE_BYTES).pow(2).ilog2() + 1;
-            self.extend_sequence(from, 2 * size_class);
-            self.extend_sequence(to, 2 * size_class + 1);
+            let size_class = length.min(CONTROL_BYTES_MAX).pow(2).ilog2() + 1;
+            self.extend_sequence(from * self.nodes + to, 2 * size_class);
+            self.extend_sequence(to * self.nodes + from, 2 * size_class + 1);
         }
     }
 
-    fn extend_sequence(&mut self, node: usize, symbol: u32) {
-        let recent = &mut self.recent_messages[node];
-        // A broadcast counts once, whatever the size of the cluster.
+    fn extend_sequence(&mut self, link: usize, symbol: u32) {
+        let recent = &mut self.recent_messages[link];
+        // The number of like messages in a row depends on the load.
         if *recent & 0xff == symbol {
             return;
         }
