@@ -118,6 +118,7 @@ fn only_one_node_is_out_even_if_it_cannot_join() {
 fn a_leaving_node_may_exit_but_not_crash() {
     let reports = |how| run("remove-member n1", 0..2, Some(how)).1;
     assert_eq!(reports("exit code 1"), "Installed Healed");
+    assert_eq!(reports("exit code 101"), reports("signal 11"));
     assert_eq!(reports("signal 11"), "Died Installed Healed");
 }
 

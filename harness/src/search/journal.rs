@@ -158,6 +158,13 @@ impl Journal {
             let command = shell::command(&observed.case.portable_words());
             self.add_warning(Reason::NotRecovered, &format!("a node stayed down in: {command}"));
         }
+        if observed.has_abandoned_removal && !observed.has_failed() {
+            self.unrecovered += 1;
+            self.add_warning(
+                Reason::NotRecovered,
+                "`leave` or `join` of [membership] kept failing",
+            );
+        }
         let known = self.tally.reasons.clone();
         self.tally.add(&observed.tried);
         self.otherwise_passed += u64::from(observed.has_otherwise_passed());

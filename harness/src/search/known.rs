@@ -159,7 +159,7 @@ impl KnownFinding {
     /// Whether a finding has its message, or else its kind of symptom and all of its causes.
     pub(super) fn may_explain(&self, finding: &Finding) -> bool {
         self.symptom().is_like(&finding.symptom)
-            && (self.message.is_some() || includes_all(&finding.causes, &self.causes()))
+            && (self.symptom().has_message() || includes_all(&finding.causes, &self.causes()))
     }
 
     /// The settings of a run of its scenario, if it has one.

@@ -16,6 +16,7 @@ use crate::store::crash_states::CrashStatesFile;
 use crate::store::history_file::{self, ReadAs};
 use crate::terminal::screen::harmless_sentence;
 use crate::verdict::injected::{TimedStep, by_target, timed_steps};
+use crate::verdict::recovery::is_abandoned_removal;
 use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
 use checkers::history::{EventType, History, Process};
 use checkers::reason::Reason;
@@ -56,6 +57,8 @@ pub(crate) struct Observation {
     pub(crate) outage_ms: u64,
     /// The longest time from the heal of a fault to the next successful read or write.
     pub(super) longest_recovery_ms: u64,
+    /// Whether `leave` or `join` kept failing without a fault, as in a cluster that hangs.
+    pub(super) has_abandoned_removal: bool,
     store: Option<PathBuf>,
 }
 
@@ -81,6 +84,7 @@ impl Observation {
             first_write_ms: None,
             outage_ms: 0,
             longest_recovery_ms: 0,
+            has_abandoned_removal: false,
             store: None,
         }
     }
@@ -230,6 +234,9 @@ impl Observation {
                     for name in names(note) {
                         *self.tried.faults.entry(name).or_default() += 1;
                     }
+                }
+                Some(Note::Fault(note)) if is_abandoned_removal(&note) => {
+                    self.has_abandoned_removal = true;
                 }
                 Some(Note::Fault(note)) if note.is_refuted() => {
                     for name in names(note) {

@@ -102,6 +102,13 @@ impl Symptom {
         }
     }
 
+    /// Whether it has a message, which an exit status alone is not.
+    pub(super) fn has_message(&self) -> bool {
+        self.crash
+            .as_ref()
+            .is_some_and(|it| !it.starts_with("exit code ") && !it.starts_with("signal "))
+    }
+
     pub(super) fn is_outage(&self) -> bool {
         self.kind() == checkers::recovery::CHECKER
     }

@@ -92,7 +92,7 @@ fn has_unsurvivable_fault(case: &TestCase, history: &History) -> bool {
 }
 
 /// Whether `leave` or `join` was given up, so that nobody knows who is a member.
-fn is_abandoned_removal(note: &FaultNote) -> bool {
+pub(crate) fn is_abandoned_removal(note: &FaultNote) -> bool {
     matches!(note.step, FaultStep::Indeterminate | FaultStep::HealFailed)
         && nemesis::registry::find(&note.fault)
             .is_some_and(|it| it.feature == Some(Feature::Membership))

@@ -21,6 +21,9 @@ use targets::environments::cluster::FATAL_SIGNALS;
 use targets::external::Membership;
 use targets::links::NodeId;
 
+/// How programs in Go and in Rust end after a panic.
+const PANIC_EXITS: [&str; 2] = ["exit code 2", "exit code 101"];
+
 /// The pause after a failed command or start.
 const RETRY_MS: u64 = 500;
 
@@ -147,9 +150,10 @@ impl<E: Environment> Engine<E> {
     /// A node may exit when it learns of its removal, or if it finds no peer while it joins.
     pub(super) fn excuse_exit(&mut self, node: NodeId, how: &str) -> bool {
         let Some((_, id)) = self.removals.outside.filter(|it| it.0 == node) else { return false };
-        let has_other_cause = FATAL_SIGNALS.iter().any(|it| how.lines().next() == Some(it))
-            || how.starts_with(CONTACT_LOST)
-            || self.deadly_disk(node).is_some() && self.state(node).owner() != Some(id);
+        let has_other_cause =
+            FATAL_SIGNALS.iter().chain(&PANIC_EXITS).any(|it| how.lines().next() == Some(it))
+                || how.starts_with(CONTACT_LOST)
+                || self.deadly_disk(node).is_some() && self.state(node).owner() != Some(id);
         if !has_other_cause {
             self.removals.last_exit = Some(how.to_owned());
             self.gone(node, Some(id));
