@@ -114,7 +114,8 @@ fn bundled_nodes_have_elections_and_connections_as_events() {
     let events: Vec<_> =
         asked.iter().filter_map(|it| it["seen"]["trigger"]["when"].as_str()).collect();
     assert!(code != 1 && events == ["after election", "after connect 7000"], "{events:?}\n{text}");
-    assert_eq!(tribunal(directory.path(), &[&flags[..], &["--on", "sim"]].concat()).0, 64);
+    let (code, text) = tribunal(directory.path(), &[&flags[..], &["--on", "sim"]].concat());
+    assert_eq!(code, 0, "{text}");
 }
 
 #[test]
