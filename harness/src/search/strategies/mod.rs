@@ -78,7 +78,7 @@ pub(crate) trait Strategy: Send + Sync {
         false
     }
 
-    /// Disables a part of it, to measure what that contributes. Returns false if it has no such part.
+    /// Disables a part of it, to measure what that contributes. Returns false for an unknown one.
     fn disable(&mut self, _part: &str) -> bool {
         false
     }

@@ -1,6 +1,6 @@
 //! The inputs that have shown something new, and how common each feature is. Pure.
 
-use super::chain::{CHAINS_MAX, Chain, LINKS_MAX, PERCENT_MAX};
+use super::link::{CHAINS_MAX, Chain, LINKS_MAX, PERCENT_MAX};
 use super::load::Load;
 use crate::search::features::Feature;
 use crate::search::strategies::swarm::weighted;

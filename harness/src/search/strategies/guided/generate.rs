@@ -1,8 +1,8 @@
 //! Generates and mutates chains of faults. Pure.
 
-use super::chain::{CHAINS_MAX, Chain, LINKS_MAX, Link, PERCENT_MAX, Start, Target, span};
 use super::corpus::Input;
 use super::ideas::{Idea, Ideas};
+use super::link::{CHAINS_MAX, Chain, LINKS_MAX, Link, PERCENT_MAX, Start, Target, span};
 use super::patterns::{AT_ONCE, BRIEF, Effect, FAILOVER, PARTIAL, PATTERNS, Range};
 use super::steps::CUT;
 use crate::search::coverage::Coverage;

@@ -6,10 +6,10 @@
 //!                   '------------------------ mutation -----------------'
 //! ```
 
-mod chain;
 pub(crate) mod corpus;
 mod generate;
 mod ideas;
+mod link;
 mod load;
 mod patterns;
 mod steps;
@@ -26,10 +26,10 @@ use crate::search::coverage::Coverage;
 use crate::search::observation::Observation;
 use crate::search::profile::Profile;
 use crate::search::symptom::Cause;
-use chain::{LINKS_MAX, Start};
 use corpus::{Corpus, EVENTS_MAX, Input};
 use generate::Generator;
 use ideas::{Idea, Ideas};
+use link::{LINKS_MAX, Start};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use steps::Writer;

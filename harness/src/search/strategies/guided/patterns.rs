@@ -1,7 +1,7 @@
 //! General patterns of faults, from which a corpus starts. Times are percentages of a failover.
 
-use super::chain::Start::{self, NewLeader, Overlap, Recovery};
-use super::chain::Target::{
+use super::link::Start::{self, NewLeader, Overlap, Recovery};
+use super::link::Target::{
     self, All, Another, Follower, Followers, Leader, LeadersMinority, Minority, OldLeader, Others,
     Same,
 };

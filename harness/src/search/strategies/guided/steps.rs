@@ -3,7 +3,7 @@
 //! A chain may come from another hunt's corpus, so this is where faults are held to what the hunt
 //! allows. No text of a chain reaches a step unless the profile or the coverage has it too.
 
-use super::chain::{Chain, Link, Start, Target};
+use super::link::{Chain, Link, Start, Target};
 use crate::search::coverage::Coverage;
 use crate::search::profile::Profile;
 use crate::search::strategies::draw::cause;

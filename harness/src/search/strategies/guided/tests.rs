@@ -1,5 +1,7 @@
-use super::chain::{Link, Start, Target};
+//! Guided cases are valid, keep to the allowed faults, and have a bounded corpus.
+
 use super::corpus::{ENTRIES_MAX, Input};
+use super::link::{Link, Start, Target};
 use super::{CaseDraft, Cause, Guided, Knowledge, Observation, PartialSpec, Seed, Strategy};
 use crate::search::features;
 use serde_json::json;
