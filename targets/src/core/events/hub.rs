@@ -136,19 +136,23 @@ pub(crate) enum Release {
     Abandon,
 }
 
-/// A file operation that has fired a trigger.
+/// A file operation that has fired a trigger. The mutex keeps the public `World` `Sync`.
 #[derive(Debug)]
-pub(crate) struct HeldOperation(Receiver<Release>);
+pub(crate) struct HeldOperation(Mutex<Receiver<Release>>);
 
 impl HeldOperation {
     /// Blocks until the operation is released.
     pub(crate) fn wait(self) -> Release {
-        self.0.recv().unwrap_or(Release::Proceed)
+        self.0
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner)
+            .recv()
+            .unwrap_or(Release::Proceed)
     }
 
     /// Whether it has to fail; nothing while it is held.
     pub(crate) fn poll(&self) -> Option<bool> {
-        match self.0.try_recv() {
+        match self.0.lock().unwrap_or_else(PoisonError::into_inner).try_recv() {
             Err(TryRecvError::Empty) => None,
             released => Some(released.is_ok()),
         }
@@ -237,7 +241,7 @@ impl EventHub {
         armed.fired_on = Some(node);
         let (sender, receiver) = channel();
         armed.held = Some((thread?, sender));
-        Some(HeldOperation(receiver))
+        Some(HeldOperation(receiver.into()))
     }
 
     /// Everything that was seen.
