@@ -98,6 +98,13 @@ pub(crate) fn is_abandoned_removal(note: &FaultNote) -> bool {
             .is_some_and(|it| it.feature == Some(Feature::Membership))
 }
 
+/// The membership change that was given up, if that is all that a run could not undo.
+pub(crate) fn abandoned_removal(history: &History) -> Option<FaultNote> {
+    let mut failed =
+        Vec::from_iter(fault_notes(history).filter(|it| it.step == FaultStep::HealFailed));
+    failed.iter().all(is_abandoned_removal).then(|| failed.pop())?
+}
+
 fn has_restarted_nodes(note: &FaultNote) -> bool {
     note.action().filter(|_| note.fault != "hold").is_some_and(|it| {
         it.stops_nodes || matches!(it.kind, FaultKind::Crash | FaultKind::Power | FaultKind::Disk)

@@ -65,9 +65,15 @@ fn a_bug_is_found_under_the_first_model_that_allows_it() {
 
 #[test]
 fn both_disks_honor_each_kind_of_sync_for_its_range_only() {
-    for (mode, expected) in
-        [("rename", 0), ("msync", 0), ("msync-elsewhere", 1), ("dsync", 0), ("dsync-elsewhere", 1)]
-    {
+    for (mode, expected) in [
+        ("rename", 0),
+        ("msync", 0),
+        ("msync-elsewhere", 1),
+        ("msync-written", 0),
+        ("msync-written-elsewhere", 1),
+        ("dsync", 0),
+        ("dsync-elsewhere", 1),
+    ] {
         for on in ["--on=sim --time=400ms", "--on=local --time=3s"] {
             let Some(directory) = disk_store(mode) else { return };
             let (code, text) = run(

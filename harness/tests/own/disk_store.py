@@ -35,8 +35,11 @@ def put(key, value):
         os.pwrite(table, record * 2, key * SLOT)
         os.pwritev(table, [record], key * SLOT + (4096 if mode == "dsync-elsewhere" else 0), os.RWF_DSYNC)
     elif pages is not None:
-        pages[key * SLOT : key * SLOT + 16] = record * 2
-        pages.flush(key * SLOT + (4096 if mode == "msync-elsewhere" else 0), 4096)
+        if mode.startswith("msync-written"):
+            os.pwrite(table, record * 2, key * SLOT)
+        else:
+            pages[key * SLOT : key * SLOT + 16] = record * 2
+        pages.flush(key * SLOT + (4096 if mode.endswith("elsewhere") else 0), 4096)
     else:
         os.pwrite(table, record * COPIES, key * SLOT)
         try:

@@ -28,6 +28,8 @@ const FIRST_START_HINT: &str =
     "  nothing was acknowledged yet; to leave such states out: --check first-start=false";
 const WRITTEN_BACK: &str = "a disk reached its limit of 256 MiB of unsynced updates or 512 MiB of \
     removed files, and made the older ones durable";
+const UNKNOWN_SYNC_RANGE: &str = "a node's /proc/PID/syscall is not readable, so an msync would \
+    have covered its whole file; allow ptrace, or use --on sim";
 const TRUNCATED: &str = "a recording reached its limit of 256 MiB of updates or 512 MiB of removed \
     files, so some crash states are not known; use a shorter run or smaller values";
 
@@ -79,8 +81,13 @@ pub(crate) fn store_power_failures(
             let DiskReply::PowerFailures(failures) = reply else { continue };
             file.counts.tried += failures.states_tried;
             file.counts.known += failures.states_known;
-            if failures.has_reached_limit {
-                file.limits = vec![WRITTEN_BACK.to_owned()];
+            for (is_reached, limit) in [
+                (failures.has_reached_limit, WRITTEN_BACK),
+                (failures.has_unknown_sync_range, UNKNOWN_SYNC_RANGE),
+            ] {
+                if is_reached && !file.limits.iter().any(|it| it == limit) {
+                    file.limits.push(limit.to_owned());
+                }
             }
             for (number, report) in &failures.reports {
                 let title = format!("crash {number} of {node}");

@@ -208,7 +208,7 @@ impl Trial<'_> {
         )?;
         let mut later = warnings::of_history(self.case, &recorded, coverage);
         later.append(of_cluster);
-        later.warn(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict));
+        later.warn(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict, run));
         let untested = super::runner::disks::conclude(case, run, &judged.verdict, &mut later);
         let mut trace = None;
         if let (Some(programs), checkers::verdict::Verdict::Invalid { .. }) =
@@ -436,7 +436,12 @@ fn conclude(
     next.extend(failures.iter().map(|failure| ("error", failure.to_string())));
     if remains(record, recorded) {
         let command = format!("tribunal heal {}", shell::path(run.path()));
-        next.push(("heal", format!("faults may remain; run: {command}")));
+        let hint = format!("faults may remain; run: {command}");
+        // The ledger has no undo for a membership change.
+        next.push(match crate::verdict::recovery::abandoned_removal(&recorded.history) {
+            Some(note) => ("members", screen::harmless_sentence(&note.text)),
+            None => ("heal", hint),
+        });
     }
     next.extend(failure.map(|why| ("failed", why)));
     next.push(("repeat", record.facts.repeat_command.clone()));

@@ -10,6 +10,7 @@ use crate::case::{TestCase, last_value};
 use crate::exit::Failure;
 use crate::run::runner::Recorded;
 use crate::store::RunDir;
+use crate::store::crash_states::CrashStatesFile;
 use crate::verdict::fault_coverage::FaultCoverage;
 use crate::verdict::watch::Watch;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
@@ -109,10 +110,13 @@ fn true_deadlines(case: &TestCase, site: &Site) -> Option<String> {
 }
 
 /// A limit of the disks that may be the cause of a violation.
-pub(super) fn missed_syncs(verdict: &Verdict) -> Option<String> {
-    let text = "sync and syncfs could not be intercepted on every node: if the system relies on \
-                them, data that a power failure has lost is not a bug (see docs/faults.md)";
-    (matches!(verdict, Verdict::Invalid { .. }) && may_have_missed_syncs()).then(|| text.to_owned())
+pub(super) fn missed_syncs(verdict: &Verdict, run: &RunDir) -> Option<String> {
+    let text = "sync and syncfs could not be intercepted on every node, or in the commands that \
+                were executed in containers: if the system relies on them, data that a power \
+                failure has lost is not a bug (see docs/crash-consistency.md#limits)";
+    let has_lost_power = || CrashStatesFile::read(run).is_some();
+    (matches!(verdict, Verdict::Invalid { .. }) && may_have_missed_syncs() && has_lost_power())
+        .then(|| text.to_owned())
 }
 
 fn requested_length_ms(case: &TestCase) -> Option<u64> {

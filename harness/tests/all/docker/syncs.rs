@@ -17,6 +17,15 @@ fn syncfs_is_intercepted_unless_that_could_break_the_image() {
     let (code, text) = run(directory, &system, POWER_OFF);
     assert_eq!(code, 0, "{text}");
 
+    // A command could call `sync`, and the filter does not reach it.
+    let unsynced = system.replace("py syncfs", "py other");
+    let system = format!("{unsynced}\n[faults.flush]\nrun = '{python} -c pass'");
+    for (steps, is_named) in [(POWER_OFF.to_owned(), false), (format!("flush; {POWER_OFF}"), true)]
+    {
+        let (code, text) = run(directory, &system, &steps);
+        assert!(code == 1 && text.contains(LIMIT) == is_named, "{text}");
+    }
+
     // Two volumes are two file systems.
     let compose = format!(
         "services:\n  db:\n    image: {name}\n    environment: [PATH=/app]\n    init: true\n    \

@@ -55,4 +55,6 @@ pub struct PowerFailures {
     pub states_known: u64,
     /// Whether the disk wrote unsynced data back because of its memory limit.
     pub has_reached_limit: bool,
+    /// Whether a call that may have been `msync` was taken to cover its whole file.
+    pub has_unknown_sync_range: bool,
 }

@@ -62,7 +62,7 @@ fn seen(number: i32, depth: usize) -> Option<Seen> {
 
 /// Whether a process lives in our namespace of processes, or in one below. `/proc` may show others,
 /// such as those of another run: they bear the same numbers as ours, and must not be signalled.
-fn is_ours(number: i32) -> bool {
+pub(super) fn is_ours(number: i32) -> bool {
     let inode = |namespace: &fs::File| namespace.metadata().map(|metadata| metadata.ino()).ok();
     let Ok(ours) = fs::metadata("/proc/self/ns/pid") else { return false };
     let mut namespace = fs::File::open(format!("/proc/{number}/ns/pid")).ok();
@@ -89,10 +89,10 @@ fn relatives(node: Pid, network: Option<&OwnedFd>) -> Vec<Seen> {
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
     let numbers = processes.filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
     numbers
+        .filter(|number| is_ours(*number))
         .filter_map(|number| seen(number, depth))
         .filter(|seen| seen.pid != node && seen.pid != getpid() && !seen.is_dead())
         .filter(|seen| seen.session == node.as_raw() || lives_there(seen.number))
-        .filter(|seen| is_ours(seen.number))
         .collect()
 }
 

@@ -4,6 +4,7 @@
 //! names here: the number by which it is signalled, and its folder.
 
 use super::sys;
+use crate::environments::linux::relatives::is_ours;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::io;
@@ -42,6 +43,11 @@ pub(super) struct Signals {
     pub(super) is_stopping: bool,
 }
 
+/// The directory in `/proc` of the thread that has this id in our PID namespace.
+pub(crate) fn thread_directory(thread: i32) -> io::Result<PathBuf> {
+    Process::of_thread(thread).map(|it| it.folder)
+}
+
 impl Process {
     /// The process of this number, as we count.
     pub(super) fn new(pid: i32) -> io::Result<Self> {
@@ -56,7 +62,9 @@ impl Process {
         // Older kernels have descriptors of whole processes only.
         let depth = numbers(Path::new("/proc/self")).len();
         let tasks = std::fs::read_dir("/proc")?
-            .filter_map(|process| std::fs::read_dir(process.ok()?.path().join("task")).ok())
+            .filter_map(|process| process.ok()?.file_name().to_str()?.parse().ok())
+            .filter(|number| depth == 1 || is_ours(*number))
+            .filter_map(|number| std::fs::read_dir(format!("/proc/{number}/task")).ok())
             .flat_map(|tasks| tasks.filter_map(|task| Some(task.ok()?.path())));
         let mut named = tasks.filter(|task| numbers(task).get(depth - 1) == Some(&thread));
         let folder = named.next().ok_or_else(|| io::Error::other("it is not visible in /proc"))?;

@@ -16,6 +16,10 @@ use std::os::fd::AsFd;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+/// Whether a container of this process's run has a disk that can lose power.
+static HAS_DISKS: AtomicBool = AtomicBool::new(false);
 
 /// Containers may share a network, but not their mounts.
 fn address(process: &str) -> io::Result<SocketAddr> {
@@ -25,7 +29,15 @@ fn address(process: &str) -> io::Result<SocketAddr> {
 
 /// In the controller, before it mounts the disks that the container waits for.
 pub(crate) fn accept_syncs(pid: i32, disks: Vec<SyncTarget>) {
+    HAS_DISKS.fetch_or(!disks.is_empty(), Relaxed);
     if !disks.is_empty() && listen(pid, disks).is_err() {
+        note_missed();
+    }
+}
+
+/// A command that the engine executes in a container does not inherit the filter.
+pub(crate) fn note_container_command() {
+    if HAS_DISKS.load(Relaxed) {
         note_missed();
     }
 }

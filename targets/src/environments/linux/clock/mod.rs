@@ -42,8 +42,9 @@ mod sys;
 mod tests;
 mod warden;
 
-pub(crate) use handover::accept_syncs;
+pub(crate) use family::thread_directory;
 pub use handover::report_syncs;
+pub(crate) use handover::{accept_syncs, note_container_command};
 pub(crate) use syncs::SyncTarget;
 pub use syncs::may_have_missed_syncs;
 pub(crate) use warden::follow;

@@ -105,6 +105,10 @@ impl DiskLog {
         self.recording.iter_mut().for_each(|it| _ = it.first_helper_ns.get_or_insert(self.now_ns));
     }
 
+    pub(super) fn note_unknown_sync_range(&mut self) {
+        self.failures.has_unknown_sync_range = true;
+    }
+
     /// What a sync of these bytes of a file, or of a directory, covers.
     pub(crate) fn scope_of(&self, file: &impl AsFd, bytes: Range<u64>) -> io::Result<SyncScope> {
         let inode = nix::sys::stat::fstat(file)?.st_ino;

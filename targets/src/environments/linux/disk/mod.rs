@@ -12,12 +12,15 @@
 
 mod damage;
 mod log;
+mod msync;
 mod serve;
 #[cfg(test)]
 mod tests;
 mod tree;
 
 pub(crate) use damage::Damaged;
+#[cfg(target_arch = "x86_64")]
+pub(crate) use msync::shared_file_ranges;
 pub(crate) use tree::{copy_directory, handle_path};
 
 use super::clock::SyncTarget;

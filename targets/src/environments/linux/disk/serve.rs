@@ -2,6 +2,7 @@
 //! not durable.
 
 mod listing;
+mod sync;
 mod watch;
 
 pub(super) use watch::Watch;
@@ -25,7 +26,7 @@ use std::os::unix::fs::{
     DirBuilderExt, FileExt, FileTypeExt, MetadataExt, OpenOptionsExt, PermissionsExt, chown,
     symlink,
 };
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -46,6 +47,8 @@ struct Known {
     last: u64,
     /// By thread and inode, what an `O_DSYNC` write has written. The kernel syncs that next.
     synchronous: HashMap<(u32, INodeNo), Range<u64>>,
+    /// Where `/proc` shows the threads that sync. Before Linux 6.9, finding one takes a search.
+    thread_directories: HashMap<u32, PathBuf>,
 }
 
 /// The server of one mount.
@@ -181,24 +184,6 @@ impl Server {
         }
         disk.log.write(&file, offset, data)?;
         Ok(data.len() as u32)
-    }
-
-    /// The kernel does not pass on the range of a sync, so that of `msync` is the whole file.
-    fn sync(&self, request: &Request, inode: INodeNo, reply: ReplyEmpty) {
-        let (watched, thread) =
-            (self.watched_path(self.inode(inode), None), request.pid().cast_signed());
-        let bytes = self.known().synchronous.remove(&(request.pid(), inode)).unwrap_or(0..u64::MAX);
-        let sync = move |server: &Self, must_fail| {
-            let mut disk = server.disk()?;
-            let scope = disk.log.scope_of(&server.inode(inode)?, bytes)?;
-            if must_fail {
-                disk.log.fail_sync(scope)?;
-                return Err(system(UNPLUGGED));
-            }
-            drop(disk);
-            server.ground.sync(scope, thread)
-        };
-        self.intercept_failing(request, FileOperation::Fsync, watched, sync, acknowledge(reply));
     }
 }
 
@@ -574,8 +559,15 @@ impl Filesystem for Server {
         reply.ok();
     }
 
-    fn fsync(&self, request: &Request, inode: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        self.sync(request, inode, reply);
+    fn fsync(
+        &self,
+        request: &Request,
+        inode: INodeNo,
+        _: FileHandle,
+        is_data_only: bool,
+        reply: ReplyEmpty,
+    ) {
+        self.sync(request.pid(), inode, is_data_only, reply);
     }
 
     fn fsyncdir(
@@ -586,7 +578,7 @@ impl Filesystem for Server {
         _: bool,
         reply: ReplyEmpty,
     ) {
-        self.sync(request, inode, reply);
+        self.sync(request.pid(), inode, false, reply);
     }
 
     fn fallocate(

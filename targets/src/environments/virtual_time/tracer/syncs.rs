@@ -1,12 +1,11 @@
 //! What each kind of sync covers.
 
 use super::state::{Awaited, Call, CallResult, FileProgress, Handled, Next, Program, Wait};
-use crate::environments::linux::disk::handle_path;
+use crate::environments::linux::disk::{handle_path, shared_file_ranges};
 use crate::events::FileOperation;
 use crate::persistence::SyncScope;
-use nix::sys::stat::{fstat, makedev};
+use nix::sys::stat::fstat;
 use std::fs;
-use std::ops::Range;
 use std::path::PathBuf;
 
 impl Program {
@@ -26,14 +25,12 @@ impl Program {
 
     pub(super) fn sync_mapping(&mut self, call: &Call) -> CallResult {
         let [address, length, ..] = call.arguments;
-        let maps = fs::read(format!("/proc/{}/maps", call.thread))?;
         let (mut scopes, mut handle) = (Vec::new(), PathBuf::new());
-        for line in String::from_utf8_lossy(&maps).lines() {
-            if let Some((device, inode, bytes)) =
-                shared_bytes(line, address..address.saturating_add(length))
-                && let Some(file) =
-                    self.disk.log.mapped_file(inode).filter(|_| device == self.device)
-            {
+        for (device, inode, bytes) in shared_file_ranges(
+            format!("/proc/{}", call.thread).as_ref(),
+            address..address.saturating_add(length),
+        )? {
+            if let Some(file) = self.disk.log.mapped_file(inode).filter(|_| device == self.device) {
                 scopes.push(self.disk.log.scope_of(file, bytes)?);
                 handle = handle_path(file);
             }
@@ -61,20 +58,4 @@ impl Program {
         }
         Ok(handled)
     }
-}
-
-/// The device, the inode and the bytes that a line of `/proc/PID/maps` shares at these addresses.
-fn shared_bytes(line: &str, addresses: Range<u64>) -> Option<(u64, u64, Range<u64>)> {
-    let mut fields = line.split([' ', '-', ':']).filter(|field| !field.is_empty());
-    let hex = |field: Option<&str>| u64::from_str_radix(field?, 16).ok();
-    let (start, end) = (hex(fields.next())?, hex(fields.next())?);
-    let overlap =
-        Some(addresses.start.max(start)..addresses.end.min(end)).filter(|it| !it.is_empty())?;
-    fields.find(|rights| rights.ends_with(['s', 'p'])).filter(|rights| rights.ends_with('s'))?;
-    let (offset, device) = (hex(fields.next())?, makedev(hex(fields.next())?, hex(fields.next())?));
-    Some((
-        device,
-        fields.next()?.parse().ok()?,
-        overlap.start - start + offset..overlap.end - start + offset,
-    ))
 }

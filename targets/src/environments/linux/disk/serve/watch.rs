@@ -50,13 +50,13 @@ impl Server {
         let perform = |server: &Self, must_fail| {
             if must_fail { Err(system(UNPLUGGED)) } else { perform(server) }
         };
-        self.intercept_failing(request, operation, watched, perform, respond);
+        self.intercept_failing(request.pid(), operation, watched, perform, respond);
     }
 
     /// The same for an operation whose injected failure has an effect too.
     pub(super) fn intercept_failing<T: Send + 'static>(
         &self,
-        request: &Request,
+        thread: u32,
         operation: FileOperation,
         watched: Option<String>,
         perform: impl FnOnce(&Self, bool) -> io::Result<T> + Send + 'static,
@@ -64,7 +64,7 @@ impl Server {
     ) {
         // Pages that the kernel writes back by itself have no thread that could be held. Nor have
         // those that this process writes back for a `syncfs`.
-        let thread = i32::try_from(request.pid())
+        let thread = i32::try_from(thread)
             .ok()
             .filter(|thread| *thread > 1 && watched.is_some() && !is_own_thread(*thread));
         let (Some(watch), Some(path), Some(_)) = (self.watch.clone(), watched, thread) else {
