@@ -42,10 +42,11 @@ pub(crate) struct EventStats {
 
 impl EventStats {
     /// What the least-tried pair is chosen by. Waiting in vain counts a little, so that an event
-    /// that never comes again does not keep its turn.
+    /// that never comes again does not keep its turn. So do the other actions at the event, since
+    /// they often expose the same bug.
     pub(crate) fn effort(&self, action: &str) -> u64 {
         let count = |counts: &BTreeMap<String, u64>| counts.get(action).copied().unwrap_or(0);
-        3 * count(&self.fired) + count(&self.armed)
+        3 * count(&self.fired) + count(&self.armed) + self.fired.values().sum::<u64>()
     }
 }
 

@@ -4,6 +4,7 @@
 //! that results on those carry over to other systems.
 
 use crate::run::trial::events::EventsFile;
+use crate::verdict::injected::victims;
 use checkers::history::fault_action::FaultAction;
 use checkers::history::notes::{FaultStep, Note};
 use checkers::history::{History, Process};
@@ -73,11 +74,9 @@ pub(super) fn of_history(history: &History) -> BTreeSet<Feature> {
             Some(Note::Fault(note))
                 if matches!(note.step, FaultStep::Asked | FaultStep::Installed) =>
             {
-                let action = &note.seen[FaultAction::KEY];
-                let nodes = action["sides"][0].as_array().or(action["nodes"].as_array());
-                for node in nodes.into_iter().flatten().filter_map(|it| it.as_str()) {
-                    last_faults
-                        .insert(node.to_owned(), (action["kind"].to_string(), leaders.len()));
+                let kind = note.seen[FaultAction::KEY]["kind"].to_string();
+                for node in victims(&note) {
+                    last_faults.insert(node, (kind.clone(), leaders.len()));
                 }
             }
             Some(Note::Leader { node, .. }) => {

@@ -6,6 +6,7 @@ use super::runner::RUNS;
 use super::symptom::{Cause, Symptom, includes_all};
 use crate::run::executor::outcome::CaseOutcome;
 use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
@@ -18,6 +19,9 @@ pub(super) const EARLIER: &str = "before-";
 const EXPLAINED_FAULTS_MAX: usize = 3;
 
 const SIMILAR_RUNS_MAX: usize = 5;
+
+/// So many further cases of a crash that rarely reproduces are minimized.
+const RETRIES_MAX: usize = 3;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -50,6 +54,8 @@ pub(crate) struct Finding {
     pub(crate) command: Vec<String>,
     pub(crate) rate: Rate,
     pub(crate) is_minimized: bool,
+    /// How many of its other cases were minimized too.
+    pub(crate) retries: usize,
     /// Its run was simulated, and a replay of it was identical.
     pub(crate) replays: bool,
     /// The operations of its run, once the shrinker has written them down.
@@ -169,9 +175,20 @@ impl Finding {
         self.symptom.crash.is_some() || self.is_minimized || self.is_attributed
     }
 
-    /// Sorts it before the findings that it may explain.
-    pub(super) fn generality(&self) -> (bool, usize) {
-        (!self.is_minimized, if self.is_minimized { self.causes.len() } else { 0 })
+    /// Whether it is a crash whose scenario fails in less than a quarter of its runs.
+    fn is_unreliable(&self) -> bool {
+        self.is_minimized && self.symptom.has_message() && 4 * self.rate.failed < self.rate.runs
+    }
+
+    /// Whether another case with its message may give a better scenario.
+    pub(super) fn wants_another_case(&self) -> bool {
+        self.is_unreliable() && self.retries < RETRIES_MAX
+    }
+
+    /// Sorts it before the findings that it may explain, and those that reproduce worse.
+    pub(super) fn generality(&self) -> impl Ord + use<> {
+        let unreliability = self.is_unreliable().then_some(Reverse(self.rate.failed));
+        (!self.is_minimized, unreliability, if self.is_minimized { self.causes.len() } else { 0 })
     }
 
     /// Whether the other one has the same message, or else all the faults that this one needs.
@@ -183,12 +200,14 @@ impl Finding {
 
     pub(super) fn is_same_as(&self, other: &Self) -> bool {
         self.known == other.known
+            && !(self.wants_another_case() && other.is_pending())
             && (self.known.is_some() || other.is_identified() && self.may_explain(other))
     }
 
     /// Counts the cases of another finding. Only an equal message makes its runs redundant.
     pub(super) fn absorb(&mut self, other: &Self) {
         self.cases += other.cases;
+        self.retries += other.retries + usize::from(other.is_minimized);
         if self.symptom.crash.is_none() || self.symptom != other.symptom {
             self.similar_runs.extend(other.runs().cloned());
             self.similar_runs.truncate(SIMILAR_RUNS_MAX);

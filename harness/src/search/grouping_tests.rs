@@ -1,10 +1,13 @@
 //! Tests of how failing cases are grouped, matched with known findings, and avoided.
 
 use super::PENDING_MAX;
+use crate::case::CaseDraft;
 use crate::exit::Ending;
+use crate::run::executor::outcome::CaseOutcome;
 use crate::search::finding::Finding;
 use crate::search::journal::{Journal, Subject};
 use crate::search::known::{self, KnownStatus};
+use crate::search::observation::Observation;
 use crate::search::recipe::Rate;
 use crate::search::shard::Shard;
 use crate::search::symptom::{Cause, Symptom};
@@ -73,12 +76,15 @@ fn a_known_finding_hides_no_other_symptom_and_no_other_cause() {
         minimized("durability", &["kill", "kill"]),
         minimized("crashes: a", &["pause"]),
         at_event.clone(),
+        minimized("crashes: signal 11", &["pause"]),
     ];
     for (finding, ending) in [
         (at_event, Ending::Valid),
         (failing("crashes: a", &["kill"]), Ending::Valid),
         (minimized("linearizable", &["kill", "power"]), Ending::Valid),
         (failing("crashes: b", &["pause"]), Ending::Invalid),
+        (minimized("crashes: signal 11", &["pause"]), Ending::Valid),
+        (minimized("crashes: signal 11", &["kill"]), Ending::Invalid),
         (failing("durability", &["kill", "kill", "pause"]), Ending::Invalid),
         (minimized("durability", &["kill"]), Ending::Invalid),
         (minimized("durability", &["pause"]), Ending::Invalid),
@@ -113,4 +119,33 @@ fn a_cause_is_avoided_before_minimization_ends_and_until_its_bug_seems_fixed() {
         journal.known[0].passes = passes;
         assert_eq!((journal.status(&journal.known[0]), journal.known_causes(0).len()), (status, 1));
     }
+}
+
+#[test]
+fn a_hunt_does_not_pass_if_a_membership_change_was_given_up() {
+    let (mut journal, case) = (hunt(&[]), CaseDraft::parse(["raft"]).unwrap().resolve().unwrap());
+    let mut observed = Observation::without_history(case, CaseOutcome::Valid);
+    for (is_abandoned, ending) in [(false, Ending::Valid), (true, Ending::Unknown)] {
+        observed.has_abandoned_removal = is_abandoned;
+        journal.count_case(&mut observed, "".as_ref());
+        assert_eq!(journal.ending(), ending);
+    }
+}
+
+#[test]
+fn a_crash_that_rarely_reproduces_is_pursued_until_a_better_case_replaces_it() {
+    let mut lucky =
+        Finding { rate: Rate { failed: 1, runs: 10 }, ..minimized("crashes: a", &["kill"]) };
+    lucky.causes[0].event = Some((targets::events::Event::Transfer, true));
+    let mut journal = hunt(&[]);
+    journal.add(lucky);
+    for (failed, best) in [(0, 1), (8, 8)] {
+        assert_eq!((journal.pursued_events().len(), journal.known_causes(0).len()), (1, 0));
+        assert!(journal.add(failing("crashes: a", &["kill", "pause"])).is_none());
+        assert_eq!((journal.distinct().len(), journal.pursued_events().len()), (1, 0));
+        (journal.findings[1].is_minimized, journal.findings[1].rate) =
+            (true, Rate { failed, runs: 10 });
+        assert_eq!((journal.regroup().len(), journal.findings[0].rate.failed), (1, best));
+    }
+    assert!(journal.add(failing("crashes: a", &["kill"])).is_some());
 }

@@ -26,6 +26,7 @@ pub(crate) mod observation;
 pub(crate) mod pool;
 pub(crate) mod profile;
 mod recipe;
+mod relative_targets;
 pub(crate) mod runner;
 pub mod shard;
 pub(crate) mod shrink;

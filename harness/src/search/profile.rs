@@ -10,6 +10,7 @@ use nemesis::registry::{self, FaultSelection, FaultType, Feature, Hunted, VERBS,
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use targets::events::Event;
+use targets::seed::Stream;
 
 /// No election is assumed to be quicker.
 const FAILOVER_MS_MIN: u64 = 500;
@@ -223,6 +224,12 @@ impl Profile {
         self.election_ms.unwrap_or(self.failover_ms).max(ELECTION_MS_MIN)
     }
 
+    /// A random `--value-size`; nothing if the system accepts no padded values.
+    pub(super) fn draw_value_sizes(&self, stream: &mut Stream) -> Option<(u32, u32)> {
+        let largest = stream.spread(256, self.value_bytes_max?.into()) as u32;
+        Some((largest / 16, largest))
+    }
+
     /// How long the system takes to acknowledge its first write.
     pub(super) fn first_write_ms(&self) -> u64 {
         self.warm_up_ms.saturating_sub(WARM_UP_MS)
@@ -244,6 +251,11 @@ impl Profile {
 
     /// What can be done at an event.
     pub(crate) fn actions_at(&self, event: &Event, while_starting: bool) -> Vec<String> {
+        // A simulated system may report elections, although steps cannot refer to its leader.
+        if *event == Event::Election && !self.has_leader {
+            return Vec::new();
+        }
+
         let fault =
             |verb: &Verb| if *event == Event::Election { verb.on_leader } else { verb.on_one };
         // A node that is not ready has no traffic to lose.

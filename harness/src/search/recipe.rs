@@ -1,5 +1,6 @@
 //! A failing run as a scenario that can be made smaller, or more likely to fail. Pure.
 
+use super::relative_targets::relative_words;
 use crate::case::{CaseDraft, TestCase};
 use crate::config::values::StopOn;
 use crate::exit::Failure;
@@ -41,6 +42,8 @@ pub(crate) struct Recipe {
     pub(crate) shift_ms: u64,
     /// Whether the later steps are taken even if an event does not come.
     pub(crate) skips_missing_events: bool,
+    /// The names of all nodes, if steps refer to them by their relations instead.
+    pub(crate) equal_nodes: Option<Vec<String>>,
 }
 
 impl Recipe {
@@ -51,6 +54,12 @@ impl Recipe {
         args.faults = vec!["none".to_owned()];
         args.stop_on = Some(StopOn::Violation);
         let options = CaseDraft { system: case.system, spec: args };
+        let roster = case.roster();
+        let is_relative = !case.is_simulated()
+            && case.scenarios().iter().any(|it| it.step_that_needs_leader().is_some())
+            && roster.spared.is_empty()
+            && roster.candidates.len() == roster.labels.len()
+            && roster.labels.len() > 1;
         Self {
             options,
             steps: steps.to_vec(),
@@ -61,6 +70,7 @@ impl Recipe {
             warm_up_ms: 0,
             shift_ms: 0,
             skips_missing_events: false,
+            equal_nodes: is_relative.then(|| case.node_names()),
         }
     }
 
@@ -81,6 +91,7 @@ impl Recipe {
     pub(crate) fn stronger(mut self) -> Self {
         let args = &mut self.options.spec;
         args.clients = args.clients.max(10);
+        args.idle_rate = None;
         args.rate = args.rate.map(|rate| rate.max(RATE_MAX.min(rate.saturating_mul(3))));
         for step in &mut self.steps {
             step.length_ms = step.length_ms.map(|ms| 2 * ms);
@@ -109,7 +120,14 @@ impl Recipe {
         }
     }
 
-    fn text_of(&self, step: &TimedStep) -> String {
+    fn text_of(&self, position: usize) -> String {
+        let (mut step, earlier) = (self.steps[position].clone(), &self.steps[..position]);
+        if let Some(words) =
+            self.equal_nodes.as_ref().and_then(|it| relative_words(&step, earlier, it))
+        {
+            step.words.0 = words;
+        }
+
         let within = format!(" within {}", seconds(step.within_ms()));
         match step.text() {
             text if step.is_at_startup() => format!("meanwhile {}", text.replace(&within, "")),
@@ -153,10 +171,10 @@ impl Recipe {
                     script.heal_after(ended_ms - began_ms);
                     script.wait(limit(armed_ms - healed_ms));
                 }
-                script.lines.push(self.text_of(step));
+                script.lines.push(self.text_of(position));
                 let armed =
                     (0..self.steps.len()).filter(|it| self.armed_after(*it) == Some(position));
-                script.lines.extend(armed.map(|it| self.text_of(&self.steps[it])));
+                script.lines.extend(armed.map(|it| self.text_of(it)));
                 script.longest_ms +=
                     step.within_ms() + step.healed_ms.saturating_sub(step.start_ms);
                 began_ms = step.start_ms;

@@ -76,6 +76,7 @@ impl Finding {
                 format!("{state} {faults}; a replay was identical{}", size.unwrap_or_default())
             }
             0 => format!("{state} {faults}; its reproduction rate was not measured"),
+            runs if self.rate.failed == 0 => format!("{faults}; not reproduced in {runs} runs"),
             runs => format!("{state} {faults}; reproduced in {} of {runs} runs", self.rate.failed),
         }
     }

@@ -153,6 +153,10 @@ impl Cause {
         Self { event, ..Self::new(&step.fault, step.hits_most) }
     }
 
+    pub(crate) fn includes_any(&self, causes: &[Self]) -> bool {
+        causes.iter().any(|it| self.includes(it))
+    }
+
     /// Whether this fault does at least what a finding `needs`. At one event, all actions are
     /// taken to expose the same bug.
     pub(crate) fn includes(&self, needs: &Self) -> bool {

@@ -3,6 +3,7 @@
 
 use crate::case::TestCase;
 use checkers::history::History;
+use checkers::history::fault_action::FaultAction;
 use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
 use nemesis::engine::FiredTrigger;
 use nemesis::fault::{Fault, Victims};
@@ -10,7 +11,7 @@ use nemesis::plan::PlannedFault;
 use nemesis::registry::{self, FaultType, Verb};
 use nemesis::scenario::describe;
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use targets::links::NodeId;
 
 /// The faults of scenarios, without their windows.
@@ -57,6 +58,7 @@ struct Injected {
     end_ms: Option<u64>,
     /// How long it lasted until its undo began, if the history says so.
     held_ms: Option<u64>,
+    leader: Option<String>,
 }
 
 /// A fault of a run, as the step that injects it again. Times count from the start of the main
@@ -75,6 +77,10 @@ pub(crate) struct TimedStep {
     pub(crate) trigger: Option<FiredTrigger>,
     /// Whether it stopped most nodes at once.
     pub(crate) hits_most: bool,
+    /// The names of its nodes; of a partition, those of the first side.
+    pub(crate) victims: BTreeSet<String>,
+    /// The leader when it began, unless that had crashed.
+    pub(crate) leader: Option<String>,
 }
 
 /// A step waits for its event at least so long.
@@ -139,12 +145,18 @@ pub(crate) fn timed_steps(
     names: &[String],
 ) -> Vec<TimedStep> {
     let (mut faults, mut main_ns) = (BTreeMap::<u32, Injected>::new(), 0);
+    let mut leader = None;
     for event in history.events() {
         let time_ms = event.time_ns.saturating_sub(main_ns) / 1_000_000;
         match Note::from_event(history, event) {
             Some(Note::Phase(Phase::Main)) => main_ns = event.time_ns,
+            Some(Note::Leader { node, .. }) => leader = Some(node),
             Some(Note::Fault(note)) => match (note.step, faults.get_mut(&note.id)) {
                 (FaultStep::Asked, _) => {
+                    let is_crash =
+                        registry::implies(registry::class_of(&note.fault), Verb::KILL.name);
+                    let crashed =
+                        leader.take_if(|it: &mut String| is_crash && victims(&note).contains(it));
                     faults.insert(
                         note.id,
                         Injected {
@@ -153,6 +165,7 @@ pub(crate) fn timed_steps(
                             effect: None,
                             end_ms: None,
                             held_ms: None,
+                            leader: crashed.or_else(|| leader.clone()),
                         },
                     );
                 }
@@ -173,6 +186,13 @@ pub(crate) fn timed_steps(
     faults.iter().filter_map(|fault| step(fault, plan, names)).collect()
 }
 
+/// See [`TimedStep::victims`].
+pub(crate) fn victims(note: &FaultNote) -> BTreeSet<String> {
+    let action = &note.seen[FaultAction::KEY];
+    let nodes = action["sides"][0].as_array().or(action["nodes"].as_array());
+    nodes.into_iter().flatten().filter_map(|it| it.as_str()).map(String::from).collect()
+}
+
 fn step(fault: &Injected, plan: &[PlannedFault], names: &[String]) -> Option<TimedStep> {
     let FaultNote { id, fault: name, seen, .. } = &fault.asked;
     let planned = plan.iter().find(|planned| planned.id == *id);
@@ -186,6 +206,8 @@ fn step(fault: &Injected, plan: &[PlannedFault], names: &[String]) -> Option<Tim
         healed_ms: fault.end_ms.unwrap_or(fault.start_ms + length_ms),
         length_ms: takes_length(name).then_some(length_ms),
         trigger: FiredTrigger::deserialize(&seen["trigger"]).ok(),
+        victims: victims(&fault.asked),
+        leader: fault.leader.clone(),
         ..TimedStep::default()
     };
     if let Some(trigger) = &step.trigger {
@@ -195,8 +217,9 @@ fn step(fault: &Injected, plan: &[PlannedFault], names: &[String]) -> Option<Tim
     let are_most = |nodes: &[NodeId]| nodes.len() > 1 && 2 * nodes.len() > names.len();
     if let Some(text) = seen["step"].as_str() {
         step.words.0 = text.to_owned();
-        if let Ok(Fault::Power { on: Victims::Nodes(nodes), .. }) =
+        if let Ok(Fault::Kill { on } | Fault::Pause { on } | Fault::Power { on, .. }) =
             Fault::deserialize(&seen["does"])
+            && let Victims::Nodes(nodes) = on
         {
             step.hits_most = are_most(&nodes);
         }

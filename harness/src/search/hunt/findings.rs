@@ -170,7 +170,7 @@ impl Search<'_> {
         if let Err(failure) = journal.write_report(directory) {
             self.fail(failure);
         }
-        if journal.new_findings().any(|it| it.number == number) {
+        if journal.new_findings().any(|it| it.number == number && !it.wants_another_case()) {
             self.announce(format!("minimized: {}", directory.join(finding.file()).display()));
         }
     }

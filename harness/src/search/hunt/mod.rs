@@ -302,6 +302,7 @@ impl Search<'_> {
         let mut journal = self.journal();
         let index = journal.subject.shard.index(position);
         let (seed, known) = (Seed(case_seed(journal.seed, index)), journal.known_causes(position));
+        journal.knowledge.pursued_events = journal.pursued_events();
         let case = self.hunt.strategy.propose(seed, &mut journal.knowledge, &known)?;
         let needs_faults =
             journal.knowledge.profile.as_ref().is_some_and(|it| !it.faults.is_empty());

@@ -121,8 +121,8 @@ pub(crate) struct Shrinker<'a> {
     pub(super) reserve_percent: u32,
     /// The runs for which time is kept, so that a result has a rate.
     pub(super) reserved_runs: u32,
-    /// How often the scenarios of candidates have passed.
-    pub(super) passed: BTreeMap<Vec<String>, usize>,
+    /// How often the scenarios of candidates have passed, by their idle rate.
+    pub(super) passed: BTreeMap<(Vec<String>, Option<u32>), usize>,
     /// That of the best case.
     pub(super) rate: Rate,
     /// How often the best case takes its steps, which it may need in order to fail.

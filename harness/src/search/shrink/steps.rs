@@ -16,6 +16,7 @@ use crate::search::symptom::Cause;
 use crate::verdict::injected::{TimedStep, split_survivors};
 use nemesis::engine::FiredTrigger;
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use targets::events::EventCount;
 
 /// The runs from which the rate is stated.
@@ -29,6 +30,15 @@ const USEFUL_RUNS: usize = 5;
 
 /// Before that it has to fail in every run of these batches.
 const SCREENING_BATCHES: [usize; 2] = [2, 3];
+
+/// If no guess fails, the whole case is repeated so often.
+const WHOLE_TRIES: usize = 4;
+
+/// Each variant of a chain gets so many runs before faults are removed from it.
+const STABILIZING_RUNS: usize = 3;
+
+/// The least rate of a steady load that replaces bursts.
+const STEADY_RATE_MIN: u32 = 200;
 
 /// A crash at a random time is tried at so many frequent events.
 const AIMS: usize = 3;
@@ -62,9 +72,12 @@ impl Shrinker<'_> {
             return;
         }
         self.reserved_runs = if self.recipe.is_simulated() { 0 } else { MEASURED_RUNS as u32 + 2 };
-        let whole = self.recipe.clone();
-        let is_reproduced = self.guess() || self.adopt_first(&[whole], 4);
+        let mut whole = self.steadier_variants(&self.recipe);
+        // A bug may also be one of a particular node.
+        whole.push(Recipe { equal_nodes: None, ..self.recipe.clone() });
+        let is_reproduced = self.guess() || self.adopt_first(&whole, WHOLE_TRIES);
         if is_reproduced {
+            self.stabilize();
             self.remove_faults();
         }
         self.needs_more_time = self.out_of_time()();
@@ -82,7 +95,10 @@ impl Shrinker<'_> {
         if is_reproduced && (self.symptom.crash.is_some() || self.recipe.steps.len() > 2) {
             self.measure();
         }
-        if self.rate.failed < USEFUL_RUNS {
+        // Its steadier variants have passed already, so the search can use the time better.
+        if !is_reproduced && whole.len() > 2 && self.symptom.has_message() && !self.is_over() {
+            self.adopt(&whole[0], None, Rate { failed: 0, runs: WHOLE_TRIES });
+        } else if self.rate.failed < USEFUL_RUNS {
             self.make_reliable();
         }
         if self.rate.runs == 0 {
@@ -155,7 +171,7 @@ impl Shrinker<'_> {
         for number in 0..tries {
             for (position, candidate) in candidates.iter().enumerate() {
                 // Guesses and removals often arrive at the same candidate.
-                let earlier_tries = planned.entry(candidate.lines()).or_default();
+                let earlier_tries = planned.entry(identity(candidate)).or_default();
                 if *earlier_tries <= number {
                     *earlier_tries += 1;
                     positions.push(position);
@@ -168,7 +184,7 @@ impl Shrinker<'_> {
         }
         let failure = self.run_recipes(&recipes, Mode::UntilFailure).1.pop();
         for position in &positions[..failure.as_ref().map_or(positions.len(), |it| it.0 as usize)] {
-            *self.passed.entry(candidates[*position].lines()).or_default() += 1;
+            *self.passed.entry(identity(&candidates[*position])).or_default() += 1;
         }
         let (number, failing) = failure?;
         let recipe = &recipes[number as usize];
@@ -214,6 +230,44 @@ impl Shrinker<'_> {
         // A bug may also need the state that only a longer run builds up.
         self.adopt_first(&compact.collect::<Vec<_>>(), 1)
             || self.adopt_first(&guesses[..guesses.len().min(NEAREST)], 1)
+    }
+
+    /// Takes the variant of a chain that fails most often. From a case that rarely fails, no fault
+    /// can be removed, since its candidates pass by chance.
+    fn stabilize(&mut self) {
+        let variants = self.steadier_variants(&self.recipe);
+        if variants.len() == 1 || self.recipe.steps.len() <= 2 {
+            return;
+        }
+        let batch =
+            Vec::from_iter(variants.iter().flat_map(|it| vec![it.clone(); STABILIZING_RUNS]));
+        let mut failures = BTreeMap::<usize, Vec<Failing>>::new();
+        for (number, failing) in self.run_recipes(&batch, Mode::Screen).1 {
+            failures.entry(number as usize / STABILIZING_RUNS).or_default().push(failing);
+        }
+        if let Some((position, mut runs)) = failures.into_iter().max_by_key(|it| it.1.len()) {
+            self.recipe = variants[position].clone();
+            self.adopt(&variants[position], runs.pop(), Rate::default());
+        }
+    }
+
+    /// A recipe, and for a real run with bursts, variants that depend less on timing: under a steady
+    /// load, and also with fixed times in place of the events that the scenario would wait for.
+    fn steadier_variants(&self, recipe: &Recipe) -> Vec<Recipe> {
+        let (mut variants, mut steady) = (vec![recipe.clone()], recipe.clone());
+        let spec = &mut steady.options.spec;
+        if recipe.is_simulated()
+            || self.runner.has_shared_nodes()
+            || spec.idle_rate.take().is_none()
+        {
+            return variants;
+        }
+        spec.rate = spec.rate.map(|rate| rate.max(STEADY_RATE_MIN));
+        variants.push(steady.clone());
+        if steady.steps.iter_mut().filter_map(without_event).count() > 0 {
+            variants.push(steady);
+        }
+        variants
     }
 
     fn remove_faults(&mut self) {
@@ -355,6 +409,11 @@ impl Shrinker<'_> {
         let brief = events.iter().take(AIMS).map(|count| aim(count, SHORT_HOLD_MS));
         brief.chain(events.first().map(|count| aim(count, LONG_HOLD_MS))).collect()
     }
+}
+
+/// What tells candidates apart.
+fn identity(recipe: &Recipe) -> (Vec<String>, Option<u32>) {
+    (recipe.lines(), recipe.options.spec.idle_rate)
 }
 
 /// The recipe in the try of this number.

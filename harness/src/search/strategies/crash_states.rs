@@ -194,8 +194,7 @@ impl Strategy for CrashStates {
         let (turn, mut stream) = (self.next_turn(knowledge), seed.stream("crash states"));
         let profile = knowledge.profile.as_ref().expect("calibration comes first");
         let any_power_failure = Cause::new(Verb::POWER_OFF.word, false);
-        let is_avoided =
-            !self.is_alone && known.iter().any(|cause| any_power_failure.includes(cause));
+        let is_avoided = !self.is_alone && any_power_failure.includes_any(known);
         if turn == Turn::OtherFaults || is_avoided || !can_cut_power(profile) {
             return self.guided.propose(seed, knowledge, known);
         }
@@ -218,11 +217,11 @@ impl Strategy for CrashStates {
             }
         };
         let is_padded = case.supports_value_size() && stream.below(2) == 0;
-        let Some(bytes_max) = profile.value_bytes_max.filter(|_| is_padded) else {
+        let Some(sizes) = profile.draw_value_sizes(&mut stream).filter(|_| is_padded) else {
             return Ok(case);
         };
-        let (mut draft, largest) = (case.draft(), stream.spread(256, bytes_max.into()) as u32);
-        draft.spec.value_size = Some((largest / 16, largest));
+        let mut draft = case.draft();
+        draft.spec.value_size = Some(sizes);
         draft.resolve()
     }
 

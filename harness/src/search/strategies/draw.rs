@@ -5,6 +5,7 @@
 //! rare ones meanwhile, while plain faults provoke them. Some scenarios begin with a long outage of
 //! one node under heavy load, which provokes the events of catching up.
 
+use super::at_event::{EventStep, cause, least_tried_pair};
 use crate::case::{CaseDraft, TestCase};
 use crate::config::PartialSpec;
 use crate::exit::Failure;
@@ -184,7 +185,8 @@ impl CaseTemplate {
         }
         // Another workload may not take the flags of the first, which shows most.
         let mut other = options.clone();
-        let workloads = that_fit(system.target);
+        let mut workloads = that_fit(system.target);
+        workloads.retain(|it| it.name != options.spec.workload);
         let workload =
             stream.pick(&workloads).filter(|_| is_free("workload") && stream.below(3) == 0);
         other.spec.workload = workload.map_or(other.spec.workload.clone(), |it| it.name.to_owned());
@@ -232,26 +234,7 @@ enum Timing {
     CatchUp,
 }
 
-/// Log lines outnumber the other events, and are seen too late to hit a narrow window.
-pub(super) fn source(event: &Event) -> (u64, &'static str) {
-    match event {
-        Event::File { .. } => (6, "file"),
-        Event::Log { .. } => (2, "log"),
-        _ => (1, "other"),
-    }
-}
-
-pub(super) fn cause(action: &str, event: Option<&EventStats>) -> Cause {
-    let verb = action.split(' ').next().unwrap_or_default();
-    let event = event.map(|stats| (stats.event.clone(), stats.while_starting));
-    Cause { event, ..Cause::new(verb, action.ends_with("all") || action.ends_with("majority")) }
-}
-
 impl Draw<'_> {
-    fn is_avoided(&self, cause: &Cause) -> bool {
-        self.avoided.iter().any(|known| cause.includes(known))
-    }
-
     /// A requested fault that most cases cannot test gets one of the first cases for itself.
     fn overdue_faults(&mut self) -> Option<Vec<String>> {
         let drawn = &mut self.coverage.drawn_faults;
@@ -267,7 +250,8 @@ impl Draw<'_> {
         for name in self.profile.faults.iter().filter(|it| !is_damage(it)) {
             let entry = registry::find(name);
             let victims = options.system.configuration.map_or(options.spec.nodes, |_| u8::MAX);
-            if self.is_avoided(&cause(name, None)) || entry.is_some_and(|it| it.min_nodes > victims)
+            if cause(name, None).includes_any(self.avoided)
+                || entry.is_some_and(|it| it.min_nodes > victims)
             {
                 continue;
             }
@@ -311,7 +295,7 @@ impl Draw<'_> {
     fn long_outage(&mut self) -> Option<(String, u64)> {
         let mut verbs = vec![Verb::KILL, Verb::ISOLATE];
         verbs.retain(|it| {
-            self.profile.allows_step(it.on_one) && !self.is_avoided(&cause(it.word, None))
+            self.profile.allows_step(it.on_one) && !cause(it.word, None).includes_any(self.avoided)
         });
         let verb = self.stream.pick(&verbs)?.word;
         let victim = if self.profile.has_leader { "a follower" } else { "any" };
@@ -407,8 +391,9 @@ impl Draw<'_> {
         }
         steps.extend(self.profile.actions_on_all());
         steps.extend(self.profile.faults.iter().filter(|name| is_damage(name)).cloned());
-        steps
-            .retain(|step| self.focus.includes(step, None) && !self.is_avoided(&cause(step, None)));
+        steps.retain(|step| {
+            self.focus.includes(step, None) && !cause(step, None).includes_any(self.avoided)
+        });
         self.stream.shuffle(&mut steps);
         let drawn = &mut self.coverage.drawn_faults;
         // Damage has many files and offsets to try.
@@ -426,39 +411,23 @@ impl Draw<'_> {
         Some((format!("{step} for {length_ms}ms"), length_ms))
     }
 
-    /// The least-tried pair of a random source of events.
-    fn choose_pair(&mut self, timing: Timing) -> Option<(String, String)> {
-        let mut pairs = BTreeMap::<(u64, &str), Vec<(u64, &String, String)>>::new();
-        for (name, stats) in &self.coverage.events {
-            let of_event = match self.coverage.short_interval_ms(stats) {
-                Some(_) => Timing::Frequent,
-                None if stats.needs_long_outage => Timing::CatchUp,
-                None if stats.while_starting => Timing::Startup,
-                None => Timing::Rare,
-            };
-            let actions = self.profile.actions_at(&stats.event, stats.while_starting).into_iter();
-            let actions = actions.filter(|it| self.focus.includes(it, Some(&stats.event)));
-            for action in
-                actions.filter(|it| of_event == timing && !self.is_avoided(&cause(it, Some(stats))))
-            {
-                pairs.entry(source(&stats.event)).or_default().push((
-                    stats.effort(&action),
-                    name,
-                    action,
-                ));
-            }
-        }
-        let sources: Vec<_> = pairs.keys().map(|source| (source.0, *source)).collect();
-        let source = (!sources.is_empty()).then(|| weighted(&mut self.stream, &sources))?;
-        let mut pairs = pairs.remove(&source)?;
-        self.stream.shuffle(&mut pairs);
-        let (_, name, action) = pairs.into_iter().min_by_key(|(effort, ..)| *effort)?;
-        Some((name.clone(), action))
-    }
-
     /// A step at an event, and the length of its fault.
     fn step_at(&mut self, timing: Timing) -> Option<(String, u64)> {
-        let (name, action) = self.choose_pair(timing)?;
+        let timing_of = |stats: &EventStats| match self.coverage.short_interval_ms(stats) {
+            Some(_) => Timing::Frequent,
+            None if stats.needs_long_outage => Timing::CatchUp,
+            None if stats.while_starting => Timing::Startup,
+            None => Timing::Rare,
+        };
+        let (name, action) = least_tried_pair(
+            &mut self.stream,
+            (self.profile, self.coverage),
+            |_, stats| timing_of(stats) == timing,
+            |action, stats| {
+                self.focus.includes(action, Some(&stats.event))
+                    && !cause(action, Some(stats)).includes_any(self.avoided)
+            },
+        )?;
         let action = action.as_str();
         let stats = self.coverage.events.get_mut(&name)?;
         *stats.armed.entry(action.to_owned()).or_default() += 1;
@@ -469,39 +438,26 @@ impl Draw<'_> {
         let stats = stats.clone();
         // Recovery repeats operations, and a later one may matter.
         let repeats = timing == Timing::Startup && self.coverage.repeats_in_startup(&stats);
-        let ordinal =
-            ["", "", "2nd ", "3rd "][if repeats { self.stream.below(4) as usize } else { 0 }];
-        let event = stats.event.to_string().replacen(' ', &format!(" {ordinal}"), 1);
-        let when = match self.coverage.short_interval_ms(&stats) {
-            Some(interval_ms) => {
-                let has_roles = self.profile.has_leader && self.profile.victims > 1;
-                let spares_leader = registry::verb(action)
-                    .is_some_and(|it| self.profile.selection.excludes(it.on_leader));
-                let targets =
-                    [if spares_leader { "" } else { " on the leader" }, " on a follower", ""];
-                let on = targets[if has_roles { self.stream.below(3) as usize } else { 2 }];
-                format!("{event}{on} within {}ms or skip", 1000 + 3 * interval_ms)
-            }
-            None if stats.while_starting => format!("meanwhile {event} while starting"),
-            None => format!("meanwhile {event}"),
+        let skipped = if repeats { self.stream.below(4).saturating_sub(1) as u8 } else { 0 };
+        let awaited = self.coverage.short_interval_ms(&stats).map(|interval_ms| {
+            let has_roles = self.profile.has_leader && self.profile.victims > 1;
+            let spares_leader = registry::verb(action)
+                .is_some_and(|it| self.profile.selection.excludes(it.on_leader));
+            let targets = [if spares_leader { "" } else { "the leader" }, "a follower", ""];
+            (
+                targets[if has_roles { self.stream.below(3) as usize } else { 2 }],
+                1000 + 3 * interval_ms,
+            )
+        });
+        let length_ms = if action == "fail" && self.focus != Focus::AllFaults {
+            FAILED_SYNC_MS
+        } else {
+            self.length_ms(action)
         };
-        let (length_ms, hold_ms) = (self.length_ms(action), self.stream.spread(10, 150));
-        Some(match action {
-            "hold" => (format!("{when}: hold {length_ms}ms"), 0),
-            "fail" if self.focus != Focus::AllFaults => {
-                (format!("{when}: fail for {FAILED_SYNC_MS}ms"), FAILED_SYNC_MS)
-            }
-            _ if action == "fail" || !stats.event.is_of_file() => {
-                (format!("{when}: {action} for {length_ms}ms"), length_ms)
-            }
-            _ => (
-                format!(
-                    "{when}: hold {hold_ms}ms then {action}{} for {length_ms}ms",
-                    keeping.unwrap_or_default()
-                ),
-                length_ms,
-            ),
-        })
+        let (survivors, hold_ms) = (&keeping.unwrap_or_default(), self.stream.spread(10, 150));
+        let step =
+            EventStep { stats: &stats, skipped, awaited, action, survivors, hold_ms, length_ms };
+        Some((step.text(), if action == "hold" { 0 } else { length_ms }))
     }
 }
 

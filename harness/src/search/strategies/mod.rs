@@ -1,5 +1,6 @@
 //! Strategies propose the cases of a hunt. To add one, write a module and add it to [`STRATEGIES`].
 
+mod at_event;
 mod crash_states;
 pub(crate) mod draw;
 mod events;
@@ -17,6 +18,7 @@ use crate::config::PartialSpec;
 use crate::exit::Failure;
 use crate::terminal::suggest;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use targets::seed::Seed;
 
 /// By default, a hunt uses the first strategy that supports its system and environment.
@@ -56,6 +58,9 @@ pub(crate) struct Knowledge {
     pub(crate) crash_states: crash_states::CrashKnowledge,
     #[serde(default)]
     pub(crate) corpus: guided::corpus::Corpus,
+    /// The events of the findings that need a case that reproduces better.
+    #[serde(skip)]
+    pub(crate) pursued_events: BTreeSet<String>,
 }
 
 pub(crate) trait Strategy: Send + Sync {

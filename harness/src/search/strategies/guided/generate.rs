@@ -5,13 +5,13 @@ use super::ideas::{Idea, Ideas};
 use super::link::{CHAINS_MAX, Chain, LINKS_MAX, Link, PERCENT_MAX, Start, Target, span};
 use super::patterns::{AT_ONCE, BRIEF, Effect, FAILOVER, PARTIAL, PATTERNS, Range};
 use super::steps::CUT;
-use crate::search::coverage::Coverage;
+use crate::search::coverage::{Coverage, EventStats};
 use crate::search::profile::Profile;
-use crate::search::strategies::draw::{cause, source};
+use crate::search::strategies::at_event::{cause, least_tried_pair};
 use crate::search::strategies::swarm::weighted;
 use crate::search::symptom::Cause;
 use nemesis::registry::{self, Verb};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use targets::seed::Stream;
 
 /// What a chain takes beside its faults: the heal, an election, and some load.
@@ -19,6 +19,12 @@ const REST: u64 = 80;
 
 /// For the faults that have steps of their own.
 const SCRIPT: Range = (400, 1200);
+
+/// The share of chains that follow a pattern.
+const PATTERN_PERCENT: u64 = 35;
+
+/// So many faults wait for infrequent events at once.
+const BACKGROUND_LINKS: usize = 6;
 
 const TARGETS: [(u64, Target); 11] = [
     (8, Target::Leader),
@@ -58,6 +64,14 @@ fn stops_node(fault: &str) -> bool {
         || registry::find(fault).is_some_and(|it| it.is_shutdown() || it.damages_files())
 }
 
+/// Whether a fault leaves every node running and reachable.
+fn is_ambient(fault: &str) -> bool {
+    !is_script(fault)
+        && !stops_node(fault)
+        && fault != CUT
+        && registry::verb(registry::class_of(fault)).is_none()
+}
+
 impl Generator<'_> {
     pub(super) fn chance(&mut self, percent: u64) -> bool {
         self.stream.below(100) < percent
@@ -67,14 +81,10 @@ impl Generator<'_> {
         if low == 0 { 0 } else { self.stream.spread(low, high) }
     }
 
-    fn is_avoided(&self, cause: &Cause) -> bool {
-        self.avoided.iter().any(|known| cause.includes(known))
-    }
-
     fn palette(&mut self) -> Palette {
         let verbs = self.profile.verbs().filter(|it| self.profile.allows_step(it.on_one));
         let mut verbs = Vec::from_iter(verbs.map(|it| it.word.to_owned()));
-        verbs.retain(|verb| !self.is_avoided(&cause(verb, None)));
+        verbs.retain(|verb| !cause(verb, None).includes_any(self.avoided));
         // There are two ways to crash, and only one to partition.
         verbs.extend(verbs.iter().find(|it| *it == Verb::ISOLATE.word).cloned());
         self.stream.shuffle(&mut verbs);
@@ -89,7 +99,7 @@ impl Generator<'_> {
     /// The least-drawn fault of the class that is furthest behind its share.
     fn named_fault(&mut self) -> Option<String> {
         let mut names = Vec::from_iter(self.profile.faults.iter().filter(|it| !it.contains('@')));
-        names.retain(|name| !self.is_avoided(&cause(name, None)));
+        names.retain(|name| !cause(name, None).includes_any(self.avoided));
         self.stream.shuffle(&mut names);
         let drawn = &mut self.coverage.drawn_faults;
         let times = |name: &str| drawn.get(name).copied().unwrap_or(0);
@@ -156,20 +166,16 @@ impl Generator<'_> {
     }
 
     /// A fault at the least-tried pair of an action and one of these events.
-    pub(super) fn link_at_event(&mut self, is_wanted: impl Fn(&str) -> bool) -> Option<Link> {
-        let mut pairs = BTreeMap::<_, Vec<_>>::new();
-        for (name, stats) in self.coverage.events.iter().filter(|it| is_wanted(it.0)) {
-            for action in self.profile.actions_at(&stats.event, stats.while_starting) {
-                if !self.is_avoided(&cause(&action, Some(stats))) {
-                    let rank = (stats.effort(&action), self.stream.draw());
-                    pairs.entry(source(&stats.event)).or_default().push((rank, name, action));
-                }
-            }
-        }
-        let sources = Vec::from_iter(pairs.keys().map(|source| (source.0, *source)));
-        let source = (!sources.is_empty()).then(|| weighted(&mut self.stream, &sources))?;
-        let (_, name, action) = pairs.remove(&source)?.into_iter().min()?;
-        let name = name.clone();
+    pub(super) fn link_at_event(
+        &mut self,
+        is_wanted: impl Fn(&str, &EventStats) -> bool,
+    ) -> Option<Link> {
+        let (name, action) = least_tried_pair(
+            &mut self.stream,
+            (self.profile, self.coverage),
+            is_wanted,
+            |action, stats| !cause(action, Some(stats)).includes_any(self.avoided),
+        )?;
         *self.coverage.events.get_mut(&name)?.armed.entry(action.clone()).or_default() += 1;
         let targets =
             [(2, Target::Leader), (1, Target::Follower), (1, Target::Any), (2, Target::Same)];
@@ -188,9 +194,45 @@ impl Generator<'_> {
         })
     }
 
+    /// Adds faults at distinct file events that are too infrequent to wait for. Most never fire,
+    /// and then cost nothing.
+    pub(super) fn background_links(
+        &mut self,
+        mut links: Chain,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Chain {
+        let coverage = &self.coverage;
+        let events = coverage.events.iter().filter(|(name, stats)| {
+            stats.event.is_of_file()
+                && coverage.short_interval_ms(stats).is_none()
+                && is_wanted(name)
+        });
+        let mut names = BTreeSet::from_iter(events.map(|(name, _)| name.clone()));
+        while links.len() < BACKGROUND_LINKS {
+            names.retain(|name| links.iter().all(|it| it.event() != Some(name)));
+            let Some(mut link) = self.link_at_event(|name, _| names.contains(name)) else { break };
+            if stops_node(&link.fault) || link.fault == Verb::FAIL.word {
+                link.length = self.within(BRIEF);
+            }
+            links.push(link);
+        }
+        links
+    }
+
+    /// Removes most faults at events from inherited chains, which would repeat the same pairs.
+    pub(super) fn drop_tried_events(&mut self, chains: &mut Vec<Chain>) {
+        for chain in chains.iter_mut() {
+            chain.retain(|link| link.event().is_none() || self.chance(35));
+        }
+        chains.retain(|chain| !chain.is_empty());
+    }
+
     fn chain(&mut self, palette: &Palette) -> Chain {
         let mut chain = Chain::new();
-        if self.ideas.has(Idea::Chains) && self.ideas.has(Idea::Patterns) && self.chance(50) {
+        if self.ideas.has(Idea::Chains)
+            && self.ideas.has(Idea::Patterns)
+            && self.chance(PATTERN_PERCENT)
+        {
             for (start, delay, effect, target, length) in PATTERNS[self.index(PATTERNS)] {
                 let (delay, length) = (self.within(*delay), self.within(*length));
                 let link =
@@ -200,9 +242,16 @@ impl Generator<'_> {
         } else {
             let count = self.stream.between(1, 4);
             chain.extend((0..count).filter_map(|_| self.link(palette)));
+            // Such faults alone seldom change the state of a cluster.
+            if chain.iter().all(|it| is_ambient(&it.fault)) && self.chance(70) {
+                let (start, delay, length) =
+                    (Start::Overlap, self.within(BRIEF), self.within(FAILOVER));
+                let outage = |fault| Link { start, delay, fault, target: Target::Leader, length };
+                chain.extend(self.fault(palette, Some(Effect::Outage)).map(outage));
+            }
         }
         if self.ideas.has(Idea::Events) && self.chance(40) {
-            let link = self.link_at_event(|_| true);
+            let link = self.link_at_event(|_, _| true);
             self.insert(&mut chain, link);
         }
         if !self.ideas.has(Idea::Chains) {
@@ -213,10 +262,7 @@ impl Generator<'_> {
         // Slow links, slow disks and skewed clocks widen the windows that the other faults aim at.
         let length = span(&chain).clamp(1, PERCENT_MAX);
         for fault in &palette.others {
-            let is_ambient = !is_script(fault)
-                && !stops_node(fault)
-                && registry::verb(registry::class_of(fault)).is_none();
-            if is_ambient && self.chance(50) {
+            if is_ambient(fault) && self.chance(50) {
                 if let Some(first) =
                     chain.first_mut().filter(|it| !matches!(it.start, Start::Event { .. }))
                 {

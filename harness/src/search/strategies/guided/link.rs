@@ -23,6 +23,16 @@ pub(super) struct Link {
     pub(super) length: u64,
 }
 
+impl Link {
+    /// The name of the event that it waits for.
+    pub(super) fn event(&self) -> Option<&String> {
+        match &self.start {
+            Start::Event { name, .. } => Some(name),
+            _ => None,
+        }
+    }
+}
+
 /// What a fault waits for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

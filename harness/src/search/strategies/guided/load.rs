@@ -44,7 +44,7 @@ pub(super) fn apply(
     if let Some(shortest_ms) = shortest_ms.filter(|ms| *ms < usual_ms && has_cheap_clients(&usual))
     {
         if is_free("clients") {
-            spec.clients = stream.spread(5, 20) as u32;
+            spec.clients = stream.spread(8, 32) as u32;
         }
         if is_free("op-timeout") {
             spec.op_timeout = Duration::from_millis(stream.spread(shortest_ms, usual_ms));
@@ -58,12 +58,8 @@ pub(super) fn apply(
         spec.mix = weighted(&mut stream, &[(2, spec.mix), (2, (6, 1, 1)), (1, (1, 2, 1))]);
     }
     let mut stream = values.stream("values");
-    if let Some(bytes_max) = profile.value_bytes_max
-        && stream.below(4) == 0
-        && usual.supports_value_size()
-    {
-        let largest = stream.spread(256, bytes_max.into()) as u32;
-        spec.value_size = Some((largest / 16, largest));
+    if stream.below(4) == 0 && usual.supports_value_size() {
+        spec.value_size = profile.draw_value_sizes(&mut stream).or(spec.value_size);
     }
     let sizes = usual.system.node_counts();
     if let Some(size) = nodes.stream("nodes").pick(&sizes).filter(|_| is_free("nodes")) {
@@ -86,6 +82,6 @@ fn has_cheap_clients(case: &TestCase) -> bool {
 /// system has other time-outs than that of its elections.
 pub(super) fn failover_ms([_, rates, ..]: Load, profile: &Profile) -> u64 {
     let mut stream = Seed(rates.into()).stream("pace");
-    let percent = if stream.below(5) == 0 { stream.spread(150, 400) } else { 100 };
+    let percent = if stream.below(10) == 0 { stream.spread(150, 400) } else { 100 };
     profile.measured_failover_ms() * percent / 100
 }

@@ -29,18 +29,24 @@ use crate::search::symptom::Cause;
 use corpus::{Corpus, EVENTS_MAX, Input};
 use generate::Generator;
 use ideas::{Idea, Ideas};
-use link::{LINKS_MAX, Start};
+use link::CHAINS_MAX;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use steps::Writer;
 use targets::seed::Seed;
 
 /// The share of cases that aim at rare events, and of the others, that of mutations.
-const AIMED_PERCENT: u64 = 30;
+const AIMED_PERCENT: u64 = 25;
 const MUTATED_PERCENT: u64 = 40;
 
-/// One in so many cases is long and has a heavy load.
-const HEAVY_EVERY: u64 = 30;
+/// The share of those others that also wait for infrequent file events.
+const BACKGROUND_PERCENT: u64 = 25;
+
+/// The share of cases that aim at the events of a finding that rarely reproduces.
+const PURSUING_PERCENT: u64 = 70;
+
+/// One in so many cases is long and has a heavy load. It can cost as much as 20 others.
+const HEAVY_EVERY: u64 = 60;
 
 /// More cases than this are never under way; an interrupted one is not observed.
 const PENDING_MAX: usize = 1024;
@@ -102,30 +108,37 @@ impl Guided {
             (0..generator.stream.between(2, 8))
                 .for_each(|_| generator.mutate(&mut input, &other.input));
         }
+        generator.drop_tried_events(&mut input.chains);
         let failover_ms = load::failover_ms(input.load, generator.profile);
         let budget_ms = match self.events.template.run_time {
             Some(time) => time.as_millis() as u64,
-            None => generator.stream.spread(3000, 8000).max(3 * failover_ms),
+            None => generator.stream.spread(2000, 6000).max(3 * failover_ms),
         };
         generator.fit(&mut input.chains, (100 * budget_ms).div_ceil(failover_ms));
+        if self.ideas.has(Idea::Events) && generator.chance(BACKGROUND_PERCENT) {
+            input.chains.insert(0, generator.background_links(Vec::new(), |_| true));
+            input.chains.truncate(CHAINS_MAX);
+        }
         input
     }
 
-    /// Nothing if the hunt's faults leave nothing of the input.
+    /// Nothing if the hunt's faults leave no valid scenario of the input.
     fn case(
         &self,
         seed: Seed,
         knowledge: &mut Knowledge,
         known: &[Cause],
     ) -> Result<Option<TestCase>, Failure> {
-        let Knowledge { profile: Some(profile), coverage, corpus, .. } = knowledge else {
+        let Knowledge { profile: Some(profile), coverage, corpus, pursued_events, .. } = knowledge
+        else {
             return Ok(None);
         };
         let (template, ideas, mut stream) =
             (&self.events.template, self.ideas, seed.stream("chains"));
         let avoided = if stream.below(10) == 0 { &[] } else { known };
-        let input =
-            self.input(&mut Generator { stream, profile, coverage, avoided, ideas }, corpus);
+        let generator = &mut Generator { stream, profile, coverage, avoided, ideas };
+        let input = pursue(generator, corpus, pursued_events)
+            .unwrap_or_else(|| self.input(generator, corpus));
         let loaded = load::apply(input.load, template, profile, ideas)?;
         let (roster, has_files) = (&loaded.roster(), !loaded.runs_in_memory());
         let failover_ms = load::failover_ms(input.load, profile);
@@ -138,10 +151,14 @@ impl Guided {
         let mut draft = loaded.draft();
         draft.spec.seed = Some(seed.0);
         template.set_steps(&mut draft, &steps.lines.join("; "), 2 * steps.expected_ms + SPARE_MS);
+        // A step may not suit this cluster, for example if the input is from another version's corpus.
+        let Ok(case) = draft.resolve() else {
+            return Ok(None);
+        };
         let mut pending = self.pending();
         pending.push_front((seed, input));
         pending.truncate(PENDING_MAX);
-        draft.resolve().map(Some)
+        Ok(Some(case))
     }
 }
 
@@ -150,23 +167,44 @@ fn aim_at_rare_events(generator: &mut Generator<'_>, corpus: &mut Corpus) -> Opt
     let coverage = &generator.coverage;
     let events = corpus.entries.iter().flat_map(|it| &it.events).filter(|it| is_rare(coverage, it));
     let events = BTreeSet::from_iter(events.cloned());
-    let first = generator.link_at_event(|name| events.contains(name))?;
-    let Start::Event { name, .. } = &first.start else { return None };
-    let mut entry = corpus.choose(&mut generator.stream, |it| it.events.contains(name))?;
+    let first = generator.link_at_event(|name, _| events.contains(name))?;
+    let mut entry = corpus.choose(&mut generator.stream, |it| {
+        it.events.iter().any(|name| first.event() == Some(name))
+    })?;
+    generator.drop_tried_events(&mut entry.input.chains);
     let is_of_entry =
         |name: &str| events.contains(name) && entry.events.iter().any(|it| it == name);
-    let mut links = Vec::from_iter((0..3).filter_map(|_| generator.link_at_event(is_of_entry)));
-    links.insert(0, first);
-    let chain = entry.input.chains.first_mut()?;
-    chain.retain(|it| !matches!(&it.start, Start::Event { name, .. } if events.contains(name)));
-    chain.extend(links);
-    chain.truncate(LINKS_MAX);
+    entry.input.chains.insert(0, generator.background_links(vec![first], is_of_entry));
+    entry.input.chains.truncate(CHAINS_MAX);
     Some(entry.input)
 }
 
-/// Whether most cases would wait for this event in vain.
+/// Repeats an input that has caused one of these events, with a fault at that event alone.
+fn pursue(
+    generator: &mut Generator<'_>,
+    corpus: &mut Corpus,
+    events: &BTreeSet<String>,
+) -> Option<Input> {
+    if events.is_empty() || !generator.chance(PURSUING_PERCENT) {
+        return None;
+    }
+    let mut entry = corpus
+        .choose(&mut generator.stream, |it| it.events.iter().any(|name| events.contains(name)))?;
+    let link = generator.link_at_event(|name, _| {
+        events.contains(name) && entry.events.iter().any(|it| it == name)
+    })?;
+    let chains = &mut entry.input.chains;
+    chains.iter_mut().for_each(|chain| chain.retain(|it| it.event().is_none()));
+    chains.insert(0, vec![link]);
+    chains.truncate(CHAINS_MAX);
+    Some(entry.input)
+}
+
+/// Whether many cases would wait for this event in vain. File events are few, and worth more.
 fn is_rare(coverage: &Coverage, event: &str) -> bool {
-    coverage.events.get(event).is_some_and(|stats| 3 * stats.cases <= coverage.cases)
+    coverage.events.get(event).is_some_and(|stats| {
+        3 * stats.cases <= coverage.cases * if stats.event.is_of_file() { 2 } else { 1 }
+    })
 }
 
 impl Strategy for Guided {

@@ -6,7 +6,7 @@
 use super::link::{Chain, Link, Start, Target};
 use crate::search::coverage::Coverage;
 use crate::search::profile::Profile;
-use crate::search::strategies::draw::cause;
+use crate::search::strategies::at_event::{EventStep, cause};
 use crate::search::symptom::Cause;
 use nemesis::fault::Need;
 use nemesis::registry::{self, FaultType, Feature, Verb};
@@ -113,10 +113,6 @@ impl Writer<'_> {
             .is_some_and(|it| self.coverage.short_interval_ms(it).is_none())
     }
 
-    fn is_avoided(&self, cause: &Cause) -> bool {
-        self.avoided.iter().any(|known| cause.includes(known))
-    }
-
     /// Whether such faults may add up to most nodes. `--faults kill-one` suits a system that keeps
     /// its data only in the memory of its replicas.
     fn may_hit_most(&self, fault: &str) -> bool {
@@ -134,7 +130,7 @@ impl Writer<'_> {
         };
         self.profile.allows(widest)
             && !(widest != "pause-majority" && self.profile.selection.excludes("kill-majority"))
-            && !self.is_avoided(&Cause::new(fault, true))
+            && !Cause::new(fault, true).includes_any(self.avoided)
     }
 
     /// The nearest target that this cluster has and the hunt allows.
@@ -217,7 +213,7 @@ impl Writer<'_> {
     fn plain_step(&mut self, link: &Link, length_ms: u64, steps: &mut Steps) -> Option<String> {
         let (name, length) = (link.fault.as_str(), format!("for {length_ms}ms"));
         let word = if name == CUT { Verb::ISOLATE.word } else { name };
-        if self.is_avoided(&cause(word, None)) {
+        if cause(word, None).includes_any(self.avoided) {
             return None;
         }
         if let Some(verb) = self.profile.verbs().find(|it| it.word == word) {
@@ -227,7 +223,7 @@ impl Writer<'_> {
                 (true, _) => format!("cut {} from any {length}", target.words()),
                 _ => format!("{word} {}{} {length}", target.words(), self.survivors(word)),
             };
-            let is_avoided = self.is_avoided(&Cause::new(word, target.is_majority()));
+            let is_avoided = Cause::new(word, target.is_majority()).includes_any(self.avoided);
             return (self.profile.allows_step(verb.on_one) && !is_avoided).then_some(step);
         }
         if !self.profile.allows(name) {
@@ -268,34 +264,27 @@ impl Writer<'_> {
             format!("{}{}", link.fault, if link.target == Target::All { " all" } else { "" });
         let is_allowed =
             self.profile.actions_at(&stats.event, stats.while_starting).contains(&action);
-        if !is_allowed || self.is_avoided(&cause(&action, Some(stats))) {
+        if !is_allowed || cause(&action, Some(stats)).includes_any(self.avoided) {
             return None;
         }
         // The second occurrence of a rare event may never come.
-        let repeats = stats.times > 3 * stats.cases;
-        let ordinal =
-            ["", "2nd ", "3rd "].get(usize::from(skipped)).filter(|_| repeats).unwrap_or(&"");
-        let event = stats.event.to_string().replacen(' ', &format!(" {ordinal}"), 1);
-        let when = match self.coverage.short_interval_ms(stats) {
-            Some(interval_ms) => format!(
-                "{event} on {} within {}ms or skip",
-                self.target(link, false).words(),
-                self.failover_ms / 2 + 2 * interval_ms
-            ),
-            None if stats.while_starting => format!("meanwhile {event} while starting"),
-            // It could fire while another node is down.
-            None if !self.may_hit_most(&link.fault) && self.nodes() > 1 => return None,
-            None => format!("meanwhile {event}"),
-        };
-        let fault = format!("{action}{} for {length_ms}ms", self.survivors(&link.fault));
-        Some(match registry::verb(&action) {
-            Some(&Verb::HOLD) => format!("{when}: hold {length_ms}ms"),
-            verb if verb == Some(&Verb::FAIL) || !stats.event.is_of_file() => {
-                format!("{when}: {fault}")
-            }
-            _ => {
-                format!("{when}: hold {}ms then {fault}", self.ms(link.delay).clamp(5, HOLD_MS_MAX))
-            }
-        })
+        let skipped = if stats.times > 3 * stats.cases { skipped } else { 0 };
+        let awaited = self.coverage.short_interval_ms(stats).map(|interval_ms| {
+            (self.target(link, false).words(), self.failover_ms / 2 + 2 * interval_ms)
+        });
+        // It could fire while another node is down.
+        if awaited.is_none()
+            && !stats.while_starting
+            && !self.may_hit_most(&link.fault)
+            && self.nodes() > 1
+        {
+            return None;
+        }
+        let (survivors, hold_ms) =
+            (&self.survivors(&link.fault), self.ms(link.delay).clamp(5, HOLD_MS_MAX));
+        Some(
+            EventStep { stats, skipped, awaited, action: &action, survivors, hold_ms, length_ms }
+                .text(),
+        )
     }
 }

@@ -7,9 +7,10 @@ use crate::search::features;
 use serde_json::json;
 use std::collections::BTreeSet;
 
-fn calibrated(flags: &str) -> (Guided, Knowledge) {
+fn calibrated(system: &str, flags: &str) -> (Guided, Knowledge) {
     let given = PartialSpec::parse(flags.split(' ')).unwrap();
-    let mut base = CaseDraft::parse("raft --on sim --faults none --seed 1".split(' ')).unwrap();
+    let mut base =
+        CaseDraft::parse(format!("{system} --on sim --faults none --seed 1").split(' ')).unwrap();
     base.spec.nodes = given.nodes.unwrap_or(3);
     let guided = Guided::new(&base, &base.clone().resolve().unwrap(), &given).unwrap();
     let knowledge = std::sync::Mutex::new(Knowledge::default());
@@ -29,7 +30,7 @@ fn scenarios(guided: &Guided, knowledge: &mut Knowledge, known: &[Cause]) -> Vec
 #[test]
 fn every_cluster_size_gets_valid_scenarios_and_known_causes_are_mostly_avoided() {
     for nodes in [1, 2, 3, 5] {
-        let (guided, mut knowledge) = calibrated(&format!("--nodes {nodes}"));
+        let (guided, mut knowledge) = calibrated("raft", &format!("--nodes {nodes}"));
         let [all, rest] = [&[][..], &[Cause::new("power-off", false)]].map(|known| {
             let cases = scenarios(&guided, &mut knowledge, known);
             assert!(cases.len() > 90, "{nodes} nodes");
@@ -41,7 +42,7 @@ fn every_cluster_size_gets_valid_scenarios_and_known_causes_are_mostly_avoided()
 
 #[test]
 fn a_corpus_brings_no_fault_that_the_hunt_does_not_allow() {
-    let (guided, mut knowledge) = calibrated("--faults kill-one");
+    let (guided, mut knowledge) = calibrated("raft", "--faults kill-one");
     let link = |fault: &str| Link {
         start: Start::Overlap,
         delay: 0,
@@ -84,4 +85,26 @@ fn random_log_text_fills_neither_the_corpus_nor_the_other_features() {
     assert!(corpus.size().0 == ENTRIES_MAX && corpus.size().1 <= 4096);
     let assertion = seen(Vec::new(), &[7]);
     assert_eq!([corpus.count(&assertion), corpus.count(&assertion)], [true, false]);
+}
+
+#[test]
+fn no_step_waits_for_an_election_unless_the_leader_is_known() {
+    let (guided, mut knowledge) = calibrated("setnx-lock", "--nodes 3");
+    assert!(knowledge.coverage.events.contains_key("after election"));
+    for seed in 0..50 {
+        guided.events.propose(Seed(seed), &mut knowledge, &[]).unwrap();
+    }
+    assert!(scenarios(&guided, &mut knowledge, &[]).len() > 90);
+}
+
+#[test]
+fn each_file_event_of_a_recovery_gets_a_fault_within_a_hundred_cases() {
+    let (guided, mut knowledge) = calibrated("raft", "--nodes 3");
+    let rename = |file| {
+        let event = json!({"kind": "file", "is_after": false, "operation": "rename", "path": file});
+        serde_json::from_value(json!({"event": event, "while_starting": true, "times": 1})).unwrap()
+    };
+    knowledge.coverage.add(&Vec::from_iter(('a'..='t').map(rename)), &[], 0);
+    let steps = scenarios(&guided, &mut knowledge, &[]).concat();
+    assert_eq!(('a'..='t').find(|file| !steps.contains(&format!("rename {file} while"))), None);
 }
