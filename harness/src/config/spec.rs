@@ -123,11 +123,11 @@ settings! {
     #[arg(long, help_heading = "Workload")]
     rate: Option<u32>,
     /// Reduce the load to this many operations per second between faults; --rate then applies in
-/// bursts around them
-#[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
-#[arg(help_heading = "Workload", value_name = "RATE")]
-idle_rate: Option<u32>,
-/// Number of keys in use at a time [default: a fifth of the clients, at least 2]
+    /// bursts around them
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(help_heading = "Workload", value_name = "RATE")]
+    idle_rate: Option<u32>,
+    /// Number of keys in use at a time [default: a fifth of the clients, at least 2]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     #[arg(help_heading = "Workload", visible_alias = "key-count", value_name = "N")]
     keys: Option<u32>,

@@ -14,6 +14,9 @@ const BUSY_MAX: f64 = 0.7;
 /// Repetitions are about half as long as cases.
 const REPETITIONS_IN_A_ROW_MAX: usize = 4;
 
+/// For so long after a repetition has begun, more are expected.
+const ROUND: Duration = Duration::from_secs(20);
+
 const FREE_MEMORY_KIB_MIN: u64 = 1 << 20;
 
 /// The load is sampled this often, and at most one run is admitted for each sample.
@@ -35,6 +38,8 @@ struct State {
     waiting_cases: usize,
     repetitions_in_a_row: usize,
     are_cases_suspended: bool,
+    /// When the last repetition began.
+    repeated: Instant,
     peak: usize,
     sampled: Instant,
     /// Idle and total clock ticks at that time.
@@ -64,6 +69,7 @@ impl Capacity {
             waiting_cases: 0,
             repetitions_in_a_row: 0,
             are_cases_suspended: false,
+            repeated: Instant::now(),
             peak: 0,
             sampled: Instant::now(),
             ticks: cpu_ticks().unwrap_or_default(),
@@ -134,10 +140,16 @@ impl State {
         // Where fewer than three go on at once, it takes turns instead.
         let is_search_due =
             self.cases == 0 && self.repetitions_in_a_row >= REPETITIONS_IN_A_ROW_MAX;
+        // Cases that fill the gaps between rounds of repetitions would delay the next round.
+        let is_between_rounds = self.fixed.is_none()
+            && self.repetitions > 0
+            && self.cases >= (self.peak / 3).max(1)
+            && self.repeated.elapsed() < ROUND;
         let yields = match purpose {
             _ if self.are_cases_suspended => purpose == Purpose::Case,
             Purpose::Case => {
                 self.waiting_repetitions > 0 && 3 * (self.cases + 1) > running + 1 && !is_search_due
+                    || is_between_rounds
             }
             Purpose::Repetition => self.waiting_cases > 0 && is_search_due,
         };
@@ -146,6 +158,9 @@ impl State {
         *self.count(purpose) += usize::from(is_admitted);
         if is_admitted {
             let is_repetition = purpose == Purpose::Repetition;
+            if is_repetition {
+                self.repeated = Instant::now();
+            }
             self.repetitions_in_a_row =
                 if is_repetition { self.repetitions_in_a_row + 1 } else { 0 };
         }

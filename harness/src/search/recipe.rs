@@ -16,6 +16,9 @@ const SPARE_MS: u64 = 60_000;
 
 const RATE_MAX: u32 = 3000;
 
+/// The least rate of a steady load that replaces bursts.
+const STEADY_RATE_MIN: u32 = 200;
+
 /// How often a scenario has failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rate {
@@ -85,6 +88,15 @@ impl Recipe {
 
     pub(crate) fn faults(&self) -> usize {
         self.steps.len() * self.rounds
+    }
+
+    /// Replaces bursts by a steady load, and says whether it had bursts.
+    pub(crate) fn use_steady_load(&mut self) -> bool {
+        let spec = &mut self.options.spec;
+        if spec.idle_rate.is_some() {
+            spec.rate = spec.rate.map(|rate| rate.max(STEADY_RATE_MIN));
+        }
+        spec.idle_rate.take().is_some()
     }
 
     /// The same with longer faults under more load.

@@ -13,6 +13,7 @@ mod ddmin;
 mod done;
 mod edit;
 mod passes;
+mod recoveries;
 mod search;
 mod steps;
 

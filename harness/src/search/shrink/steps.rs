@@ -10,6 +10,7 @@
 //! each try keeps the seed and delays the steps a little.
 
 use super::ddmin;
+use super::recoveries::simple_recoveries;
 use super::search::{Failing, Mode, Shrinker};
 use crate::search::recipe::{Rate, Recipe};
 use crate::search::symptom::Cause;
@@ -17,6 +18,7 @@ use crate::verdict::injected::{TimedStep, split_survivors};
 use nemesis::engine::FiredTrigger;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use targets::events::EventCount;
 
 /// The runs from which the rate is stated.
@@ -31,14 +33,14 @@ const USEFUL_RUNS: usize = 5;
 /// Before that it has to fail in every run of these batches.
 const SCREENING_BATCHES: [usize; 2] = [2, 3];
 
+/// With so many faults, all single removals of a real run are tried at once.
+const SCREENED_FAULTS: RangeInclusive<usize> = 4..=12;
+
 /// If no guess fails, the whole case is repeated so often.
 const WHOLE_TRIES: usize = 4;
 
 /// Each variant of a chain gets so many runs before faults are removed from it.
 const STABILIZING_RUNS: usize = 3;
-
-/// The least rate of a steady load that replaces bursts.
-const STEADY_RATE_MIN: u32 = 200;
 
 /// A crash at a random time is tried at so many frequent events.
 const AIMS: usize = 3;
@@ -75,7 +77,8 @@ impl Shrinker<'_> {
         let mut whole = self.steadier_variants(&self.recipe);
         // A bug may also be one of a particular node.
         whole.push(Recipe { equal_nodes: None, ..self.recipe.clone() });
-        let is_reproduced = self.guess() || self.adopt_first(&whole, WHOLE_TRIES);
+        let is_reproduced =
+            self.replace_chain() || self.guess() || self.adopt_first(&whole, WHOLE_TRIES);
         if is_reproduced {
             self.stabilize();
             self.remove_faults();
@@ -201,12 +204,38 @@ impl Shrinker<'_> {
         Recipe { steps, ..self.recipe.clone() }
     }
 
-    /// Most violations come right before or after their cause, which saves most of a bisection.
-    fn guess(&mut self) -> bool {
+    /// The time of the original's crash, if it has one, and the faults until then.
+    fn steps_before_crash(&self) -> (Option<&u64>, &[TimedStep]) {
         let crashed_ms = self.original.evidence_ms.first().filter(|_| self.symptom.crash.is_some());
         let steps = &self.recipe.steps;
-        let steps =
-            &steps[..steps.partition_point(|it| crashed_ms.is_none_or(|ms| it.start_ms <= *ms))];
+        (
+            crashed_ms,
+            &steps[..steps.partition_point(|it| crashed_ms.is_none_or(|ms| it.start_ms <= *ms))],
+        )
+    }
+
+    /// Tries [`simple_recoveries`]. Only a message can show that they fail for the same reason.
+    fn replace_chain(&mut self) -> bool {
+        let is_allowed = self.symptom.has_message() && !self.runner.has_shared_nodes();
+        let Some(nodes) = self.recipe.equal_nodes.as_ref().filter(|_| is_allowed) else {
+            return false;
+        };
+        let mut base = self.recipe.clone();
+        base.use_steady_load();
+        let scenarios = simple_recoveries(self.steps_before_crash().1, nodes.len()).into_iter();
+        let candidates = scenarios.map(|steps| Recipe { steps, is_compact: true, ..base.clone() });
+        // The hunt may not allow these faults, so what else they cause is no finding.
+        let listener = std::mem::replace(&mut self.on_other_symptom, &|_, _| {});
+        let is_replaced = self.adopt_first(&Vec::from_iter(candidates), 2);
+        if !is_replaced {
+            self.on_other_symptom = listener;
+        }
+        is_replaced
+    }
+
+    /// Most violations come right before or after their cause, which saves most of a bisection.
+    fn guess(&mut self) -> bool {
+        let (crashed_ms, steps) = self.steps_before_crash();
         let guesses = likely_causes(steps, &self.original.evidence_ms).into_iter();
         let guesses: Vec<Recipe> = guesses.map(|steps| self.with_steps(steps)).collect();
         // A crash may have hit a narrow window by luck, and then fails again only if it is aimed.
@@ -255,14 +284,11 @@ impl Shrinker<'_> {
     /// load, and also with fixed times in place of the events that the scenario would wait for.
     fn steadier_variants(&self, recipe: &Recipe) -> Vec<Recipe> {
         let (mut variants, mut steady) = (vec![recipe.clone()], recipe.clone());
-        let spec = &mut steady.options.spec;
-        if recipe.is_simulated()
-            || self.runner.has_shared_nodes()
-            || spec.idle_rate.take().is_none()
-        {
+
+        if recipe.is_simulated() || self.runner.has_shared_nodes() || !steady.use_steady_load() {
             return variants;
         }
-        spec.rate = spec.rate.map(|rate| rate.max(STEADY_RATE_MIN));
+
         variants.push(steady.clone());
         if steady.steps.iter_mut().filter_map(without_event).count() > 0 {
             variants.push(steady);
@@ -271,6 +297,41 @@ impl Shrinker<'_> {
     }
 
     fn remove_faults(&mut self) {
+        if !self.recipe.is_simulated() {
+            self.remove_chunks(|faults, _| faults > *SCREENED_FAULTS.end());
+            while SCREENED_FAULTS.contains(&self.recipe.steps.len())
+                && self.remove_needless_faults()
+            {}
+        }
+        let is_screened =
+            !self.recipe.is_simulated() && self.recipe.steps.len() >= *SCREENED_FAULTS.start();
+        self.remove_chunks(|_, is_single| is_single || !is_screened);
+    }
+
+    /// Tries each single removal side by side, and then together those that still fail. That takes
+    /// fewer rounds than a bisection, and a round of real runs is slow. Says whether any has failed.
+    fn remove_needless_faults(&mut self) -> bool {
+        let whole = self.recipe.clone();
+        let without = |positions: &[usize]| {
+            let steps = whole.steps.iter().enumerate().filter(|it| !positions.contains(&it.0));
+            Recipe { steps: steps.map(|it| it.1.clone()).collect(), ..whole.clone() }
+        };
+        let singles = Vec::from_iter((0..whole.steps.len()).map(|position| without(&[position])));
+        let failures = self.run_recipes(&singles, Mode::Screen).1;
+        let needless = Vec::from_iter(failures.iter().map(|it| it.0 as usize));
+        let Some((_, failing)) = failures.into_iter().next() else {
+            singles.iter().for_each(|it| *self.passed.entry(identity(it)).or_default() += 1);
+            return false;
+        };
+        self.recipe = singles[needless[0]].clone();
+        self.adopt(&singles[needless[0]], Some(failing), Rate::default());
+        let together = (2..=needless.len()).rev().map(|count| without(&needless[..count]));
+        self.adopt_first(&Vec::from_iter(together), 1);
+        true
+    }
+
+    /// `is_wanted` gets the number of faults left, and whether a round removes single ones.
+    fn remove_chunks(&mut self, is_wanted: impl Fn(usize, bool) -> bool) {
         ddmin::minimize(&self.recipe.steps.clone(), |removals| {
             // The guesses have tried a run without faults, and no node starts without a fault.
             let candidates = (0..removals.count()).map(|number| (number, removals.without(number)));
@@ -281,6 +342,7 @@ impl Shrinker<'_> {
             // Only the removal of a single fault decides that it is needed.
             let is_single =
                 candidates.iter().all(|it| it.steps.len() + 1 >= self.recipe.steps.len());
+            is_wanted(self.recipe.steps.len(), is_single).then_some(())?;
             self.first_failing(&candidates, 1 + usize::from(is_single))
                 .map(|position| numbers[position])
         });

@@ -38,6 +38,10 @@ const FIRST_START_EVERY: usize = 40;
 /// The same for power failures at file events. Such a case costs as much as several guided ones.
 const LIVE_EVERY: usize = 20;
 
+/// Such a case mostly waits for restarts, and needs load only at its events.
+const CLUSTER_IDLE_RATE: u32 = 40;
+const CLUSTER_RATE_MAX: u32 = 400;
+
 /// A recording is dense, since only its operations matter and not its length.
 const RECORDED_RATE: u32 = 1000;
 
@@ -200,13 +204,17 @@ impl Strategy for CrashStates {
         }
         let states = self.states_per_case.or(knowledge.crash_states.states_per_case);
         let case = match turn {
-            Turn::Live(focus) => self.guided.events.template.draw(
-                seed,
-                profile,
-                &mut knowledge.coverage,
-                known,
-                focus,
-            )?,
+            Turn::Live(focus) => {
+                let template = &self.guided.events.template;
+                let mut draft =
+                    template.draw(seed, profile, &mut knowledge.coverage, known, focus)?.draft();
+                if self.is_cluster() && !template.pinned.contains("rate") {
+                    draft.spec.idle_rate.get_or_insert(CLUSTER_IDLE_RATE);
+                    draft.spec.rate =
+                        draft.spec.rate.map(|rate| rate.clamp(CLUSTER_IDLE_RATE, CLUSTER_RATE_MAX));
+                }
+                draft.resolve()?
+            }
             _ => {
                 let states = states.unwrap_or(affordable_states(1, profile.startup_ms + STATE_MS));
                 let mut draft = self.recording(seed, profile, states);

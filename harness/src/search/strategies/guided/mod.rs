@@ -45,7 +45,7 @@ const BACKGROUND_PERCENT: u64 = 25;
 /// The share of cases that aim at the events of a finding that rarely reproduces.
 const PURSUING_PERCENT: u64 = 70;
 
-/// One in so many cases is long and has a heavy load. It can cost as much as 20 others.
+/// After so many cases, one in so many is long and heavy. It can cost as much as 20 others.
 const HEAVY_EVERY: u64 = 60;
 
 /// More cases than this are never under way; an interrupted one is not observed.
@@ -225,7 +225,7 @@ impl Strategy for Guided {
         let needs_plain_case = profile.is_exclusive
             || profile.needing_a_plan().any(|(it, _)| !coverage.drawn_faults.contains_key(it))
             || turn % 3 == 0 && profile.faults.iter().any(|name| name.contains('@'));
-        if turn == 1 && !needs_plain_case {
+        if turn == 1 && coverage.cases >= HEAVY_EVERY && !needs_plain_case {
             return self.events.template.draw(seed, profile, coverage, known, Focus::LongOutages);
         }
         let guided = if needs_plain_case { None } else { self.case(seed, knowledge, known)? };
