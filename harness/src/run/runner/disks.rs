@@ -16,7 +16,7 @@ use reports::Warnings;
 use std::time::Instant;
 use targets::environment::{Disk, Environment};
 use targets::links::NodeId;
-use targets::persistence::{CrashReport, DiskOptions, DiskReply, DiskRequest};
+use targets::persistence::{CrashReport, DiskOptions, DiskReply, DiskRequest, PowerFailures};
 
 /// A scenario with at most so many faults, such as a minimized finding, keeps its crash images.
 const IMAGED_FAULTS_MAX: usize = 6;
@@ -74,28 +74,38 @@ pub(crate) fn store_power_failures(
 ) -> Result<(), Failure> {
     let mut file =
         CrashStatesFile { model: case.spec.disk_model.unwrap_or_default(), ..Default::default() };
+    for (node, failures) in power_failures(environment) {
+        file.counts.tried += failures.states_tried;
+        file.counts.known += failures.states_known;
+        for (is_reached, limit) in [
+            (failures.has_reached_limit, WRITTEN_BACK),
+            (failures.has_unknown_sync_range, UNKNOWN_SYNC_RANGE),
+        ] {
+            if is_reached && !file.limits.iter().any(|it| it == limit) {
+                file.limits.push(limit.to_owned());
+            }
+        }
+        for (number, report) in &failures.reports {
+            let title = format!("crash {number} of {node}");
+            file.explanation.extend(explain(&title, report, run, &format!("{node}-{number}")));
+        }
+    }
+    if file.explanation.is_empty() { Ok(()) } else { file.write(run) }
+}
+
+/// Those of each disk, with its node.
+fn power_failures(environment: &mut dyn Environment) -> Vec<(NodeId, PowerFailures)> {
+    let mut all = Vec::new();
     for node in (0..environment.nodes()).map(NodeId) {
         for reply in
             environment.ask_disks(node, DiskRequest::ListPowerFailures).into_iter().flatten()
         {
-            let DiskReply::PowerFailures(failures) = reply else { continue };
-            file.counts.tried += failures.states_tried;
-            file.counts.known += failures.states_known;
-            for (is_reached, limit) in [
-                (failures.has_reached_limit, WRITTEN_BACK),
-                (failures.has_unknown_sync_range, UNKNOWN_SYNC_RANGE),
-            ] {
-                if is_reached && !file.limits.iter().any(|it| it == limit) {
-                    file.limits.push(limit.to_owned());
-                }
-            }
-            for (number, report) in &failures.reports {
-                let title = format!("crash {number} of {node}");
-                file.explanation.extend(explain(&title, report, run, &format!("{node}-{number}")));
+            if let DiskReply::PowerFailures(failures) = reply {
+                all.push((node, failures));
             }
         }
     }
-    if file.explanation.is_empty() { Ok(()) } else { file.write(run) }
+    all
 }
 
 /// Checks the crash states of a run with `--crash-states`. A history that fails replaces the run's.
@@ -128,13 +138,17 @@ pub(crate) fn check_crash_states(
         }
     }
     explanation.extend(found.is_of_first_start.then(|| FIRST_START_HINT.to_owned()));
+    let mut limits = Vec::from_iter(found.is_truncated.then(|| TRUNCATED.to_owned()));
+    let is_range_unknown =
+        power_failures(driver.environment()).iter().any(|it| it.1.has_unknown_sync_range);
+    limits.extend(is_range_unknown.then(|| UNKNOWN_SYNC_RANGE.to_owned()));
     let file = CrashStatesFile {
         model: case.spec.disk_model.unwrap_or_default(),
         counts: found.counts,
         is_of_first_start: found.is_of_first_start,
         wall_ms: began.elapsed().as_millis() as u64,
         doubt: found.doubt.as_deref().map(harmless_sentence),
-        limits: Vec::from_iter(found.is_truncated.then(|| TRUNCATED.to_owned())),
+        limits,
         explanation,
     };
     file.write(run)
