@@ -76,6 +76,7 @@ fn a_known_finding_hides_no_other_symptom_and_no_other_cause() {
         minimized("durability", &["kill", "kill"]),
         minimized("crashes: a", &["pause"]),
         at_event.clone(),
+        minimized("crashes: did not become ready again after a fault", &["power"]),
         minimized("crashes: signal 11", &["pause"]),
     ];
     for (finding, ending) in [
@@ -83,6 +84,7 @@ fn a_known_finding_hides_no_other_symptom_and_no_other_cause() {
         (failing("crashes: a", &["kill"]), Ending::Valid),
         (minimized("linearizable", &["kill", "power"]), Ending::Valid),
         (failing("crashes: b", &["pause"]), Ending::Invalid),
+        (failing("crashes: did not become ready again after a fault", &["kill"]), Ending::Invalid),
         (minimized("crashes: signal 11", &["pause"]), Ending::Valid),
         (minimized("crashes: signal 11", &["kill"]), Ending::Invalid),
         (failing("durability", &["kill", "kill", "pause"]), Ending::Invalid),

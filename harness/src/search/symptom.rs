@@ -102,11 +102,10 @@ impl Symptom {
         }
     }
 
-    /// Whether it has a message, which an exit status alone is not.
+    /// Whether it has a message that tells it from other bugs, unlike an exit status or a hang.
     pub(super) fn has_message(&self) -> bool {
-        self.crash
-            .as_ref()
-            .is_some_and(|it| !it.starts_with("exit code ") && !it.starts_with("signal "))
+        let generic = ["exit code ", "signal ", "did not become ready"];
+        self.crash.as_ref().is_some_and(|it| !generic.iter().any(|start| it.starts_with(start)))
     }
 
     pub(super) fn is_outage(&self) -> bool {

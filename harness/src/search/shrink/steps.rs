@@ -280,8 +280,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// A recipe, and for a real run with bursts, variants that depend less on timing: under a steady
-    /// load, and also with fixed times in place of the events that the scenario would wait for.
+    /// A recipe, and for a real run with bursts, variants that depend less on timing: under a
+    /// steady load, and also with fixed times in place of the events that it would wait for.
     fn steadier_variants(&self, recipe: &Recipe) -> Vec<Recipe> {
         let (mut variants, mut steady) = (vec![recipe.clone()], recipe.clone());
 
@@ -309,7 +309,7 @@ impl Shrinker<'_> {
     }
 
     /// Tries each single removal side by side, and then together those that still fail. That takes
-    /// fewer rounds than a bisection, and a round of real runs is slow. Says whether any has failed.
+    /// fewer rounds than a bisection, and real runs are slow. Says whether any has failed.
     fn remove_needless_faults(&mut self) -> bool {
         let whole = self.recipe.clone();
         let without = |positions: &[usize]| {

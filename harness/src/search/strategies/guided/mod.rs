@@ -151,7 +151,7 @@ impl Guided {
         let mut draft = loaded.draft();
         draft.spec.seed = Some(seed.0);
         template.set_steps(&mut draft, &steps.lines.join("; "), 2 * steps.expected_ms + SPARE_MS);
-        // A step may not suit this cluster, for example if the input is from another version's corpus.
+        // A step may not suit this cluster, for example if it is from another version's corpus.
         let Ok(case) = draft.resolve() else {
             return Ok(None);
         };
