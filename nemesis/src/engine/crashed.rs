@@ -25,6 +25,8 @@ const RESTART_DELAY_MS: u64 = 100;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Exits {
     in_a_row: u8,
+    /// Those before it last served. They count again only if it soon exits without a fault.
+    before_serving: u8,
     is_given_up: bool,
     state_since_ms: u64,
     restart_ms: u64,
@@ -32,10 +34,23 @@ pub(super) struct Exits {
 
 impl Exits {
     pub(super) fn leave_state(&mut self, state: NodeState, now_ms: u64) {
-        if state == NodeState::Up && now_ms >= self.state_since_ms + STABLE_MS {
+        self.before_serving = 0;
+        if state == NodeState::Up {
+            if now_ms < self.state_since_ms + STABLE_MS {
+                self.before_serving = self.in_a_row;
+            }
             (self.in_a_row, self.is_given_up) = (0, false);
         }
         self.state_since_ms = now_ms;
+    }
+
+    fn count(&mut self, follows_disk_error: bool) {
+        let (earlier, limit) = match follows_disk_error {
+            true => (self.in_a_row, EXITS_AFTER_DISK_ERROR_MAX),
+            false => (self.in_a_row.max(self.before_serving), EXITS_MAX),
+        };
+        self.in_a_row = earlier.saturating_add(1);
+        self.is_given_up = self.in_a_row >= limit;
     }
 }
 
@@ -59,10 +74,9 @@ impl<E: Environment> Engine<E> {
         {
             return;
         }
-        let limit = self.deadly_disk(node).map_or(EXITS_MAX, |_| EXITS_AFTER_DISK_ERROR_MAX);
+        let follows_disk_error = self.deadly_disk(node).is_some();
         let exits = &mut self.exits[index];
-        exits.in_a_row = exits.in_a_row.saturating_add(1);
-        exits.is_given_up = exits.in_a_row >= limit;
+        exits.count(follows_disk_error);
         exits.restart_ms = self.now_ms + RESTART_DELAY_MS;
         // The next steps would only wait for it.
         self.is_ended |= exits.is_given_up;
@@ -98,6 +112,31 @@ impl<E: Environment> Engine<E> {
             if is_due && !self.start(&[node]).is_empty() {
                 self.count_exit(node);
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Exits, NodeState};
+
+    #[test]
+    fn a_node_that_serves_briefly_is_given_up_only_if_no_fault_stops_it() {
+        let (dead, starting) = (NodeState::Dead { by: None }, NodeState::Starting { by: None });
+        let exits_by_itself = [dead, starting, NodeState::Up];
+        let fails_once_after_a_kill = [dead, starting, NodeState::Up, dead, starting];
+        for (states, follows_disk_error, is_given_up) in [
+            (&exits_by_itself[..], false, true),
+            (&exits_by_itself, true, false),
+            (&fails_once_after_a_kill, false, false),
+            (&[dead, starting], true, true),
+        ] {
+            let mut exits = Exits::default();
+            for now_ms in 0..20 {
+                states.iter().for_each(|state| exits.leave_state(*state, now_ms));
+                exits.count(follows_disk_error);
+            }
+            assert_eq!(exits.is_given_up, is_given_up, "{states:?}");
         }
     }
 }
