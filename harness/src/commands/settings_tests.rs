@@ -116,8 +116,9 @@ fn hunted_cases(words: &[String], name: &str) -> Result<Vec<TestCase>, Failure> 
         ..Profile::default()
     };
     let mut knowledge = Knowledge { profile: Some(profile), ..Knowledge::default() };
-    // Only the rare heavy cases have a plan.
-    let count = if ["faults", "time"].contains(&name) { 300 } else { 12 };
+    // Only the rare heavy cases have a plan, and a hunt does not begin with them.
+    knowledge.coverage.cases = 100;
+    let count = if ["faults", "time"].contains(&name) { 600 } else { 12 };
     let cases = (0..count).map(|seed| hunt.strategy.propose(Seed(seed), &mut knowledge, &[]));
     let mut cases = cases.collect::<Result<Vec<_>, _>>()?;
     // Only the cases without faults are recorded.
