@@ -165,6 +165,9 @@ impl Journal {
                 "`leave` or `join` of [membership] kept failing",
             );
         }
+        if observed.crash_states.has_unknown_sync_range && !observed.has_failed() {
+            *self.reason_codes.entry(Reason::DiskLimit).or_default() += 1;
+        }
         let known = self.tally.reasons.clone();
         self.tally.add(&observed.tried);
         self.otherwise_passed += u64::from(observed.has_otherwise_passed());

@@ -5,6 +5,7 @@ use super::journal::Journal;
 use super::known::{KnownStatus, Listed, NEW_ENTRIES, entry_text};
 use super::suspicious::SuspiciousLine;
 use crate::exit::{Ending, Failure};
+use crate::store::crash_states::UNKNOWN_SYNC_RANGE;
 use crate::store::write_whole;
 use crate::terminal::output::tell;
 use crate::terminal::screen::{harmless, harmless_sentence};
@@ -148,6 +149,8 @@ impl Journal {
                  schema, create that at every start, or else hunt with -- --check \
                  recover-within=90s"
             )
+        } else if let Some(count) = self.reason_codes.get(&Reason::DiskLimit) {
+            format!("in {count} of {cases}, {UNKNOWN_SYNC_RANGE}")
         } else if self.incomplete.is_some()
             || self.is_unfinished
             || self.new_findings().next().is_some()

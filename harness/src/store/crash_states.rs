@@ -15,6 +15,10 @@ pub(crate) const IMAGES: &str = "crash-images";
 /// This file exists while a recovery takes long, so that a hunt whose time is up awaits its result.
 pub(crate) const STALLED: &str = "recovery-stalled";
 
+/// Why neither a run nor its hunt can pass with [`CrashStatesFile::has_unknown_sync_range`].
+pub(crate) const UNKNOWN_SYNC_RANGE: &str = "a node's /proc/PID/syscall or maps is not readable, \
+    so an msync may have made too much of its file durable; allow ptrace, or use --on sim";
+
 /// Where a run keeps the image of this name. Nodes have another working directory.
 pub(crate) fn image_path(run: Option<&RunDir>, name: &str) -> Option<PathBuf> {
     std::path::absolute(run?.file(IMAGES).join(name)).ok()
@@ -60,6 +64,9 @@ pub(crate) struct CrashStatesFile {
     pub(crate) is_of_first_start: bool,
     /// Where a limit has left states out.
     pub(crate) limits: Vec<String>,
+    /// Whether a sync may have covered more than it would on a real disk.
+    #[serde(default)]
+    pub(crate) has_unknown_sync_range: bool,
     /// Lines that explain the last power failures.
     pub(crate) explanation: Vec<String>,
 }

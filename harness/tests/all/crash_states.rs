@@ -3,9 +3,12 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
 use crate::events::crash_store;
+use crate::support::machine::require_root;
 use crate::support::tribunal;
+use crate::your_system::said;
 use serde_json::Value;
 use std::fs;
+use std::process::Command;
 use tempfile::TempDir;
 
 const LOAD: &str = "--rate=100 --clients=3 --mix=1,2,1 --settle=0s --op-timeout=20s";
@@ -87,6 +90,32 @@ fn both_disks_honor_each_kind_of_sync_for_its_range_only() {
             );
             assert_eq!(directory.path().join("store/latest/crash-images").exists(), expected == 1);
         }
+    }
+}
+
+#[test]
+fn neither_a_run_nor_a_hunt_passes_if_the_range_of_msync_is_hidden() {
+    for (mode, command, expected) in [
+        ("msync-written-elsewhere", "run --time=3s", 2),
+        ("msync-written-elsewhere", "hunt --seeds=1 --strategy=crash-states --", 2),
+        ("rename", "run --time=3s", 0),
+    ] {
+        let Some(directory) = disk_store(mode).filter(|_| require_root()) else { return };
+        // Without CAP_SYS_PTRACE, nobody may inspect a process that is not dumpable.
+        let server = directory.path().join("store.py");
+        let hide =
+            "import ctypes; PR_SET_DUMPABLE = 4; ctypes.CDLL(None).prctl(PR_SET_DUMPABLE, 0)";
+        fs::write(&server, format!("{hide}\n{}", fs::read_to_string(&server).unwrap())).unwrap();
+        let output = Command::new("setpriv")
+            .args(["--bounding-set=-sys_ptrace", env!("CARGO_BIN_EXE_tribunal")])
+            .args(format!("{command} {LOAD} --crash-states=5").split(' '))
+            .current_dir(&directory)
+            .env_remove("TRIBUNAL_STORE")
+            .output()
+            .unwrap();
+        let text = said(&output);
+        assert_eq!(output.status.code(), Some(expected), "{mode}, {command}: {text}");
+        assert_eq!(text.contains("allow ptrace"), expected == 2, "{text}");
     }
 }
 

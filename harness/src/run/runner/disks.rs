@@ -5,7 +5,7 @@ use super::crash_states::{self, NodeDriver};
 use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::store::RunDir;
-use crate::store::crash_states::{CrashStatesFile, IMAGES, image_path};
+use crate::store::crash_states::{CrashStatesFile, IMAGES, UNKNOWN_SYNC_RANGE, image_path};
 use crate::terminal::progress::Progress;
 use crate::terminal::screen::harmless_sentence;
 use checkers::history::jsonl::Writer;
@@ -28,8 +28,6 @@ const FIRST_START_HINT: &str =
     "  nothing was acknowledged yet; to leave such states out: --check first-start=false";
 const WRITTEN_BACK: &str = "a disk reached its limit of 256 MiB of unsynced updates or 512 MiB of \
     removed files, and made the older ones durable";
-const UNKNOWN_SYNC_RANGE: &str = "a node's /proc/PID/syscall is not readable, so an msync would \
-    have covered its whole file; allow ptrace, or use --on sim";
 const TRUNCATED: &str = "a recording reached its limit of 256 MiB of updates or 512 MiB of removed \
     files, so some crash states are not known; use a shorter run or smaller values";
 
@@ -77,13 +75,9 @@ pub(crate) fn store_power_failures(
     for (node, failures) in power_failures(environment) {
         file.counts.tried += failures.states_tried;
         file.counts.known += failures.states_known;
-        for (is_reached, limit) in [
-            (failures.has_reached_limit, WRITTEN_BACK),
-            (failures.has_unknown_sync_range, UNKNOWN_SYNC_RANGE),
-        ] {
-            if is_reached && !file.limits.iter().any(|it| it == limit) {
-                file.limits.push(limit.to_owned());
-            }
+        file.has_unknown_sync_range |= failures.has_unknown_sync_range;
+        if failures.has_reached_limit {
+            file.limits = vec![WRITTEN_BACK.to_owned()];
         }
         for (number, report) in &failures.reports {
             let title = format!("crash {number} of {node}");
@@ -138,10 +132,9 @@ pub(crate) fn check_crash_states(
         }
     }
     explanation.extend(found.is_of_first_start.then(|| FIRST_START_HINT.to_owned()));
-    let mut limits = Vec::from_iter(found.is_truncated.then(|| TRUNCATED.to_owned()));
-    let is_range_unknown =
+    let limits = Vec::from_iter(found.is_truncated.then(|| TRUNCATED.to_owned()));
+    let has_unknown_sync_range =
         power_failures(driver.environment()).iter().any(|it| it.1.has_unknown_sync_range);
-    limits.extend(is_range_unknown.then(|| UNKNOWN_SYNC_RANGE.to_owned()));
     let file = CrashStatesFile {
         model: case.spec.disk_model.unwrap_or_default(),
         counts: found.counts,
@@ -149,6 +142,7 @@ pub(crate) fn check_crash_states(
         wall_ms: began.elapsed().as_millis() as u64,
         doubt: found.doubt.as_deref().map(harmless_sentence),
         limits,
+        has_unknown_sync_range,
         explanation,
     };
     file.write(run)
@@ -175,8 +169,9 @@ pub(crate) fn conclude(
     verdict: &Verdict,
     warnings: &mut Warnings,
 ) -> Option<String> {
-    let CrashStatesFile { model, counts, doubt, limits, explanation, .. } =
-        CrashStatesFile::read(run)?;
+    let CrashStatesFile {
+        model, counts, doubt, limits, has_unknown_sync_range, explanation, ..
+    } = CrashStatesFile::read(run)?;
     let tried = if counts.tried > 0 || explanation.is_empty() {
         counts.to_string()
     } else {
@@ -191,6 +186,9 @@ pub(crate) fn conclude(
         return None;
     }
     let _ = std::fs::remove_dir_all(run.file(IMAGES));
+    if has_unknown_sync_range {
+        return Some(UNKNOWN_SYNC_RANGE.to_owned());
+    }
     if case.spec.crash_states.is_some() && counts.tried == 0 {
         return Some("no crash state was checked; see docs/crash-consistency.md".to_owned());
     }

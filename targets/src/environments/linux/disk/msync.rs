@@ -8,20 +8,33 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
-/// A thread shows its call only once it sleeps, which may be after its request has arrived.
-const ASLEEP_WITHIN: Duration = Duration::from_millis(100);
 const POLL: Duration = Duration::from_micros(50);
 
-/// The addresses of the `msync` in which a thread is blocked; nothing for another call.
-pub(super) fn pending_addresses(thread: &Path) -> io::Result<Option<Range<u64>>> {
+/// The call in which a thread waits for a sync.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum PendingCall {
+    /// With its addresses.
+    Msync(Range<u64>),
+    Other,
+    Unreadable,
+}
+
+/// The call may have been an `msync` of any part of the file.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct UnknownRange;
+
+/// A thread shows its call only once it sleeps, which may be after its request has arrived.
+pub(super) fn pending_call(thread: &Path, timeout: Duration) -> PendingCall {
     let (path, began) = (thread.join("syscall"), Instant::now());
-    while began.elapsed() < ASLEEP_WITHIN {
-        match fs::read_to_string(&path)? {
-            call if call.starts_with("running") => std::thread::sleep(POLL),
-            call => return Ok(parse_call(&call)),
+    loop {
+        match fs::read_to_string(&path) {
+            Ok(call) if !call.starts_with("running") => {
+                return parse_call(&call).map_or(PendingCall::Other, PendingCall::Msync);
+            }
+            Ok(_) if began.elapsed() < timeout => std::thread::sleep(POLL.max(began.elapsed() / 4)),
+            _ => return PendingCall::Unreadable,
         }
     }
-    Err(io::ErrorKind::TimedOut.into())
 }
 
 fn parse_call(call: &str) -> Option<Range<u64>> {
@@ -32,15 +45,23 @@ fn parse_call(call: &str) -> Option<Range<u64>> {
     Some(address..address.saturating_add(length))
 }
 
-/// The smallest range that holds all bytes of a file that a thread maps at these addresses.
+/// The smallest range that holds all bytes of a file that a call covers; nothing for all of it.
 pub(super) fn covered_bytes(
     thread: &Path,
-    addresses: Range<u64>,
+    call: PendingCall,
     inode: u64,
-) -> Option<Range<u64>> {
-    let ranges = shared_file_ranges(thread, addresses).ok()?.into_iter();
-    let ranges = ranges.filter_map(|(_, mapped, bytes)| (mapped == inode).then_some(bytes));
-    ranges.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end))
+) -> Result<Option<Range<u64>>, UnknownRange> {
+    let mapped_bytes = |addresses| {
+        let ranges = shared_file_ranges(thread, addresses).map_err(|_| UnknownRange)?.into_iter();
+        let ranges = ranges.filter_map(|(_, mapped, bytes)| (mapped == inode).then_some(bytes));
+        Ok(ranges.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end)))
+    };
+    match call {
+        PendingCall::Msync(addresses) => mapped_bytes(addresses)?.map(Some).ok_or(UnknownRange),
+        // Yama hides the call, but not the mappings.
+        PendingCall::Unreadable if mapped_bytes(0..u64::MAX)?.is_some() => Err(UnknownRange),
+        PendingCall::Unreadable | PendingCall::Other => Ok(None),
+    }
 }
 
 /// The device, the inode and the bytes of each shared mapping at these addresses.
@@ -66,4 +87,33 @@ fn shared_bytes(line: &str, addresses: Range<u64>) -> Option<(u64, u64, Range<u6
         fields.next()?.parse().ok()?,
         overlap.start - start + offset..overlap.end - start + offset,
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Duration, UnknownRange, covered_bytes, fs, libc, pending_call};
+
+    #[test]
+    fn an_unreadable_call_has_an_unknown_range_only_if_its_file_may_be_mapped() {
+        let msync = format!("{} 0x5000 0x1000 0x4", libc::SYS_msync);
+        let fdatasync = format!("{} 0x3 0x0 0x0", libc::SYS_fdatasync);
+        let shared = "4000-8000 rw-s 00002000 00:2f 7 /data/file";
+        let private = "4000-8000 rw-p 00002000 00:2f 7 /data/file";
+        for (call, maps, expected) in [
+            (Some(&*msync), Some(shared), Ok(Some(0x3000..0x4000))),
+            (Some(&*msync), None, Err(UnknownRange)),
+            (Some(&*fdatasync), Some(shared), Ok(None)),
+            (Some("running"), Some(shared), Err(UnknownRange)),
+            (None, Some(shared), Err(UnknownRange)),
+            (None, Some(private), Ok(None)),
+            (None, None, Err(UnknownRange)),
+        ] {
+            let thread = tempfile::tempdir().unwrap();
+            for (name, text) in [("syscall", call), ("maps", maps)] {
+                text.inspect(|text| fs::write(thread.path().join(name), text).unwrap());
+            }
+            let pending = pending_call(thread.path(), Duration::ZERO);
+            assert_eq!(covered_bytes(thread.path(), pending, 7), expected, "{call:?}, {maps:?}");
+        }
+    }
 }

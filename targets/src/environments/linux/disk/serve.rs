@@ -17,7 +17,7 @@ use fuser::{
     ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
 use nix::libc;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, Metadata, OpenOptions, Permissions};
 use std::io;
@@ -42,6 +42,8 @@ struct Known {
     /// By inode number, with the number of times that the kernel was told of it.
     inodes: HashMap<u64, (Arc<File>, u64)>,
     open: HashMap<u64, Arc<File>>,
+    /// The handles for reading and writing. `msync` ignores a mapping of any other.
+    mappable: HashSet<u64>,
     /// The names of each open directory, as of the start of its listing.
     listings: HashMap<u64, Vec<OsString>>,
     last: u64,
@@ -103,7 +105,8 @@ impl Server {
 
     fn open_as(&self, file: File, flags: i32) -> FileHandle {
         let file = Arc::new(file);
-        if flags & libc::O_ACCMODE == libc::O_RDWR {
+        let is_mappable = flags & libc::O_ACCMODE == libc::O_RDWR;
+        if is_mappable {
             let mappable = &mut self.ground.state().mappable_files;
             mappable.retain(|file| file.strong_count() > 0);
             mappable.push(Arc::downgrade(&file));
@@ -112,6 +115,7 @@ impl Server {
         known.last += 1;
         let handle = known.last;
         known.open.insert(handle, file);
+        known.mappable.extend(is_mappable.then_some(handle));
         FileHandle(handle)
     }
 
@@ -556,6 +560,7 @@ impl Filesystem for Server {
         reply: ReplyEmpty,
     ) {
         self.known().open.remove(&handle.0);
+        self.known().mappable.remove(&handle.0);
         reply.ok();
     }
 
@@ -563,11 +568,12 @@ impl Filesystem for Server {
         &self,
         request: &Request,
         inode: INodeNo,
-        _: FileHandle,
+        handle: FileHandle,
         is_data_only: bool,
         reply: ReplyEmpty,
     ) {
-        self.sync(request.pid(), inode, is_data_only, reply);
+        let is_mappable = self.known().mappable.contains(&handle.0);
+        self.sync(request.pid(), inode, is_data_only && is_mappable, reply);
     }
 
     fn fsyncdir(

@@ -2,52 +2,74 @@
 
 use super::{Server, UNPLUGGED, acknowledge, system};
 use crate::environments::linux::clock::thread_directory;
-use crate::environments::linux::disk::msync;
+use crate::environments::linux::disk::msync::{self, PendingCall, UnknownRange};
 use crate::events::FileOperation;
 use crate::threads;
 use fuser::{INodeNo, ReplyEmpty};
-use std::io::ErrorKind;
+use nix::errno::Errno;
+use nix::sys::signal::kill;
+use nix::unistd::Pid;
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 const CACHED_THREADS_MAX: usize = 256;
 
+/// How long the server's own thread waits for a caller to sleep, and how long another one does.
+const USUALLY_ASLEEP_WITHIN: Duration = Duration::from_micros(300);
+const ASLEEP_WITHIN: Duration = Duration::from_secs(10);
+
 impl Server {
-    pub(super) fn sync(&self, thread: u32, inode: INodeNo, is_data_only: bool, reply: ReplyEmpty) {
+    pub(super) fn sync(&self, thread: u32, inode: INodeNo, may_be_msync: bool, reply: ReplyEmpty) {
         let written = self.known().synchronous.remove(&(thread, inode));
-        let may_be_msync = is_data_only && written.is_none();
-        let Some((directory, addresses)) =
-            may_be_msync.then(|| self.pending_msync(thread)).flatten()
-        else {
+        // A caller without a number is outside the node, such as a kernel thread that does AIO.
+        if !may_be_msync || written.is_some() || thread == 0 || self.is_in_other_call(thread) {
             return self.sync_bytes(thread, inode, written, reply);
-        };
+        }
         // Reading the mappings may wait for a page fault, which this thread has to serve.
         // Without a thread the reply is dropped, which answers with an I/O error.
         let server = self.clone();
         let _ = threads::try_spawn("msync", move || {
-            let bytes = msync::covered_bytes(&directory, addresses, inode.0);
-            server.sync_bytes(thread, inode, bytes, reply);
+            server.sync_bytes(thread, inode, server.covered_bytes(thread, inode), reply);
         });
     }
 
-    /// The directory in `/proc` of a thread that is in `msync`, and the addresses of that call.
-    fn pending_msync(&self, thread: u32) -> Option<(PathBuf, Range<u64>)> {
-        let cached = self.known().thread_directories.remove(&thread);
-        let directory = cached.or_else(|| thread_directory(thread.cast_signed()).ok())?;
-        let addresses = msync::pending_addresses(&directory);
-        // The kernel also denies access to a thread that has been killed, which has no memory.
-        if addresses.as_ref().is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
-            && std::fs::read_to_string(directory.join("status"))
-                .is_ok_and(|it| it.contains("VmSize"))
-        {
-            self.ground.state().log.note_unknown_sync_range();
+    fn is_in_other_call(&self, thread: u32) -> bool {
+        let Some(directory) = self.caller_directory(thread) else { return false };
+        let call = msync::pending_call(&directory, USUALLY_ASLEEP_WITHIN);
+        if call == PendingCall::Unreadable && !directory.exists() {
+            // The number may have gone to another thread.
+            self.known().thread_directories.remove(&thread);
         }
-        let (addresses, directories) = (addresses.ok()?, &mut self.known().thread_directories);
+        call == PendingCall::Other
+    }
+
+    fn caller_directory(&self, thread: u32) -> Option<PathBuf> {
+        if let Some(directory) = self.known().thread_directories.get(&thread) {
+            return Some(directory.clone());
+        }
+        let directory = thread_directory(thread.cast_signed()).ok()?;
+        let directories = &mut self.known().thread_directories;
         if directories.len() >= CACHED_THREADS_MAX {
             directories.clear();
         }
         directories.insert(thread, directory.clone());
-        Some((directory, addresses?))
+        Some(directory)
+    }
+
+    /// The range of a call that may be `msync`. An unknown one keeps the run from passing.
+    fn covered_bytes(&self, thread: u32, inode: INodeNo) -> Option<Range<u64>> {
+        let directory = self.caller_directory(thread);
+        let bytes = directory.as_ref().ok_or(UnknownRange).and_then(|directory| {
+            msync::covered_bytes(directory, msync::pending_call(directory, ASLEEP_WITHIN), inode.0)
+        });
+        if bytes.is_err()
+            && !has_exited(thread, directory.as_deref())
+            && let Ok(mut disk) = self.disk()
+        {
+            disk.log.note_unknown_sync_range();
+        }
+        bytes.unwrap_or(None)
     }
 
     /// Without a range it covers the whole file, so that a correct system loses nothing.
@@ -71,4 +93,11 @@ impl Server {
         };
         self.intercept_failing(thread, FileOperation::Fsync, watched, sync, acknowledge(reply));
     }
+}
+
+/// The kernel denies access to a thread that has been killed, which acknowledges nothing anymore.
+fn has_exited(thread: u32, directory: Option<&Path>) -> bool {
+    let status = directory.and_then(|it| std::fs::read_to_string(it.join("status")).ok());
+    status.is_some_and(|it| !it.contains("VmSize"))
+        || kill(Pid::from_raw(thread.cast_signed()), None) == Err(Errno::ESRCH)
 }
