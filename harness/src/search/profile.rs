@@ -194,6 +194,24 @@ impl Profile {
             && self.faults.iter().any(|it| registry::class_of(it) == class)
     }
 
+    /// Whether such faults may add up to most nodes; nothing if they stop no node.
+    /// `--faults kill-one` suits a system that keeps its data only in the memory of its replicas.
+    pub(super) fn allows_on_majority(&self, fault: &str) -> Option<bool> {
+        let verb = registry::verb(registry::class_of(fault));
+        let restarts = |it: &FaultType| it.is_shutdown() || !it.includes.is_empty();
+        let widest = match verb {
+            Some(&Verb::PAUSE) => return Some(self.allows("pause-majority")),
+            Some(Verb { on_all: Some(all), .. }) => all,
+            _ if verb.is_some_and(|it| it.crashes)
+                || registry::find(fault).is_some_and(restarts) =>
+            {
+                "kill-all"
+            }
+            _ => return None,
+        };
+        Some(self.allows(widest) && !self.selection.excludes("kill-majority"))
+    }
+
     /// The steps of the run that measures failover; nothing if no fault can cause one.
     pub(crate) fn failover_steps(&self) -> Option<String> {
         let verb = self.verbs().find(|verb| self.allows_step(verb.on_leader));

@@ -139,6 +139,15 @@ impl Recipe {
         {
             step.words.0 = words;
         }
+        // It may now follow another fault than the one that it referred to.
+        let previous = self
+            .armed_after(position)
+            .or_else(|| earlier.iter().rposition(|it| !it.is_at_startup()));
+        if let Some(trigger) = &mut step.trigger
+            && previous.is_none_or(|at| earlier[at].victims.is_disjoint(&step.victims))
+        {
+            trigger.when = trigger.when.replace(" on the same nodes", "");
+        }
 
         let within = format!(" within {}", seconds(step.within_ms()));
         match step.text() {

@@ -38,6 +38,8 @@ fn relative_target(step: &TimedStep, earlier: &[TimedStep], nodes: usize) -> Opt
         (count, _) if count == nodes => "all",
         (1, Some(true)) => "the leader",
         _ if previous.is_some_and(|it| it.victims == step.victims) => "the same nodes",
+        // If earlier faults end sooner in a repetition, `the others` would be more nodes.
+        (1, _) if are_new && 1 + affected.len() == nodes => "another node",
         (count, _) if are_new && count + affected.len() == nodes => "the others",
         (1, Some(false)) => "a follower",
         (1, None) if are_new => "another node",

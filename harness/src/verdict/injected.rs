@@ -188,9 +188,8 @@ pub(crate) fn timed_steps(
 
 /// See [`TimedStep::victims`].
 pub(crate) fn victims(note: &FaultNote) -> BTreeSet<String> {
-    let action = &note.seen[FaultAction::KEY];
-    let nodes = action["sides"][0].as_array().or(action["nodes"].as_array());
-    nodes.into_iter().flatten().filter_map(|it| it.as_str()).map(String::from).collect()
+    let FaultAction { sides, nodes, .. } = note.action().unwrap_or_default();
+    sides.map_or(nodes, |[first, _]| first).into_iter().collect()
 }
 
 fn step(fault: &Injected, plan: &[PlannedFault], names: &[String]) -> Option<TimedStep> {

@@ -197,6 +197,7 @@ impl Search<'_> {
         let budget = ShrinkBudget::runs(SHRINK_RUNS_MAX);
         let mut shrinker = Shrinker::new(self.runner, original, None, budget, listener)?;
         shrinker.on_other_symptom = &add_if_unseen;
+        shrinker.profile.clone_from(&self.journal().knowledge.profile);
         shrinker.run();
         Some(!self.runner.is_aborted() && !shrinker.needs_more_time)
     }

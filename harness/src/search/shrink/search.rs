@@ -17,6 +17,7 @@ use crate::config::checks::CheckSetting;
 use crate::search::capacity::Purpose;
 use crate::search::observation::Observation;
 use crate::search::pool::Pool;
+use crate::search::profile::Profile;
 use crate::search::recipe::{Rate, Recipe};
 use crate::search::runner::{AttemptError, Runner};
 use crate::search::symptom::{CRASHES, Symptom};
@@ -131,6 +132,8 @@ pub(crate) struct Shrinker<'a> {
     pub(crate) needs_more_time: bool,
     /// Hears of each symptom of a candidate that the original is not minimized for.
     pub(crate) on_other_symptom: &'a (dyn Fn(&mut Observation, &Symptom) + Sync),
+    /// In a hunt, it limits the faults that a candidate may add.
+    pub(crate) profile: Option<Profile>,
     budget: ShrinkBudget,
     began: Instant,
     /// How often candidates were offered, which names the random streams.
@@ -168,6 +171,7 @@ impl<'a> Shrinker<'a> {
             needs_more_time: false,
             best_rounds: 1,
             on_other_symptom: &|_, _| {},
+            profile: None,
             reserve_percent: if is_in_memory { RESERVE_PERCENT } else { 0 },
             runs: u64::from(is_in_memory),
             runner,

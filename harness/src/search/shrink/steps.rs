@@ -75,6 +75,7 @@ impl Shrinker<'_> {
         }
         self.reserved_runs = if self.recipe.is_simulated() { 0 } else { MEASURED_RUNS as u32 + 2 };
         let mut whole = self.steadier_variants(&self.recipe);
+        let has_steadier_variants = whole.len() > 1;
         // A bug may also be one of a particular node.
         whole.push(Recipe { equal_nodes: None, ..self.recipe.clone() });
         let is_reproduced =
@@ -99,7 +100,8 @@ impl Shrinker<'_> {
             self.measure();
         }
         // Its steadier variants have passed already, so the search can use the time better.
-        if !is_reproduced && whole.len() > 2 && self.symptom.has_message() && !self.is_over() {
+        if !is_reproduced && has_steadier_variants && self.symptom.has_message() && !self.is_over()
+        {
             self.adopt(&whole[0], None, Rate { failed: 0, runs: WHOLE_TRIES });
         } else if self.rate.failed < USEFUL_RUNS {
             self.make_reliable();
@@ -222,15 +224,11 @@ impl Shrinker<'_> {
         };
         let mut base = self.recipe.clone();
         base.use_steady_load();
-        let scenarios = simple_recoveries(self.steps_before_crash().1, nodes.len()).into_iter();
+        let scenarios =
+            simple_recoveries(self.steps_before_crash().1, nodes.len(), self.profile.as_ref())
+                .into_iter();
         let candidates = scenarios.map(|steps| Recipe { steps, is_compact: true, ..base.clone() });
-        // The hunt may not allow these faults, so what else they cause is no finding.
-        let listener = std::mem::replace(&mut self.on_other_symptom, &|_, _| {});
-        let is_replaced = self.adopt_first(&Vec::from_iter(candidates), 2);
-        if !is_replaced {
-            self.on_other_symptom = listener;
-        }
-        is_replaced
+        self.adopt_first(&Vec::from_iter(candidates), 2)
     }
 
     /// Most violations come right before or after their cause, which saves most of a bisection.
