@@ -51,8 +51,10 @@ pub(super) struct EventStep<'a> {
     pub(super) stats: &'a EventStats,
     /// How many such events pass first, up to two.
     pub(super) skipped: u8,
-    /// On which nodes, and for how many milliseconds, the scenario waits. Without it, it goes on.
-    pub(super) awaited: Option<(&'a str, u64)>,
+    /// The target on which the event counts; empty for any node.
+    pub(super) nodes: &'a str,
+    /// How long the scenario waits. Without it, it goes on.
+    pub(super) within_ms: Option<u64>,
     pub(super) action: &'a str,
     /// Empty, or ` keeping ...`.
     pub(super) survivors: &'a str,
@@ -66,9 +68,10 @@ impl EventStep<'_> {
         let Self { stats, action, survivors, hold_ms, length_ms, .. } = *self;
         let ordinal = [" ", " 2nd ", " 3rd "].get(usize::from(self.skipped)).unwrap_or(&" ");
         let event = stats.event.to_string().replacen(' ', ordinal, 1);
-        let when = match self.awaited {
-            Some(("", ms)) => format!("{event} within {ms}ms or skip"),
-            Some((nodes, ms)) => format!("{event} on {nodes} within {ms}ms or skip"),
+        let event =
+            if self.nodes.is_empty() { event } else { format!("{event} on {}", self.nodes) };
+        let when = match self.within_ms {
+            Some(ms) => format!("{event} within {ms}ms or skip"),
             None if stats.while_starting => format!("meanwhile {event} while starting"),
             None => format!("meanwhile {event}"),
         };

@@ -455,8 +455,17 @@ impl Draw<'_> {
             self.length_ms(action)
         };
         let (survivors, hold_ms) = (&keeping.unwrap_or_default(), self.stream.spread(10, 150));
-        let step =
-            EventStep { stats: &stats, skipped, awaited, action, survivors, hold_ms, length_ms };
+        let (nodes, within_ms) = awaited.map_or(("", None), |(nodes, ms)| (nodes, Some(ms)));
+        let step = EventStep {
+            stats: &stats,
+            skipped,
+            nodes,
+            within_ms,
+            action,
+            survivors,
+            hold_ms,
+            length_ms,
+        };
         Some((step.text(), if action == "hold" { 0 } else { length_ms }))
     }
 }

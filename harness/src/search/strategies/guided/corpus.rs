@@ -1,7 +1,6 @@
 //! The inputs that have shown something new, and how common each feature is. Pure.
 
 use super::link::{CHAINS_MAX, Chain, LINKS_MAX, PERCENT_MAX};
-use super::load::Load;
 use crate::search::features::Feature;
 use crate::search::strategies::swarm::weighted;
 use serde::{Deserialize, Serialize};
@@ -14,11 +13,29 @@ pub(super) const ENTRIES_MAX: usize = 128;
 const FEATURES_PER_SOURCE: usize = 4;
 pub(super) const EVENTS_MAX: usize = 24;
 
+/// A seed for each group of settings, so that a mutation changes one group. Stored seeds, unlike
+/// stored values, cannot override what the user has set or the system file allows.
+pub(super) type Load = [u32; 6];
+
 /// What a guided case is made from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Input {
     pub(super) load: Load,
     pub(super) chains: Vec<Chain>,
+    /// Whether its first victim falls behind under steady writes, and crashes as it catches up.
+    #[serde(default)]
+    pub(super) is_catch_up: bool,
+}
+
+impl Input {
+    pub(super) fn new(load: Load, chains: Vec<Chain>) -> Self {
+        Self { load, chains, is_catch_up: false }
+    }
+
+    pub(super) fn prepend(&mut self, chain: Chain) {
+        self.chains.insert(0, chain);
+        self.chains.truncate(CHAINS_MAX);
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -3,7 +3,9 @@
 use super::corpus::Input;
 use super::ideas::{Idea, Ideas};
 use super::link::{CHAINS_MAX, Chain, LINKS_MAX, Link, PERCENT_MAX, Start, Target, span};
-use super::patterns::{AT_ONCE, BRIEF, Effect, FAILOVER, PARTIAL, PATTERNS, Range};
+use super::patterns::{
+    AT_ONCE, BRIEF, CATCH_UPS, Effect, FAILING_LEADER, FAILOVER, PARTIAL, PATTERNS, Pattern, Range,
+};
 use super::steps::CUT;
 use crate::search::coverage::{Coverage, EventStats};
 use crate::search::profile::Profile;
@@ -59,7 +61,7 @@ fn is_script(fault: &str) -> bool {
     registry::find(fault).is_some_and(|it| it.is_script)
 }
 
-fn stops_node(fault: &str) -> bool {
+pub(super) fn stops_node(fault: &str) -> bool {
     registry::implies(registry::class_of(fault), Verb::KILL.name)
         || registry::find(fault).is_some_and(|it| it.is_shutdown() || it.damages_files())
 }
@@ -81,13 +83,19 @@ impl Generator<'_> {
         if low == 0 { 0 } else { self.stream.spread(low, high) }
     }
 
-    fn palette(&mut self) -> Palette {
+    /// The verbs that this case may use, in a random order.
+    pub(super) fn verbs(&mut self) -> Vec<String> {
         let verbs = self.profile.verbs().filter(|it| self.profile.allows_step(it.on_one));
         let mut verbs = Vec::from_iter(verbs.map(|it| it.word.to_owned()));
         verbs.retain(|verb| !cause(verb, None).includes_any(self.avoided));
         // There are two ways to crash, and only one to partition.
         verbs.extend(verbs.iter().find(|it| *it == Verb::ISOLATE.word).cloned());
         self.stream.shuffle(&mut verbs);
+        verbs
+    }
+
+    fn palette(&mut self) -> Palette {
+        let mut verbs = self.verbs();
         let count = self.stream.between(verbs.is_empty().into(), 4);
         let others = Vec::from_iter((0..count).filter_map(|_| self.named_fault()));
         let crash = verbs.iter().find(|it| stops_node(it));
@@ -227,18 +235,34 @@ impl Generator<'_> {
         chains.retain(|chain| !chain.is_empty());
     }
 
+    fn follow_one_of(&mut self, patterns: &[Pattern], palette: &Palette) -> Chain {
+        let mut chain = Chain::new();
+        for (start, delay, effect, target, length) in patterns[self.index(patterns)] {
+            let (delay, length) = (self.within(*delay), self.within(*length));
+            let link = |fault| Link { start: start.clone(), delay, fault, target: *target, length };
+            chain.extend(self.fault(palette, Some(*effect)).map(link));
+        }
+        chain
+    }
+
+    /// A node catches up, and may then be needed for a quorum. Nothing if no node may crash.
+    pub(super) fn catch_up_chains(&mut self) -> Option<Vec<Chain>> {
+        let outages = self.verbs();
+        let crashes = vec![outages.iter().find(|it| stops_node(it))?.clone()];
+        let palette = &Palette { outages, crashes, others: Vec::new() };
+        Some(vec![
+            self.follow_one_of(CATCH_UPS, palette),
+            self.follow_one_of(&[FAILING_LEADER, &[]], palette),
+        ])
+    }
+
     fn chain(&mut self, palette: &Palette) -> Chain {
         let mut chain = Chain::new();
         if self.ideas.has(Idea::Chains)
             && self.ideas.has(Idea::Patterns)
             && self.chance(PATTERN_PERCENT)
         {
-            for (start, delay, effect, target, length) in PATTERNS[self.index(PATTERNS)] {
-                let (delay, length) = (self.within(*delay), self.within(*length));
-                let link =
-                    |fault| Link { start: start.clone(), delay, fault, target: *target, length };
-                chain.extend(self.fault(palette, Some(*effect)).map(link));
-            }
+            chain = self.follow_one_of(PATTERNS, palette);
         } else {
             let count = self.stream.between(1, 4);
             chain.extend((0..count).filter_map(|_| self.link(palette)));
@@ -250,8 +274,9 @@ impl Generator<'_> {
                 chain.extend(self.fault(palette, Some(Effect::Outage)).map(outage));
             }
         }
-        if self.ideas.has(Idea::Events) && self.chance(40) {
-            let link = self.link_at_event(|_, _| true);
+        // A single node has no protocol to upset, so the moment of a fault is all that matters.
+        if self.ideas.has(Idea::Events) && (self.profile.victims == 1 || self.chance(40)) {
+            let link = self.link_at_any_event();
             self.insert(&mut chain, link);
         }
         if !self.ideas.has(Idea::Chains) {

@@ -1,5 +1,6 @@
 //! The requests and the cluster of a guided case. Pure.
 
+use super::corpus::{Input, Load};
 use super::ideas::{Idea, Ideas};
 use crate::case::TestCase;
 use crate::exit::Failure;
@@ -10,27 +11,25 @@ use std::time::Duration;
 use targets::catalogue::Interface;
 use targets::seed::Seed;
 
-/// A seed for each group of settings, so that a mutation changes one group. Stored seeds, unlike
-/// stored values, cannot override what the user has set or the system file allows.
-pub(super) type Load = [u32; 6];
-
 /// A time-out is at least so many times the slowest operation of the calibration.
 const TIMEOUT_FACTOR: u64 = 8;
 
-/// A case with this load and no faults.
+/// A case with the load of this input and no faults.
 pub(super) fn apply(
-    load: Load,
+    input: &Input,
     template: &CaseTemplate,
     profile: &Profile,
     ideas: Ideas,
 ) -> Result<TestCase, Failure> {
-    let [system, rates, clients, requests, values, nodes] = load.map(|it| Seed(it.into()));
+    let [system, rates, clients, requests, values, nodes] = input.load.map(|it| Seed(it.into()));
     let usual = template.draw_load(system, Focus::AllFaults).resolve()?;
     let mut draft = usual.draft();
     let (spec, is_free) = (&mut draft.spec, |flag| !template.pinned.contains(flag));
 
     let mut stream = rates.stream("rates");
-    if is_free("rate") && ideas.has(Idea::Bursts) {
+    if is_free("rate") && input.is_catch_up {
+        spec.rate = Some(stream.spread(120, 400) as u32);
+    } else if is_free("rate") && ideas.has(Idea::Bursts) {
         // Operations take most of the CPU time of a cluster, so few cases get many.
         let (low, high) = weighted(&mut stream, &[(3, (40, 120)), (1, (120, 400))]);
         let rate = stream.spread(low, high) as u32;
@@ -55,7 +54,9 @@ pub(super) fn apply(
         spec.keys = Some(stream.spread(1, 24) as u32);
     }
     if is_free("mix") && usual.workload.has("mix") {
-        spec.mix = weighted(&mut stream, &[(2, spec.mix), (2, (6, 1, 1)), (1, (1, 2, 1))]);
+        let mostly_writes = (1, 2, 1);
+        let mixes = [(2, spec.mix), (2, (6, 1, 1)), (1, mostly_writes)];
+        spec.mix = if input.is_catch_up { mostly_writes } else { weighted(&mut stream, &mixes) };
     }
     let mut stream = values.stream("values");
     if stream.below(4) == 0 && usual.supports_value_size() {

@@ -6,6 +6,7 @@
 //!                   '------------------------ mutation -----------------'
 //! ```
 
+mod aim;
 pub(crate) mod corpus;
 mod generate;
 mod ideas;
@@ -22,28 +23,28 @@ use super::{Knowledge, Measure, Strategy};
 use crate::case::{CaseDraft, TestCase};
 use crate::config::PartialSpec;
 use crate::exit::Failure;
-use crate::search::coverage::Coverage;
 use crate::search::observation::Observation;
 use crate::search::profile::Profile;
 use crate::search::symptom::Cause;
-use corpus::{Corpus, EVENTS_MAX, Input};
+use aim::is_rare;
+use corpus::{Corpus, EVENTS_MAX, Input, Load};
 use generate::Generator;
 use ideas::{Idea, Ideas};
-use link::CHAINS_MAX;
-use std::collections::{BTreeSet, VecDeque};
+use link::Chain;
+use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use steps::Writer;
 use targets::seed::Seed;
 
-/// The share of cases that aim at rare events, and of the others, that of mutations.
+/// The share of a cluster's cases in which a node has much to catch up on.
+const CATCH_UP_PERCENT: u64 = 15;
+
+/// The share of the rest that aim at rare events, and of the others, that of mutations.
 const AIMED_PERCENT: u64 = 25;
 const MUTATED_PERCENT: u64 = 40;
 
 /// The share of those others that also wait for infrequent file events.
 const BACKGROUND_PERCENT: u64 = 25;
-
-/// The share of cases that aim at the events of a finding that rarely reproduces.
-const PURSUING_PERCENT: u64 = 70;
 
 /// After so many cases, one in so many is long and heavy. It can cost as much as 20 others.
 const HEAVY_EVERY: u64 = 60;
@@ -86,23 +87,21 @@ impl Guided {
         self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A new input, or a mutation of one in the corpus.
-    fn input(&self, generator: &mut Generator<'_>, corpus: &mut Corpus) -> Input {
+    /// A new input, or a mutation of one in the corpus, and faults that only this case gets.
+    fn input(&self, generator: &mut Generator<'_>, corpus: &mut Corpus) -> (Input, Chain) {
+        let load = std::array::from_fn(|_| generator.stream.draw() as u32);
         if self.ideas.has(Idea::Events)
-            && generator.chance(AIMED_PERCENT)
-            && let Some(input) = aim_at_rare_events(generator, corpus)
+            && let Some(input) = self.aimed_input(generator, corpus, load)
         {
-            return input;
+            let crashes = generator.recovery_crashes(input.is_catch_up);
+            return (input, crashes);
         }
         // A small corpus says little about what is rare.
         let is_mutated = generator.chance(MUTATED_PERCENT.min(2 * corpus.entries.len() as u64));
         let parent = is_mutated.then(|| corpus.choose(&mut generator.stream, |_| true)).flatten();
         let mut input = parent.map_or_else(
-            || Input {
-                load: std::array::from_fn(|_| generator.stream.draw() as u32),
-                chains: Vec::new(),
-            },
-            |it| it.input,
+            || Input::new(load, Vec::new()),
+            |it| Input::new(it.input.load, it.input.chains),
         );
         if let Some(other) = generator.stream.pick(&corpus.entries).filter(|_| is_mutated) {
             (0..generator.stream.between(2, 8))
@@ -116,10 +115,26 @@ impl Guided {
         };
         generator.fit(&mut input.chains, (100 * budget_ms).div_ceil(failover_ms));
         if self.ideas.has(Idea::Events) && generator.chance(BACKGROUND_PERCENT) {
-            input.chains.insert(0, generator.background_links(Vec::new(), |_| true));
-            input.chains.truncate(CHAINS_MAX);
+            input.prepend(generator.background_links(Vec::new(), |_| true));
+            return (input, generator.recovery_crashes(false));
         }
-        input
+        (input, Chain::new())
+    }
+
+    /// For a share of the cases, an input that is meant to cause rare events.
+    fn aimed_input(
+        &self,
+        generator: &mut Generator<'_>,
+        corpus: &mut Corpus,
+        load: Load,
+    ) -> Option<Input> {
+        let has_files = generator.coverage.events.values().any(|it| it.event.is_of_file());
+        // Its length follows from the events of the recovery, not from `--run-time`.
+        let may_lag = generator.profile.victims > 1 && self.events.template.run_time.is_none();
+        if has_files && may_lag && generator.chance(CATCH_UP_PERCENT) {
+            return Some(Input { load, chains: generator.catch_up_chains()?, is_catch_up: true });
+        }
+        generator.chance(AIMED_PERCENT).then(|| generator.aim_at_rare_events(corpus))?
     }
 
     /// Nothing if the hunt's faults leave no valid scenario of the input.
@@ -137,14 +152,16 @@ impl Guided {
             (&self.events.template, self.ideas, seed.stream("chains"));
         let avoided = if stream.below(10) == 0 { &[] } else { known };
         let generator = &mut Generator { stream, profile, coverage, avoided, ideas };
-        let input = pursue(generator, corpus, pursued_events)
-            .unwrap_or_else(|| self.input(generator, corpus));
-        let loaded = load::apply(input.load, template, profile, ideas)?;
+        let (input, crashes) = match generator.pursue(corpus, pursued_events) {
+            Some(input) => (input, Chain::new()),
+            None => self.input(generator, corpus),
+        };
+        let loaded = load::apply(&input, template, profile, ideas)?;
         let (roster, has_files) = (&loaded.roster(), !loaded.runs_in_memory());
         let failover_ms = load::failover_ms(input.load, profile);
         let stream = seed.stream("steps");
         let steps = Writer { stream, profile, coverage, avoided, roster, has_files, failover_ms }
-            .write(&input.chains);
+            .write(&crashes, &input.chains);
         if steps.certain_faults == 0 {
             return Ok(None);
         }
@@ -160,51 +177,6 @@ impl Guided {
         pending.truncate(PENDING_MAX);
         Ok(Some(case))
     }
-}
-
-/// Repeats an input that has caused rare events, with faults at the least-tried of them.
-fn aim_at_rare_events(generator: &mut Generator<'_>, corpus: &mut Corpus) -> Option<Input> {
-    let coverage = &generator.coverage;
-    let events = corpus.entries.iter().flat_map(|it| &it.events).filter(|it| is_rare(coverage, it));
-    let events = BTreeSet::from_iter(events.cloned());
-    let first = generator.link_at_event(|name, _| events.contains(name))?;
-    let mut entry = corpus.choose(&mut generator.stream, |it| {
-        it.events.iter().any(|name| first.event() == Some(name))
-    })?;
-    generator.drop_tried_events(&mut entry.input.chains);
-    let is_of_entry =
-        |name: &str| events.contains(name) && entry.events.iter().any(|it| it == name);
-    entry.input.chains.insert(0, generator.background_links(vec![first], is_of_entry));
-    entry.input.chains.truncate(CHAINS_MAX);
-    Some(entry.input)
-}
-
-/// Repeats an input that has caused one of these events, with a fault at that event alone.
-fn pursue(
-    generator: &mut Generator<'_>,
-    corpus: &mut Corpus,
-    events: &BTreeSet<String>,
-) -> Option<Input> {
-    if events.is_empty() || !generator.chance(PURSUING_PERCENT) {
-        return None;
-    }
-    let mut entry = corpus
-        .choose(&mut generator.stream, |it| it.events.iter().any(|name| events.contains(name)))?;
-    let link = generator.link_at_event(|name, _| {
-        events.contains(name) && entry.events.iter().any(|it| it == name)
-    })?;
-    let chains = &mut entry.input.chains;
-    chains.iter_mut().for_each(|chain| chain.retain(|it| it.event().is_none()));
-    chains.insert(0, vec![link]);
-    chains.truncate(CHAINS_MAX);
-    Some(entry.input)
-}
-
-/// Whether many cases would wait for this event in vain. File events are few, and worth more.
-fn is_rare(coverage: &Coverage, event: &str) -> bool {
-    coverage.events.get(event).is_some_and(|stats| {
-        3 * stats.cases <= coverage.cases * if stats.event.is_of_file() { 2 } else { 1 }
-    })
 }
 
 impl Strategy for Guided {

@@ -26,12 +26,20 @@ const LONG: Range = (200, 350);
 const VARIED: Range = (10, 200);
 
 /// Each fault has a start, a delay, an effect, a target and a length.
-type Pattern = &'static [(Start, Range, Effect, Target, Range)];
+pub(super) type Pattern = &'static [(Start, Range, Effect, Target, Range)];
+
+/// A deposed leader returns.
+pub(super) const FAILING_LEADER: Pattern = &[(Overlap, AT_ONCE, Outage, Leader, FAILOVER)];
+
+/// A node catches up from running peers, or from peers that have only what they stored.
+pub(super) const CATCH_UPS: &[Pattern] = &[
+    &[(Overlap, AT_ONCE, Crash, Target::Any, LONG)],
+    &[(Overlap, AT_ONCE, Crash, Follower, LONG), (Overlap, (120, 190), Crash, Others, BRIEF)],
+];
 
 #[rustfmt::skip]
 pub(super) const PATTERNS: &[Pattern] = &[
-    // A deposed leader returns.
-    &[(Overlap, AT_ONCE, Outage, Leader, FAILOVER)],
+    FAILING_LEADER,
     // Each leader is deposed before it has caught the others up.
     &[
         (Overlap, AT_ONCE, Outage, LeadersMinority, FAILOVER),

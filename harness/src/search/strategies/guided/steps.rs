@@ -9,7 +9,7 @@ use crate::search::profile::Profile;
 use crate::search::strategies::at_event::{EventStep, cause};
 use crate::search::symptom::Cause;
 use nemesis::fault::Need;
-use nemesis::registry::{self, FaultType, Feature, Verb};
+use nemesis::registry::{self, Feature, Verb};
 use nemesis::scenario::Roster;
 use std::collections::BTreeSet;
 use targets::seed::Stream;
@@ -18,6 +18,7 @@ use targets::seed::Stream;
 pub(super) const CUT: &str = "cut";
 
 const HOLD_MS_MAX: u64 = 150;
+const LENGTH_MS_MIN: u64 = 20;
 
 pub(super) struct Writer<'a> {
     pub(super) stream: Stream,
@@ -36,6 +37,7 @@ pub(super) struct Steps {
     pub(super) expected_ms: u64,
     /// How many of its faults wait for no event.
     pub(super) certain_faults: usize,
+    after_first_fault: Vec<String>,
     /// Classes that must not come again before the next heal.
     active_classes: BTreeSet<String>,
     has_upgraded: bool,
@@ -66,8 +68,18 @@ impl Steps {
 }
 
 impl Writer<'_> {
-    pub(super) fn write(mut self, chains: &[Chain]) -> Steps {
+    /// `crashes` wait for events throughout the chains. Those of [`Target::Same`] wait only on the
+    /// first victim, since the other nodes have the same events for other reasons.
+    pub(super) fn write(mut self, crashes: &[Link], chains: &[Chain]) -> Steps {
         let mut steps = Steps::default();
+        for link in crashes {
+            let (lines, nodes) = match link.target {
+                Target::Same => (&mut steps.after_first_fault, link.target.words()),
+                _ => (&mut steps.lines, ""),
+            };
+            lines.extend(self.step_at_event(link, nodes, LENGTH_MS_MIN));
+            steps.expected_ms += self.profile.startup_ms;
+        }
         let mut rest_ms = self.profile.first_write_ms() + self.stream.spread(150, 600);
         for chain in chains {
             // These are armed before the rest, since some events come only with the first requests.
@@ -113,24 +125,10 @@ impl Writer<'_> {
             .is_some_and(|it| self.coverage.short_interval_ms(it).is_none())
     }
 
-    /// Whether such faults may add up to most nodes. `--faults kill-one` suits a system that keeps
-    /// its data only in the memory of its replicas.
     fn may_hit_most(&self, fault: &str) -> bool {
-        let verb = registry::verb(registry::class_of(fault));
-        let restarts = |it: &FaultType| it.is_shutdown() || !it.includes.is_empty();
-        let widest = match verb {
-            Some(&Verb::PAUSE) => "pause-majority",
-            Some(Verb { on_all: Some(all), .. }) => all,
-            _ if verb.is_some_and(|it| it.crashes)
-                || registry::find(fault).is_some_and(restarts) =>
-            {
-                "kill-all"
-            }
-            _ => return true,
-        };
-        self.profile.allows(widest)
-            && !(widest != "pause-majority" && self.profile.selection.excludes("kill-majority"))
-            && !Cause::new(fault, true).includes_any(self.avoided)
+        self.profile.allows_on_majority(fault).is_none_or(|is_allowed| {
+            is_allowed && !Cause::new(fault, true).includes_any(self.avoided)
+        })
     }
 
     /// The nearest target that this cluster has and the hunt allows.
@@ -165,11 +163,9 @@ impl Writer<'_> {
 
     /// Nothing if the link is left out.
     fn write_link(&mut self, link: &Link, steps: &mut Steps) -> Option<()> {
-        let length_ms = self.ms(link.length).max(20);
+        let length_ms = self.ms(link.length).max(LENGTH_MS_MIN);
         let step = match &link.start {
-            Start::Event { name, skipped } => {
-                self.step_at_event(link, name, *skipped, length_ms)?
-            }
+            Start::Event { .. } => self.step_at_event(link, "", length_ms)?,
             _ => self.plain_step(link, length_ms, steps)?,
         };
         if self.is_in_background(link) {
@@ -205,6 +201,7 @@ impl Writer<'_> {
             Start::Overlap => steps.wait(self.ms(link.delay)),
         }
         steps.lines.push(step);
+        steps.lines.append(&mut steps.after_first_fault);
         steps.certain_faults += usize::from(!matches!(link.start, Start::Event { .. }));
         (steps.previous_ms, steps.remaining_ms) = (length_ms, steps.remaining_ms.max(length_ms));
         Some(())
@@ -252,13 +249,9 @@ impl Writer<'_> {
         })
     }
 
-    fn step_at_event(
-        &mut self,
-        link: &Link,
-        name: &str,
-        skipped: u8,
-        length_ms: u64,
-    ) -> Option<String> {
+    /// In the background it waits on `watched`, or if that is empty, on any node.
+    fn step_at_event(&mut self, link: &Link, watched: &str, length_ms: u64) -> Option<String> {
+        let Start::Event { ref name, skipped } = link.start else { return None };
         let stats = self.coverage.events.get(name)?;
         let action =
             format!("{}{}", link.fault, if link.target == Target::All { " all" } else { "" });
@@ -269,11 +262,11 @@ impl Writer<'_> {
         }
         // The second occurrence of a rare event may never come.
         let skipped = if stats.times > 3 * stats.cases { skipped } else { 0 };
-        let awaited = self.coverage.short_interval_ms(stats).map(|interval_ms| {
-            (self.target(link, false).words(), self.failover_ms / 2 + 2 * interval_ms)
-        });
+        let within_ms =
+            self.coverage.short_interval_ms(stats).map(|ms| self.failover_ms / 2 + 2 * ms);
+        let nodes = if within_ms.is_some() { self.target(link, false).words() } else { watched };
         // It could fire while another node is down.
-        if awaited.is_none()
+        if within_ms.is_none()
             && !stats.while_starting
             && !self.may_hit_most(&link.fault)
             && self.nodes() > 1
@@ -283,8 +276,17 @@ impl Writer<'_> {
         let (survivors, hold_ms) =
             (&self.survivors(&link.fault), self.ms(link.delay).clamp(5, HOLD_MS_MAX));
         Some(
-            EventStep { stats, skipped, awaited, action: &action, survivors, hold_ms, length_ms }
-                .text(),
+            EventStep {
+                stats,
+                skipped,
+                nodes,
+                within_ms,
+                action: &action,
+                survivors,
+                hold_ms,
+                length_ms,
+            }
+            .text(),
         )
     }
 }

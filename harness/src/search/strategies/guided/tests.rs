@@ -52,7 +52,7 @@ fn a_corpus_brings_no_fault_that_the_hunt_does_not_allow() {
     };
     let chain = ["kill", "kill", "wipe", "power-off", "kill all; wipe"].map(link).to_vec();
     for seed in 0..30 {
-        let input = Input { load: [seed; 6], chains: vec![chain.clone()] };
+        let input = Input::new([seed; 6], vec![chain.clone()]);
         knowledge.corpus.add(input, &BTreeSet::new(), Vec::new());
     }
     let cases = scenarios(&guided, &mut knowledge, &[]);
@@ -80,7 +80,7 @@ fn random_log_text_fills_neither_the_corpus_nor_the_other_features() {
         };
         let features = seen((0..50).map(line).collect(), &[]);
         corpus.count(&features);
-        corpus.add(Input { load: [case; 6], chains: Vec::new() }, &features, Vec::new());
+        corpus.add(Input::new([case; 6], Vec::new()), &features, Vec::new());
     }
     assert!(corpus.size().0 == ENTRIES_MAX && corpus.size().1 <= 4096);
     let assertion = seen(Vec::new(), &[7]);
@@ -98,13 +98,33 @@ fn no_step_waits_for_an_election_unless_the_leader_is_known() {
 }
 
 #[test]
-fn each_file_event_of_a_recovery_gets_a_fault_within_a_hundred_cases() {
+fn one_case_crashes_a_rare_recovery_at_each_of_its_file_events() {
     let (guided, mut knowledge) = calibrated("raft", "--nodes 3");
     let rename = |file| {
         let event = json!({"kind": "file", "is_after": false, "operation": "rename", "path": file});
         serde_json::from_value(json!({"event": event, "while_starting": true, "times": 1})).unwrap()
     };
     knowledge.coverage.add(&Vec::from_iter(('a'..='t').map(rename)), &[], 0);
-    let steps = scenarios(&guided, &mut knowledge, &[]).concat();
-    assert_eq!(('a'..='t').find(|file| !steps.contains(&format!("rename {file} while"))), None);
+    let cases = scenarios(&guided, &mut knowledge, &[]);
+    for nodes in ["", " on the same nodes"] {
+        let has_all = |steps: &&String| {
+            ('a'..='t').all(|file| steps.contains(&format!("rename {file}{nodes} while")))
+        };
+        assert!(cases.iter().filter(has_all).count() >= 5, "{nodes}");
+    }
+}
+
+#[test]
+fn rare_events_do_not_crowd_out_the_write_path_of_a_single_node() {
+    let (guided, mut knowledge) = calibrated("raft", "--nodes 1 --faults kill");
+    let write = |file, times| {
+        let event = json!({"kind": "file", "is_after": false, "operation": "write", "path": file});
+        let count =
+            json!({"event": event, "while_starting": false, "times": times, "bursts": times});
+        serde_json::from_value(count).unwrap()
+    };
+    knowledge.coverage.add(&Vec::from_iter(('a'..='y').map(|file| write(file, 1))), &[], 1000);
+    (0..50).for_each(|_| knowledge.coverage.add(&[write('z', 5)], &[], 1000));
+    let cases = scenarios(&guided, &mut knowledge, &[]);
+    assert!(cases.iter().filter(|it| it.contains("write z on any")).count() > 50);
 }
