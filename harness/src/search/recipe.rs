@@ -288,6 +288,24 @@ mod tests {
     }
 
     #[test]
+    fn an_event_counts_on_any_node_once_the_previous_fault_has_other_victims() {
+        let kill = |node: &str| TimedStep {
+            words: (format!("kill {node}"), String::new()),
+            victims: [node.to_owned()].into(),
+            ..TimedStep::default()
+        };
+        let mut trigger = FiredTrigger::new(Event::Transfer, 0, "kill".to_owned());
+        trigger.when += " on the same nodes";
+        let at_event = TimedStep { trigger: Some(trigger), ..kill("n1") };
+        let case = CaseDraft::parse(["raft"]).unwrap().resolve().unwrap();
+        for (previous, is_kept) in [("n1", true), ("n2", false)] {
+            let steps =
+                Recipe::new(&case, &[kill(previous), at_event.clone()], 0).lines().join("; ");
+            assert_eq!(steps.contains("on the same nodes"), is_kept, "{steps}");
+        }
+    }
+
+    #[test]
     fn a_step_at_startup_is_armed_before_its_node_starts_inside_an_overlap() {
         let step = |text: &str, start_ms, length_ms, healed_ms| TimedStep {
             words: (text.to_owned(), String::new()),
