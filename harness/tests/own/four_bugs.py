@@ -30,7 +30,9 @@ def create(name: str) -> int:
 
 def answer(key: str, value: str = "") -> str:
     if value:
-        os.write(log, f"\n{key} {value} .".encode())
+        record = f"\n{key} {value} .".encode()
+        while record:  # A disk error can cause a short write.
+            record = record[os.write(log, record) :]
         if "no-sync" not in bugs:
             os.fsync(log)
         values[key] = value
