@@ -38,6 +38,10 @@ const FAILURES_MAX: u32 = 5;
 /// So many findings that ran in memory are run again into the store.
 const STORED_MAX: usize = 20;
 
+/// The hunt waits while it stores a finding, whose verdict it has already. A check that was
+/// undecided in the search would otherwise use the whole default budget of five minutes.
+const STORED_CHECK_BUDGET: Duration = Duration::from_secs(30);
+
 /// A tentative run may take as long as the rest of the calibration, or this long.
 const TENTATIVE_MIN: Duration = Duration::from_secs(5);
 
@@ -419,7 +423,10 @@ impl Search<'_> {
         let origin = format!("hunt {name}, case {}", finding.index);
         let stored = CaseDraft::parse(finding.words.iter().skip(2))
             .and_then(CaseDraft::resolve)
-            .and_then(|case: TestCase| keep(&case, store, &origin, true, None));
+            .and_then(|mut case| {
+                case.spec.check_budget = STORED_CHECK_BUDGET;
+                keep(&case, store, &origin, true, None)
+            });
         let failures = match stored {
             Ok(stored) if stored.ending == Ending::Invalid => {
                 finding.run = stored.failures.is_empty().then(|| stored.run.name());
