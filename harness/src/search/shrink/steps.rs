@@ -58,6 +58,9 @@ const ROUNDS_MAX: usize = 3;
 /// Each further try of a simulated run is so much later: a prime, to fall between periodic events.
 const SHIFT_MS: u64 = 37;
 
+/// A simulated fault that was still in force when its run stopped lasts at least so long.
+const INTERRUPTED_MS_MIN: u64 = 5000;
+
 /// So many faults near the evidence are guessed to be the cause, the nearest also with the fault
 /// before them.
 const GUESSES: usize = 12;
@@ -78,6 +81,7 @@ impl Shrinker<'_> {
         let has_steadier_variants = whole.len() > 1;
         // A bug may also be one of a particular node.
         whole.push(Recipe { equal_nodes: None, ..self.recipe.clone() });
+        self.extend_interrupted_faults();
         let is_reproduced =
             self.replace_chain() || self.guess() || self.adopt_first(&whole, WHOLE_TRIES);
         if is_reproduced {
@@ -111,6 +115,25 @@ impl Shrinker<'_> {
         }
         self.reserved_runs = 0;
         self.needs_more_time |= self.rate.runs == 0 && self.out_of_time()();
+    }
+
+    /// A simulated run stops right at its violation, which leaves a fault just long enough for
+    /// those very requests. Each removal before it shifts them, so no removal would fail again.
+    fn extend_interrupted_faults(&mut self) {
+        let is_wanted = self.recipe.is_simulated() && self.symptom.crash.is_none();
+        let Some(evidence_ms) = self.original.evidence_ms.iter().max().filter(|_| is_wanted) else {
+            return;
+        };
+        for step in &mut self.recipe.steps {
+            if step.start_ms <= *evidence_ms
+                && step.healed_ms >= self.recipe.main_ms
+                && let Some(length_ms) = &mut step.length_ms
+            {
+                let more_ms = INTERRUPTED_MS_MIN.saturating_sub(*length_ms);
+                *length_ms += more_ms;
+                step.healed_ms += more_ms;
+            }
+        }
     }
 
     fn measure(&mut self) {
