@@ -59,6 +59,9 @@ fn a_hunt_finds_a_stale_read_that_replays_and_shrinks_until_the_program_is_fixed
     let Some(directory) = describe("stale") else { return };
     let hunt = "hunt --on sim --seeds 60 --faults partition --stop-on violation";
     expect(&directory, hunt, 1, "tribunal replay");
+    // With this seed, the pause can be removed only if the partition keeps its time.
+    let file = directory.path().join("tribunal.toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap() + "seed = 219824456\n").unwrap();
     let steps = "wait 2s; pause n1 for 50ms; heal; wait 1s; isolate n2; wait 40s";
     scenario(&directory, steps, 1, "is repeatable");
     assert!(stored(&directory, "trace.txt").contains("read_ok"));

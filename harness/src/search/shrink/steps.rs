@@ -327,6 +327,16 @@ impl Shrinker<'_> {
         let is_screened =
             !self.recipe.is_simulated() && self.recipe.steps.len() >= *SCREENED_FAULTS.start();
         self.remove_chunks(|_, is_single| is_single || !is_screened);
+        // A simulation repeats its requests, so a fault may be needed only for the time that it
+        // takes. Its removal then fails only if the others stay at their original times.
+        if self.recipe.is_simulated() && self.recipe.is_compact {
+            let (faults, shift_ms) = (self.recipe.steps.len(), self.recipe.shift_ms);
+            (self.recipe.is_compact, self.recipe.shift_ms) = (false, 0);
+            self.remove_chunks(|_, is_single| is_single);
+            if self.recipe.steps.len() == faults {
+                (self.recipe.is_compact, self.recipe.shift_ms) = (true, shift_ms);
+            }
+        }
     }
 
     /// Tries each single removal side by side, and then together those that still fail. That takes
