@@ -165,7 +165,7 @@ impl Journal {
                 "`leave` or `join` of [membership] kept failing",
             );
         }
-        if observed.crash_states.has_unknown_sync_range && !observed.has_failed() {
+        if observed.crash_states.has_unknown_sync_range {
             *self.reason_codes.entry(Reason::DiskLimit).or_default() += 1;
         }
         let known = self.tally.reasons.clone();
