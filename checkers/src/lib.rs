@@ -26,6 +26,7 @@ pub mod progress;
 pub mod provenance;
 pub mod reason;
 pub mod recovery;
+pub mod service;
 pub mod stats;
 pub mod still_answering;
 #[cfg(test)]

@@ -51,6 +51,8 @@ reasons! {
     RestartFailed = "restart-failed": "The command that restarts a service failed."
     LogIncomplete = "log-incomplete": "Part of a log could not be searched for log patterns."
 
+    CommandFailed = "command-failed": "A listing, an invariant or a test command could not run."
+    NoRetries = "no-retries": "Operations have `retry`, but none was retried."
     // Faults without effect.
     OutOfTime = "out-of-time": "The run or the fault's window ended before the fault began."
     Unsupported = "unsupported": "The environment does not support the fault."

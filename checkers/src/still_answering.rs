@@ -217,7 +217,9 @@ fn response(history: &History, node: Option<&str>, window: &Window) -> Response 
         };
         let complete = &events[complete];
         // A compare-and-set fails on a healthy node, too.
-        let is_answer = complete.kind == EventType::Ok;
+        let is_answer = complete.kind == EventType::Ok
+// A retry may have gone to another node.
+&& node.is_none_or(|it| complete.node == it);
         let is_refusal = complete.kind == EventType::Fail && history.text(invoke.f) != "read";
         let is_slow = complete.time_ns.saturating_sub(invoke.time_ns) > length_ns / 2;
         was_disturbed |= is_slow || !is_answer && !is_refusal;

@@ -4,6 +4,7 @@
 use crate::budget::Budget;
 use crate::history::{Datum, Event, EventType, History, Process, Symbols};
 use crate::invariants::evidence_at;
+use crate::service::Attempt;
 use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use crate::words::quoted;
 use serde::{Deserialize, Serialize};
@@ -62,11 +63,12 @@ impl CheckerResult {
 
 /// What the program reads: each operation with its outcome, in the order of their invocations.
 pub fn operations(history: &History) -> impl Iterator<Item = Value> {
-    history.operations().iter().map(|operation| {
+    let mut retried = Attempt::by_operation(history);
+    history.operations().iter().map(move |operation| {
         let invoke = &history.events()[operation.invoke_index()];
         let complete = operation.complete_index().map(|index| &history.events()[index]);
         let outcome = operation.outcome(history);
-        json!({
+        let mut line = json!({
             "index": operation.invoke_index(),
             "process": invoke.process.number(),
             "node": invoke.node.map(|node| history.text(node)),
@@ -77,7 +79,9 @@ pub fn operations(history: &History) -> impl Iterator<Item = Value> {
             "error": complete.and_then(|event| event.error).map(|error| history.text(error)),
             "start": invoke.time_ns,
             "end": complete.filter(|_| outcome != EventType::Info).map(|event| event.time_ns),
-        })
+        });
+if let Some(attempts) = retried.remove(&operation.invoke_index()) { line["attempts"] = json!(attempts); }
+line
     })
 }
 

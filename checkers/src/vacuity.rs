@@ -83,6 +83,19 @@ pub fn check_with_faults(
     judgement(&stats, counts, &reasons)
 }
 
+/// As [`check_with_faults`], for a run whose requests come from a command and are not recorded.
+pub fn check_only_faults(
+    history: &History,
+    counts: (usize, usize),
+    of_faults: Vec<(Reason, String)>,
+) -> Judgement {
+    let reasons =
+        stats::interrupted(history).map_or(of_faults, |why| vec![(Reason::IncompleteRun, why)]);
+    let mut judgement = judgement(&stats::stats(history), counts, &reasons);
+    judgement.figures.retain(|(name, _)| !name.starts_with("acknowledged"));
+    judgement
+}
+
 fn workload_reasons(
     history: &History,
     stats: &Stats,

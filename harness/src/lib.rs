@@ -17,6 +17,7 @@ pub mod cli;
 pub mod commands;
 mod compat;
 mod config;
+mod control;
 pub mod exit;
 mod run;
 mod search;
@@ -81,6 +82,14 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
     if words.len() == 2 && words[1] == targets::external::CLIENTS_FLAG {
         let served = targets::external::serve_clients().map_err(|error| error.to_string());
         return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(exit::Failure::SetUp));
+    }
+    if let [_, flag, settings, _, ..] = &words[..]
+        && flag == control::supervisor::FLAG
+    {
+        let served = control::supervisor::main(&settings.to_string_lossy(), &words[3..]);
+        return exit::conclude(
+            served.map(|()| exit::Ending::Valid).map_err(|it| exit::Failure::SetUp(it.to_string())),
+        );
     }
     match Invocation::parse_words(words) {
         Ok(invocation) => {

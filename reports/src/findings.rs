@@ -11,6 +11,7 @@ use crate::logs::LogView;
 use crate::operations::Operations;
 use crate::scene::Scene;
 use crate::silence::SilenceView;
+use crate::trail::Trail;
 use crate::{RunContext, text};
 use checkers::verdict::{Evidence, Judgement, Verdict};
 
@@ -32,8 +33,16 @@ pub(crate) struct Finding {
     pub(crate) checker: String,
     pub(crate) sentence: String,
     pub(crate) scene: Option<Scene>,
+    pub(crate) trail: Option<Trail>,
     pub(crate) leases: Option<Leases>,
     pub(crate) drawing: Drawing,
+}
+
+impl Finding {
+    /// Lines that are only near the violation would then distract from those about its value.
+    pub(crate) fn has_logged_trail(&self) -> bool {
+        self.trail.as_ref().is_some_and(|trail| trail.lines.0 > 0)
+    }
 }
 
 #[derive(Debug)]
@@ -74,6 +83,7 @@ impl Findings {
             checker: text::bounded(checker, 60),
             sentence: text::plain_long(evidence.sentence()),
             scene: focus.as_ref().map(|focus| Scene::of(evidence, focus, cluster, context, &logs)),
+            trail: Trail::of(checker, evidence, operations.history, cluster, &logs),
             leases: match evidence {
                 Evidence::Order(order) if *checker == leases::CHECKER => {
                     Leases::of(order, operations)
@@ -81,6 +91,7 @@ impl Findings {
                 _ => None,
             },
             drawing: match evidence {
+                _ if *checker == checkers::service::effects::CHECKER => Drawing::Nothing,
                 Evidence::Order(order) if order.ops.iter().all(is_note) => Drawing::Nothing,
                 Evidence::Order(order) => Drawing::Order(Counterexample::of(order)),
                 Evidence::Silence(silence) => Drawing::Silence(SilenceView::of(silence)),

@@ -12,6 +12,8 @@ use crate::text;
 use checkers::history::History;
 use checkers::history::fault_action::FaultAction;
 use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
+use checkers::service::Record;
+use checkers::service::test_command::{NamedTest, TestRun};
 use std::collections::BTreeMap;
 
 /// Whether a fault took effect.
@@ -56,6 +58,8 @@ pub(crate) struct Fault {
     /// The nodes that it was seen to kill, and to pause.
     pub(crate) killed: Vec<String>,
     pub(crate) paused: Vec<String>,
+    /// When it hit a connection, and how.
+    pub(crate) hits: Vec<(u64, String)>,
     pub(crate) effect: Effect,
     pub(crate) undo: Undo,
     pub(crate) start_ns: u64,
@@ -74,6 +78,7 @@ impl Fault {
             action: None,
             killed: Vec::new(),
             paused: Vec::new(),
+            hits: Vec::new(),
             effect: Effect::Unanswered,
             undo: Undo::Never,
             start_ns: time_ns,
@@ -112,6 +117,11 @@ impl Fault {
             }
             FaultStep::Healed => {
                 self.undo = Undo::Healed(said);
+                let hits = note.seen["links"]["hits"].as_array().into_iter().flatten();
+                self.hits.extend(hits.filter_map(|hit| {
+                    let age_ns = hit["age_us"].as_u64()?.saturating_mul(1000);
+                    Some((time_ns.saturating_sub(age_ns), text::plain(hit["text"].as_str()?)))
+                }));
                 self.end_ns = Some(time_ns);
             }
             FaultStep::HealFailed => self.undo = Undo::Failed(said),
@@ -178,6 +188,7 @@ pub(crate) struct Happenings {
     pub(crate) faults: Vec<Fault>,
     pub(crate) leaders: Vec<Leader>,
     pub(crate) deaths: Vec<Death>,
+    pub(crate) tests: Vec<NamedTest>,
 }
 
 impl Happenings {
@@ -204,6 +215,7 @@ impl Happenings {
                 Some(Note::Reached { .. }) | None => {}
             }
         }
+        all.tests.extend(TestRun::all_in(history).flat_map(|(_, run)| run.tests));
         all.faults = faults.into_values().collect();
         all.faults.sort_by_key(|fault| (fault.start_ns, fault.id));
         all

@@ -61,6 +61,7 @@ mod story;
 pub mod suite;
 mod text;
 mod timeline;
+mod trail;
 mod view;
 mod warnings;
 

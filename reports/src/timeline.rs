@@ -68,7 +68,12 @@ impl Timeline {
         let builder = Builder { time: TimeAxis { end_ns }, logs };
         let faults = builder.faults(cluster);
         let bands = faults.segments.clone();
-        let mut rows = vec![builder.phases(happenings), faults, builder.violations()];
+        let mut rows = vec![
+            builder.phases(happenings),
+            builder.tests(happenings),
+            faults,
+            builder.violations(),
+        ];
         rows.extend((0..cluster.nodes.len()).map(|node| builder.node(cluster, node)));
         rows.retain(|row| !row.segments.is_empty());
         Self { end_us: end_ns / 1_000, rows, bands }
@@ -95,6 +100,25 @@ impl Builder<'_> {
             |((start_ns, it), end_ns)| self.segment(*start_ns, end_ns, "phase", phase_word(*it)),
         );
         row("phase", segments.collect())
+    }
+
+    /// Failures are always among them, and are drawn on top.
+    fn tests(&self, happenings: &Happenings) -> StripRow {
+        let mut tests = Vec::from_iter(&happenings.tests);
+        tests.sort_by_key(|test| !test.has_failed());
+        let segments = tests.into_iter().take(MARKS_MAX).rev().map(|test| {
+            let title = text::plain(&format!(
+                "{} ({})",
+                test.name,
+                test.result.as_deref().unwrap_or("no result")
+            ));
+            let class = if test.has_failed() { "down test" } else { "leader test" };
+            Segment {
+                label: text::bounded(&test.name, 80),
+                ..self.segment(test.start_ns, test.end_ns.max(test.start_ns), class, &title)
+            }
+        });
+        row("tests", segments.collect())
     }
 
     /// Each window on the first track that is free at its start.

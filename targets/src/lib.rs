@@ -18,9 +18,9 @@ pub mod systems;
 #[doc(hidden)]
 pub use self::core::threads;
 pub use self::core::{
-    address_book, client, environment, events, fresh_keys, interfaces, kv_client, links, machine,
-    node, node_names, parts, persistence, protocol, remote_client, secrets, seed, service, sys,
-    tap, user_input, vec_map,
+    address_book, client, connections, environment, events, fresh_keys, inspection, interfaces,
+    kv_client, links, machine, node, node_names, parts, persistence, protocol, remote_client,
+    secrets, seed, service, sys, tap, user_input, vec_map,
 };
 use self::core::{named, timers, unconnected};
 

@@ -31,12 +31,15 @@ pub fn has_final_reads(workload: &Workload, settings: &Settings, history: &Histo
     if user_operations::are_used_by(workload) {
         return UserOperations::of(settings).is_ok_and(|operations| operations.has_final());
     }
-    workload.interface != Interface::Commands || templates::has_last_command(settings, history)
+    workload.interface != Interface::Commands
+        || !workload.looks.is_empty() && templates::has_last_command(settings, history)
 }
 
 /// Whether the workload runs test commands, which check the system by themselves.
 pub fn runs_test_commands(workload: &Workload) -> bool {
-    workload.interface == Interface::Commands && !user_operations::are_used_by(workload)
+    workload.interface == Interface::Commands
+        && !user_operations::are_used_by(workload)
+        && !crate::submissions::are_used_by(workload)
 }
 
 /// The function that a workload cannot do without and the target does not serve, if there is one.

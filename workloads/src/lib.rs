@@ -30,6 +30,7 @@ pub mod question;
 pub mod read_back;
 #[doc(hidden)]
 pub mod simulate;
+pub mod submissions;
 mod templates;
 pub mod txns;
 pub mod user_operations;

@@ -15,6 +15,9 @@ pub(crate) fn why_never(
     let why = match fault.feature {
         Some(Feature::Upgrade) if !is_program => Some("a bundled system has no second version"),
         Some(Feature::Membership) if !is_program => Some("for a bundled system, use `members`"),
+        Some(Feature::Connections) if !backend.intercepts_connections(is_program) => {
+            Some("it needs local or Docker nodes, or simulated programs; try `cut A to B`")
+        }
         Some(Feature::Deletion) if !is_program || !backend.deletes_nodes() => {
             Some("it needs existing pods, with --on k8s; see docs/kubernetes.md")
         }

@@ -52,6 +52,10 @@ impl Backend for Local {
         }
     }
 
+    fn intercepts_connections(&self, _: bool) -> bool {
+        true
+    }
+
     fn diagnose(&self, _: Option<&str>) -> Result<Ending, Failure> {
         Ok(diagnose())
     }

@@ -117,6 +117,11 @@ pub(crate) trait Backend: Sync {
         None
     }
 
+    /// Whether it can reset or stall single TCP connections.
+    fn intercepts_connections(&self, _is_program: bool) -> bool {
+        false
+    }
+
     /// Whether a controller replaces a deleted node of a user's system.
     fn deletes_nodes(&self) -> bool {
         false

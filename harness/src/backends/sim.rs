@@ -43,6 +43,10 @@ impl Backend for Simulator {
         }
     }
 
+    fn intercepts_connections(&self, is_program: bool) -> bool {
+        is_program
+    }
+
     fn diagnose(&self, _: Option<&str>) -> Result<Ending, Failure> {
         say("bundled systems have no requirements; for your own, use: tribunal try --on sim");
         Ok(Ending::Valid)

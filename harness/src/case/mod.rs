@@ -14,6 +14,7 @@ mod merge;
 mod nodes;
 pub(crate) mod resolve;
 mod scenarios;
+mod service;
 mod stored;
 
 pub use crate::compat::case::{Case, from_words, of_record};

@@ -72,7 +72,7 @@ pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
             let leading = file.and_then(|file| file.leader.as_ref()?.on.as_ref());
             roster.candidates =
                 leading.map_or_else(|| topology.servers(), |it| NodeId::select(&roster.labels, it));
-            roster.client_nodes = Some(topology.client_nodes());
+            roster.client_nodes = spec.command.is_empty().then(|| topology.client_nodes());
             (roster.spared, roster.upgradable) = (topology.spared(), topology.upgradable());
             if let Some(membership) = file.and_then(|file| file.membership.as_ref()) {
                 roster.members = membership.members(&topology);
@@ -95,6 +95,10 @@ pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
     roster.is_users_system = file.is_some();
     roster.restarts_crashed = spec.restart_crashed;
     roster.has_single_channel = file.is_some_and(|file| file.system.speaks.is_some());
+    if let Some(SystemFile { cluster, .. }) = file {
+        let unnamed = (!cluster.verify.is_empty()).then(String::new);
+        roster.invariants = cluster.assert.keys().cloned().chain(unnamed).collect();
+    }
     let commands = file.iter().flat_map(|file| &file.faults);
     roster.commands = commands.map(|(name, fault)| (name.clone(), fault.on.clone())).collect();
     roster

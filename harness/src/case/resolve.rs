@@ -31,12 +31,20 @@ impl TestCase {
         let CaseDraft { system, mut spec } = draft;
         let system = system.with_value_size(spec.value_size)?;
         let target = system.target;
+        let is_exec = !spec.command.is_empty();
+        if let Some(config) = system.configuration.filter(|_| !is_exec) {
+            let hint = "without a client, use your own tests: tribunal exec -- COMMAND";
+            let refuse = |error| Failure::Usage(format!("{}: {error}\n{hint}", system.argument));
+            config.description.require_client().map_err(refuse)?;
+        }
         let workload = match spec.workload.as_str() {
+            _ if is_exec => &super::service::EXEC,
             DEFAULT_WORKLOAD => default_workload(target)?,
             name => workload(name)?,
         };
-        let claim = target.claims.iter().find(|(interface, _)| *interface == workload.interface);
-        let Some((_, claim)) = claim else {
+        let claim =
+            target.claims.iter().find(|(interface, _)| is_exec || *interface == workload.interface);
+        let Some((interface, claim)) = claim else {
             return Err(Failure::Usage(format!(
                 "workload {} needs the interface {}, which {} does not support; it supports {}\n\
                  see: tribunal show {}",
@@ -55,12 +63,14 @@ impl TestCase {
         spec.take_flags_from_options(|name| workload.has(name))?;
         let (options, mut workload_options) = options(target, workload, &spec)?;
         if let Some(own) = system.configuration.and_then(|it| it.description.workload.as_ref())
+            && !is_exec
             && last_value(&workload_options, OPERATIONS_OPTION).is_none()
         {
             workload_options.push((OPERATIONS_OPTION, own.option()));
         }
-        let config = config(target, workload.interface, spec.nodes, bug, &options)?;
+        let config = config(target, *interface, spec.nodes, bug, &options)?;
         let claim = match &spec.claim {
+            _ if is_exec => claim::known(workload.interface, None).map_err(Failure::Usage)?,
             Some(name) => claim::known(workload.interface, Some(name)).map_err(Failure::Usage)?,
             None => claim_with(target, workload.interface, &options).unwrap_or(claim),
         };

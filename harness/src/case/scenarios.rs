@@ -37,29 +37,37 @@ impl TestCase {
         selection: &FaultSelection,
     ) -> Result<(), Failure> {
         let scenarios = self.parse_scenarios()?;
-        for scenario in scenarios {
-            let refusal = if let Some((step, why)) = scenario.unsupported_step(supported) {
-                self.refuse_step(step, &why)
-            } else if let Some(step) = scenario.excluded_step(selection, &self.roster()) {
-                format!("the step `{step}` injects a fault that --faults excludes")
-            } else if let Some(step) =
-                scenario.step_that_needs_leader().filter(|_| !self.finds_leader())
-            {
-                let name = self.target.name;
-                format!(
-                    "`{step}` needs the leader of {name}, which is not known\nsee [leader] in docs/system-file.md"
-                )
-            } else if u128::from(scenario.shortest_ms()) >= self.spec.time.as_millis() {
-                format!(
-                    "the scenario takes at least {} s: increase --time",
-                    scenario.shortest_ms() as f64 / 1e3
-                )
-            } else {
-                continue;
-            };
-            return Err(Failure::Usage(refusal));
-        }
-        Ok(())
+        let refusal = scenarios.iter().find_map(|it| self.refusal_of(it, supported, selection));
+        refusal.map_or(Ok(()), |why| Err(Failure::Usage(why)))
+    }
+
+    pub(super) fn refusal_of(
+        &self,
+        scenario: &Scenario,
+        supported: &Capabilities,
+        selection: &FaultSelection,
+    ) -> Option<String> {
+        Some(if self.is_exec() && scenario.has_end() {
+            "`end` is not supported here: the run ends with its command".to_owned()
+        } else if let Some((step, why)) = scenario.unsupported_step(supported) {
+            self.refuse_step(step, &why)
+        } else if let Some(step) = scenario.excluded_step(selection, &self.roster()) {
+            format!("the step `{step}` injects a fault that --faults excludes")
+        } else if let Some(step) =
+            scenario.step_that_needs_leader().filter(|_| !self.finds_leader())
+        {
+            let name = self.target.name;
+            format!(
+                "`{step}` needs the leader of {name}, which is not known\nsee [leader] in docs/system-file.md"
+            )
+        } else if u128::from(scenario.shortest_ms()) >= self.spec.time.as_millis() {
+            format!(
+                "the scenario takes at least {} s: increase --time",
+                scenario.shortest_ms() as f64 / 1e3
+            )
+        } else {
+            return None;
+        })
     }
 
     /// Refuses the first step against whose fault there is a reason.
@@ -89,12 +97,13 @@ impl TestCase {
     pub(crate) fn needs(&self, need: Need) -> bool {
         self.faults.iter().any(|entry| entry.needs.contains(&need))
             || self.scenarios().iter().any(|scenario| scenario.needs(need))
+            || self.is_exec()
             || need == Need::Disk && (self.spec.events || self.spec.crash_states.is_some())
     }
 
     /// Whether the events of the nodes are recorded, or a step waits for one.
     pub(crate) fn watches_events(&self) -> bool {
-        self.spec.events || self.scenarios().iter().any(Scenario::has_events)
+        self.spec.events || self.is_exec() || self.scenarios().iter().any(Scenario::has_events)
     }
 }
 

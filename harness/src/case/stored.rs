@@ -20,7 +20,9 @@ impl TestCase {
     pub(crate) fn of_record(record: &RunRecord) -> Result<Self, Failure> {
         let flags = record.arguments.get(2..);
         let flags = flags.ok_or_else(|| Failure::Usage("run.json has no command line".into()))?;
-        let mut spec = PartialSpec::parse(flags)?.complete();
+        let mut parts = flags.splitn(2, |word| word == "--");
+        let mut spec = PartialSpec::parse(parts.next().unwrap_or_default())?.complete();
+        spec.command = parts.next().unwrap_or_default().to_vec();
         // The checks add reads, with which the replay would differ from the stored history.
         if record.facts.simulated && record.predates_checks() {
             spec.checks.push(CheckSetting::Disable("all".into()));
@@ -50,7 +52,9 @@ impl TestCase {
     /// The settings that determine the history, with no value left to a default that may change.
     pub(crate) fn stored_spec(&self) -> CaseSpec {
         let (workload, rate) = (self.workload.name.to_owned(), Some(self.rate_per_s()));
-        CaseSpec { workload, rate, seed: Some(self.seed.0), ..self.spec.portable() }
+        let command =
+            self.spec.command.iter().map(|it| targets::secrets::mask(it).into_owned()).collect();
+        CaseSpec { workload, rate, command, seed: Some(self.seed.0), ..self.spec.portable() }
     }
 
     /// The command that repeats the run, word by word.
@@ -70,6 +74,13 @@ impl TestCase {
     }
 
     fn words_of(&self, spec: &CaseSpec) -> Vec<String> {
+        if self.is_exec() {
+            let CaseSpec { workload, rate, op_timeout, .. } = CaseSpec::default();
+            let flags = CaseSpec { workload, rate, op_timeout, ..spec.clone() }
+                .words(&["on", "faults", "time", "nodes", "settle"]);
+            let start = vec!["tribunal".into(), "exec".into(), spec.target.clone()];
+            return [start, flags, vec!["--".into()], spec.command.clone()].concat();
+        }
         // Without these flags, the system's file could override a default that the run had.
         let mut always =
             vec!["on", "faults", "time", "nodes", "clients", "ask", "op_timeout", "settle"];

@@ -44,7 +44,10 @@ Examples:
   # Answer a few prompts, and write ./tribunal.toml
   tribunal init
   # Describe a system that is tested through your own client program
-  tribunal init --name mykv --nodes 3 --port 8080 --client program";
+  tribunal init --name mykv --nodes 3 --port 8080 --client program
+
+  # Test the retries and side effects of the service in a Compose file
+  tribunal init --compose compose.yml";
 
 pub(crate) const TRY: &str = "\
 Examples:
@@ -66,3 +69,20 @@ Examples:
   tribunal shrink
   # Allow more time
   tribunal shrink latest --budget 30m";
+
+pub(crate) const EXEC: &str = "\
+Examples:
+  # Start the cluster of ./tribunal.toml, and let the tests control its faults
+  tribunal exec -- pytest
+
+  # Run an unchanged test suite under random faults
+  tribunal exec shop.toml --faults lost-replies,slow -- go test -count=1 ./...";
+
+pub(crate) const DO: &str = "\
+Examples:
+  # Partition a node, and undo that
+  tribunal do 'isolate db'
+  tribunal do heal
+
+  # Lose the acknowledgement of the next commit
+  tribunal do 'drop a reply from db to api matching \"COMMIT\"'";

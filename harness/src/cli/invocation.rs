@@ -1,6 +1,7 @@
 //! The commands of the program, and its parser. A public argument struct cannot grow, so newer
 //! flags stand beside it in its command.
 
+use super::exec::{DoFlags, ExecFlags};
 use super::functions::FunctionArgs;
 use super::hunt::HuntFlags;
 use crate::backends::Selection;
@@ -49,8 +50,17 @@ pub(crate) struct Invocation {
 pub(crate) enum Action {
     /// Run a system under fault injection, record the history, and check it
     Run(Box<RunFlags>),
+    /// Start a cluster, and run your own test command against it
+    Exec(Box<ExecFlags>),
+    /// Inside `tribunal exec`: take a scenario step, and wait until it has taken effect
+    Do(DoFlags),
     /// Create a system file (tribunal.toml) for your own system
-    Init(InitArgs),
+    Init {
+        #[command(flatten)]
+        args: InitArgs,
+        #[command(flatten)]
+        flags: InitFlags,
+    },
     /// Smoke-test a system file: start the nodes, send a few requests, and report problems
     Try(TryArgs),
     /// Search for violations by running many random cases, in simulation or on real nodes
@@ -204,6 +214,17 @@ pub(crate) struct RunFlags {
 }
 
 #[derive(Debug, Default, Args)]
+pub(crate) struct InitFlags {
+    /// Describe a service with a database, whose requests are retried and have side effects
+    #[arg(long)]
+    pub(crate) service: bool,
+
+    /// The same, with a role for each service of this Compose file
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["start", "nodes"])]
+    pub(crate) compose: Option<PathBuf>,
+}
+
+#[derive(Debug, Default, Args)]
 pub(crate) struct ReplayFlags {
     /// For simulated programs: stop at this time of the run, and keep the nodes' files
     #[arg(long, value_name = "TIME", value_parser = duration)]
@@ -219,7 +240,12 @@ impl Invocation {
         words: impl IntoIterator<Item = impl Into<OsString>>,
     ) -> Result<Self, clap::Error> {
         let mut words: Vec<OsString> = words.into_iter().map(Into::into).collect();
-        let command = words.iter().skip(1).find(|word| *word == "run" || *word == "hunt");
+        // The arguments of a test command may be any words.
+        let command = words
+            .iter()
+            .skip(1)
+            .take_while(|word| *word != "exec" && *word != "do")
+            .find(|word| *word == "run" || *word == "hunt");
         if let Some(is_run) = command.map(|word| word == "run") {
             jepsen_values::translate(&mut words, is_run);
         }
@@ -238,7 +264,9 @@ impl Invocation {
 
 /// The whole command line, in which `--on` takes every backend.
 pub fn parser() -> clap::Command {
-    Invocation::command().mut_subcommands(with_all_backends)
+    Invocation::command()
+        .mut_subcommands(with_all_backends)
+        .mut_subcommand("exec", super::exec::adjust_flags)
 }
 
 #[cfg(test)]

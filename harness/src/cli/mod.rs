@@ -2,6 +2,7 @@
 
 pub mod check;
 pub(crate) mod examples;
+pub(crate) mod exec;
 pub(crate) mod functions;
 pub mod hunt;
 pub(crate) mod invocation;

@@ -30,6 +30,7 @@ struct Types {
     command: Value,
     ready: Value,
     responses: Value,
+    headers: Value,
 }
 
 pub(crate) fn schema() -> Value {
@@ -41,6 +42,7 @@ pub(crate) fn schema() -> Value {
         number: json!({ "type": "integer", "minimum": 0 }),
         command: json!({ "type": ["string", "array"], "items": { "type": "string" } }),
         ready: json!({ "type": ["integer", "string"] }),
+        headers: named(&json!({ "type": "string" })),
         responses: json!({ "type": ["integer", "array", "object"] }),
     };
     let mut schema = table(&[
@@ -52,6 +54,7 @@ pub(crate) fn schema() -> Value {
         ("membership", &types.membership(), "How a node leaves the cluster and joins it again"),
         ("client", &types.client(), "How clients connect to the system"),
         ("workload", &types.workload(), "Custom operations and checker"),
+        ("effects", &types.effects(), "How to list the submitted values that took effect"),
         ("test", &types.test(), "Default flags for tribunal run"),
         ("vary", &named(&json!({ "type": "array" })), "The values of each {vary:NAME}"),
         ("checks", &types.checks(), "Settings for the built-in checks"),
@@ -129,6 +132,21 @@ impl Types {
             ("setup", &steps, "Run once, when every node is ready"),
             ("ready", &steps, "Retried until they succeed"),
             ("teardown", &steps, "Run once, after the final reads"),
+            ("verify", &steps, "Invariants that must hold once the faults are healed"),
+            ("assert", &named(&steps), "Invariants for the step assert, by name"),
+        ])
+    }
+
+    fn effects(&self) -> Value {
+        let Self { text, command, .. } = self;
+        let one = json!({ "enum": ["exactly-once", "at-least-once", "at-most-once", "in-order"] });
+        let expect = json!({ "anyOf": [one, { "type": "array", "items": one }] });
+        table(&[
+            ("run", command, "A command that prints one value per line"),
+            ("request", text, "A request that returns the values"),
+            ("on", text, "A node, or a role to list on each of its nodes"),
+            ("timeout", text, "The timeout of one listing"),
+            ("expect", &expect, "The guarantee; exactly-once by default"),
         ])
     }
 
@@ -167,8 +185,10 @@ impl Types {
         ])
     }
 
-    fn request(&self) -> [(&'static str, &Value, &'static str); 4] {
+    fn request(&self) -> [(&'static str, &Value, &'static str); 6] {
         [
+            ("headers", &self.headers, "Headers of this request"),
+            ("retry", &self.number, "How often an indeterminate request is sent again"),
             ("send", &self.text, "The HTTP method and path"),
             ("body", &self.text, "The request body"),
             ("ok", &self.responses, "Responses that mean the operation took effect"),
@@ -181,11 +201,7 @@ impl Types {
     }
 
     fn client(&self) -> Value {
-        let headers = named(&self.text);
-        let more = [
-            ("headers", &headers, "Headers of this request"),
-            ("version", &self.text, "For read: where to find the version in the response"),
-        ];
+        let more = [("version", &self.text, "For read: where to find the version in the response")];
         let operation = table(&[&self.request()[..], &more].concat());
         let keys = key_names().into_iter().map(|name| (name, &self.any, "See docs/clients.md"));
         let operations =
@@ -206,7 +222,7 @@ impl Types {
             ("read-only", switch, "Whether the operation is read-only"),
             ("final", switch, "Whether the operation also runs after the faults are healed"),
         ];
-        let operations = named(&table(&[own, self.request()].concat()));
+        let operations = named(&table(&[&own[..], &self.request()].concat()));
         table(&[
             ("checker", command, "The program that checks the operations"),
             ("operations", &operations, "The operations, by name"),
@@ -260,6 +276,7 @@ mod tests {
             ("[roles.a.upgrade]", "/properties/roles/additionalProperties/properties/upgrade"),
             ("[cluster]", "/properties/cluster"),
             ("[cluster.setup]", "/properties/cluster/properties/setup/anyOf/1"),
+            ("[effects]", "/properties/effects"),
             ("[leader]", "/properties/leader"),
             ("[faults.a]", "/properties/faults/additionalProperties"),
             ("[membership]", "/properties/membership"),

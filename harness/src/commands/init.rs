@@ -1,5 +1,7 @@
 //! `tribunal init`: writes the description of somebody's own system, from flags or from answers.
 
+use super::init_service;
+use crate::cli::invocation::InitFlags;
 use crate::cli::{Asked, InitArgs};
 use crate::exit::{Ending, Failure};
 use crate::terminal::screen::say;
@@ -8,7 +10,7 @@ use std::io::{self, BufRead, IsTerminal, Write};
 use targets::external::SystemFile;
 
 /// Asks for what no flag says, and writes the file. An old one is never replaced.
-pub(super) fn init(args: &InitArgs) -> Result<Ending, Failure> {
+pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure> {
     let file = args.output.display();
     let taken = || {
         Failure::Usage(format!("{file} exists: choose another name with --output, or remove it"))
@@ -16,25 +18,19 @@ pub(super) fn init(args: &InitArgs) -> Result<Ending, Failure> {
     if args.output.exists() {
         return Err(taken());
     }
-    let name = answered("System name?", args.name.as_deref(), "mykv")?;
-    let start = answered(
-        "Command that starts a node? Placeholders: {id}, {ip}, {data}, {peers:{ip}:8080}",
-        args.start.as_deref(),
-        "./mykv --id={id} --listen={ip}:8080 --peers={peers:{ip}:8080} --data={data}",
-    )?;
-    let port = answered("Client port?", args.port.as_deref(), "8080")?;
-    let nodes = answered("Number of nodes?", args.nodes.as_deref(), "3")?;
-    let client = match args.client {
-        Asked::Http => HTTP,
-        Asked::Program => PROGRAM,
+    let is_service = || {
+        Ok::<_, Failure>(
+            flags.service
+                || args.start.is_none()
+                    && answered("A database, or a service on top of one?", None, "database")?
+                        .contains("service"),
+        )
     };
-    let quoted = |text: &str| toml::Value::from(text).to_string();
-    let text = format!(
-        "[system]\nname  = {}\nnodes = {nodes}\nstart = {}\n\n{}\n{TEST}",
-        quoted(&name),
-        quoted(&start),
-        client.replace("8080", &port)
-    );
+    let text = match &flags.compose {
+        Some(compose) => init_service::of_compose(args, compose)?,
+        None if is_service()? => init_service::of_processes(args),
+        None => database_file(args)?,
+    };
     let read = toml::from_str::<SystemFile>(&text).map_err(|error| error.to_string());
     let checked =
         read.and_then(|description| description.check().map_err(|error| error.to_string()));
@@ -48,6 +44,28 @@ pub(super) fn init(args: &InitArgs) -> Result<Ending, Failure> {
     let path = shell::path(&args.output);
     say(&format!("wrote {file}. Review it, then run: tribunal try {path}"));
     Ok(Ending::Valid)
+}
+
+fn database_file(args: &InitArgs) -> Result<String, Failure> {
+    let name = answered("System name?", args.name.as_deref(), "mykv")?;
+    let start = answered(
+        "Command that starts a node? Placeholders: {id}, {ip}, {data}, {peers:{ip}:8080}",
+        args.start.as_deref(),
+        "./mykv --id={id} --listen={ip}:8080 --peers={peers:{ip}:8080} --data={data}",
+    )?;
+    let port = answered("Client port?", args.port.as_deref(), "8080")?;
+    let nodes = answered("Number of nodes?", args.nodes.as_deref(), "3")?;
+    let client = match args.client {
+        Asked::Http => HTTP,
+        Asked::Program => PROGRAM,
+    };
+    let quoted = |text: &str| toml::Value::from(text).to_string();
+    Ok(format!(
+        "[system]\nname  = {}\nnodes = {nodes}\nstart = {}\n\n{}\n{TEST}",
+        quoted(&name),
+        quoted(&start),
+        client.replace("8080", &port)
+    ))
 }
 
 /// What a flag says, or else the user, or else nobody.

@@ -2,12 +2,15 @@
 
 mod check;
 mod compare;
+mod do_steps;
 mod doctor;
 mod dry_run;
+mod exec;
 mod export;
 mod heal;
 mod hunt;
 mod init;
+mod init_service;
 mod inventory;
 mod list;
 mod manual;
@@ -46,7 +49,9 @@ pub(crate) fn dispatch(command: Action, environment: Option<Selection>) -> ExitC
         Action::Schema { of: SchemaFile::System } => {
             conclude(print_json(&crate::cli::system_schema::schema()))
         }
-        Action::Init(args) => conclude(init::init(&args)),
+        Action::Exec(flags) => exec::exec(*flags),
+        Action::Do(flags) => conclude(do_steps::do_steps(flags)),
+        Action::Init { args, flags } => conclude(init::init(&args, &flags)),
         Action::Try(args) => try_system::try_system(&args, environment),
         Action::Hunt { args, flags } => conclude(hunt::hunt(&args, &flags)),
         Action::Suite { args, deny_warnings } => conclude(suite::suite(&args, deny_warnings)),

@@ -275,6 +275,10 @@ pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, TestCase), Failure> {
     }
     mention_other_build(run, &record);
     let case = TestCase::of_stored(&record, spec)?;
+    if case.is_exec() {
+        let text = "a stored test command is never executed; to repeat the run";
+        return Err(Failure::Usage(format!("{text}: {}", record.facts.repeat_command)));
+    }
     Ok((record, case))
 }
 

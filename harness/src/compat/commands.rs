@@ -32,7 +32,7 @@ pub fn execute(command: Command) -> ExitCode {
         Command::Shrink(args) => Action::Shrink { args, has_budget: false },
         Command::Check(args) => Action::Check { args, functions: Default::default() },
         Command::Schema { .. } => Action::Schema { of: SchemaFile::Suite },
-        Command::Init(args) => Action::Init(args),
+        Command::Init(args) => Action::Init { args, flags: Default::default() },
         Command::Try(args) => Action::Try(args),
         Command::Matrix(args) => Action::Matrix(args),
         Command::Report(args) => Action::Report(args),

@@ -44,8 +44,19 @@ impl<C: Client> Conductor<'_, C> {
         let Self { scheduler, clients, recorder, reports, nemesis, interrupts, progress, .. } =
             self;
         let case = &self.case.to_case();
-        RealRun { case, scheduler, clients, recorder, reports, nemesis, interrupts, progress }
-            .conduct_on(driver::RunClock::start())
+        RealRun {
+            case,
+            scheduler,
+            clients,
+            recorder,
+            reports,
+            nemesis,
+            interrupts,
+            progress,
+            queries: None,
+            session: None,
+        }
+        .conduct_on(driver::RunClock::start())
     }
 }
 

@@ -111,6 +111,11 @@ settings! {
     /// The names in `--nodes`, or those that the environment gives its nodes.
     #[arg(skip)]
     services: Vec<String>,
+    /// The command of `tribunal exec`, which takes the place of the workload.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    command: Vec<String>,
+
     /// Total number of concurrent clients
     #[arg(long, default_value_t = 10, value_parser = clients)]
     #[arg(help_heading = "Workload", visible_alias = "concurrency", value_name = "N")]

@@ -99,6 +99,7 @@ pub(crate) fn start_with(
     let elects = case.target.elects && deployment.announces_leader();
     let news = await_cluster(&mut environment, elects, case, run, interrupted)?;
     steps.iter().try_for_each(|steps| steps.set_up(case, run, interrupted))?;
+    super::runner::disks::sync_setup(case, &mut environment)?;
     let addresses = environment.addresses().into();
     let network = environment.clients_network();
     Ok((Cluster { environment, addresses, network, news }, steps))

@@ -14,6 +14,7 @@ use std::sync::mpsc::{Receiver, channel};
 use targets::address_book::AddressBook;
 use targets::environments::cluster::RealCluster;
 use targets::external::{LeaderWatch, Operator, StepError, SystemFile};
+use targets::inspection::{CommandResult, Query, StartQuery};
 use targets::links::NodeId;
 use targets::remote_client::ClientOptions;
 use targets::system::ClientSeat;
@@ -92,7 +93,7 @@ impl ClusterSteps {
             return Ok(());
         }
         let (addresses, log) = (self.book.all().into(), run.file("clients.log"));
-        let (interface, options) = (case.workload.interface, ClientOptions::default());
+        let (interface, options) = (case.client_interface(), ClientOptions::default());
         let seat = ClientSeat { interface, addresses: &addresses, options, log: &log, tap: None };
         let client = || {
             case.target.system.followers(&seat, &self.book, 1)?.pop().ok_or("no client".to_owned())
@@ -119,10 +120,22 @@ impl ClusterSteps {
             .collect()
     }
 
+    /// What runs listings and invariants.
+    pub(crate) fn queries(&self) -> StartQuery {
+        let operator = Arc::clone(&self.operator);
+        Arc::new(move |query| start_query(&operator, query))
+    }
+
     /// What runs the faults that are commands.
     pub(crate) fn command_runner(&self) -> Box<dyn CommandRunner> {
         Box::new(Commands { file: self.file.clone(), operator: Arc::clone(&self.operator) })
     }
+}
+
+fn start_query(operator: &Arc<Operator>, query: Query) -> Receiver<Vec<CommandResult>> {
+    let (operator, (sender, results)) = (Arc::clone(operator), channel());
+    threads::spawn("query", move || sender.send(operator.query(&query, &|| false)));
+    results
 }
 
 fn with_output(error: &StepError) -> String {
@@ -147,6 +160,10 @@ impl CommandRunner for Commands {
             sender.send(result.map(|it| harmless(&it)).map_err(|it| harmless_sentence(&it)))
         });
         result
+    }
+
+    fn query(&self, query: Query) -> Option<Receiver<Vec<CommandResult>>> {
+        Some(start_query(&self.operator, query))
     }
 
     fn has_undo(&self, fault: &str) -> bool {

@@ -24,7 +24,7 @@ pub(crate) fn greet(
     addresses: &Arc<[SocketAddr]>,
     log: &Path,
 ) -> Result<(), Failure> {
-    let interface = case.workload.interface;
+    let interface = case.client_interface();
     let options = ClientOptions { op_timeout: case.spec.op_timeout, ..Default::default() };
     let seat = ClientSeat { interface, addresses, options, log, tap: None };
     let silence = await_answers(case.target.system, seat, case.client_nodes());

@@ -30,6 +30,14 @@ enum RemovalError {
     Failed(String),
 }
 
+/// Lets a workload submit values that no earlier run has used, unless the user has chosen them.
+pub(crate) fn use_fresh_values(case: &mut TestCase) {
+    if workloads::submissions::are_used_by(case.workload) {
+        case.workload_options
+            .insert(0, (workloads::submissions::FIRST_VALUE, FIRST_KEY.to_string()));
+    }
+}
+
 /// Removes the data of a valid run. Otherwise it gives a note that says where they are.
 pub(crate) fn remove_if(
     is_valid: bool,

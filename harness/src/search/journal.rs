@@ -49,6 +49,9 @@ pub(crate) struct Journal {
     /// How many cases were inconclusive for each reason.
     #[serde(default)]
     pub(crate) reason_codes: BTreeMap<Reason, u64>,
+    /// Whether any case has retried a request, if operations have `retry`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) has_retried: Option<bool>,
     pub(crate) findings: Vec<Finding>,
     /// By reason, the run of the first case that had no result for it.
     #[serde(default)]
@@ -100,6 +103,7 @@ impl Journal {
             calibration_cases: 0,
             tally: Tally::default(),
             reason_codes: BTreeMap::new(),
+            has_retried: None,
             warning_codes: BTreeMap::new(),
             findings: Vec::new(),
             examples: BTreeMap::new(),
@@ -170,6 +174,7 @@ impl Journal {
         }
         let known = self.tally.reasons.clone();
         self.tally.add(&observed.tried);
+        self.has_retried = self.has_retried.max(observed.has_retried);
         self.otherwise_passed += u64::from(observed.has_otherwise_passed());
         let new = self.tally.reasons.keys().find(|reason| !known.contains_key(*reason));
         if let Some(reason) = new
@@ -221,6 +226,7 @@ impl Journal {
             }
         }
         add_counts(&mut self.reason_codes, other.reason_codes);
+        self.has_retried = self.has_retried.max(other.has_retried);
         for text in &other.warnings {
             self.add_warning(other.warning_codes.get(text).copied().unwrap_or(Reason::Other), text);
         }

@@ -20,6 +20,7 @@ use crate::verdict::recovery::is_abandoned_removal;
 use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
 use checkers::history::{EventType, History, Process};
 use checkers::reason::Reason;
+use checkers::service::{Attempt, Record};
 use checkers::verdict::Judgement;
 use checkers::verdict::Verdict;
 use reports::Warnings;
@@ -59,6 +60,8 @@ pub(crate) struct Observation {
     pub(super) longest_recovery_ms: u64,
     /// Whether `leave` or `join` kept failing without a fault, as in a cluster that hangs.
     pub(super) has_abandoned_removal: bool,
+    /// Whether a request was retried, if any may be.
+    pub(super) has_retried: Option<bool>,
     store: Option<PathBuf>,
 }
 
@@ -85,6 +88,7 @@ impl Observation {
             outage_ms: 0,
             longest_recovery_ms: 0,
             has_abandoned_removal: false,
+            has_retried: None,
             store: None,
         }
     }
@@ -147,6 +151,8 @@ impl Observation {
     fn new(case: TestCase, history: History, mut judgements: Vec<Judgement>) -> Self {
         let mut observed = Self::without_history(case, CaseOutcome::Valid);
         let main_ns = observed.count(&history);
+        observed.has_retried = (!observed.case.retry_limits().is_empty())
+            .then(|| Attempt::all_in(&history).next().is_some());
         if observed.case.spec.events {
             observed.features = features::of_history(&history);
             observed.slowest_operation_ms = slowest_operation_ms(&history);

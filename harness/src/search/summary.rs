@@ -151,6 +151,8 @@ impl Journal {
             )
         } else if let Some(count) = self.reason_codes.get(&Reason::DiskLimit) {
             format!("in {count} of {cases}, {UNKNOWN_SYNC_RANGE}")
+        } else if let Some(count) = self.reason_codes.get(&Reason::CommandFailed) {
+            format!("a listing or an invariant had no result in {count} of {cases}; see the report")
         } else if self.incomplete.is_some()
             || self.is_unfinished
             || self.new_findings().next().is_some()
@@ -162,6 +164,8 @@ impl Journal {
             format!("known findings ended {ended} of {cases}, which leaves too few for other bugs")
         } else if !self.is_mostly_inconclusive() && !untested.is_empty() {
             format!("{untested} never took effect in {cases}")
+        } else if self.has_retried == Some(false) {
+            format!("no request was retried in {cases}; use faults that lose replies")
         } else if self.is_mostly_inconclusive() || searched == 0 {
             format!(
                 "only {valid} of {} had a conclusive result; increase --run-time or --rate",

@@ -42,6 +42,7 @@ pub(crate) fn read(
     let excerpt = |(source, path): &(String, String)| {
         let mask = |text: &str| targets::secrets::mask(text).into_owned();
         let mut sampler = LogSampler::new(judgements, run_ns, logs.len(), mask);
+        sampler.follow_values(judgements, history);
         if sample(&run.file(path), origin_us, &mut sampler).is_err() {
             sampler.mark_gap();
         }
@@ -65,7 +66,8 @@ fn list(run: &Path) -> Vec<(String, String)> {
     let services = names("services")
         .into_iter()
         .filter_map(|it| Some((it.strip_suffix(".log")?.to_owned(), format!("services/{it}"))));
-    let others = ["clients", "commands"].map(|name| (name.to_owned(), format!("{name}.log")));
+    let others =
+        ["clients", "commands", "exec"].map(|name| (name.to_owned(), format!("{name}.log")));
     let has_output = |(_, path): &(String, String)| {
         fs::symlink_metadata(run.join(path)).is_ok_and(|file| file.is_file() && file.len() > 0)
     };

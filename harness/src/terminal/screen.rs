@@ -7,6 +7,7 @@ pub use crate::terminal::output::say;
 use crate::terminal::inert;
 use checkers::history::History;
 use checkers::history::notes::{FaultStep, Note};
+use checkers::service::test_command;
 use checkers::stats::{Counts, Stats};
 use checkers::transactions::explain::{definition, op_name, plain};
 use checkers::verdict::{
@@ -81,13 +82,18 @@ pub(crate) fn opening_with(
     let bug = facts.bug.as_ref().map_or(String::new(), |bug| format!(", planted bug {bug}"));
     let faults = if facts.faults.is_empty() { "none".into() } else { facts.faults.join(", ") };
     let claims = if is_imposed { "is checked as" } else { "claims" };
+    // Without clients, a command decides when the run ends.
+    let (claim, clients, limit) = match facts.clients {
+        0 => (String::new(), String::new(), "at most "),
+        count => (format!(": {claims} {claim}"), format!(", {count} clients"), ""),
+    };
     let rows = [
         ("seed", facts.seed.to_string()),
-        ("target", format!("{}{bug}: {claims} {claim}", facts.target)),
-        ("workload", format!("{}, {} clients", facts.workload, facts.clients)),
+        ("target", format!("{}{bug}{claim}", facts.target)),
+        ("workload", format!("{}{clients}", facts.workload)),
         ("faults", faults),
         ("where", format!("{} nodes, {}", facts.nodes, facts.environment)),
-        ("for", format!("{} s", facts.main_phase_ms as f64 / 1e3)),
+        ("for", format!("{limit}{} s", facts.main_phase_ms as f64 / 1e3)),
         ("run", folder.to_owned()),
         ("repeat", facts.repeat_command.clone()),
     ];
@@ -171,7 +177,11 @@ fn closing_with(
     next: &[(&str, String)],
 ) -> String {
     let mut text = String::new();
-    let _ = writeln!(text, "{}", outcomes(stats));
+    // A test command has no operations, and has printed its own evidence.
+    let has_operations = !judgements.iter().any(|it| it.checker == test_command::CHECKER);
+    if has_operations {
+        let _ = writeln!(text, "{}", outcomes(stats));
+    }
     if let Some(faults) = faults {
         let changes = knows_leaders.then(|| faults.leader_changes.to_string());
         let _ = writeln!(
@@ -201,7 +211,9 @@ fn closing_with(
         table.push_record([&judgement.checker, judgement.verdict.word(), &wrap(&why, 72)]);
     }
     let _ = writeln!(text, "{}\n", table.build().with(Style::sharp()));
-    if let Verdict::Invalid { evidence } = verdict {
+    if let Verdict::Invalid { evidence } = verdict
+        && has_operations
+    {
         let _ = writeln!(text, "{}", counterexample(evidence));
     }
     let _ = writeln!(text, "{}\n", headline(verdict, judgements));

@@ -12,6 +12,7 @@ use crate::terminal::screen::{harmless, harmless_sentence};
 use checkers::history::History;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use checkers::reason::Reason;
+use checkers::service::{Attempt, Record};
 use nemesis::catalogue::{self, Class, Entry};
 use nemesis::plan::PlannedFault;
 use std::collections::{BTreeMap, BTreeSet};
@@ -229,6 +230,28 @@ impl FaultCoverage {
             "the report lists more faults without effect".clone_into(text);
         }
         coverage
+    }
+
+    /// Adds the rules for retries and for `tribunal exec`.
+    pub(crate) fn for_service(mut self, case: &TestCase, history: &History) -> Self {
+        if !case.retry_limits().is_empty() && Attempt::all_in(history).next().is_none() {
+            let text = "no request was retried, so `retry` was not tested (use faults that lose replies, \
+                        such as lost-replies)";
+            let list = if self.requested == 0 { &mut self.warnings } else { &mut self.reasons };
+            list.push((Reason::NoRetries, text.to_owned()));
+        }
+        // The command decides how long the run is, and whether it uses the links that it cuts.
+        if case.is_exec() && self.reasons.len() <= CAUSES_MAX {
+            let is_tested = self.observed > 0 || case.spec.faults == ["none"];
+            let is_up_to_command = |it: &mut (Reason, String)| {
+                is_tested && matches!(it.0, Reason::OutOfTime | Reason::NoTraffic)
+            };
+            self.warnings.extend(self.reasons.extract_if(.., is_up_to_command));
+            for (_, text) in self.reasons.iter_mut().chain(&mut self.warnings) {
+                *text = text.replace("increase --time", "lower --fault-interval");
+            }
+        }
+        self
     }
 
     fn read(&mut self, plan: &[PlannedFault], history: &History) -> BTreeMap<u32, Injection> {

@@ -5,6 +5,8 @@ use crate::case::TestCase;
 use checkers::history::History;
 use checkers::history::fault_action::FaultAction;
 use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
+use checkers::service::Record;
+use checkers::service::verify::Evaluation;
 use nemesis::engine::FiredTrigger;
 use nemesis::fault::{Fault, Victims};
 use nemesis::plan::PlannedFault;
@@ -183,7 +185,21 @@ pub(crate) fn timed_steps(
     }
     let mut faults: Vec<Injected> = faults.into_values().filter(|it| it.effect.is_some()).collect();
     faults.sort_by_key(|fault| fault.start_ms);
-    faults.iter().filter_map(|fault| step(fault, plan, names)).collect()
+    let mut steps = Vec::from_iter(faults.iter().filter_map(|fault| step(fault, plan, names)));
+    // A repetition can only fail an `assert` that it has.
+    steps.extend(Evaluation::all_in(history).filter_map(|(_, it)| {
+        let (start_ms, words) =
+            (it.time_ns.saturating_sub(main_ns) / 1_000_000, (it.step?, String::new()));
+        Some(TimedStep {
+            fault: "assert".to_owned(),
+            start_ms,
+            healed_ms: start_ms,
+            words,
+            ..TimedStep::default()
+        })
+    }));
+    steps.sort_by_key(|step| step.start_ms);
+    steps
 }
 
 /// See [`TimedStep::victims`].

@@ -105,6 +105,12 @@ pub const CHECKERS: &[CheckerInfo] = &[
                 exactly once",
     },
     CheckerInfo {
+        name: "effects",
+        about: "each request to a service takes effect as often, and in the order, that it guarantees",
+    },
+    CheckerInfo { name: "verify", about: "the commands of `verify` and of `assert` steps succeed" },
+    CheckerInfo { name: "exec", about: "the command of `tribunal exec` succeeds" },
+    CheckerInfo {
         name: "elections",
         about: "each term has at most one leader, for systems that report their leaders; also \
                 measures the time without a leader",
@@ -198,6 +204,9 @@ fn judge_with(
     let interface = claims.workload.interface.name();
     let claim = match claims.workload.interface == Interface::Commands {
         true if are_used_by(claims.workload) => format!("{} passes its own checker", claims.target),
+        true if workloads::submissions::are_used_by(claims.workload) => {
+            format!("the requests to {} have the expected effects", claims.target)
+        }
         true => format!("{} passes its own test commands", claims.target),
         false => format!("{} claims {} {interface}", claims.target, with_article(claims.claim)),
     };
@@ -245,6 +254,9 @@ fn judge_vacuity(
     };
     let looks = claims.workload.looks;
     match faults {
+        Some(it) if claims.workload.functions.is_empty() => {
+            vacuity::check_only_faults(history, (it.requested, it.observed), it.reasons)
+        }
         Some(FaultCoverage { requested, observed, reasons, .. }) => {
             vacuity::check_with_faults(history, &expected, looks, (requested, observed), reasons)
         }
@@ -455,7 +467,7 @@ pub(crate) fn judge_recorded(
         target: &record.facts.target,
         claim: &record.claim,
         workload: match &case {
-            Some(case) if are_used_by(case.workload) => case.workload,
+            Some(case) if case.is_exec() || are_used_by(case.workload) => case.workload,
             _ => case::workload(&record.facts.workload)?,
         },
         final_reads: true,
@@ -476,6 +488,7 @@ pub(crate) fn judge_recorded(
         let unplanned = unplanned.iter().map(|it| it.name.to_owned()).chain(untried);
         let unplanned = Vec::from_iter(unplanned.filter(|_| facts.version != "0.1.0"));
         FaultCoverage::of(&case.spec.faults, &unplanned, &record.plan, history)
+            .for_service(case, history)
     });
     let mut judged = judge_with(history, &claims, faults.clone(), |check| {
         judge_within(spend, &cancelled, check)
@@ -485,6 +498,13 @@ pub(crate) fn judge_recorded(
             true => Checks::none(),
             false => case.checks(),
         };
+        if case
+            .description()
+            .and_then(|it| it.description.workload)
+            .is_some_and(|it| it.checker.is_missing())
+        {
+            judged.judgements.retain(|it| it.checker != "custom");
+        }
         run_checks::excuse_backlog(&mut judged.judgements, case, &record.plan, &checks, history);
         let script = record.operations.as_deref();
         judged = with_more(judged, run_checks::judge(case, &record.plan, script, &checks, history));

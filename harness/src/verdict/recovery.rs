@@ -34,7 +34,8 @@ pub(crate) fn expectation(case: &TestCase, history: &History) -> Option<Expectat
     }
     let mut expected = Expectation::default();
     (expected.reads, expected.nodes) = (workload.looks, case.client_nodes().into());
-    expected.accepts_refusals = matches!(workload.interface, Interface::Lock | Interface::Commands);
+    expected.accepts_refusals = matches!(workload.interface, Interface::Lock | Interface::Commands)
+        && !workloads::submissions::are_used_by(workload);
     expected.is_binding = is_simulated || checks.recover_within.is_some();
     let by_default = if is_simulated { CONFIRMED_AFTER } else { SUSPECTED_AFTER };
     expected.deadline = checks.recover_within.unwrap_or(by_default);

@@ -40,6 +40,10 @@ pub(crate) fn judge(
     if let Some(state) = &state {
         judgements.extend([state.durability(target, history), state.convergence(target, history)]);
     }
+    if let Some(config) = case.system.configuration {
+        let has_verify = !config.description.cluster.verify.is_empty();
+        judgements.extend(checkers::service::verify::check(target, history, has_verify));
+    }
     judgements.push(crashes::check(target, history, &disk_faults(plan, &case.node_names())));
     // Test commands return no values, and run for as long as they like.
     if !workloads::catalogue::runs_test_commands(workload) {

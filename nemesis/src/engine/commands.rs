@@ -29,6 +29,14 @@ pub trait CommandRunner: Send + Sync {
 
     /// The container and the words of that undo, if the node outlives the run.
     fn lasting_undo(&self, fault: &str, node: NodeId) -> Option<(String, Vec<String>)>;
+
+    /// Starts the commands of an invariant.
+    fn query(
+        &self,
+        _query: targets::inspection::Query,
+    ) -> Option<Receiver<Vec<targets::inspection::CommandResult>>> {
+        None
+    }
 }
 
 #[derive(Debug)]

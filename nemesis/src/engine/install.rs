@@ -93,6 +93,7 @@ impl<E: Environment> Engine<E> {
             misses_leader: false,
             was_moved: false,
             failed_disk: None,
+            intercepts: false,
             reported: false,
             is_confirmed: false,
             traffic_baseline: None,
@@ -389,7 +390,7 @@ impl<E: Environment> Engine<E> {
         }
     }
 
-    fn install_layer(&mut self, index: usize, layer: Option<LinkMatrix>, text: &str) {
+    pub(super) fn install_layer(&mut self, index: usize, layer: Option<LinkMatrix>, text: &str) {
         let id = self.active[index].planned.id;
         self.active[index].layer.clone_from(&layer);
         self.active[index].touched.clone_from(&layer);

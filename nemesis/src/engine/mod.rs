@@ -45,7 +45,9 @@ mod at_event;
 mod commands;
 mod crashed;
 mod damage;
+mod directed;
 mod install;
+mod invariants;
 mod limits;
 mod machines;
 mod members;
@@ -54,6 +56,7 @@ mod observe;
 mod postpone;
 mod relative;
 mod removal;
+mod requests;
 mod restart;
 mod scenarios;
 mod traffic;
@@ -65,6 +68,7 @@ pub use adapt::Adaptation;
 pub use at_event::FiredTrigger;
 pub use commands::CommandRunner;
 pub use crashed::NOT_RESTARTED;
+pub use requests::ClusterStatus;
 
 use crate::fault::Fault;
 use crate::ledger::{EntryId, Ledger, LedgerError, Undo};
@@ -247,6 +251,8 @@ struct Active {
     was_moved: bool,
     /// The node for which a file operation has failed.
     failed_disk: Option<NodeId>,
+    /// Whether it is a fault of connections that has not ended yet.
+    intercepts: bool,
     /// Whether it has been reported as installed or indeterminate.
     reported: bool,
     /// Whether it has been reported as installed.
@@ -321,6 +327,9 @@ pub struct Engine<E> {
     commands: Vec<commands::ActiveCommand>,
     stopping: Vec<restart::Stopping>,
     removals: removal::Removals,
+    requests: requests::Requests,
+    /// The results of `assert` steps, with times of the main phase.
+    evaluations: Vec<targets::inspection::Evaluation>,
     active: Vec<Active>,
     nodes: Vec<NodeState>,
     /// For each node with damaged files, how often it has exited since the last damage.
@@ -386,6 +395,8 @@ impl<E: Environment> Engine<E> {
             commands: Vec::new(),
             stopping: Vec::new(),
             removals: removal::Removals::default(),
+            requests: requests::Requests::default(),
+            evaluations: Vec::new(),
             waiting: plan.into(),
             schedule: None,
             active: Vec::new(),
@@ -441,6 +452,7 @@ impl<E: Environment> Engine<E> {
         self.postpone_for_victims();
         self.start_due();
         self.progress_scenarios();
+        self.progress_requests();
         self.aim_due();
         self.look_for_effects();
         self.stop_due();
@@ -489,6 +501,7 @@ impl<E: Environment> Engine<E> {
     }
 
     fn report(&mut self, what: Happened) {
+        self.requests.observe(&what);
         self.happened.push(what);
     }
 

@@ -27,18 +27,18 @@ const BURST_BEFORE_MS: u64 = 80;
 const BURST_AFTER_MS: u64 = 120;
 
 /// How far a scenario is.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Progress {
     scenario: Scenario,
     position: usize,
     /// When the current step began.
-    since_ms: u64,
+    pub(super) since_ms: u64,
     /// Once the step has its target: the nodes whose turn is still to come.
     queue: Option<Vec<NodeId>>,
     /// The fault that the step waits for.
     awaited: Option<u32>,
     /// The faults that `heal` undoes.
-    injected: Vec<u32>,
+    pub(super) injected: Vec<u32>,
     has_injected: bool,
     victims: EarlierVictims,
     /// The nodes of the current step.
@@ -49,9 +49,31 @@ pub(super) struct Progress {
     waiting: Option<Waiting>,
     /// Earlier steps that still wait for theirs.
     background: Vec<Waiting>,
+    /// The current step, if it is an `assert` whose commands run.
+    assertion: Option<super::invariants::Running>,
 }
 
 impl Progress {
+    pub(super) fn new(scenario: Scenario, since_ms: u64) -> Self {
+        Self { scenario, since_ms, ..Self::default() }
+    }
+
+    pub(super) fn step(&self) -> Option<&Step> {
+        self.scenario.steps.get(self.position)
+    }
+
+    pub(super) fn finish_step(&mut self, now_ms: u64) {
+        (self.position, self.since_ms, self.queue) = (self.position + 1, now_ms, None);
+    }
+
+    /// Exchanges what earlier steps have left for later ones.
+    pub(super) fn swap_history(&mut self, other: &mut Self) {
+        std::mem::swap(&mut self.injected, &mut other.injected);
+        std::mem::swap(&mut self.victims, &mut other.victims);
+        std::mem::swap(&mut self.last_leader, &mut other.last_leader);
+        std::mem::swap(&mut self.background, &mut other.background);
+    }
+
     /// See [`Engine::idle_until`].
     pub(super) fn idle_until_ms(&self) -> u64 {
         match self.scenario.steps.get(self.position).map(|step| &step.kind) {
@@ -72,22 +94,8 @@ impl<E: Environment> Engine<E> {
         roster: Roster,
         runner: Option<Box<dyn CommandRunner>>,
     ) {
-        let begin = |scenario| Progress {
-            scenario,
-            position: 0,
-            since_ms: 0,
-            queue: None,
-            awaited: None,
-            injected: Vec::new(),
-            has_injected: false,
-            victims: Vec::new(),
-            chosen: Vec::new(),
-            last_leader: None,
-            waiting: None,
-            background: Vec::new(),
-        };
         self.removals.note_other_faults(&self.waiting, &scenarios);
-        self.scenarios = scenarios.into_iter().map(begin).collect();
+        self.scenarios = scenarios.into_iter().map(|it| Progress::new(it, 0)).collect();
         (self.roster, self.runner) = (roster, runner.map(std::panic::AssertUnwindSafe));
     }
 
@@ -146,6 +154,7 @@ impl<E: Environment> Engine<E> {
                 matches!(
                     step.kind,
                     StepKind::Inject { .. }
+                        | StepKind::Assert { .. }
                         | StepKind::AwaitLeader { is_optional: false, .. }
                         | StepKind::AtEvent(EventStep { is_optional: false, .. })
                 )
@@ -170,8 +179,7 @@ impl<E: Environment> Engine<E> {
         }
     }
 
-    /// Takes the steps that can be taken now, and says whether any are left.
-    fn advance(&mut self, progress: &mut Progress) -> bool {
+    pub(super) fn progress_background(&mut self, progress: &mut Progress) {
         progress.background.retain_mut(|waiting| match self.progress_event(waiting) {
             Outcome::Pending => true,
             Outcome::Missed => false,
@@ -181,6 +189,11 @@ impl<E: Environment> Engine<E> {
                 false
             }
         });
+    }
+
+    /// Takes the steps that can be taken now, and says whether any are left.
+    fn advance(&mut self, progress: &mut Progress) -> bool {
+        self.progress_background(progress);
         while let Some(kind) =
             progress.scenario.steps.get(progress.position).map(|it| it.kind.clone())
         {
@@ -196,10 +209,7 @@ impl<E: Environment> Engine<E> {
             }
             match self.take_step(progress, &kind) {
                 Ok(false) => return true,
-                Ok(true) => {
-                    (progress.position, progress.since_ms) = (progress.position + 1, self.now_ms);
-                    progress.queue = None;
-                }
+                Ok(true) => progress.finish_step(self.now_ms),
                 Err(why) => {
                     self.give_up(progress, &why);
                     return false;
@@ -222,7 +232,7 @@ impl<E: Environment> Engine<E> {
         }
     }
 
-    fn disarm(&mut self, progress: &mut Progress) {
+    pub(super) fn disarm(&mut self, progress: &mut Progress) {
         for mut waiting in progress.background.drain(..).chain(progress.waiting.take()) {
             self.end_hold(&mut waiting);
         }
@@ -280,7 +290,11 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Works on a step, and says whether it is done.
-    fn take_step(&mut self, progress: &mut Progress, step: &StepKind) -> Result<bool, String> {
+    pub(super) fn take_step(
+        &mut self,
+        progress: &mut Progress,
+        step: &StepKind,
+    ) -> Result<bool, String> {
         let waited_ms = self.now_ms - progress.since_ms;
         match step {
             StepKind::Wait { ms } => Ok(waited_ms >= *ms),
@@ -305,6 +319,20 @@ impl<E: Environment> Engine<E> {
                 self.inject(progress, action, target, *length_ms)
             }
             StepKind::AtEvent(step) => self.await_event(progress, step),
+            StepKind::Assert { name, target } => {
+                if progress.assertion.is_none() {
+                    let nodes = match target.as_ref().map(|it| self.choose(it, &progress.victims)) {
+                        Some(None) if waited_ms > TARGET_WITHIN_MS => {
+                            return Err("its target is unknown or down".to_owned());
+                        }
+                        Some(None) => return Ok(false),
+                        nodes => nodes.flatten(),
+                    };
+                    progress.assertion = Some(self.begin_assertion(name.clone(), nodes)?);
+                }
+                let text = &progress.scenario.steps[progress.position].text;
+                Ok(progress.assertion.take_if(|it| self.finish_assertion(it, text)).is_some())
+            }
             StepKind::End => {
                 self.disarm(progress);
                 self.is_ended = true;
@@ -321,6 +349,7 @@ impl<E: Environment> Engine<E> {
         length_ms: Option<u64>,
     ) -> Result<bool, String> {
         let is_rolling = action.is(FaultType::is_rolling);
+        let has_begun = progress.awaited.is_some();
         if let Some(id) = progress.awaited {
             let has_failed =
                 self.index_of(id).is_some_and(|at| matches!(self.active[at].stage, Stage::Failed));
@@ -331,6 +360,8 @@ impl<E: Environment> Engine<E> {
                 _ => (progress.awaited, progress.since_ms) = (None, self.now_ms),
             }
         }
+        // The clients are a target without nodes.
+        let is_new = matches!(action, Action::Directed(..)) && !has_begun;
         if progress.queue.is_none() {
             progress.queue = self.choose(target, &progress.victims);
             progress.chosen = progress.queue.clone().unwrap_or_default();
@@ -340,7 +371,7 @@ impl<E: Environment> Engine<E> {
         let is_one_by_one =
             action.is(FaultType::is_shutdown) || matches!(action, Action::Command(_));
         let nodes = match &progress.queue {
-            Some(queue) if queue.is_empty() && !matches!(action, Action::Exact(..)) => {
+            Some(queue) if queue.is_empty() && !is_new && !matches!(action, Action::Exact(..)) => {
                 return Ok(true);
             }
             Some(queue) => Some(&queue[..if is_one_by_one { 1 } else { queue.len() }]),
@@ -349,7 +380,7 @@ impl<E: Environment> Engine<E> {
         // A node that is on its way back is worth waiting for.
         let is_starting = |node: &NodeId| matches!(self.state(*node), NodeState::Starting { .. });
         let is_away = |node: &NodeId| is_one_by_one && self.state(*node) != NodeState::Up;
-        let takes_processes = !matches!(action, Action::Isolate(_));
+        let takes_processes = !matches!(action, Action::Isolate(_) | Action::Directed(..));
         let lacks_room = |node: &NodeId| is_rolling && !self.has_room_to_stop(*node);
         let is_ready = |nodes: &&[NodeId]| {
             !takes_processes
@@ -409,6 +440,13 @@ impl<E: Environment> Engine<E> {
                 other.retain(|node| !nodes.contains(node));
                 (!other.is_empty()).then_some(Action::Isolate(Some(Target::Nodes(other))))
             }
+            Action::Directed(directed, Some(to)) => {
+                let mut receivers = self.choose(to, earlier)?;
+                let are_clients = *to == Target::Nodes(Vec::new());
+                receivers.retain(|node| nodes != [*node]);
+                (are_clients || !receivers.is_empty())
+                    .then(|| Action::Directed(directed.clone(), Some(Target::Nodes(receivers))))
+            }
             _ => Some(action.clone()),
         }
     }
@@ -460,6 +498,10 @@ impl<E: Environment> Engine<E> {
                     let stop_ms = if is_rolling { 0 } else { stop_ms };
                     return self.begin_stop((id, stop_ms), fault, nodes[0], seen);
                 }
+                Mechanism::Connections(effect) => {
+                    let directed = self.sweep(fault.name, effect, &nodes);
+                    return self.begin_directed((id, stop_ms), &directed, (&nodes, None), seen);
+                }
                 Mechanism::Removal => {
                     return self.begin_removal((id, stop_ms), fault.name, &nodes, seen);
                 }
@@ -473,6 +515,10 @@ impl<E: Environment> Engine<E> {
                     );
                 }
             },
+            Action::Directed(directed, to) => {
+                let to = if let Some(Target::Nodes(to)) = to { Some(&to[..]) } else { None };
+                return self.begin_directed((id, stop_ms), directed, (&nodes, to), seen);
+            }
             Action::FailOperation | Action::Hold => unreachable!("these follow only an event"),
             Action::Isolate(from) => {
                 let mut other =
@@ -521,7 +567,7 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Whether it is still worth waiting for its effect to be seen.
-    fn is_being_applied(&self, id: u32) -> bool {
+    pub(super) fn is_being_applied(&self, id: u32) -> bool {
         let is_unseen = |at: usize| {
             let active = &self.active[at];
             matches!(active.stage, Stage::Aiming(_))

@@ -50,6 +50,7 @@ impl<E: Environment> Engine<E> {
         self.waiting.clear();
         self.drop_queued();
         self.end_scenarios();
+        self.end_requests();
         // Disks first: whoever is started should be able to read its records.
         let disks = |active: &&Active| matches!(active.planned.does, Fault::Disks { .. });
         let (first, then): (Vec<&Active>, Vec<&Active>) = self.active.iter().partition(disks);
@@ -174,6 +175,9 @@ impl<E: Environment> Engine<E> {
     }
 
     fn undo_links(&mut self, index: usize) -> Option<Observation> {
+        if self.active[index].intercepts {
+            return Some(self.end_interception(index));
+        }
         self.active[index].layer = None;
         let touched: LinkMatrix = self.active[index].touched.clone()?;
         let looks = self.active[index].looks;

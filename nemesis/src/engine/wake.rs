@@ -45,6 +45,7 @@ impl<E: Environment> Engine<E> {
     /// timeout. It is zero while a plan, a script, a command or an event has to be watched.
     pub fn idle_until(&self) -> Duration {
         let is_watching = self.stirred
+            || self.requests.is_waiting()
             || self.planned_ids > 0 && self.healing.is_none()
             || !(self.commands.is_empty() && self.stopping.is_empty())
             || self.active.iter().any(|active| active.script.is_some());

@@ -4,10 +4,12 @@
 //!   planned     the faults of the released catalogue     selection   the parser of `--faults`
 //!   shutdown    graceful stops and deletions             verbs       `kill TARGET` and its like
 //!   damage      damaged files                            removal     membership changes
+//!   connections resets, and lost or late replies
 //! ```
 //!
 //! To add a fault, write a [`FaultType`] in a file of this directory, and list it in `TABLE`.
 
+mod connections;
 mod damage;
 mod planned;
 mod removal;
@@ -37,6 +39,9 @@ const TABLE: &[FaultType] = &[
     damage::LOST_WRITE,
     damage::MISDIRECTED_WRITE,
     removal::REMOVE_MEMBER,
+    connections::LOST_REPLIES,
+    connections::LATE_REPLIES,
+    connections::RESET_CONNECTIONS,
 ];
 
 static REGISTRY: OnceLock<Vec<FaultType>> = OnceLock::new();
@@ -91,6 +96,8 @@ pub enum Feature {
     Files,
     /// Removing a node and adding it again, with the commands of `[membership]`.
     Membership,
+    /// Intercepting single TCP connections.
+    Connections,
 }
 
 /// The systems whose hunts inject a fault by default. Each value includes those before it.
@@ -121,6 +128,8 @@ pub(crate) enum Mechanism {
     Damage(FileDamage),
     /// Runs the commands of `[membership]`.
     Removal,
+    /// Hits the connections that the nodes serve.
+    Connections(targets::connections::ConnectionEffect),
 }
 
 impl FaultType {

@@ -3,13 +3,14 @@
 //!
 //! ```text
 //!   parse      from text to steps            schedule   steps for `--faults kill-one@sentinel`
-//!   describe   from a fault to a step
+//!   describe   from a fault to a step         directed   faults from one service to another
 //! ```
 //!
 //! A plan is complete before the run begins. A step can wait for the cluster, and its target is
 //! chosen when its turn comes.
 
 mod describe;
+pub(crate) mod directed;
 mod parse;
 mod schedule;
 
@@ -65,6 +66,8 @@ pub struct Roster {
     pub max_down: Option<u8>,
     /// The faults that are commands, each with its default target if it has one.
     pub commands: BTreeMap<String, Option<String>>,
+    /// The invariants that `assert` can name; the empty name stands for `verify`.
+    pub invariants: Vec<String>,
 }
 
 impl Roster {
@@ -133,6 +136,11 @@ pub(crate) enum StepKind {
     /// Ends the main phase before `--time` does.
     End,
     AtEvent(EventStep),
+    /// Evaluates an invariant, by default on its own nodes.
+    Assert {
+        name: Option<String>,
+        target: Option<Target>,
+    },
 }
 
 /// A fault that waits for an event, and hits the node on which that occurs.
@@ -177,6 +185,8 @@ pub(crate) enum Action {
     FailOperation,
     /// Only holds a file operation.
     Hold,
+    /// A fault of what the target sends to the receivers; by default to everyone.
+    Directed(directed::Directed, Option<Target>),
 }
 
 /// Which nodes a step is about.
@@ -271,6 +281,7 @@ impl Action {
     pub(crate) fn name(&self) -> &str {
         match self {
             Self::Named(fault, _) => fault.name,
+            Self::Directed(directed, _) => directed.name(),
             Self::Command(name) | Self::Exact(name, _) => name,
             _ => self.as_verb().map_or("wipe", |verb| verb.name),
         }
@@ -307,6 +318,7 @@ impl Action {
     fn fault_type(&self) -> Option<&'static FaultType> {
         registry::find(match self {
             Self::Command(_) | Self::Hold => return None,
+            Self::Directed(directed, _) => directed.equivalent_fault(),
             // Its name is only a label, so guard rails have to go by its parameters.
             Self::Exact(name, fault) => match fault {
                 Fault::Wipe { .. } => "wipe",
@@ -335,6 +347,11 @@ impl Action {
 fn implicit_target(fault: &FaultType, roster: &Roster) -> Target {
     match fault.mechanism {
         Mechanism::Planned(_) => Target::Nodes(roster.victims()),
+        Mechanism::Connections(effect)
+            if effect != targets::connections::ConnectionEffect::Reset =>
+        {
+            Target::Nodes(roster.victims())
+        }
         Mechanism::Removal => Target::OneOf(roster.members.clone()),
         _ if fault.feature == Some(Feature::Upgrade) => Target::Nodes(roster.upgradable.clone()),
         _ => Target::OneOf(roster.victims()),
@@ -359,6 +376,9 @@ impl Step {
     /// The value of `--faults` that does the same.
     fn equivalent_fault(&self, roster: &Roster) -> Option<&str> {
         let (action, target) = self.action()?;
+        if let Action::Directed(directed, _) = action {
+            return Some(directed.equivalent_fault());
+        }
         let Some(verb) = action.as_verb() else { return Some(action.name()) };
         let hits_all = match &self.kind {
             StepKind::AtEvent(step) => step.hits_all,
@@ -462,7 +482,11 @@ impl Scenario {
     pub fn step_that_needs_leader(&self) -> Option<&str> {
         let needs_leader = |step: &&Step| match &step.kind {
             _ if step.action().is_some_and(|(_, target)| target.needs_leader()) => true,
-            StepKind::Inject { action: Action::Isolate(Some(from)), .. } => from.needs_leader(),
+            StepKind::Inject {
+                action: Action::Isolate(Some(from)) | Action::Directed(_, Some(from)),
+                ..
+            }
+            | StepKind::Assert { target: Some(from), .. } => from.needs_leader(),
             StepKind::AtEvent(EventStep { event: Event::Election, .. })
             | StepKind::AwaitLeader { .. } => true,
             StepKind::Inject { action: Action::Exact(_, fault), .. } => fault.needs_leader(),

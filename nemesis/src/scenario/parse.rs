@@ -8,6 +8,7 @@
 //! ```
 
 mod event;
+mod service;
 
 use super::{Action, Relative, Roster, Scenario, Step, StepKind, Target, implicit_target};
 use crate::catalogue;
@@ -155,6 +156,9 @@ impl<'a> Words<'a> {
     }
 
     fn step(&mut self) -> Parsed<StepKind> {
+        if let Some(kind) = self.service_step()? {
+            return self.end().map(|()| kind);
+        }
         let kind = match self.next() {
             "heal" => StepKind::Heal,
             "end" => StepKind::End,
@@ -280,13 +284,14 @@ impl<'a> Words<'a> {
                 let faults = registry::all().iter().map(|fault| registry::display_name(fault.name));
                 let known = RESERVED_WORDS
                     .into_iter()
+                    .chain(service::VERBS)
                     .chain(faults)
                     .chain(self.roster.commands.keys().map(String::as_str));
                 let hint = match nearest(name, known) {
                     Some(nearest) => format!("did you mean {nearest:?}?"),
                     None => format!(
                         "expected one of {}, or a fault from `tribunal list faults`",
-                        RESERVED_WORDS.join(", ")
+                        [&RESERVED_WORDS[..], &service::VERBS].concat().join(", ")
                     ),
                 };
                 self.error(name, format!("unknown step {name:?}; {hint}"))
@@ -502,6 +507,18 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn any_fault_between_services_is_a_step_or_an_error_inside_the_text(
+            verb in select(&["delay", "throttle", "reset", "cut", "drop", "hold", "assert"][..]),
+            rest in "( (a reply|the [0-9]{1,25}nd reply|replies) from)? (db|clients)\
+                ( (to|dcs|by|at|jitter|matching|for|\"|é|-?[0-9.]{1,25}(ms|s|KB/s|GB/s))){0,5}",
+        ) {
+            let text = format!("{verb}{rest}");
+            if let Err(error) = Scenario::parse(&text, &roster()) {
+                assert!(text.get(error.span).is_some());
+            }
+        }
+
         #[test]
         fn any_words_are_a_scenario_or_an_error_inside_the_text(words in proptest::collection::vec(
             select(&["kill", "cut", "wait", "for", "a", "new", "leader", "db", "from", "1s", ";", "\n", "#", "é", "as", "{", "compact", "on", ",", "slow-node", "within", "before", "after", "write", "log", "\"", ":", "hold", "2nd", "meanwhile"][..]), 0..9,

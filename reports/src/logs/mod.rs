@@ -93,7 +93,7 @@ impl LogView {
     }
 }
 
-fn signed(time_ns: u64) -> i64 {
+pub(crate) fn signed(time_ns: u64) -> i64 {
     i64::try_from(time_ns).unwrap_or(i64::MAX)
 }
 

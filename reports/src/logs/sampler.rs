@@ -6,6 +6,8 @@
 use crate::context::{Line, LogExcerpt};
 use crate::focus::{self, end_of};
 use crate::text;
+use crate::trail::UniqueValue;
+use checkers::history::History;
 use checkers::verdict::{Judgement, Verdict};
 use rustc_hash::FxHashMap;
 use std::collections::{BinaryHeap, VecDeque};
@@ -16,6 +18,7 @@ const MARKUP_BYTES: usize = 130;
 
 /// So many lines before and after each moment of a violation are kept first.
 const CONTEXT_LINES: usize = 30;
+const FOLLOWED_LINES_MAX: usize = 100;
 const VIOLATIONS_MAX: usize = 4;
 
 /// A line is masked before it is shortened for the page, so it is kept longer than it is shown.
@@ -49,6 +52,9 @@ pub struct LogSampler {
     mask: fn(&str) -> String,
     /// The moments of violations that are still to come, the next one last.
     moments: Vec<i64>,
+    /// Lines with these values are kept first.
+    values: Vec<UniqueValue>,
+    followed_lines: usize,
     bucket_ns: i64,
     bucket: Option<i64>,
     /// How often each shape of line has occurred in this bucket, and its order of appearance.
@@ -85,6 +91,8 @@ impl LogSampler {
         Self {
             mask,
             moments,
+            values: Vec::new(),
+            followed_lines: 0,
             bucket_ns: super::signed(run_ns / BUCKETS).max(100_000_000),
             bucket: None,
             shapes: FxHashMap::default(),
@@ -99,6 +107,15 @@ impl LogSampler {
         }
     }
 
+    /// Also keeps the lines that have the unique value of a violation's operation.
+    pub fn follow_values(&mut self, judgements: &[Judgement], history: &History) {
+        for Judgement { checker, verdict, .. } in judgements {
+            if let Verdict::Invalid { evidence } = verdict {
+                self.values.extend(UniqueValue::all_of(checker, evidence, history));
+            }
+        }
+    }
+
     /// Takes the next line, with its time since the run began if that is known.
     pub fn push(&mut self, time_ns: Option<i64>, line: &[u8]) {
         self.total_lines += 1;
@@ -107,7 +124,13 @@ impl LogSampler {
             self.context_left = CONTEXT_LINES;
         }
         let rarity = self.rarity(time_ns, line);
-        let rank = if self.context_left > 0 { 0 } else { rarity };
+        let is_followed = self.followed_lines < FOLLOWED_LINES_MAX
+            && self
+                .values
+                .iter()
+                .any(|it| it.is_in(&without_colours(&String::from_utf8_lossy(line)), time_ns));
+        self.followed_lines += usize::from(is_followed);
+        let rank = if self.context_left > 0 || is_followed { 0 } else { rarity };
         self.context_left = self.context_left.saturating_sub(1);
         // The oldest line's buffer is used again, so that a line costs no allocation.
         let oldest = (self.recent.len() == CONTEXT_LINES).then(|| self.recent.pop_front());

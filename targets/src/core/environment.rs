@@ -4,6 +4,7 @@
 //! call or a few); whoever calls them decides about threads. A primitive that an environment lacks
 //! says so through [`Capabilities`], with the reason, before a run begins.
 
+use crate::connections::{ConnectionFault, Hits};
 use crate::events::{EventHub, FileDamage};
 use crate::links::{Endpoint, LinkMatrix, NodeId};
 use crate::persistence::{DiskReply, DiskRequest, Survivors};
@@ -420,6 +421,22 @@ pub trait Environment: Send {
     /// Sets every link at once.
     fn set_links(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError>;
 
+    /// Applies a fault to TCP connections, until [`Environment::end_connection_fault`].
+    fn begin_connection_fault(
+        &mut self,
+        id: u32,
+        fault: &ConnectionFault,
+    ) -> Result<(), EnvironmentError> {
+        let _ = (id, fault);
+        Err(unsupported("intercepting connections"))
+    }
+
+    /// Ends such a fault, and delivers what it has held.
+    fn end_connection_fault(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
+        let _ = id;
+        Ok(Hits::default())
+    }
+
     /// Sets a node's clock.
     fn set_clock(&mut self, node: NodeId, clock: &Clock) -> Result<(), EnvironmentError> {
         let _ = (node, clock);
@@ -697,12 +714,24 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
         (**self).link_counters(from, to)
     }
 
+    fn begin_connection_fault(
+        &mut self,
+        id: u32,
+        fault: &ConnectionFault,
+    ) -> Result<(), EnvironmentError> {
+        (**self).begin_connection_fault(id, fault)
+    }
+
+    fn end_connection_fault(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
+        (**self).end_connection_fault(id)
+    }
+
     fn news(&mut self) -> Vec<NodeNews> {
         (**self).news()
     }
 }
 
-fn unsupported(what: &'static str) -> EnvironmentError {
+pub(crate) fn unsupported(what: &'static str) -> EnvironmentError {
     let reason = "this environment does not support it".into();
     EnvironmentError::Unsupported { what, reason }
 }

@@ -21,9 +21,11 @@
 
 pub mod address_book;
 pub mod client;
+pub mod connections;
 pub mod environment;
 pub mod events;
 pub mod fresh_keys;
+pub mod inspection;
 pub mod interfaces;
 pub mod kv_client;
 pub mod links;

@@ -121,6 +121,11 @@ pub trait SimulatedServers {
     /// What runs the faults that are commands.
     fn fault_commands(&self) -> FaultCommands;
 
+    /// What runs listings and invariants.
+    fn queries(&self) -> Option<crate::inspection::StartQuery> {
+        None
+    }
+
     /// The log of a node so far.
     fn log(&self, node: NodeId) -> &str;
 }

@@ -177,6 +177,7 @@ pub(super) const OPERATIONS: &[&str] = &[
     "txn",
     "transfer",
     "broadcast",
+    "submit",
 ];
 
 /// How much transactions may see of each other, in the words of the SQL standard.

@@ -13,6 +13,7 @@
 //!   settings      the values of `[vary]`             simulation    its start in the simulator
 //!   greeting      the first requests                 simulated_clients   its clients there
 //!   membership    leaving and joining                node_counts   `nodes` as a list
+//!   effects       the table `[effects]`              queries       listings and invariants
 //!   assertions    what the Antithesis SDKs report from nodes and test commands
 //!   maelstrom     nodes that speak Maelstrom's protocol; workload: what these serve
 //! ```
@@ -25,6 +26,7 @@ pub mod assertions;
 pub mod clients;
 pub mod description;
 pub mod diagnosis;
+mod effects;
 mod exact_json;
 mod file;
 pub mod greeting;
@@ -35,6 +37,7 @@ mod membership;
 mod node_counts;
 mod node_probe;
 mod operator;
+mod queries;
 mod roles;
 mod seat;
 mod settings;
@@ -48,6 +51,7 @@ pub mod template;
 pub mod user_workload;
 mod workload;
 
+pub use effects::Effects;
 pub use file::SystemFile;
 pub use leader::LeaderWatch;
 pub use maelstrom::is_missing_key;
@@ -213,6 +217,12 @@ impl SystemConfig {
         start::ready_ports(&self.description, topology)
     }
 
+    /// The port of a node that its users connect to, if the file names one. `nodes` are the
+    /// addresses of all.
+    pub fn service_port(&self, node: usize, nodes: &[std::net::SocketAddr]) -> Option<u16> {
+        start::service_port(&self.description, seat::Seat::new(node, nodes))
+    }
+
     /// A checksum of the description and its templates.
     pub fn fingerprint(&self) -> u32 {
         crc32fast::hash(&[self.texts().as_bytes(), self.node_counts()].concat())
@@ -313,9 +323,12 @@ impl System for ExternalSystem {
         {
             *client = client.redacted();
         }
-        let SystemFile { system, roles, cluster, leader, .. } = &self.0.description;
+        if let Some(workload) = &mut configuration.description.workload {
+            workload.operations.values_mut().for_each(|operation| operation.headers.clear());
+        }
+        let SystemFile { system, roles, .. } = &self.0.description;
         let mut ready = roles.values().map(|role| &role.ready).chain([&system.ready]);
-        let mut steps = cluster.all().cloned().chain(leader.iter().filter_map(LeaderProbe::step));
+        let mut steps = self.0.description.steps();
         if ready.any(|it| matches!(it, Some(Ready::Request(_))))
             || steps.any(|it| it.request.is_some())
         {

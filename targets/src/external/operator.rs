@@ -19,6 +19,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+pub(super) const MISMATCH: &str = "its output does not contain";
+const LOGGED_BYTES_MAX: usize = 64 << 10;
 const RETRY_EVERY: Duration = Duration::from_millis(200);
 
 /// How long one attempt of a readiness check may take.
@@ -211,7 +213,10 @@ impl Operator {
         Some((container, Seat::new(usize::from(node.0), &self.book.all()).fill_words(&kept).ok()?))
     }
 
-    fn on_their_nodes<'a>(&'a self, steps: &'a [Step]) -> impl Iterator<Item = (&'a Step, NodeId)> {
+    pub(super) fn on_their_nodes<'a>(
+        &'a self,
+        steps: &'a [Step],
+    ) -> impl Iterator<Item = (&'a Step, NodeId)> {
         steps.iter().flat_map(|step| {
             let nodes = match self.topology.select(step.on.as_deref()) {
                 servers if step.on.is_none() => vec![servers.first().copied().unwrap_or_default()],
@@ -230,7 +235,7 @@ impl Operator {
         self.logged(step, node, self.run(step, node, Timeout::or_default(step.timeout), cancelled))
     }
 
-    fn logged(
+    pub(super) fn logged(
         &self,
         step: &Step,
         node: NodeId,
@@ -238,6 +243,8 @@ impl Operator {
     ) -> Result<String, StepError> {
         let (end, output) =
             result.as_ref().map_or_else(|it| (&*it.why, &it.output), |it| ("succeeded", it));
+        let output =
+            &output[output.floor_char_boundary(output.len().saturating_sub(LOGGED_BYTES_MAX))..];
         let _ = writeln!(log::open(&self.log), "== {node}: {}: {end}\n{output}", shown(step));
         result
     }
@@ -285,7 +292,7 @@ impl Operator {
             let wanted = seat.fill(step.contains.as_deref().unwrap_or_default());
             match wanted.map_err(|error| error.to_string())? {
                 wanted if output.contains(&wanted) => Ok(()),
-                wanted => Err(format!("its output does not contain {wanted:?}")),
+                wanted => Err(format!("{MISMATCH} {wanted:?}")),
             }
         };
         let (result, output) = (attempt(), mask(&output).into_owned());
@@ -347,7 +354,7 @@ impl Operator {
 }
 
 /// A step on one line, with its placeholders.
-fn shown(step: &Step) -> String {
+pub(super) fn shown(step: &Step) -> String {
     let text = match &step.run {
         Some(Command::Text(text)) => text.clone(),
         Some(Command::Words(words)) => words.join(" "),

@@ -207,6 +207,12 @@ impl Cluster {
                     let result = cluster.operator.run_fault_briefly(&name, node, is_undo);
                     notify(&Notice::FaultEnded { id, result });
                 }),
+                Order::Query { id, query } => self.in_thread(move |cluster| {
+                    notify(&Notice::QueryEnded {
+                        id,
+                        results: cluster.operator.query(&query, &|| false),
+                    });
+                }),
                 Order::CommandEnded { id, how, output } => {
                     // Nobody waits for one that has timed out.
                     let _ = self.commands.waiting().remove(&id).map(|it| it.send((how, output)));

@@ -149,6 +149,18 @@ pub(super) fn client_port(description: &SystemFile) -> Option<u16> {
     clients::port(&description.system, &description.direct_client(), Seat::new(0, &anywhere)).ok()
 }
 
+/// See [`SystemConfig::service_port`].
+pub(super) fn service_port(file: &SystemFile, seat: Seat<'_>) -> Option<u16> {
+    let role = file.topology(seat.nodes.len() as u8).nodes().get(seat.me)?.role.clone();
+    let of_clients = clients::port(&file.system, &file.direct_client(), seat).ok();
+    // A client program's arguments need not name a port.
+    let is_named = |port: &u16| role.serves_clients() && *port != seat.port();
+    of_clients
+        .filter(is_named)
+        .or(role.port)
+        .or_else(|| Some(question(file, &role, seat).ok()??.address.port()))
+}
+
 /// By default a process is ready when it listens where clients ask it. One that has neither clients
 /// nor a port is ready at once.
 fn question(
@@ -158,7 +170,12 @@ fn question(
 ) -> Result<Option<Question>, String> {
     let port = clients::port(&description.system, &description.direct_client(), seat);
     let port = port.map_err(|error| error.to_string())?;
-    let ready = role.over(&description.system, false).ready;
+    let start = role.over(&description.system, false);
+    // Without a client, nothing else says that the process listens.
+    let has_port = description.require_client().is_ok()
+        || role.port.is_some()
+        || serde_json::json!(start).to_string().contains("{port}");
+    let ready = start.ready;
     let own_port = role.port.filter(|_| !role.serves_clients());
     let (given_port, path) = match &ready {
         Some(Ready::Port(port)) => (Some(*port), None),
@@ -168,7 +185,7 @@ fn question(
             let line = line.ok_or(format!("ready = {request:?}: {hint}"))?;
             (line.port, Some(line.path.to_owned()))
         }
-        None if !role.serves_clients() && own_port.is_none() => return Ok(None),
+        None if !has_port || !role.serves_clients() && own_port.is_none() => return Ok(None),
         None => (None, None),
     };
     let address =

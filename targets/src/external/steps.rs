@@ -7,6 +7,7 @@ use crate::user_input::parse_duration;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -27,6 +28,12 @@ pub struct ClusterSteps {
     /// Repeated after that until they succeed.
     #[serde(deserialize_with = "steps")]
     pub ready: Vec<Step>,
+    /// Invariants that must hold after the faults are healed.
+    #[serde(deserialize_with = "steps", skip_serializing_if = "Vec::is_empty")]
+    pub verify: Vec<Step>,
+    /// Invariants for the step `assert NAME`.
+    #[serde(deserialize_with = "named_steps", skip_serializing_if = "BTreeMap::is_empty")]
+    pub assert: BTreeMap<String, Vec<Step>>,
     /// Run once after the final reads.
     #[serde(deserialize_with = "steps")]
     pub teardown: Vec<Step>,
@@ -39,7 +46,8 @@ impl ClusterSteps {
 
     /// The steps that need running nodes.
     pub(super) fn all(&self) -> impl Iterator<Item = &Step> {
-        self.setup.iter().chain(&self.ready).chain(&self.teardown)
+        let invariants = self.verify.iter().chain(self.assert.values().flatten());
+        self.setup.iter().chain(&self.ready).chain(&self.teardown).chain(invariants)
     }
 }
 
@@ -153,6 +161,16 @@ impl<'a> RequestLine<'a> {
 /// Reads one step or a list of them. Unlike an untagged enum, it keeps the error of a table.
 fn steps<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Step>, D::Error> {
     deserializer.deserialize_any(StepsVisitor { is_element: false })
+}
+
+fn named_steps<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<BTreeMap<String, Vec<Step>>, D::Error> {
+    #[derive(Deserialize)]
+    struct Steps(#[serde(deserialize_with = "steps")] Vec<Step>);
+
+    let named = BTreeMap::<String, Steps>::deserialize(deserializer)?;
+    Ok(named.into_iter().map(|(name, steps)| (name, steps.0)).collect())
 }
 
 struct Element(Vec<Step>);

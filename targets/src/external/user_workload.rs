@@ -1,6 +1,6 @@
 //! `[workload]`: operations of a user's own domain, and the program that checks their history.
 
-use super::clients::{ClientDriver, ConfigError};
+use super::clients::{ClientDriver, ConfigError, Operation};
 use super::description::{Command, Meanings, Request};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -18,6 +18,7 @@ pub const OPERATIONS_OPTION: &str = "operations";
 #[non_exhaustive]
 pub struct UserWorkload {
     /// Reads the operations on its standard input, and prints its verdict.
+    #[serde(default)]
     pub checker: Command,
     /// By name.
     pub operations: BTreeMap<String, UserOperation>,
@@ -48,9 +49,17 @@ pub struct UserOperation {
     ok: Option<Meanings>,
     #[serde(skip_serializing_if = "Option::is_none")]
     fail: Option<Meanings>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) headers: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) retry: Option<u8>,
 }
 
 impl UserOperation {
+    pub(super) fn http_operation(&self) -> Option<Operation> {
+        Some(Operation::with_headers(self.request()?, self.headers.clone()))
+    }
+
     /// Its request, for the HTTP client.
     pub fn request(&self) -> Option<Request> {
         let Self { send, body, ok, fail, .. } = self.clone();
@@ -69,7 +78,14 @@ impl UserWorkload {
         let generated = |(name, it): (&String, &UserOperation)| {
             (
                 name.clone(),
-                UserOperation { send: None, body: None, ok: None, fail: None, ..it.clone() },
+                UserOperation {
+                    send: None,
+                    body: None,
+                    ok: None,
+                    fail: None,
+                    headers: BTreeMap::new(),
+                    ..it.clone()
+                },
             )
         };
         let operations: BTreeMap<_, _> = self.operations.iter().map(generated).collect();
@@ -77,7 +93,9 @@ impl UserWorkload {
     }
 
     pub(super) fn check(&self, driver: &dyn ClientDriver) -> Result<(), ConfigError> {
-        self.checker.words().map_err(|error| format!("[workload] checker: {error}"))?;
+        if !self.checker.is_missing() {
+            self.checker.words().map_err(|error| format!("[workload] checker: {error}"))?;
+        }
         if self.operations.values().all(|operation| operation.weight == Some(0)) {
             return Err("[workload] needs an operation with a weight above 0".into());
         }
@@ -86,7 +104,7 @@ impl UserWorkload {
         }
         for (name, operation) in &self.operations {
             let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
-            let checked = match operation.request() {
+            let checked = match operation.http_operation() {
                 _ if name.is_empty() || !name.chars().all(is_plain) => {
                     Err("expected a name of letters, digits, '-' and '_'".into())
                 }
@@ -94,6 +112,7 @@ impl UserWorkload {
                     Err("send applies only to the http client".into())
                 }
                 Some(request) => request.check(),
+                None if !operation.headers.is_empty() => Err("headers needs send".into()),
                 None if driver.starts_processes() => Ok(()),
                 None => Err("needs a request, such as send = \"POST /seats\"".into()),
             };

@@ -42,4 +42,5 @@ workloads! {
     bank
     commands
     custom
+    effects
 }

@@ -12,6 +12,7 @@ mod requirements;
 use super::{Backend, Launch, LeftOver, Preparation, Site};
 use crate::config::CaseSpec;
 use crate::config::system_file::SystemUnderTest;
+use crate::control::supervisor::Supervisor;
 use crate::exit::{Ending, Failure, conclude};
 use crate::store::RunDir;
 use crate::terminal::output::tell;
@@ -62,6 +63,10 @@ impl Backend for Docker {
             Some(prepared) => inside(prepared),
             None => Preparation::Delegated(outside(launch)),
         })
+    }
+
+    fn intercepts_connections(&self, _: bool) -> bool {
+        true
     }
 
     fn diagnose(&self, _: Option<&str>) -> Result<Ending, Failure> {
@@ -210,6 +215,12 @@ fn outside(launch: &Launch<'_>) -> ExitCode {
             services.port = system.port();
             errand.services = Some(services);
         }
+        // The user's test tools are on this machine, and not in the controller's image.
+        let supervisor =
+            (!spec.command.is_empty()).then(|| Supervisor::start(spec, run.path(), true));
+        let _supervisor = supervisor
+            .transpose()
+            .map_err(|error| Failure::SetUp(format!("cannot start the command: {error}")))?;
         let controller =
             Arc::new(Controller::start(&engine, &errand).map_err(|error| set_up(&error))?);
         pass_on_signals(Arc::clone(&controller));
@@ -278,7 +289,7 @@ fn errand(launch: &Launch<'_>) -> Result<Errand, Failure> {
         Failure::Usage(format!("{}: the argument is not valid UTF-8", word.to_string_lossy()))
     })?;
     // The controller does not see the file of a scenario.
-    if words.first().is_some_and(|command| command == "run") {
+    if words.first().is_some_and(|command| command == "run") || !spec.command.is_empty() {
         words = spec.child_arguments()?;
     }
     let owner = (getuid().as_raw(), getgid().as_raw());

@@ -3,6 +3,7 @@
 
 mod determinism;
 mod findings;
+mod queries;
 mod talk;
 
 use crate::backends::{Nodes, Selection, Site};
@@ -142,6 +143,9 @@ fn examine(
     if !findings.is_empty() {
         return Err(Failure::SetUp(format!("{findings}\nsee docs/your-system.md")));
     }
+    steps
+        .iter()
+        .try_for_each(|steps| queries::try_queries(case, clients.deployment, &steps.queries()))?;
     let leader = steps.map(|steps| steps.await_leader(&|| false)).transpose()?.flatten();
     say(&leader.map_or("\nno leader is known: leader faults need [leader]".to_owned(), |it| {
         format!("\nthe leader is {it}")

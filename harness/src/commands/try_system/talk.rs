@@ -93,6 +93,8 @@ pub(super) struct Talk<'a> {
     /// Whether the consistency model forbids stale reads.
     is_strict: bool,
     user_operations: Option<UserOperations>,
+    /// The first value, if the workload submits values.
+    submission: Option<i64>,
     stream: Stream,
     run: &'a RunDir,
     asks: &'a SystemFile,
@@ -135,6 +137,7 @@ impl<'a> Talk<'a> {
             nodes: request.client_nodes(),
             is_strict: request.claim == "linearizable",
             user_operations: UserOperations::of(&request.settings()).ok(),
+            submission: super::queries::first_value(request, deployment),
             stream: request.seed.stream("try"),
             run,
             asks,
@@ -182,6 +185,12 @@ impl<'a> Talk<'a> {
             Some(operations) => operations.one_of_each(&mut self.stream),
             None => questions(self.interface, node),
         };
+        let value = self.submission.map(|first| Datum::Int(first + i64::from(node.0)));
+        ops.extend(value.map(|value| Op {
+            f: checkers::service::effects::SUBMIT,
+            key: None,
+            value,
+        }));
         ops.retain(|op| self.asks.has(op.f));
         ops
     }

@@ -64,6 +64,21 @@ pub(crate) fn configure(
     Ok(())
 }
 
+/// Makes the setup of a service durable. Test fixtures often create their databases without
+/// syncing, and a power failure at that moment says nothing about the service.
+pub(crate) fn sync_setup(
+    case: &TestCase,
+    environment: &mut dyn Environment,
+) -> Result<(), Failure> {
+    if !case.has_durable_setup() {
+        return Ok(());
+    }
+    (0..environment.nodes())
+        .map(NodeId)
+        .try_for_each(|node| environment.ask_disks(node, DiskRequest::Sync).map(drop))
+        .map_err(|error| Failure::SetUp(error.to_string()))
+}
+
 /// Stores what the power failures of a run have left, if it had any.
 pub(crate) fn store_power_failures(
     case: &TestCase,

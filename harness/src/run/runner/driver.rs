@@ -19,6 +19,7 @@ pub use self::NemesisReport as Report;
 use super::every_node::EveryNode;
 use super::recorder::Recorder;
 use super::recovery_wait::RecoveryWait;
+use super::retries::Retries;
 use super::scheduler::{NextStep, Scheduler};
 use checkers::history::notes::Note;
 use checkers::history::{History, Op, Outcome};
@@ -71,9 +72,10 @@ impl RunClock {
 pub struct Driver<C> {
     clock: RunClock,
     clients: Vec<Option<C>>,
-    recorder: Recorder,
+    pub(super) recorder: Recorder,
     reports: UnboundedReceiver<NemesisReport>,
     stop: watch::Receiver<bool>,
+    pub(super) retries: Retries,
 }
 
 /// An operation that is back, with the client that did it.
@@ -113,7 +115,7 @@ impl<C: Client> Driver<C> {
         stop: watch::Receiver<bool>,
     ) -> Self {
         let clients = clients.into_iter().map(Some).collect();
-        Self { clock, clients, recorder, reports, stop }
+        Self { clock, clients, recorder, reports, stop, retries: Retries::default() }
     }
 
     /// Carries out one phase of a run until its generator is exhausted and every thread is idle, or
@@ -130,6 +132,7 @@ impl<C: Client> Driver<C> {
         is_ended: impl Fn(&mut Scheduler) -> bool,
     ) {
         let mut in_flight = FuturesUnordered::new();
+        let retry = |it: Completion<C>| run_operation(it.client, it.thread, it.node, it.op);
         let mut stopping = *self.stop.borrow();
         if stopping {
             scheduler.stop();
@@ -149,13 +152,14 @@ impl<C: Client> Driver<C> {
             let until_ns = match next {
                 NextStep::Done => return,
                 NextStep::Invoke { thread, process, node, op } => {
+                    self.retries.begin(thread, &op, now_ns, &self.recorder);
                     self.recorder.invoke(now_ns, process, node, &op);
                     let client = self.clients[thread as usize].take();
                     let client = client.expect("a free thread has its client");
                     in_flight.push(run_operation(client, thread, node, op));
                     match poll_once(&mut in_flight).await {
                         Some(completion) => {
-                            self.complete(scheduler, completion);
+                            in_flight.extend(self.complete(scheduler, completion).map(retry));
                             observe(&self.recorder, now_ns);
                         }
                         None => self.drain_reports(scheduler),
@@ -167,7 +171,9 @@ impl<C: Client> Driver<C> {
             observe(&self.recorder, now_ns);
             self.recorder.idle(now_ns);
             match self.wake(&mut in_flight, until_ns, stopping).await {
-                Wake::Completion(completion) => self.complete(scheduler, completion),
+                Wake::Completion(completion) => {
+                    in_flight.extend(self.complete(scheduler, completion).map(retry));
+                }
                 Wake::Report(report) => self.report(scheduler, &report),
                 Wake::Stop => {
                     stopping = true;
@@ -219,6 +225,7 @@ impl<C: Client> Driver<C> {
                 biased;
                 Some(report) = self.reports.recv() => {
                     self.recorder.note(self.clock.now_ns(), &report.note);
+                    self.recorder.flush();
                 }
                 value = &mut future => return value,
             }
@@ -243,12 +250,23 @@ impl<C: Client> Driver<C> {
         self.recorder
     }
 
-    fn complete(&mut self, scheduler: &mut Scheduler, completion: Completion<C>) {
-        let Completion { thread, client, node, op, outcome } = completion;
+    /// Gives an operation back, with its next node, if it has to be retried.
+    fn complete(
+        &mut self,
+        scheduler: &mut Scheduler,
+        completion: Completion<C>,
+    ) -> Option<Completion<C>> {
+        let Completion { thread, client, node, op, mut outcome } = completion;
         let now_ns = self.clock.now_ns();
+        let next = self.retries.next_node((thread, node), &mut outcome, now_ns, &mut self.recorder);
+        if let Some(node) = next.filter(|_| !scheduler.is_stopped()) {
+            return Some(Completion { thread, client, node, op, outcome });
+        }
+
         self.clients[thread as usize] = Some(client);
         let process = scheduler.complete(now_ns, thread, &op, &outcome);
         self.recorder.complete(now_ns, process, node, &op, &outcome);
+        None
     }
 
     fn report(&mut self, scheduler: &mut Scheduler, report: &NemesisReport) {

@@ -19,15 +19,18 @@ pub(crate) mod crash_states;
 pub(crate) mod disks;
 pub mod driver;
 mod every_node;
+mod final_queries;
 pub mod interrupt;
 pub mod nemesis_thread;
 mod outage_watch;
 pub mod recorder;
 mod recovery_wait;
+mod retries;
 mod round;
 pub mod scheduler;
 pub mod script;
 mod servers;
+pub(crate) mod session;
 pub(crate) mod simulated;
 
 use crate::case::TestCase;
@@ -38,6 +41,7 @@ use checkers::history::notes::{Note, Phase};
 use checkers::linearizable::Violation;
 use driver::{Driver, RunClock};
 use every_node::EveryNode;
+use final_queries::FinalQueries;
 use interrupt::Interrupts;
 use nemesis_thread::NemesisThread;
 use outage_watch::OutageWatch;
@@ -45,8 +49,10 @@ use recorder::Recorder;
 use recovery_wait::RecoveryWait;
 use scheduler::Scheduler;
 use std::io;
+use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
 use targets::client::Client;
+use targets::inspection::StartQuery;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 /// How much longer the main phase may last for kinds of faults that have not had their turn.
@@ -70,7 +76,6 @@ pub struct Recorded {
 }
 
 /// What the driver thread needs.
-#[derive(Debug)]
 pub(crate) struct RealRun<'a, C> {
     pub(crate) case: &'a TestCase,
     pub(crate) scheduler: Scheduler,
@@ -80,6 +85,9 @@ pub(crate) struct RealRun<'a, C> {
     pub(crate) nemesis: &'a NemesisThread,
     pub(crate) interrupts: &'a Interrupts,
     pub(crate) progress: Progress,
+    pub(crate) queries: Option<StartQuery>,
+    /// Takes the place of the workload in `tribunal exec`.
+    pub(crate) session: Option<session::Session<'a>>,
 }
 
 impl<C: Client> RealRun<'_, C> {
@@ -94,6 +102,7 @@ impl<C: Client> RealRun<'_, C> {
         let mut progress = self.progress;
         let stop = interrupts.stop();
         let mut driver = Driver::new(clock, clients, recorder, reports, stop);
+        driver.retries = retries::Retries::of(case);
         let args = &case.spec;
         let length = Some(args.time);
 
@@ -107,6 +116,12 @@ impl<C: Client> RealRun<'_, C> {
         driver.note(&Note::Phase(Phase::Main));
         progress.phase("main", clock.now_ns());
         nemesis.start();
+        let main_ns = clock.now_ns();
+        if let Some(session) = self.session {
+            let result = driver.wait_for(session.serve(nemesis, clock, interrupts)).await;
+            driver.recorder.record(clock.now_ns(), &result);
+        }
+
         let mut outages = OutageWatch::default();
         let mut observe = |recorder: &Recorder, now_ns| {
             nemesis.set_outage(outages.observe(recorder.counts(), now_ns));
@@ -137,6 +152,11 @@ impl<C: Client> RealRun<'_, C> {
         }
         progress.phase("heal", clock.now_ns());
         let healed = driver.wait_for(nemesis.heal()).await;
+        for mut evaluation in driver.wait_for(nemesis.take_evaluations()).await {
+            evaluation.time_ns += main_ns;
+            driver.recorder.record(clock.now_ns(), &evaluation);
+        }
+
         let wait = RecoveryWait::after_heal(case, driver.history());
         let observe = |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
         driver.await_recovery(wait, &mut scheduler, observe).await;
@@ -165,6 +185,12 @@ impl<C: Client> RealRun<'_, C> {
             driver.read_every_node(&mut rounds, &mut scheduler, true, &mut observe).await;
             let wait = RecoveryWait::after_final_reads(case, driver.history());
             driver.await_recovery(wait, &mut scheduler, observe).await;
+            if let Some(start) = &self.queries {
+                let queries = FinalQueries::new(case, driver.history());
+                let observe =
+                    |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
+                run_final_queries(queries, start, &mut driver, (clock, interrupts), observe).await;
+            }
             complete = !interrupts.interrupted();
         }
         // Without this note the history itself says that its run was cut short.
@@ -177,6 +203,30 @@ impl<C: Client> RealRun<'_, C> {
         let (history, file) = recorder.finish();
         let interrupted = interrupts.interrupted();
         Recorded { history, file, final_reads: complete, interrupted, healed, violation }
+    }
+}
+
+async fn run_final_queries<C: Client>(
+    mut queries: FinalQueries,
+    start: &StartQuery,
+    driver: &mut Driver<C>,
+    (clock, interrupts): (RunClock, &Interrupts),
+    mut observe: impl FnMut(&Recorder, u64),
+) {
+    while let Some((pause, query)) = queries.next() {
+        driver.wait_for(rest(pause, interrupts)).await;
+        let running = start(query);
+        let results = loop {
+            observe(&driver.recorder, clock.now_ns());
+            match running.try_recv() {
+                _ if interrupts.interrupted() => return,
+                Err(TryRecvError::Empty) => {
+                    driver.wait_for(rest(Duration::from_millis(10), interrupts)).await
+                }
+                results => break results.unwrap_or_default(),
+            }
+        };
+        queries.observe(&results, clock.now_ns(), &mut driver.recorder);
     }
 }
 

@@ -8,13 +8,16 @@ use super::driver::NemesisReport;
 use super::interrupt::Interrupts;
 use crate::verdict::node_logs;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
-use nemesis::engine::{self, Engine, Happened};
+use nemesis::engine::{self, ClusterStatus, Engine, Happened};
+use nemesis::scenario::Scenario;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use targets::environment::Environment;
+use targets::inspection::Evaluation;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 
@@ -39,6 +42,9 @@ enum Order {
     Start(Instant),
     /// Undo everything and say whether that worked.
     Heal(oneshot::Sender<bool>),
+    /// Take these steps, and say how that went.
+    Steps(Scenario, oneshot::Sender<(Result<(), String>, ClusterStatus)>),
+    Evaluations(oneshot::Sender<Vec<Evaluation>>),
 }
 
 /// What the driver and the nemesis tell each other all the time.
@@ -122,10 +128,25 @@ impl NemesisThread {
 
     /// Undoes every fault; true if nothing of them can be left behind.
     pub async fn heal(&self) -> bool {
-        let (answer, healed) = oneshot::channel();
-        let _ = self.orders.send(Order::Heal(answer));
+        self.ask(Order::Heal).await.unwrap_or(false)
+    }
+
+    /// See [`Engine::request`].
+    pub(crate) async fn take_steps(&self, steps: Scenario) -> (Result<(), String>, ClusterStatus) {
+        let taken = self.ask(|answer| Order::Steps(steps, answer)).await;
+        taken.unwrap_or_else(|| (Err("the run has ended".to_owned()), ClusterStatus::default()))
+    }
+
+    /// See [`Engine::take_evaluations`].
+    pub(super) async fn take_evaluations(&self) -> Vec<Evaluation> {
+        self.ask(Order::Evaluations).await.unwrap_or_default()
+    }
+
+    async fn ask<T>(&self, order: impl FnOnce(oneshot::Sender<T>) -> Order) -> Option<T> {
+        let (sender, answer) = oneshot::channel();
+        let _ = self.orders.send(order(sender));
         self.thread.thread().unpark();
-        healed.await.unwrap_or(false)
+        answer.await.ok()
     }
 
     /// Ends the thread and gives the environment back, or nothing if the thread panicked.
@@ -154,6 +175,7 @@ fn follow<E: Environment>(
     let mut crash_logs = node_logs::CrashLogs::default();
     let mut main_start: Option<Instant> = None;
     let mut heal: Option<Heal> = None;
+    let (mut requests, mut last_request) = (BTreeMap::new(), 0);
     let mut blocked = [Duration::ZERO; 2];
     loop {
         let idle = match main_start {
@@ -169,6 +191,12 @@ fn follow<E: Environment>(
                 engine.begin_heal();
                 heal = Some(Heal { answer, failed: false });
             }
+            Ok(Order::Steps(steps, answer)) => {
+                last_request += 1;
+                engine.request(last_request, steps);
+                requests.insert(last_request, answer);
+            }
+            Ok(Order::Evaluations(answer)) => drop(answer.send(engine.take_evaluations())),
             Err(mpsc::TryRecvError::Empty) => {}
             Err(mpsc::TryRecvError::Disconnected) => return engine.into_environment(),
         }
@@ -204,6 +232,9 @@ fn follow<E: Environment>(
                 heal.failed |= may_remain(&happened);
             }
             report(translate(happened));
+        }
+        for (number, result) in engine.take_finished_requests() {
+            let _ = requests.remove(&number).map(|answer| answer.send((result, engine.status())));
         }
         signals.needs_more_time.store(engine.needs_more_time(), Ordering::Relaxed);
         signals.is_ended.store(engine.is_ended(), Ordering::Relaxed);

@@ -113,6 +113,12 @@ impl Recorder {
         self.append(event);
     }
 
+    /// Data of a service's checks.
+    pub(crate) fn record(&mut self, now_ns: u64, record: &impl checkers::service::Record) {
+        let event = record.to_event(self.tick(now_ns), &mut self.history.symbols);
+        self.append(event);
+    }
+
     /// The workload's own final reads are over, and those of every node begin.
     pub(crate) fn note_every_node(&mut self, now_ns: u64) {
         let event = text_note(EVERY_NODE_NOTE, None, self.tick(now_ns), &mut self.history.symbols);
@@ -204,7 +210,7 @@ impl Recorder {
         }
     }
 
-    fn flush(&mut self) {
+    pub(super) fn flush(&mut self) {
         if self.failure.is_none()
             && let Some(writer) = &mut self.writer
         {

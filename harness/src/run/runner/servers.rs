@@ -4,6 +4,7 @@ use crate::case::TestCase;
 use nemesis::engine::CommandRunner;
 use std::sync::mpsc::Receiver;
 use targets::external::SystemFile;
+use targets::inspection::{CommandResult, Query, StartQuery};
 use targets::links::NodeId;
 use targets::sim::{FaultCommands, ServerOptions};
 
@@ -23,11 +24,16 @@ pub(super) fn server_options(case: &TestCase) -> ServerOptions {
 pub(super) struct SimulatedCommands {
     pub(super) file: SystemFile,
     pub(super) start: FaultCommands,
+    pub(super) queries: Option<StartQuery>,
 }
 
 impl CommandRunner for SimulatedCommands {
     fn start(&self, fault: &str, node: NodeId, is_undo: bool) -> Receiver<Result<String, String>> {
         (self.start)(fault, node, is_undo)
+    }
+
+    fn query(&self, query: Query) -> Option<Receiver<Vec<CommandResult>>> {
+        Some(self.queries.as_ref()?(query))
     }
 
     fn has_undo(&self, fault: &str) -> bool {

@@ -15,9 +15,11 @@ use super::crash_states::SimulatedNodes;
 use super::disks;
 use super::driver::NemesisReport;
 use super::every_node::EveryNode;
+use super::final_queries::FinalQueries;
 use super::nemesis_thread::translate;
 use super::recorder::Recorder;
 use super::recovery_wait::RecoveryWait;
+use super::retries::Retries;
 use super::scheduler::{NextStep, Scheduler};
 use super::servers::{SimulatedCommands, server_options};
 use crate::case::TestCase;
@@ -34,6 +36,7 @@ use nemesis::engine::{Engine, EngineOptions, Happened};
 use nemesis::ledger::Ledger;
 use std::cell::OnceCell;
 use std::sync::Arc;
+use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
 use targets::environment::{NodeEvent, NodeNews};
 use targets::events::EventHub;
@@ -152,11 +155,16 @@ fn simulate(
             let file = case.description().map(|config| config.description.clone());
             (
                 Vec::new(),
-                file.map(|file| SimulatedCommands { file, start: servers.fault_commands() }),
+                file.map(|file| SimulatedCommands {
+                    file,
+                    start: servers.fault_commands(),
+                    queries: servers.queries(),
+                }),
             )
         }
         None => (bring_up(&mut *world, case.target.elects)?, None),
     };
+    disks::sync_setup(case, &mut world)?;
     let start_ns = world.now_ns();
     if let Some((from_ns, to_ns)) = inspection.trace_ns {
         world.keep_trace((start_ns + from_ns, start_ns.saturating_add(to_ns)));
@@ -188,6 +196,7 @@ fn simulate(
         leader: None,
         start_ns,
         running: vec![None; args.clients as usize],
+        retries: Retries::of(case),
         healed: true,
         // A turn of a protocol takes microseconds, and one of a program far longer.
         turns_between_looks: if is_program { 1 } else { 1024 },
@@ -258,6 +267,7 @@ struct Stage<'a> {
     main_ns: u64,
     /// By thread: what it is doing, and whom it asked first.
     running: Vec<Option<(Op, NodeId)>>,
+    retries: Retries,
     healed: bool,
     /// The run's time at which everything stops as it is.
     until_ns: u64,
@@ -315,11 +325,32 @@ impl Stage<'_> {
         self.operate(None);
         self.read_every_node(&mut rounds, true);
         self.await_recovery(RecoveryWait::after_final_reads(case, self.recorder.history()));
+        self.run_final_queries(case);
         if self.is_stopped() {
             return false;
         }
         self.note(&Note::Phase(Phase::Done));
         true
+    }
+
+    fn run_final_queries(&mut self, case: &TestCase) {
+        let Some(start) = self.engine.environment_mut().servers().and_then(|it| it.queries())
+        else {
+            return;
+        };
+        let mut queries = FinalQueries::new(case, self.recorder.history());
+        while let Some((pause, query)) = queries.next() {
+            self.wait_until(self.now_ns() + pause.as_nanos() as u64);
+            let running = start(query);
+            let results = loop {
+                match running.try_recv() {
+                    _ if self.is_stopped() => return,
+                    Err(TryRecvError::Empty) => self.advance(self.now_ns() + 100 * MS),
+                    results => break results.unwrap_or_default(),
+                }
+            };
+            queries.observe(&results, self.now_ns(), &mut self.recorder);
+        }
     }
 
     fn is_stopped(&self) -> bool {
@@ -375,6 +406,7 @@ impl Stage<'_> {
             match if is_ended { self.scheduler.done() } else { self.scheduler.next(now_ns) } {
                 NextStep::Done => return,
                 NextStep::Invoke { thread, process, node, op } => {
+                    self.retries.begin(thread, &op, now_ns, &self.recorder);
                     self.recorder.invoke(now_ns, process, node, &op);
                     self.engine.environment_mut().invoke(thread, node, &op);
                     self.running[thread as usize] = Some((op, node));
@@ -391,7 +423,7 @@ impl Stage<'_> {
         let until_ns = until_ns.min(wake_ns).min(self.until_ns);
         let world_ns = self.start_ns.saturating_add(until_ns);
         match self.engine.environment_mut().advance(world_ns) {
-            Advanced::Completed(completion) => self.complete(&completion),
+            Advanced::Completed(completion) => self.complete(completion),
             Advanced::News => self.poll(),
             Advanced::Time if until_ns == wake_ns => self.poll(),
             Advanced::Time => {}
@@ -417,13 +449,19 @@ impl Stage<'_> {
         }
     }
 
-    fn complete(&mut self, completion: &Completion) {
-        let Completion { client, outcome } = completion;
-        let running = self.running[*client as usize].take();
+    fn complete(&mut self, completion: Completion) {
+        let Completion { client, mut outcome } = completion;
+        let running = self.running[client as usize].take();
         let (op, node) = running.expect("what completes was invoked");
         let now_ns = self.now_ns();
-        let process = self.scheduler.complete(now_ns, *client, &op, outcome);
-        self.recorder.complete(now_ns, process, node, &op, outcome);
+        let next = self.retries.next_node((client, node), &mut outcome, now_ns, &mut self.recorder);
+        if let Some(node) = next.filter(|_| !self.scheduler.is_stopped()) {
+            self.engine.environment_mut().invoke(client, node, &op);
+            self.running[client as usize] = Some((op, node));
+            return;
+        }
+        let process = self.scheduler.complete(now_ns, client, &op, &outcome);
+        self.recorder.complete(now_ns, process, node, &op, &outcome);
     }
 
     /// Lets the faults act on what has happened.
@@ -454,6 +492,10 @@ impl Stage<'_> {
             if leader.is_some() {
                 self.scheduler.set_leader(leader);
             }
+        }
+        for mut evaluation in self.engine.take_evaluations() {
+            evaluation.time_ns = evaluation.time_ns.saturating_add(self.main_ns);
+            self.recorder.record(now_ns, &evaluation);
         }
         self.wake_ms = self.engine.wake_ms();
     }

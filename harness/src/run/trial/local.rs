@@ -14,6 +14,7 @@ use crate::run::runner::driver::{NemesisReport, RunClock};
 use crate::run::runner::interrupt::Interrupts;
 use crate::run::runner::nemesis_thread::NemesisThread;
 use crate::run::runner::recorder::Recorder;
+use crate::run::runner::session::Session;
 use crate::run::runner::{RealRun, Recorded, disks};
 use crate::run::test_data::FIRST_KEY;
 use crate::store::RunDir;
@@ -55,7 +56,9 @@ pub(super) fn take_place(
     let needs = |need: Need| {
         case.plan.iter().any(|planned| planned.does.needs().contains(&need))
             || scenarios.iter().any(|scenario| scenario.needs(need))
-            || need == Need::Disk && (case.spec.events || case.spec.crash_states.is_some())
+            // A command may ask for any step.
+|| case.is_exec()
+|| need == Need::Disk && (case.spec.events || case.spec.crash_states.is_some())
     };
     let interrupted = || interrupts.interrupted();
     let assertions = super::assertions::start(case, run)?;
@@ -66,6 +69,13 @@ pub(super) fn take_place(
     let (Cluster { environment, addresses, network, news }, steps) =
         started.inspect_err(|_| cluster::remove_data(case, run))?;
     let events = environment.events();
+    let session = case.is_exec().then(|| Session {
+        case,
+        site,
+        run,
+        book: environment.address_book(),
+        network: &network,
+    });
     let balanced = guard.and_then(Guard::balanced_addresses);
     let book = balanced.clone().map_or_else(|| environment.address_book(), Into::into);
     let probes = VictimProbes::new(case, guard, deployment, &environment, run.file("clients.log"));
@@ -79,6 +89,9 @@ pub(super) fn take_place(
     guard.iter().for_each(|guard| guard.limit(&mut roster));
     engine.follow(scenarios, roster, steps.as_ref().map(ClusterSteps::command_runner));
     engine.hear(news);
+    if case.is_exec() {
+        engine.accept_requests();
+    }
     // The times of scripted operations fit the plan as it is.
     if case.operations.is_none() {
         engine.adapt(adaptation(case, site));
@@ -107,7 +120,10 @@ pub(super) fn take_place(
         log: &log,
         tap: None,
     };
-    let clients = case.target.system.followers(&seat, &book, case.spec.clients);
+    let clients = match case.is_exec() {
+        true => Ok(Vec::new()),
+        false => case.target.system.followers(&seat, &book, case.spec.clients),
+    };
     let clients =
         cluster::on_fresh_keys(clients.map_err(Failure::SetUp)?, seat.interface, deployment);
     let conductor = RealRun {
@@ -120,6 +136,8 @@ pub(super) fn take_place(
         nemesis: &nemesis,
         interrupts,
         progress: Progress::new(case.spec.progress),
+        queries: steps.as_ref().map(ClusterSteps::queries),
+        session,
     };
     let aborted = interrupts.clone();
     let health = guard.and_then(|guard| guard.watch_health(move |why| aborted.abort(why)));
@@ -215,7 +233,8 @@ fn adaptation(case: &TestCase, site: &Site) -> Adaptation {
     adaptation.offered.retain(|entry| site.why_not(entry).is_none());
     adaptation.requested.clone_from(&args.faults);
     adaptation.main_phase_ms = args.time.as_millis() as u64;
-    adaptation.has_fixed_rhythm = args.fault_interval.or(args.fault_length).is_some();
+    adaptation.has_fixed_rhythm =
+        args.fault_interval.or(args.fault_length).is_some() || case.is_exec();
     adaptation
 }
 

@@ -46,10 +46,13 @@ use std::fs::File;
 
 /// Runs a test in this process, without the faults that the site does not support.
 pub(crate) fn run_test(case: &TestCase, run: &RunDir, site: &Site) -> Result<Ending, Failure> {
-    if case.origin.is_some() {
-        return Trial::of_plan(case, run, site).hold();
-    }
     let mut case = case.clone();
+    if matches!(&site.nodes, Nodes::Real { deployment, .. } if deployment.outlives_run()) {
+        super::test_data::use_fresh_values(&mut case);
+    }
+    if case.origin.is_some() {
+        return Trial::of_plan(&case, run, site).hold();
+    }
     let of_leaders = leader_faults::leave_out(&mut case)?;
     let case = &case;
     let is_supported = |entry: &Entry| site.why_not(entry).is_none();
@@ -235,7 +238,10 @@ impl Trial<'_> {
                     &run.file("clients.log"),
                 )
             };
-            later.note(Reason::TestData, guard.service_addresses().and_then(removal));
+            later.note(
+                Reason::TestData,
+                guard.service_addresses().filter(|_| !case.is_exec()).and_then(removal),
+            );
             later.note(Reason::EnvironmentLimit, guard.notes());
             let wrong = guard.finish(run, &mut recorded.healed);
             failure = failure.or(wrong.first().cloned());
@@ -325,7 +331,11 @@ fn facts(
         ("operation time-out", format!("{} ms", args.op_timeout.as_millis())),
         (checks::FACT, case.checks().describe()),
     ];
-    let options = case.options.iter().cloned().chain(own);
+    let options = case
+        .options
+        .iter()
+        .cloned()
+        .chain(own.into_iter().filter(|it| !case.is_exec() || it.0 == checks::FACT));
     let options =
         options.map(|(name, value)| (name.to_owned(), value)).chain(crate::store::origin::known());
     RunFacts {
@@ -339,7 +349,7 @@ fn facts(
         simulated: matches!(site.nodes, Nodes::Simulated),
         seed: case.seed.0,
         nodes: args.nodes,
-        clients: args.clients,
+        clients: if case.is_exec() { 0 } else { args.clients },
         main_phase_ms: args.time.as_millis() as u64,
         started_at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
         version: crate::store::build_id::VERSION.to_owned(),

@@ -53,6 +53,9 @@ pub(super) fn record(
 ) {
     let Some(config) = case.description() else { return };
     let Some(workload) = &config.description.workload else { return };
+    if case.is_exec() || workload.checker.is_missing() {
+        return;
+    }
     let words = workload.checker.words().unwrap_or_default();
     let result =
         check(&words, &config.folder, run, &recorded.history, case.spec.check_budget, cancelled);

@@ -38,18 +38,20 @@ impl VictimProbes {
         cluster: &RealCluster,
         log: PathBuf,
     ) -> Option<Arc<Self>> {
-        let config = case
-            .description()
-            .filter(|_| !workloads::catalogue::runs_test_commands(case.workload))?;
+        let config = case.description().filter(|_| {
+            case.is_exec() || !workloads::catalogue::runs_test_commands(case.workload)
+        })?;
         let is_program = config.description.driver().ok()?.starts_processes();
         let is_balanced = guard.and_then(Guard::balanced_addresses).is_some();
-        let is_indirect =
-            |node: &NodeId| is_program || is_balanced || node.0 >= case.client_nodes();
+        let is_indirect = |node: &NodeId| {
+            is_program || case.is_exec() || is_balanced || node.0 >= case.client_nodes()
+        };
         let nodes = case.node_names().into_iter().zip((0..).map(NodeId));
         let probes = Arc::new(Self {
             probe: NodeProbe::new(&config, case.workload.interface, cluster, log),
             nodes: nodes.filter(|(_, node)| is_indirect(node)).collect(),
             is_self_contained: is_program
+                && !case.is_exec()
                 && !is_balanced
                 && deployment.unlisted_services().is_empty(),
             is_remote: guard.is_some(),

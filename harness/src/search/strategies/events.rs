@@ -42,8 +42,12 @@ impl Events {
         options.spec.crash_states = None;
         (options.spec.events, options.spec.stop_on) = (true, Some(StopOn::Violation));
         let of_file = base.system.configuration.iter().flat_map(|it| it.description.test.keys());
+        // A service has a rate of its own, above which it would only build a backlog.
+        let own_rate =
+            workloads::submissions::are_used_by(case.workload).then(|| "rate".to_owned());
         let pinned: BTreeSet<String> = of_file
             .cloned()
+            .chain(own_rate)
             .chain(given.names().into_iter().map(|it| it.replace('_', "-")))
             .collect();
         // Final reads that are repeated until the nodes agree need no fixed wait before them.

@@ -88,7 +88,7 @@ impl<'a> Words<'a> {
             return Ok(Event::File { is_after: moment == "after", operation, path });
         }
         let event = match name {
-            "log" => Event::Log { text: self.quoted()? },
+            "log" => Event::Log { text: self.quoted("log line")? },
             "connect" => {
                 let port = self.next();
                 let port = port.parse().map_err(|_| self.error(port, "expected a port"))?;
@@ -111,10 +111,10 @@ impl<'a> Words<'a> {
         }
     }
 
-    fn quoted(&mut self) -> Parsed<String> {
+    pub(super) fn quoted(&mut self, whole: &str) -> Parsed<String> {
         let quoted = self.rest.trim_start().strip_prefix('"').and_then(|it| it.split_once('"'));
         let (text, rest) = quoted.ok_or_else(|| {
-            self.error(self.peek(), "expected a quoted substring of the log line")
+            self.error(self.peek(), format!("expected a quoted substring of the {whole}"))
         })?;
         self.rest = rest;
         Ok(text.split_whitespace().collect::<Vec<_>>().join(" "))

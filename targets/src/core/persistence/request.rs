@@ -30,6 +30,8 @@ pub enum DiskRequest {
     Rewrite(Rewrite),
     /// Copies the data of a dead node to this absolute path.
     Export(OsString),
+    /// Makes everything durable that a running node has written so far.
+    Sync,
 }
 
 /// What a disk answers.

@@ -146,6 +146,17 @@ pub(crate) fn stdio(path: &Path) -> io::Result<Stdio> {
     Ok(writer.into())
 }
 
+/// The same, with the time before each line.
+pub(crate) fn stamped_stdio(path: &Path) -> io::Result<Stdio> {
+    let (reader, writer) = io::pipe()?;
+    Copying::stream("log", reader, path).map(|_| writer.into())
+}
+
+/// Appends to a log: masked, bounded, and with the time before each line.
+pub fn stamped_log(path: &Path) -> impl Write + use<> {
+    open_with(path, Stamps::Added)
+}
+
 /// A thread that copies output to a log.
 #[derive(Debug)]
 pub(crate) struct Copying(Receiver<()>);

@@ -26,12 +26,13 @@ pub(crate) mod shell;
 mod spec;
 
 pub use super::linux::disk::recording_time_ns;
-pub use log::{LOG_GAP, without_stamp};
+pub use log::{LOG_GAP, stamped_log, without_stamp};
 pub use log_watch::LogWatch;
 pub(crate) use shell::{NodeCommand, NodeShell};
 pub use spec::{ClusterError, ClusterSpec, NODES_MAX, NodeFile, NodeSpec};
 
 use crate::address_book::AddressBook;
+use crate::connections::{ConnectionFault, Hits};
 use crate::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, MemberChange,
     NodeEvent, NodeNews, ProcessSeen,
@@ -212,6 +213,17 @@ impl ClientsNetwork {
             Some(namespace) => Ok(setns(namespace, CloneFlags::CLONE_NEWNET)?),
             None => Ok(()),
         }
+    }
+
+    /// The same for a thread that starts a program, which then finds its own processes in `/proc`.
+    ///
+    /// # Errors
+    /// As of [`Self::enter`].
+    pub fn enter_for_program(&self) -> std::io::Result<()> {
+        if self.0.is_some() && std::process::id() == 1 {
+            nursery::mount_own_processes();
+        }
+        self.enter()
     }
 }
 
@@ -562,6 +574,18 @@ impl Environment for RealCluster {
     fn set_links(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
         self.has_link_faults.store(matrix.touched().next().is_some(), Ordering::Relaxed);
         self.network.set(matrix)
+    }
+
+    fn begin_connection_fault(
+        &mut self,
+        id: u32,
+        fault: &ConnectionFault,
+    ) -> Result<(), EnvironmentError> {
+        Ok(self.network.switch()?.intercept(id, fault)?)
+    }
+
+    fn end_connection_fault(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
+        Ok(self.network.switch()?.release(id)?)
     }
 
     fn set_clock(&mut self, node: NodeId, clock: &Clock) -> Result<(), EnvironmentError> {

@@ -21,6 +21,11 @@ pub(crate) trait Network: std::fmt::Debug + Send {
     /// Sends `count` real packets over every link and reports what arrived.
     fn probe(&mut self, count: u32, wait: Duration) -> Result<Vec<LinkSeen>, EnvironmentError>;
 
+    /// The packet switch, which faults of connections need.
+    fn switch(&self) -> Result<&Switch, EnvironmentError> {
+        Err(crate::environment::unsupported("intercepting connections"))
+    }
+
     /// What has passed one link.
     fn counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters;
 
@@ -106,6 +111,10 @@ impl Cabled {
 }
 
 impl Network for SwitchedNetwork {
+    fn switch(&self) -> Result<&Switch, EnvironmentError> {
+        Ok(&self.switch)
+    }
+
     fn set(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
         assert_eq!(matrix.nodes(), self.matrix.nodes(), "the matrix is of this cluster");
         self.switch.set(matrix).map_err(|error| EnvironmentError::Failed {

@@ -4,6 +4,7 @@
 use crate::environments::linux::clock::{SyncTarget, follow};
 use crate::environments::linux::nursery::Nursery;
 use crate::environments::linux::sys;
+use crate::inspection::OUTPUT_BYTES_MAX;
 use nix::sched::{CloneFlags, setns};
 use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::unistd::Pid;
@@ -15,9 +16,6 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
-
-/// So much of the end of a command's output is kept.
-const OUTPUT_BYTES_MAX: usize = 64 << 10;
 
 const POLL_EVERY: Duration = Duration::from_millis(5);
 

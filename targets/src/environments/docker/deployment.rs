@@ -189,6 +189,10 @@ struct BridgedNetwork {
 }
 
 impl Network for BridgedNetwork {
+    fn switch(&self) -> Result<&Switch, EnvironmentError> {
+        self.switched.switch()
+    }
+
     fn set(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
         self.switched.set(matrix)?;
         self.others.set_links(matrix).map_err(|error| EnvironmentError::Failed {

@@ -260,6 +260,10 @@ impl NodeShell for PodShell {
         // Ending `kubectl exec` sends no signal to its command.
         let explain = |why| match began.elapsed() > command.timeout {
             true => format!("{why}, and the command may still be running in the pod {pod}"),
+            // kubectl's own failures also have exit code 1.
+            false if !output.contains("command terminated with exit code") => {
+                format!("kubectl: {why}")
+            }
             false => why,
         };
         (result.map_err(explain), output)

@@ -42,13 +42,7 @@ impl Nursery {
     /// the numbers that it knows, and takes its own children for dead. Where this is refused, as in
     /// a container that hides parts of `/proc`, they see the outer one.
     pub(crate) fn show_own_processes(&self) -> io::Result<()> {
-        self.run(|| {
-            let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
-            let mounted = enter_own_mounts().and_then(|()| {
-                Ok(mount(Some("proc"), "/proc", Some("proc"), flags, None::<&str>)?)
-            });
-            drop(mounted);
-        })
+        self.run(mount_own_processes)
     }
 }
 
@@ -57,4 +51,12 @@ pub(crate) fn enter_own_mounts() -> io::Result<()> {
     unshare(CloneFlags::CLONE_NEWNS)?;
     let flags = MsFlags::MS_REC | MsFlags::MS_PRIVATE;
     Ok(mount(None::<&str>, "/", None::<&str>, flags, None::<&str>)?)
+}
+
+/// See [`Nursery::show_own_processes`].
+pub(crate) fn mount_own_processes() {
+    let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
+    let mounted = enter_own_mounts()
+        .and_then(|()| Ok(mount(Some("proc"), "/proc", Some("proc"), flags, None::<&str>)?));
+    drop(mounted);
 }

@@ -5,6 +5,7 @@ use super::messages::{Notice, Order, json_line};
 use crate::core::simulation::{Completion, FaultCommands, Simulation};
 use crate::environment::{Environment, NodeEvent};
 use crate::environments::virtual_time::{Action, ProcessSpec};
+use crate::inspection::{CommandResult, Query, StartQuery};
 use crate::links::NodeId;
 use checkers::history::{Op, Outcome};
 use std::collections::{BTreeMap, VecDeque};
@@ -22,6 +23,7 @@ const NO_ANSWER: &str = "it did not answer `init` within 60s";
 const LOOK_EVERY_NS: u64 = 50_000_000;
 
 type FaultResult = Sender<Result<String, String>>;
+type QueryRequest = (Query, Sender<Vec<CommandResult>>);
 type FaultRequest = (String, NodeId, bool, FaultResult);
 
 #[derive(Debug)]
@@ -32,12 +34,22 @@ pub(super) struct Clients {
     fault_requests: (Sender<FaultRequest>, Receiver<FaultRequest>),
     fault_results: BTreeMap<u64, FaultResult>,
     last_fault: u64,
+    query_requests: (Sender<QueryRequest>, Receiver<QueryRequest>),
+    query_results: BTreeMap<u64, Sender<Vec<CommandResult>>>,
 }
 
 impl Clients {
     pub(super) fn new() -> Self {
         let (asked, is_set_up, fault_results, last_fault) = Default::default();
-        Self { asked, is_set_up, fault_requests: channel(), fault_results, last_fault }
+        Self {
+            asked,
+            is_set_up,
+            fault_requests: channel(),
+            fault_results,
+            last_fault,
+            query_requests: channel(),
+            query_results: BTreeMap::new(),
+        }
     }
 
     pub(super) fn fault_commands(&self) -> FaultCommands {
@@ -46,6 +58,15 @@ impl Clients {
             let (result, receiver) = channel();
             // Without a world the result's sender is dropped, which the engine reports.
             let _ = requests.send((name.to_owned(), node, is_undo, result));
+            receiver
+        })
+    }
+
+    pub(super) fn queries(&self) -> StartQuery {
+        let requests = self.query_requests.0.clone();
+        Arc::new(move |query| {
+            let (results, receiver) = channel();
+            let _ = requests.send((query, results));
             receiver
         })
     }
@@ -59,6 +80,7 @@ impl Clients {
         let unknown = |client| Completion { client, outcome: Outcome::Info("abandoned".into()) };
         completed.extend(std::mem::take(&mut self.asked).into_keys().map(unknown));
         self.fault_results.clear();
+        self.query_results.clear();
     }
 }
 
@@ -117,6 +139,14 @@ impl ServerWorld {
     }
 
     pub(super) fn start_fault_commands(&mut self) {
+        while let Ok((query, results)) = self.clients.query_requests.1.try_recv() {
+            self.clients.last_fault += 1;
+            let id = self.clients.last_fault;
+            if !self.has_failed() {
+                self.clients.query_results.insert(id, results);
+                self.order(&Order::Query { id, query });
+            }
+        }
         while let Ok((name, node, is_undo, result)) = self.clients.fault_requests.1.try_recv() {
             self.clients.last_fault += 1;
             let id = self.clients.last_fault;
@@ -159,6 +189,10 @@ impl ServerWorld {
                 self.has_news = true;
                 // Nobody waits for it if the run is over.
                 let _ = self.clients.fault_results.remove(&id).map(|it| it.send(result));
+            }
+            Notice::QueryEnded { id, results } => {
+                self.has_news = true;
+                let _ = self.clients.query_results.remove(&id).map(|it| it.send(results));
             }
             Notice::Announce { node, note } => self.tell(node.0.into(), NodeEvent::Note(note)),
             Notice::Run { id, node, words, environment, directory } => {

@@ -3,6 +3,7 @@
 use super::ServerWorld;
 use super::host::Host;
 use super::messages::Order;
+use crate::connections::{ConnectionFault, Hits};
 use crate::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, NodeNews,
     ProcessSeen,
@@ -203,6 +204,19 @@ impl Environment for ServerWorld {
         self.trace_node(node, format_args!("resumed"));
         self.wake_now(at);
         Ok(ProcessSeen::Started { pid: self.hosts[at].starts })
+    }
+
+    fn begin_connection_fault(
+        &mut self,
+        id: u32,
+        fault: &ConnectionFault,
+    ) -> Result<(), EnvironmentError> {
+        self.connections.interceptor.begin(id, fault.clone());
+        Ok(())
+    }
+
+    fn end_connection_fault(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
+        Ok(self.release_connections(id))
     }
 
     fn set_links(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {

@@ -260,7 +260,7 @@ impl ServerWorld {
             // The engine has to react now, and not at its next look.
             self.has_news |= [from, to].iter().any(|at| hub.has_fired(NodeId(*at as u8)));
         }
-        self.with_tcp(|tcp, moment| tcp.send(moment, (from, to), segment));
+        self.send_unless_intercepted((from, to), segment);
     }
 
     fn log(&mut self, at: usize, bytes: &[u8]) {

@@ -1,5 +1,6 @@
 //! What a world of servers and its clients' process tell each other, as lines of JSON.
 
+use crate::inspection::{CommandResult, Query};
 use crate::links::NodeId;
 use crate::protocol::Note;
 use checkers::history::{Datum, Outcome};
@@ -32,6 +33,10 @@ pub(crate) enum Order {
         node: NodeId,
         is_undo: bool,
     },
+    Query {
+        id: u64,
+        query: Query,
+    },
     /// The end of a [`Notice::Run`].
     CommandEnded {
         id: u64,
@@ -57,6 +62,10 @@ pub(crate) enum Notice {
     FaultEnded {
         id: u64,
         result: Result<String, String>,
+    },
+    QueryEnded {
+        id: u64,
+        results: Vec<CommandResult>,
     },
     Announce {
         node: NodeId,

@@ -10,10 +10,12 @@
 //!   host          stepping a machine, and what it reports     tcp          delivery over links
 //!   clients       talking to the clients' process             messages     what is said there
 //!   environment   the world as faults see it                  traffic      traces of segments
+//!   connections   resets and held replies
 //!   lines         nodes without sockets, and their clients
 //! ```
 
 mod clients;
+mod connections;
 mod environment;
 mod host;
 mod lines;
@@ -73,6 +75,7 @@ pub(crate) struct ServerWorld {
     now_ns: u64,
     queue: Queue,
     tcp: Tcp,
+    connections: connections::Connections,
     /// The nodes, and behind them the clients.
     hosts: Vec<Host>,
     clients: Clients,
@@ -100,6 +103,7 @@ impl ServerWorld {
             queue,
             tcp: Tcp::new(Network::new(spec.nodes, spec.calm.link_delay_us, spec.seed)),
             hosts: (0..hosts).map(|_| Host::default()).collect(),
+            connections: connections::Connections::default(),
             clients: Clients::new(),
             completed,
             news,
@@ -254,6 +258,10 @@ impl SimulatedServers for ServerWorld {
 
     fn fault_commands(&self) -> FaultCommands {
         self.clients.fault_commands()
+    }
+
+    fn queries(&self) -> Option<crate::inspection::StartQuery> {
+        Some(self.clients.queries())
     }
 
     fn log(&self, node: NodeId) -> &str {

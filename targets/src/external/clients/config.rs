@@ -12,6 +12,8 @@ use std::fmt;
 
 /// The key that every driver has.
 const TIMEOUT: &str = "timeout";
+/// For drivers whose requests the user defines, and so can make idempotent.
+pub(super) const RETRY: Key = Key::new::<u8>("retry");
 
 /// A key of `[client]`: its name, its type, and whether it may be stored.
 #[derive(Clone, Copy, Debug)]
@@ -114,6 +116,19 @@ impl ClientConfig {
     /// Gives an operation a table unless it has one, for [`ClientDriver::expand`].
     pub fn default_request(&mut self, operation: &'static str, request: Request) {
         self.requests.entry(operation).or_insert(request.into());
+    }
+
+    pub(in crate::external) fn default_operation(
+        &mut self,
+        name: &'static str,
+        operation: Operation,
+    ) {
+        self.requests.entry(name).or_insert(operation);
+    }
+
+    /// How often an indeterminate request of this operation is sent again.
+    pub(in crate::external) fn retries(&self, operation: &str) -> u8 {
+        self.requests.get(operation).and_then(|it| it.retry).or(self.get(RETRY.name)).unwrap_or(0)
     }
 
     /// The same without secrets: what may be stored or shown.

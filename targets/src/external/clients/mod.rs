@@ -34,8 +34,10 @@ pub(super) use encoding::Encoding;
 pub use encoding::VALUE_BYTES_MAX;
 pub use error::ConfigError;
 pub use http::HttpClient;
-pub(super) use http::{HttpProbe, StorableHeaders, storable_headers};
+pub(super) use http::{BODY_BYTES_MAX, HttpProbe, StorableHeaders, storable_headers};
+pub(super) use none::NAME as NO_CLIENT;
 pub use program::ProgramClient;
+pub(super) use request::Operation;
 pub use serves::database_interface;
 pub use transport::NOT_TRUSTED;
 
@@ -64,6 +66,7 @@ drivers! {
     http
     maelstrom
     mysql
+    none
     postgres
     program
     redis
@@ -241,16 +244,20 @@ pub(super) fn select(
     let selected: Vec<_> = all().filter(|driver| driver.is_selected(system, client)).collect();
     match selected[..] {
         [driver] => Ok(driver),
-        [] => {
-            let with_keys = all().filter(|driver| !driver.keys().is_empty());
-            Err(ConfigError::NoClient { known: with_keys.map(ClientDriver::name).collect() })
-        }
+        [] if *client == ClientConfig::default() => Ok(&none::DRIVER),
+        [] => Err(missing_client()),
         _ if system.speaks.is_some() => Err(ConfigError::NeedsNoClient),
         _ => {
             let names = selected.iter().map(|driver| driver.name()).collect();
             Err(ConfigError::SeveralClients { names })
         }
     }
+}
+
+/// The error of a file that selects no client.
+pub(super) fn missing_client() -> ConfigError {
+    let with_keys = all().filter(|driver| !driver.keys().is_empty());
+    ConfigError::NoClient { known: with_keys.map(ClientDriver::name).collect() }
 }
 
 /// The port at which clients reach a node.

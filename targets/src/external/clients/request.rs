@@ -16,7 +16,7 @@ const RESULT_PLACEHOLDERS: &[&str] = &["body", "decode:/PLACE", "header:NAME", "
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(from = "Table")]
-pub(super) struct Operation {
+pub(in crate::external) struct Operation {
     #[serde(flatten)]
     pub(super) request: Request,
     /// Beside those of `[client.headers]`.
@@ -25,6 +25,9 @@ pub(super) struct Operation {
     /// Of `read`: where its response has the version of the value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) version: Option<String>,
+    /// Overrides `retry` of `[client]`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) retry: Option<u8>,
 }
 
 /// `flatten` would accept unknown keys.
@@ -40,21 +43,29 @@ struct Table {
     #[serde(default)]
     headers: BTreeMap<String, String>,
     version: Option<String>,
+    retry: Option<u8>,
 }
 
 impl From<Table> for Operation {
-    fn from(Table { send, body, ok, fail, headers, version }: Table) -> Self {
-        Self { request: Request { send, body, ok, fail }, headers, version }
+    fn from(Table { send, body, ok, fail, headers, version, retry }: Table) -> Self {
+        Self { request: Request { send, body, ok, fail }, headers, version, retry }
     }
 }
 
 impl From<Request> for Operation {
     fn from(request: Request) -> Self {
-        Self { request, headers: BTreeMap::new(), version: None }
+        Self { request, headers: BTreeMap::new(), version: None, retry: None }
     }
 }
 
 impl Operation {
+    pub(in crate::external) fn with_headers(
+        request: Request,
+        headers: BTreeMap<String, String>,
+    ) -> Self {
+        Self { headers, ..request.into() }
+    }
+
     /// Whether a read has to fetch the version first.
     pub(super) fn needs_version(&self) -> bool {
         let mut texts =
@@ -62,7 +73,7 @@ impl Operation {
         texts.any(|text| text.contains("{version}"))
     }
 
-    pub(super) fn check(&self) -> Result<(), ConfigError> {
+    pub(in crate::external) fn check(&self) -> Result<(), ConfigError> {
         for (name, value) in &self.headers {
             hyper::header::HeaderName::try_from(name)
                 .map_err(|_| format!("{name:?} is not a valid header name"))?;

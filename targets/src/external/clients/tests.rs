@@ -23,7 +23,9 @@ fn a_driver_with_keys_declares_the_one_that_selects_it() {
 
 #[test]
 fn exactly_one_driver_has_to_be_selected() {
-    let message = refusal(&json!({})).to_string();
+    // Only `exec` accepts a file without a client.
+    config(&json!({})).check().unwrap();
+    let message = refusal(&json!({"timeout": "1s"})).to_string();
     let names = "commands, etcd, http, mysql, postgres, program, redis, zookeeper;";
     assert!(message.starts_with(&format!("[client] needs one of: {names}")), "{message}");
     let both = refusal(&json!({"etcd": "http://{ip}", "redis": "redis://{ip}"}));

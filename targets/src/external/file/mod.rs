@@ -5,14 +5,16 @@ mod validation;
 
 use super::clients::{self, ClientConfig, ClientDriver, ConfigError};
 use super::description::Start;
+use super::effects::Effects;
 use super::membership::Membership;
 use super::roles::{Proxy, Role, Topology};
-use super::steps::{ClusterSteps, FaultCommand, LeaderProbe};
+use super::steps::{ClusterSteps, FaultCommand, LeaderProbe, Step};
 use super::user_workload::{self, UserWorkload};
 use crate::environments::kubernetes::PodSelector;
 use crate::environments::ssh::Running;
 use crate::interfaces::Interface;
 use crate::user_input::unknown_name;
+use checkers::service::effects::SUBMIT;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -49,6 +51,9 @@ pub struct SystemFile {
     /// Operations and a checker of the user's own, in place of a bundled workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workload: Option<UserWorkload>,
+    /// How to list what the `submit` operations have caused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub effects: Option<Effects>,
     /// Flags of `tribunal run`, unless the command line says something else.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub test: BTreeMap<String, Value>,
@@ -72,6 +77,7 @@ impl SystemFile {
             membership: None,
             client,
             workload: None,
+            effects: None,
             test: BTreeMap::new(),
             checks: BTreeMap::new(),
             vary: BTreeMap::new(),
@@ -139,17 +145,42 @@ impl SystemFile {
         self.faults.get(fault).is_some_and(|fault| fault.undo.is_some())
     }
 
+    /// Every step that needs running nodes.
+    pub(super) fn steps(&self) -> impl Iterator<Item = Step> {
+        self.cluster
+            .all()
+            .cloned()
+            .chain(self.leader.iter().filter_map(LeaderProbe::step))
+            .chain(self.effects.iter().map(Effects::step))
+    }
+
+    /// Only `tribunal exec` can do without a client.
+    ///
+    /// # Errors
+    /// The file has none.
+    pub fn require_client(&self) -> Result<(), ConfigError> {
+        if self.driver()?.name() == clients::NO_CLIENT {
+            Err(clients::missing_client())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// How often an indeterminate request of this operation is sent again.
+    pub fn retries(&self, f: &str) -> u8 {
+        let own = self.workload.as_ref().and_then(|it| it.operations.get(f)?.retry);
+        own.unwrap_or_else(|| self.client.retries(f))
+    }
+
     /// Whether it has commands that run on nodes, beside those that start them.
     pub fn has_commands(&self) -> bool {
-        let mut steps =
-            self.cluster.all().cloned().chain(self.leader.iter().filter_map(LeaderProbe::step));
+        let mut steps = self.steps();
         !self.faults.is_empty() || self.membership.is_some() || steps.any(|step| step.run.is_some())
     }
 
     /// The ports that the requests of its steps name, as in `GET :8008/primary`.
     pub fn request_ports(&self) -> Vec<u16> {
-        let steps =
-            self.cluster.all().cloned().chain(self.leader.iter().filter_map(LeaderProbe::step));
+        let steps = self.steps();
         let port = |request: String| request.split_once(" :")?.1.split('/').next()?.parse().ok();
         steps.filter_map(|step| port(step.request?)).collect()
     }
@@ -176,9 +207,9 @@ impl SystemFile {
     pub(super) fn whole_client(&self) -> ClientConfig {
         let mut client = self.direct_client();
         for (name, operation) in self.workload.iter().flat_map(|workload| &workload.operations) {
-            if let Some(request) = operation.request() {
+            if let Some(request) = operation.http_operation() {
                 // A process reads few files.
-                client.default_request(name.clone().leak(), request);
+                client.default_operation(name.clone().leak(), request);
             }
         }
         client
@@ -250,6 +281,7 @@ impl SystemFile {
     pub fn interface(&self) -> Result<Interface, ConfigError> {
         match self.workload {
             Some(_) => Ok(Interface::Commands),
+            None if self.effects.is_some() => Ok(Interface::Commands),
             None => self.driver()?.interface(&self.system, &self.client),
         }
     }
@@ -260,6 +292,7 @@ impl SystemFile {
             Some(workload) => {
                 f == user_workload::ANY_OPERATION || workload.operations.contains_key(f)
             }
+            None if self.effects.is_some() || f == SUBMIT => self.effects.is_some() && f == SUBMIT,
             None => self.driver().is_ok_and(|driver| driver.has(&self.client, f)),
         }
     }
@@ -282,7 +315,10 @@ impl SystemFile {
             // Many tell each other only every few seconds. Maelstrom waits as long.
             flags.push(("settle", "10s"));
         }
-        if self.runs_in_pods() {
+        if self.effects.is_some() {
+            // Half of what a small service handles, which leaves room for retries and backlogs.
+            flags.push(("rate", "25"));
+        } else if self.runs_in_pods() {
             // Operations pass through the API server, which faults and the whole cluster need too.
             flags.push(("rate", "100"));
         }

@@ -9,6 +9,7 @@ use crate::external::seat::Seat;
 use crate::external::steps::{LeaderProbe, RequestLine, Step};
 use crate::external::template::{self, UnknownPlace, escape_foreign_braces};
 use crate::node_names::{self, NodeLabel};
+use checkers::service::effects::SUBMIT;
 use serde_json::Value;
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -49,6 +50,13 @@ impl<'a> Validation<'a> {
             }
         }
         cluster.all().try_for_each(|step| self.check_step(step))?;
+        cluster.assert.keys().try_for_each(|name| check_name("[cluster.assert]", name))?;
+        self.check_effects()?;
+        if self.file.workload.as_ref().is_some_and(|it| it.checker.is_missing())
+            && cluster.verify.is_empty()
+        {
+            return Err("[workload] needs a `checker`, or `verify` in [cluster]".into());
+        }
         leader.iter().try_for_each(|probe| self.check_leader(probe))?;
         if let Some(membership) = &self.file.membership {
             self.check_membership(membership).map_err(|error| error.within("[membership]"))?;
@@ -73,6 +81,23 @@ impl<'a> Validation<'a> {
 
     fn seat(&self) -> Seat<'_> {
         Seat { labels: &self.labels, is_draft: true, ..Seat::new(0, &self.addresses) }
+    }
+
+    fn check_effects(&self) -> Result<(), ConfigError> {
+        let SystemFile { client, effects, workload, .. } = self.file;
+        let has_request = client.request(SUBMIT).is_some();
+        let mistake = match effects {
+            None if has_request => "[client.submit] needs [effects], which lists what took effect",
+            None => return Ok(()),
+            Some(_) if workload.is_some() => "[effects] cannot be combined with [workload]",
+            Some(_) if !has_request && !client.has("program") => {
+                "[effects] needs [client.submit], or a client program"
+            }
+            Some(effects) => {
+                return self.check_step(&effects.step()).map_err(|it| it.within("[effects]"));
+            }
+        };
+        Err(mistake.into())
     }
 
     fn check_roles(&self) -> Result<(), ConfigError> {

@@ -190,6 +190,10 @@ impl Strategy for Guided {
         knowledge: &mut Knowledge,
         known: &[Cause],
     ) -> Result<TestCase, Failure> {
+        if let Some(case) = super::exchanges::propose(&self.events.template, seed, knowledge, known)
+        {
+            return Ok(case);
+        }
         let profile = knowledge.profile.as_ref().expect("calibration comes first");
         let (coverage, turn) = (&mut knowledge.coverage, seed.stream("turn").below(HEAVY_EVERY));
         // Chains take the quorum away on purpose, which a service with other users must be spared.

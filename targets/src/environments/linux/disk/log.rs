@@ -95,6 +95,10 @@ impl DiskLog {
                 rewrite.discarded.into_iter().for_each(|inode| self.tree.discard(inode));
                 self.tree.exempt_attic();
             }
+            DiskRequest::Sync => {
+                let began = self.begin_sync(&SyncScope::Disk)?;
+                self.end_sync(SyncScope::Disk, began);
+            }
             DiskRequest::Export(path) => copy_directory(&self.data, path.as_ref(), u64::MAX)?,
         }
         Ok(DiskReply::Done)

@@ -13,15 +13,17 @@
 
 mod fabric;
 pub(crate) mod packet;
+mod tcp;
 pub(crate) mod traffic;
 mod wire;
 
 pub(crate) use wire::{Cables, Directory, Wire};
 
-use crate::environment::LinkCounters;
+use crate::connections::{ConnectionFault, Decision, Hits, Interceptor};
+use crate::environment::{EnvironmentError, LinkCounters};
 use crate::environments::linux::sys::{self, BURST_MAX, Burst};
 use crate::events::EventHub;
-use crate::links::LinkMatrix;
+use crate::links::{Endpoint, LinkMatrix};
 use crate::seed::Seed;
 use fabric::{Counters, Fabric, Offered};
 use nix::errno::Errno;
@@ -46,6 +48,9 @@ const OVERFLOWS_EVERY_NS: u64 = 10_000_000;
 /// delays.
 const TIMER_SLACK_NS: u64 = 1;
 
+/// Further packets of held replies are dropped, and TCP sends them again.
+const HELD_PACKETS_MAX: usize = 1024;
+
 /// Why the switch has not obeyed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SwitchError {
@@ -57,7 +62,15 @@ pub(crate) enum SwitchError {
     Refused(String),
 }
 
+impl From<SwitchError> for EnvironmentError {
+    fn from(error: SwitchError) -> Self {
+        Self::Failed { what: "intercepting connections".to_owned(), reason: error.to_string() }
+    }
+}
+
 enum Order {
+    Intercept(u32, ConnectionFault),
+    Release(u32, Sender<Hits>),
     Set(LinkMatrix),
     Learn(Directory),
     Watch(Arc<EventHub>),
@@ -97,6 +110,9 @@ impl Switch {
             commands: receiver,
             woken,
             traffic: None,
+            matrix: LinkMatrix::clear(nodes),
+            interceptor: Interceptor::default(),
+            held: Vec::new(),
             started: Instant::now(),
             overflows: Arc::clone(&overflows),
         };
@@ -115,6 +131,16 @@ impl Switch {
     /// Sets all links at once. Returns when it is done.
     pub(crate) fn set(&self, matrix: &LinkMatrix) -> Result<(), SwitchError> {
         self.order(Order::Set(matrix.clone()))
+    }
+
+    pub(crate) fn intercept(&self, id: u32, fault: &ConnectionFault) -> Result<(), SwitchError> {
+        self.order(Order::Intercept(id, fault.clone()))
+    }
+
+    pub(crate) fn release(&self, id: u32) -> Result<Hits, SwitchError> {
+        let (sender, hits) = channel();
+        self.order(Order::Release(id, sender))?;
+        hits.recv().map_err(|_| SwitchError::Died)
     }
 
     /// Tells it who has which address now. Returns when it is done.
@@ -172,6 +198,10 @@ struct Rim {
     commands: Receiver<Command>,
     woken: UnixStream,
     traffic: Option<TrafficWatch>,
+    matrix: LinkMatrix,
+    interceptor: Interceptor,
+    /// Packets of held replies, each with its fault and its link.
+    held: Vec<(u32, (usize, usize), Vec<u8>)>,
     started: Instant,
     overflows: Arc<AtomicU64>,
 }
@@ -229,6 +259,19 @@ impl Rim {
         while let Ok(command) = self.commands.try_recv() {
             let result = match command.order {
                 Order::Set(matrix) => self.set(&matrix, burst),
+                Order::Intercept(id, fault) => {
+                    self.interceptor.begin(id, fault);
+                    self.set(&self.matrix.clone(), burst)
+                }
+                Order::Release(id, hits) => {
+                    let _ = hits.send(self.interceptor.end(id, self.now_ns()));
+                    for (_, link, packet) in
+                        Vec::from_iter(self.held.extract_if(.., |it| it.0 == id))
+                    {
+                        self.inject(link, &packet);
+                    }
+                    self.set(&self.matrix.clone(), burst)
+                }
                 Order::Learn(directory) => self.wire.learn(directory),
                 Order::Watch(hub) => {
                     self.traffic = Some(TrafficWatch::new(hub, self.fabric.ports() - 1));
@@ -241,12 +284,16 @@ impl Rim {
     }
 
     fn set(&mut self, matrix: &LinkMatrix, burst: &mut Burst) -> Result<(), String> {
-        if self.wire.prepare(matrix)? {
+        // Taps carry only links that are not clear, and the interceptor needs its own too.
+        let mut carried = matrix.clone();
+        self.interceptor.links().for_each(|(from, to)| carried.link_mut(from, to).hold = true);
+        if self.wire.prepare(&carried)? {
             for input in 0..self.wire.inputs().len() {
                 self.forward(input, burst);
             }
         }
         self.fabric.set(matrix, self.now_ns());
+        self.matrix.clone_from(matrix);
         self.wire.adopt();
         // What was under way on healed links goes out before the caller learns of it.
         self.deliver_due();
@@ -267,6 +314,9 @@ impl Rim {
             if let Some(traffic) = &mut self.traffic {
                 traffic.inspect(from, to, now_ns, packet);
             }
+            if !self.interceptor.is_idle() && self.intercepts((from, to), now_ns, packet) {
+                continue;
+            }
             if self.fabric.offer(from, to, now_ns, packet) == Offered::AtOnce {
                 at_once.push((to, packet));
             }
@@ -282,6 +332,31 @@ impl Rim {
                 *other != to
             });
             self.overflowed(sys::send_packets(self.wire.output(to), &packets[..count]));
+        }
+    }
+
+    /// Whether a fault of its connection takes this packet.
+    fn intercepts(&mut self, (from, to): (usize, usize), now_ns: u64, packet: &[u8]) -> bool {
+        let Some(parsed) = tcp::TcpPacket::parse(packet) else { return false };
+        let link = [from, to].map(|it| Endpoint::at(it, self.matrix.nodes().into())).into();
+        match self.interceptor.inspect(link, parsed.segment, now_ns) {
+            Decision::Pass => return false,
+            Decision::Reset => {
+                self.inject((from, to), &parsed.reset(false));
+                self.inject((to, from), &parsed.reset(true));
+            }
+            Decision::Hold(id) if self.held.len() < HELD_PACKETS_MAX => {
+                self.held.push((id, (from, to), packet.to_vec()))
+            }
+            Decision::Hold(_) => {}
+        }
+        true
+    }
+
+    /// Sends a packet over a link, with whatever faults that has.
+    fn inject(&mut self, (from, to): (usize, usize), packet: &[u8]) {
+        if self.fabric.offer(from, to, self.now_ns(), packet) == Offered::AtOnce {
+            self.send(to, packet);
         }
     }
 

@@ -12,9 +12,9 @@ use std::net::Ipv4Addr;
 
 /// `struct virtio_net_hdr`, which the kernel puts before every packet of such a socket.
 pub(crate) const VNET_HEADER_BYTES: usize = 10;
-const ETHERNET_BYTES: usize = 14;
+pub(super) const ETHERNET_BYTES: usize = 14;
 const IPV4: [u8; 2] = [0x08, 0x00];
-const TCP: u8 = 6;
+pub(super) const TCP: u8 = 6;
 const UDP: u8 = 17;
 
 /// The position that an IPv4 packet is addressed to, if it is one of `ports`. Everything else (ARP,

@@ -41,9 +41,6 @@ const STUCK_AFTER: Duration = Duration::from_secs(70);
 /// How often a node is looked after while nobody says anything.
 const LOOK_EVERY_MS: u16 = 4;
 
-/// So much of the end of a command's output is sent.
-const OUTPUT_CHARS_MAX: usize = 64 << 10;
-
 /// The name under which a run holds a host. It is the kernel's, and goes with the agent.
 const LOCK: &[u8] = b"tribunal host";
 const CONTAINER_LOCK: &[u8] = b"tribunal container";
@@ -527,8 +524,7 @@ impl Seat {
         command.args(arguments).envs(wanted.environment).current_dir(wanted.directory);
         threads::try_spawn("command", move || {
             let (result, output) = command::run(&mut command, wanted.timeout);
-            let start = output.floor_char_boundary(output.len().saturating_sub(OUTPUT_CHARS_MAX));
-            say(&Said::Answer { id, answer: Ok(Answer::Ran(result, output[start..].to_owned())) });
+            say(&Said::Answer { id, answer: Ok(Answer::Ran(result, output)) });
         })
         .map_err(|error| error.to_string())
     }

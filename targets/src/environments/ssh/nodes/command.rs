@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// So much of the end of a command's output is kept: that of a log is the longest.
-pub(super) const OUTPUT_BYTES_MAX: usize = 4 << 20;
+pub(super) const OUTPUT_BYTES_MAX: usize = crate::inspection::OUTPUT_BYTES_MAX;
 
 /// Less than the controller waits for an answer.
 const SCRIPT_WITHIN: Duration = Duration::from_secs(35);

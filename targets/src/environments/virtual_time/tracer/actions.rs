@@ -22,7 +22,7 @@ use std::path::Path;
 
 /// A command can write so much, and this much of the end is reported.
 const OUTPUT_BYTES_MAX: u64 = 16 << 20;
-const OUTPUT_TAIL_BYTES: u64 = 64 << 10;
+const OUTPUT_TAIL_BYTES: u64 = crate::inspection::OUTPUT_BYTES_MAX as u64;
 
 impl Program {
     pub(super) fn act(&mut self, action: Action) -> Result<(), MachineError> {

@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use url::{Position, Url};
 
 /// The longest body that is read.
-const BODY_BYTES_MAX: usize = 1 << 20;
+pub(in crate::external) const BODY_BYTES_MAX: usize = 1 << 20;
 
 /// How long the sockets of a killed process may take to close, one after the other.
 const CLOSES_WITHIN: Duration = Duration::from_millis(100);

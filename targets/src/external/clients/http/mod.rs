@@ -13,6 +13,7 @@ mod exchange;
 mod headers;
 mod readiness;
 
+pub(in crate::external) use exchange::BODY_BYTES_MAX;
 pub(in crate::external) use headers::{StorableHeaders, storable_headers};
 pub(in crate::external) use readiness::HttpProbe;
 
@@ -58,6 +59,7 @@ const KEYS: &[Key] = &[
     Key::new::<String>("server-name").tolerated(),
     Key::new::<String>("certificate").tolerated(),
     Key::new::<String>("key").tolerated(),
+    super::config::RETRY,
     encoding::KEY_PREFIX,
     encoding::VALUES,
     encoding::VALUE_SIZE,

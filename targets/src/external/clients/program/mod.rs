@@ -38,6 +38,7 @@ const KEYS: &[Key] = &[
     Key::new::<Vec<String>>("functions").tolerated(),
     // Whether one process of the program serves all clients of a node.
     Key::new::<bool>("shared"),
+    super::config::RETRY,
     encoding::KEY_PREFIX,
     encoding::VALUES,
     encoding::VALUE_SIZE,
@@ -179,7 +180,13 @@ impl Plan {
         let words = Seat::new(node, &self.book.all()).fill_words(&self.words);
         let words = words.map_err(|error| error.to_string())?;
         let (program, arguments) = words.split_first().ok_or("no program given")?;
-        let log = log::stdio(&self.log);
+        // Reports follow the values of a user's own operations through the logs, by time.
+        let log = match self.interface {
+            Interface::Commands if !self.log.starts_with("/dev/stderr") => {
+                log::stamped_stdio(&self.log)
+            }
+            _ => log::stdio(&self.log),
+        };
         let log = log.map_err(|error| format!("{}: {error}", self.log.display()))?;
         let mut command = match program.contains('/') {
             true => Command::new(self.folder.join(program)),

@@ -1,0 +1,68 @@
+//! The values that took effect, as a command prints them: one on each line, or a JSON array.
+
+use super::Record;
+use super::effects::Guarantee;
+use crate::words::quoted;
+use serde::{Deserialize, Serialize};
+
+const QUOTED_CHARS_MAX: usize = 120;
+
+/// The last result of the command of `[effects]`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Listing {
+    /// What the values are checked against.
+    pub expect: Vec<Guarantee>,
+    /// For each node that was asked, its submitted values in the order of its output.
+    pub values: Vec<Vec<i64>>,
+    /// How many values this run has not submitted.
+    pub foreign_values: usize,
+    /// The first line without a value: a header, a warning, or an error that cut the list short.
+    pub other_text: Option<String>,
+    /// Why there is no usable list.
+    pub error: Option<String>,
+    /// How long the list had not grown; nothing if the run stopped waiting for another reason.
+    pub stalled_ms: Option<u64>,
+}
+
+impl Record for Listing {
+    const NAME: &str = "effects";
+}
+
+impl Listing {
+    /// Adds the output of one node.
+    pub fn add_output(&mut self, output: &str, is_submitted: impl Fn(i64) -> bool) {
+        let mut values = Vec::new();
+        for line in output.trim_start_matches('\u{feff}').lines().map(str::trim) {
+            if let Some(numbers) = parse_line(line) {
+                values.extend(numbers);
+                continue;
+            }
+            let shown = || quoted(line, QUOTED_CHARS_MAX);
+            // Another column may be a count, so ignoring it could hide a duplicate.
+            if line.split(|c: char| !c.is_ascii_digit()).flat_map(str::parse).any(&is_submitted) {
+                self.error.get_or_insert_with(|| {
+                    format!("expected only a value on each line, but got \"{}\"", shown())
+                });
+            }
+            self.other_text.get_or_insert_with(shown);
+        }
+        self.foreign_values += values.extract_if(.., |value| !is_submitted(*value)).count();
+        self.values.push(values);
+    }
+
+    /// How many effects it has, including duplicates.
+    pub fn count(&self) -> usize {
+        self.values.iter().map(Vec::len).sum()
+    }
+}
+
+fn parse_line(line: &str) -> Option<Vec<i64>> {
+    let integer = |text: &str| text.trim().trim_matches('"').parse().ok();
+    match line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        // Go encodes an empty slice as `null`.
+        _ if ["", "[", "]", "[]", "null"].contains(&line) => Some(Vec::new()),
+        Some(elements) => elements.split(',').map(integer).collect(),
+        None => Some(vec![integer(line.trim_end_matches(','))?]),
+    }
+}

@@ -1,0 +1,131 @@
+//! Faults of the traffic from some endpoints to others.
+//!
+//! A fault of connections is installed once it is armed, because its traffic may come only with the
+//! next step. If it ends without a hit, that is withdrawn.
+
+use super::observe::Observation;
+use super::{Engine, Stage, Step, action, vanishes};
+use crate::fault::{Fault, Scope};
+use crate::plan::PlannedFault;
+use crate::scenario::directed::{Directed, Effect};
+use crate::shape::list;
+use serde_json::{Value, json};
+use targets::connections::{ConnectionEffect, ConnectionFault, Replies};
+use targets::environment::{Environment, EnvironmentError, FaultAction, FaultKind, Reason};
+use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
+
+impl<E: Environment> Engine<E> {
+    /// A fault of the registry on these nodes.
+    pub(super) fn sweep(
+        &mut self,
+        name: &str,
+        effect: ConnectionEffect,
+        nodes: &[NodeId],
+    ) -> Directed {
+        let fault = ConnectionFault::new(effect, Replies::EachKind(self.stream.draw()));
+        Directed { effect: Effect::Connections(fault), text: format!("{name} on {}", list(nodes)) }
+    }
+
+    pub(super) fn begin_directed(
+        &mut self,
+        (id, stop_ms): (u32, u64),
+        directed: &Directed,
+        (senders, receivers): (&[NodeId], Option<&[NodeId]>),
+        mut seen: Value,
+    ) {
+        let (links, text) = (self.links_between(senders, receivers), &directed.text);
+        seen["step"] = text.as_str().into();
+        action::record(&describe(&directed.effect, senders, &links), &mut seen);
+        self.report_command(id, directed.name(), Step::Asked, text.clone(), seen);
+
+        // The released `Fault` cannot name single links, so only the layer says what it does.
+        let does = Fault::Links { on: Scope::Everywhere, link: Link::default() };
+        let (undo, fault) = (vanishes(&does), directed.name().to_owned());
+        self.activate(
+            PlannedFault { id, start_ms: self.now_ms, stop_ms, fault, does },
+            Stage::Holding,
+        );
+        let index = self.index_of(id).expect("it was just activated");
+        if links.is_empty() {
+            return self.skip(id, Reason::NoTarget, "faults cannot reach these links".to_owned());
+        }
+        if let Err(error) = self.write_down(index, text, undo) {
+            return self.skip(id, Reason::NotInjected, format!("not tried: {error}"));
+        }
+        match directed.effect.clone() {
+            Effect::Link(link) => {
+                let mut layer = LinkMatrix::clear(self.environment.nodes());
+                for (from, to) in links {
+                    *layer.link_mut(from, to) = link;
+                }
+                self.install_layer(index, Some(layer), text);
+            }
+            Effect::Connections(mut fault) => {
+                fault.links = links;
+                self.active[index].intercepts = true;
+                match self.environment.begin_connection_fault(id, &fault) {
+                    Ok(()) => self.report_effect(id, true, format!("{text}; armed"), Value::Null),
+                    Err(error @ EnvironmentError::Unsupported { .. }) => {
+                        self.skip(id, Reason::Unsupported, error.to_string())
+                    }
+                    Err(error) => self.report_effect(id, false, error.to_string(), Value::Null),
+                }
+            }
+        }
+    }
+
+    /// No nodes stand for the clients, and no receivers for everyone that gets faults.
+    fn links_between(
+        &self,
+        senders: &[NodeId],
+        receivers: Option<&[NodeId]>,
+    ) -> Vec<(Endpoint, Endpoint)> {
+        let endpoints = |nodes: &[NodeId]| match nodes {
+            [] => Vec::from_iter((!self.roster.spares_clients).then_some(Endpoint::Clients)),
+            _ => nodes.iter().copied().map(Endpoint::Node).collect(),
+        };
+        let everyone = || [endpoints(&self.roster.victims()), endpoints(&[])].concat();
+        let receivers = receivers.map_or_else(everyone, endpoints);
+        let pairs = endpoints(senders)
+            .into_iter()
+            .flat_map(|from| receivers.iter().map(move |to| (from, *to)));
+        pairs.filter(|(from, to)| from != to).collect()
+    }
+
+    pub(super) fn end_interception(&mut self, index: usize) -> Observation {
+        let planned = self.active[index].planned.clone();
+        let hits = match self.environment.end_connection_fault(planned.id) {
+            Ok(hits) => hits,
+            Err(error) => {
+                return Observation {
+                    confirmed: false,
+                    text: error.to_string(),
+                    seen: Value::Null,
+                };
+            }
+        };
+        self.active[index].intercepts = false;
+        if hits.count == 0 && self.active[index].is_confirmed {
+            let seen = json!({ "refuted": true, "reason": Reason::Unconfirmed });
+            self.report_step(
+                &planned,
+                Step::Indeterminate,
+                "it hit no connection".to_owned(),
+                seen,
+            );
+        }
+        let text = format!("connections hit: {}", hits.count);
+        Observation { confirmed: true, text, seen: json!({ "hits": hits.first }) }
+    }
+}
+
+fn describe(effect: &Effect, senders: &[NodeId], links: &[(Endpoint, Endpoint)]) -> FaultAction {
+    let mut action = FaultAction::default();
+    (action.kind, action.nodes) =
+        (FaultKind::Network, senders.iter().map(ToString::to_string).collect());
+    if matches!(effect, Effect::Link(link) if link.drop) {
+        action.kind = FaultKind::Partition;
+        action.cuts = links.iter().map(|(from, to)| [from.to_string(), to.to_string()]).collect();
+    }
+    action
+}

@@ -1,0 +1,39 @@
+//! Faults of single TCP connections.
+
+use super::{FaultType, Feature, Hunted, Mechanism};
+use crate::fault::Need;
+use targets::connections::ConnectionEffect;
+
+const fn of_connections(
+    name: &'static str,
+    effect: ConnectionEffect,
+    about: &'static str,
+) -> FaultType {
+    FaultType {
+        needs: &[Need::Links],
+        feature: Some(Feature::Connections),
+        // The hunt of a service adds them.
+        hunted: Hunted::Never,
+        observed_by: "the number of connections that it has hit",
+        undone_by: "packets pass again, and held replies are delivered",
+        ..FaultType::with_mechanism(name, about, Mechanism::Connections(effect))
+    }
+}
+
+pub(super) const LOST_REPLIES: FaultType = of_connections(
+    "lost-replies",
+    ConnectionEffect::DropReply,
+    "For each kind of request in turn, delivers one and resets the connection before its reply.",
+);
+
+pub(super) const LATE_REPLIES: FaultType = of_connections(
+    "late-replies",
+    ConnectionEffect::HoldReply,
+    "For each kind of request in turn, holds one reply until the fault ends.",
+);
+
+pub(super) const RESET_CONNECTIONS: FaultType = of_connections(
+    "reset-connections",
+    ConnectionEffect::Reset,
+    "Resets every connection of a node that carries data.",
+);

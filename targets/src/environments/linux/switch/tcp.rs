@@ -1,0 +1,88 @@
+//! Reads the TCP header of a packet, and makes the resets of its connection (RFC 9293).
+
+use super::packet::{ETHERNET_BYTES, TCP, VNET_HEADER_BYTES, addresses, payload_start};
+use crate::connections::TcpSegment;
+use std::net::SocketAddrV4;
+
+const IP_START: usize = VNET_HEADER_BYTES + ETHERNET_BYTES;
+/// Of IPv4 and of TCP, without options.
+const HEADER_BYTES: usize = 20;
+const FIN: u8 = 0x01;
+const SYN: u8 = 0x02;
+const RST: u8 = 0x04;
+const ACK: u8 = 0x10;
+
+pub(super) struct TcpPacket<'a> {
+    pub(super) segment: TcpSegment<'a>,
+    ethernet: &'a [u8],
+    header: &'a [u8],
+}
+
+impl<'a> TcpPacket<'a> {
+    pub(super) fn parse(packet: &'a [u8]) -> Option<Self> {
+        let (from, to) = addresses(packet).filter(|_| packet[IP_START + 9] == TCP)?;
+        let start = IP_START + usize::from(packet[IP_START] & 0x0f) * 4;
+        let header = packet.get(start..start + HEADER_BYTES)?;
+        let (port, flags) =
+            (|at: usize| u16::from_be_bytes([header[at], header[at + 1]]), header[13]);
+        let segment = TcpSegment {
+            from: SocketAddrV4::new(from, port(0)),
+            to: SocketAddrV4::new(to, port(2)),
+            opens: flags & (SYN | ACK) == SYN,
+            finishes: flags & FIN != 0,
+            resets: flags & RST != 0,
+            payload: packet.get(payload_start(packet)?..)?,
+        };
+        Some(Self { segment, ethernet: &packet[VNET_HEADER_BYTES..IP_START], header })
+    }
+
+    /// A reset for its receiver or its sender, with the sequence number that this end expects.
+    pub(super) fn reset(&self, is_for_sender: bool) -> Vec<u8> {
+        let TcpSegment { from, to, .. } = self.segment;
+        let (from, to) = if is_for_sender { (to, from) } else { (from, to) };
+        let mut ethernet = self.ethernet.to_vec();
+        ethernet[..12].rotate_left(if is_for_sender { 6 } else { 0 });
+        let sequence = if is_for_sender { &self.header[8..12] } else { &self.header[4..8] };
+
+        let hosts = [from.ip().octets(), to.ip().octets()].concat();
+        // Version 4, 40 bytes, no fragments, 64 hops.
+        let mut ip = [&[0x45, 0, 0, 40, 0, 0, 0x40, 0, 64, TCP, 0, 0], &hosts[..]].concat();
+        let sum = checksum(&ip);
+        ip[10..12].copy_from_slice(&sum);
+
+        let ports = [from.port().to_be_bytes(), to.port().to_be_bytes()].concat();
+        let mut tcp = [&ports, sequence, &[0; 4], &[0x50, RST], &[0; 6]].concat();
+        let sum = checksum(&[&hosts[..], &[0, TCP, 0, HEADER_BYTES as u8], &tcp].concat());
+        tcp[16..18].copy_from_slice(&sum);
+        [vec![0; VNET_HEADER_BYTES], ethernet, ip, tcp].concat()
+    }
+}
+
+/// RFC 1071.
+fn checksum(bytes: &[u8]) -> [u8; 2] {
+    let sum = bytes.as_chunks::<2>().0.iter().fold(0_u16, |sum, word| {
+        let (sum, carry) = sum.overflowing_add(u16::from_be_bytes(*word));
+        sum + u16::from(carry)
+    });
+    (!sum).to_be_bytes()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn any_packet_is_refused_or_has_a_valid_reset(mut packet in prop::collection::vec(any::<u8>(), 34..160)) {
+            packet[IP_START - 2..IP_START].copy_from_slice(&[8, 0]);
+            packet[IP_START + 9] = TCP;
+            if let Some(parsed) = TcpPacket::parse(&packet) {
+                let reset = parsed.reset(true);
+                let back = TcpPacket::parse(&reset).unwrap().segment;
+                prop_assert!(back.resets && back.to == parsed.segment.from);
+                prop_assert_eq!(checksum(&reset[IP_START..][..HEADER_BYTES]), [0, 0]);
+            }
+        }
+    }
+}

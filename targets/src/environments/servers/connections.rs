@@ -1,0 +1,57 @@
+//! Carries out the decisions of the interceptor on simulated connections.
+
+use super::ServerWorld;
+use crate::connections::{Decision, Hits, Interceptor, TcpSegment};
+use crate::environments::virtual_time::{Content, Segment};
+use crate::links::Endpoint;
+
+#[derive(Debug, Default)]
+pub(super) struct Connections {
+    pub(super) interceptor: Interceptor,
+    /// With their faults and links. The window of each connection bounds them.
+    held: Vec<(u32, (usize, usize), Segment)>,
+}
+
+impl ServerWorld {
+    pub(super) fn send_unless_intercepted(&mut self, link: (usize, usize), segment: Segment) {
+        let Segment { from, to, ref content } = segment;
+        if self.connections.interceptor.is_idle()
+            || matches!(content, Content::Datagram(_) | Content::Line(_))
+        {
+            return self.send_over(link, segment);
+        }
+        let seen = TcpSegment {
+            from,
+            to,
+            opens: *content == Content::Open,
+            finishes: *content == Content::Finish,
+            resets: *content == Content::Reset,
+            payload: content.payload(),
+        };
+        let ends = [link.0, link.1].map(|it| Endpoint::at(it, self.clients_at())).into();
+        match self.connections.interceptor.inspect(ends, seen, self.now_ns) {
+            Decision::Pass => self.send_over(link, segment),
+            Decision::Hold(id) => self.connections.held.push((id, link, segment)),
+            Decision::Reset => {
+                self.send_over(link, Segment { from, to, content: Content::Reset });
+                self.send_over(
+                    (link.1, link.0),
+                    Segment { from: to, to: from, content: Content::Reset },
+                );
+            }
+        }
+    }
+
+    pub(super) fn release_connections(&mut self, id: u32) -> Hits {
+        for (_, link, segment) in
+            Vec::from_iter(self.connections.held.extract_if(.., |it| it.0 == id))
+        {
+            self.send_over(link, segment);
+        }
+        self.connections.interceptor.end(id, self.now_ns)
+    }
+
+    fn send_over(&mut self, link: (usize, usize), segment: Segment) {
+        self.with_tcp(|tcp, moment| tcp.send(moment, link, segment));
+    }
+}
