@@ -2,6 +2,7 @@
 
 mod antithesis;
 mod assertions;
+mod exec;
 mod leftovers;
 mod logs;
 mod own;

@@ -301,3 +301,21 @@ fn through_a_tunnel_a_pause_counts_only_if_the_host_confirms_it() {
         assert!(!text.contains("probes could not verify"), "{text}");
     }
 }
+
+#[test]
+fn a_test_command_gets_only_the_granted_faults() {
+    let Some(mut staging) = set_up() else { return };
+    staging.write_inventory("'a'", "'pause'");
+    staging.start_redis("a", "0.0.0.0", 6379);
+    let script = r#"
+        ping() { timeout "$1" redis-cli -u "redis://$TRIBUNAL_ADDRESSES" ping; }
+        ping 30; tribunal do 'pause any'
+        if ping 1; then exit 1; fi"#;
+    fs::write(staging.folder.path().join("test.sh"), script).expect("a file");
+    let exec = "exec redis.toml --on ssh:hosts.toml --";
+    let (code, text) = staging.said(&format!("{exec} sh -ex test.sh"));
+    assert!(code == Some(0) && text.contains("1 healed"), "{text}");
+    let (code, text) = staging.said(&format!("{exec} tribunal do kill any"));
+    assert!(code == Some(1) && text.contains("does not grant \"kill\""), "{text}");
+    assert_eq!(redis_cli("a", "ping"), "PONG");
+}

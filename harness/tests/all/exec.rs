@@ -1,0 +1,189 @@
+//! `tribunal exec` and `tribunal do` on local nodes.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
+use crate::prerequisite::{Prerequisite, require, require_command};
+use crate::real_servers::Descriptions;
+use crate::services::{shop, stored};
+use crate::support::{tribunal, words};
+use crate::your_system::said;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::{Pid, geteuid};
+use std::fs;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+const NOBODY: u32 = 65534;
+
+/// Runs a shell script under `exec`, and asserts the exit code and a part of the output.
+fn expect(system: &Descriptions, flags: &str, script: &str, (code, message): (i32, &str)) {
+    let arguments = [vec!["exec"], words(flags), vec!["--", "sh", "-ex", "test.sh"]].concat();
+    system.write("test.sh", script);
+    let (actual, text) = tribunal(system.0.path(), &arguments);
+    assert!(actual == code && text.contains(message), "{script}: {actual}\n{text}");
+}
+
+fn shell(directory: &Path, script: &str) -> Command {
+    let mut command = Command::new("sh");
+    command.args(["-ec", script]).current_dir(directory).stdin(Stdio::null());
+    command
+}
+
+/// The example passes and its twin fails, without privileges. `as_root` prepares the directory.
+fn check_example(as_root: &str, test_command: &str, test: &str) {
+    let Some(shop) = shop() else { return };
+    let directory = shop.0.path();
+    let as_root = format!("chown -R {NOBODY} .; {as_root}");
+    let prepare = r#"cp -r "$0/../examples/service/tests" .; cp "$1" .;"#.to_owned()
+        + if geteuid().is_root() { &as_root } else { "" };
+    let sources = [env!("CARGO_MANIFEST_DIR"), env!("CARGO_BIN_EXE_tribunal")];
+    assert!(shell(directory, &prepare).args(sources).status().unwrap().success());
+    let run = |line: &str| {
+        let mut command = shell(directory, line);
+        if geteuid().is_root() {
+            let path = format!("{}/bin:{}", directory.display(), std::env::var("PATH").unwrap());
+            command.uid(NOBODY).gid(NOBODY).env_clear().env("PATH", path).env("HOME", directory);
+        }
+        command.env_remove("CARGO_TARGET_DIR").output().unwrap()
+    };
+    let probe = run("unshare --map-root-user --net true");
+    if !require(Prerequisite::Unprivileged, (!probe.status.success()).then(|| said(&probe))) {
+        return;
+    }
+    for (mode, code, message) in
+        [("atomic", 0, "0 failed"), ("ignores-key", 1, &*format!("failed: {test}"))]
+    {
+        let output = run(&format!("./tribunal exec --set vary.mode={mode} -- {test_command}"));
+        let text = said(&output);
+        assert!(output.status.code() == Some(code) && text.contains(message), "{text}");
+        assert!(stored(&shop, "report.html").contains(test));
+    }
+}
+
+#[test]
+fn the_pytest_example_passes_and_its_twin_fails() {
+    if require_command(Prerequisite::Python, &["/usr/bin/python3", "-c", "import pytest"]) {
+        check_example("", "/usr/bin/python3 -m pytest", "test_a_retry_charges_once");
+    }
+}
+
+#[test]
+fn the_go_example_passes_and_its_twin_fails() {
+    if require_command(Prerequisite::Go, &["go", "version"]) {
+        check_example("", "go test -count=1 ./...", "TestARetryChargesOnce");
+    }
+}
+
+#[test]
+fn the_cargo_example_passes_and_its_twin_fails() {
+    // Another user may be unable to enter the directory of root's rustup.
+    let copy = r#"from=$(cd "$0"; rustc --print sysroot)
+        case $from in */toolchains/*) cp -r "$from/bin" "$from/lib" . ;; esac"#;
+    check_example(copy, "cargo test -- --test-threads=1", "a_retry_charges_once");
+}
+
+/// The example without its client and workload.
+fn cluster() -> Option<Descriptions> {
+    let shop = shop()?;
+    let file = fs::read_to_string(shop.0.path().join("tribunal.toml")).unwrap();
+    shop.write("tribunal.toml", file.split("[client]").next().unwrap());
+    shop.edit("tribunal.toml", "{vary:mode}\"", "atomic\"\nport = 8080");
+    Some(shop)
+}
+
+#[test]
+fn each_step_is_in_effect_when_do_returns() {
+    let Some(cluster) = cluster() else { return };
+    let script = r#"
+        db() { timeout "${limit:-30}" redis-cli -h "$TRIBUNAL_DB_HOST" -p "$TRIBUNAL_DB_PORT" "$@"; }
+        test "$(stat -c %a "${TRIBUNAL_CONTROL%/*}" "$TRIBUNAL_CONTROL" | xargs)" = "700 600"
+        db setrange large 500000 x
+        for step in 'kill db' 'pause db' 'cut db to clients' 'delay db to clients 700ms' \
+            'throttle db to clients 100KB/s' 'hold replies from db to clients'; do
+            tribunal do --json "$step" | grep '"text"'
+            if (limit=1; db get large >/dev/null); then exit 1; fi
+            tribunal do heal
+            db get large >/dev/null
+        done
+        tribunal do 'drop a reply from db to clients matching "incr"'
+        db ping
+        if db incr count; then exit 1; fi
+        test "$(db get count)" = 1
+        tribunal do 'reset db to clients'
+        db ping 2>&1 | grep reset"#;
+    expect(&cluster, "", script, (0, "8 requested, 8 observed, 8 healed"));
+    assert_eq!(tribunal(cluster.0.path(), &["check", "latest"]).0, 0);
+}
+
+#[test]
+fn mistakes_have_a_message_and_never_pass() {
+    let Some(cluster) = cluster() else { return };
+    for (line, code, message) in [
+        ("do heal", 64, "tribunal exec"),
+        ("run", 64, "[client]"),
+        ("exec -- absent-program", 2, "cannot start absent-program"),
+    ] {
+        let (actual, text) = tribunal(cluster.0.path(), &words(line));
+        assert!(actual == code && text.contains(message), "{line}: {actual}\n{text}");
+    }
+    expect(&cluster, "", "tribunal do 'kill dbb'", (1, "exited with code 64"));
+    expect(&cluster, "", "tribunal do 'kill db; pause db' || true", (2, "a step failed"));
+    expect(&cluster, "", "tribunal do 'drop a reply from db to api'", (2, "fault 1"));
+}
+
+#[test]
+fn crashes_and_log_patterns_fail_a_command_that_succeeds() {
+    let Some(cluster) = cluster() else { return };
+    expect(&cluster, "", "redis-cli -h db shutdown; sleep 2", (1, "db died"));
+    expect(
+        &cluster,
+        "--check log-pattern=saved.on.disk",
+        "redis-cli -h db save",
+        (1, "saved on disk"),
+    );
+}
+
+#[test]
+fn random_faults_run_under_an_unchanged_command() {
+    let Some(cluster) = cluster() else { return };
+    let script = "while redis-cli -h db ping; do sleep 0.1; done; until redis-cli -h db ping; do sleep 0.1; done";
+    expect(&cluster, "--faults kill-one@db", script, (0, "VALID"));
+}
+
+/// Nodes and commands all run in the directory of the system file.
+fn processes_in(directory: &Path) -> usize {
+    let directories = fs::read_dir("/proc")
+        .unwrap()
+        .flatten()
+        .flat_map(|it| fs::read_link(it.path().join("cwd")));
+    directories.filter(|it| it.starts_with(directory)).count()
+}
+
+fn wait_until(what: &str, condition: impl Fn() -> bool) {
+    let began = Instant::now();
+    while !condition() {
+        assert!(began.elapsed().as_secs() < 120, "gave up waiting until {what}");
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
+#[test]
+fn nothing_outlives_a_hang_an_interrupt_or_a_killed_controller() {
+    let Some(cluster) = cluster() else { return };
+    let directory = cluster.0.path();
+    let script = "trap '' TERM; setsid sleep 900 & tribunal do 'pause db'; touch ready; sleep 900";
+    for (signal, code) in [(Signal::SIGINT, Some(13)), (Signal::SIGKILL, None)] {
+        let mut command = shell(directory, r#"exec "$0" exec -- sh -c "$1""#);
+        let mut run = command.args([env!("CARGO_BIN_EXE_tribunal"), script]).spawn().unwrap();
+        wait_until("the fault is active", || fs::remove_file(directory.join("ready")).is_ok());
+        assert!(processes_in(directory) > 5);
+        kill(Pid::from_raw(run.id().cast_signed()), signal).unwrap();
+        assert_eq!(run.wait().unwrap().code(), code);
+        wait_until("every process has ended", || processes_in(directory) == 0);
+    }
+    expect(&cluster, "--time 3s", script, (1, "did not end within"));
+    expect(&cluster, "", "tribunal do 'pause db'; kill -SEGV $$", (1, "1 healed"));
+    wait_until("every process has ended", || processes_in(directory) == 0);
+}

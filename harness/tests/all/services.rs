@@ -1,0 +1,163 @@
+//! Retries, effects and invariants, on the service of `examples/service`.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
+use crate::real_servers::{Descriptions, require_redis};
+use crate::support::browser::Browser;
+use crate::support::machine::{require_fuse, require_python};
+use crate::support::{tribunal, words};
+use std::fs;
+
+const LISTING: &str = "redis-cli -h db lrange charges 0 -1";
+const LOST_REPLY: &str = "wait 1s; drop a reply from db to api; wait 4s";
+
+pub(crate) fn shop() -> Option<Descriptions> {
+    (require_python() && require_redis()).then(|| Descriptions::of("../examples/service"))
+}
+
+pub(crate) fn stored(system: &Descriptions, file: &str) -> String {
+    fs::read_to_string(system.0.path().join("store/latest").join(file)).unwrap()
+}
+
+/// Runs these steps, and asserts the exit code and a part of the output.
+fn expect(system: &Descriptions, flags: &str, steps: &str, (code, message): (i32, &str)) {
+    let flags =
+        format!("run --time 5m --settle 0s --op-timeout 5s --check converge-within=4s {flags}");
+    let steps = format!("--scenario={steps}; heal; wait 2s; end");
+    let (actual, text) = tribunal(system.0.path(), &[words(&flags), vec![&steps]].concat());
+    assert!(actual == code && text.contains(message), "{flags} {steps}: {actual}\n{text}");
+}
+
+fn add_tables(system: &Descriptions, tables: &str) {
+    system.edit("tribunal.toml", "[vary]", &format!("{tables}\n[vary]"));
+}
+
+#[test]
+fn the_report_of_a_double_charge_shows_its_attempts_fault_and_log_lines() {
+    let Some(shop) = shop() else { return };
+    expect(&shop, "", LOST_REPLY, (0, "1 observed"));
+    expect(&shop, "--set vary.mode=ignores-key", LOST_REPLY, (1, "took effect 2 times"));
+    assert!(stored(&shop, "history.jsonl").matches(r#""f":"attempt""#).count() >= 2);
+    assert_eq!(tribunal(shop.0.path(), &["check", "latest"]).0, 1);
+    let Some(mut browser) = Browser::start() else { return };
+    browser.open(&format!("file://{}/store/latest/report.html", shop.0.path().display()));
+    browser.wait_until("document.readyState == 'complete' && $('#trail1')?.offsetHeight > 0");
+    let trail = browser.evaluate("$('#trail1').innerText").to_string();
+    for part in ["attempt 1", "attempt 2", "fault 1", " failed: ", " is paid", "api-1", "api-2"] {
+        assert!(trail.contains(part), "{part}: {trail}");
+    }
+}
+
+#[test]
+fn each_fault_of_connections_finds_its_bug_in_simulation() {
+    let Some(shop) = shop() else { return };
+    for (fault, bug, message) in [
+        ("lost-replies", "claim-then-charge", "never took effect"),
+        ("late-replies", "check-then-charge", "took effect 2 times"),
+        // A reset has to come between two commands.
+        ("delay db to api 150ms; wait 750ms; reset-connections", "claim-then-charge", "never"),
+    ] {
+        let steps = format!("--scenario=wait 1s; {fault} on db for 4s; wait 4s; heal");
+        for (mode, expected, message) in [(bug, 1, message), ("atomic", 0, "VALID")] {
+            let run = format!(
+                "run --on sim --time 9s --clients 20 --check converge-within=2s --set vary.mode={mode}"
+            );
+            let (code, text) = tribunal(shop.0.path(), &[words(&run), vec![&steps]].concat());
+            assert!(code == expected && text.contains(message), "{fault} {mode}: {text}");
+        }
+    }
+}
+
+#[test]
+fn a_hunt_loses_replies_without_being_asked() {
+    let Some(shop) = shop() else { return };
+    let hunt = "hunt --time 10m --threads 1 --stop-on violation --faults default,-kill,-power -- \
+        --set vary.mode=ignores-key";
+    let (code, text) = tribunal(shop.0.path(), &words(hunt));
+    assert!(code == 1 && text.contains("took effect"), "{text}");
+}
+
+#[test]
+fn faults_that_cause_no_retry_do_not_pass() {
+    let Some(shop) = shop() else { return };
+    expect(&shop, "--set vary.mode=ignores-key", "delay db 20ms; wait 2s", (2, "retried"));
+}
+
+#[test]
+fn a_listing_that_cannot_run_is_neither_a_pass_nor_a_loss() {
+    for listing in ["absent-program", "redis-cli -h db -p 1 ping", "redis-cli -h db get charges"] {
+        let Some(shop) = shop() else { return };
+        shop.edit("tribunal.toml", LISTING, listing);
+        expect(&shop, "", "wait 0s", (2, "list"));
+    }
+}
+
+#[test]
+fn a_shrinking_backlog_is_awaited() {
+    let Some(shop) = shop() else { return };
+    let slow = format!("echo ... >>\"$1/calls\"; {LISTING} | head -n $(wc -c <\"$1/calls\")");
+    shop.write("slow.sh", &slow);
+    shop.edit("tribunal.toml", LISTING, "sh slow.sh {data}");
+    expect(&shop, "", "wait 1s", (0, "0 missing"));
+}
+
+#[test]
+fn an_invariant_fails_a_run_with_its_output_unless_it_cannot_run() {
+    let Some(shop) = shop() else { return };
+    shop.write("unique.sh", &format!("! {LISTING} | sort | uniq -d | sed 's/^/twice: /' | grep ."));
+    shop.edit("tribunal.toml", "[client.submit]", "[workload.operations.pay]\nvalue = 'unique'");
+    shop.edit("tribunal.toml", "[effects]\nrun    =", "[cluster]\nverify =");
+    shop.edit("tribunal.toml", LISTING, "sh unique.sh");
+    shop.edit("tribunal.toml", "expect = \"exactly-once\"", "");
+    add_tables(
+        &shop,
+        "[cluster.assert]\nbroken = 'absent-program'\n\
+        empty = { run = 'redis-cli -h db exists charges', contains = '0' }\n[test]\nrate = 25",
+    );
+    expect(&shop, "", &format!("{LOST_REPLY}; assert"), (0, "verify"));
+    expect(&shop, "--set vary.mode=ignores-key", LOST_REPLY, (1, "twice: "));
+    expect(&shop, "", "wait 3s; assert empty", (1, "exists charges"));
+    expect(&shop, "", "assert broken", (2, "absent-program"));
+}
+
+#[test]
+fn a_power_failure_spares_the_setup_but_not_unsynced_effects() {
+    let Some(shop) = shop().filter(|_| require_fuse()) else { return };
+    add_tables(
+        &shop,
+        "[cluster]\nsetup = 'redis-cli -h db set schema created'\n\
+        verify = { run = 'redis-cli -h db get schema', contains = 'created' }",
+    );
+    shop.edit("tribunal.toml", "appendfsync always", "appendfsync no");
+    let steps = "wait 3s; power-off db; wait 1s";
+    expect(&shop, "", steps, (1, "never took effect"));
+    shop.edit("tribunal.toml", "exactly-once", "at-most-once");
+    expect(&shop, "", steps, (0, "verify"));
+}
+
+#[test]
+fn an_outbox_publishes_at_least_once_and_a_dual_write_does_not() {
+    if !(require_python() && require_redis()) {
+        return;
+    }
+    let services = Descriptions::of("services");
+    let steps = "wait 1s; kill broker; wait 2s; heal; drop a reply from api to clients; wait 3s";
+    expect(&services, "outbox.toml", steps, (0, "0 missing"));
+    expect(&services, "outbox.toml --set vary.mode=dual-write", steps, (1, "never took effect"));
+}
+
+#[test]
+fn init_writes_a_service_that_can_be_loaded() {
+    let compose = "\u{feff}services:\r\n  web: { build: ., ports: ['80:8000'] }\r\n  db: { image: 'postgres:15' }\r\n";
+    for (init, part) in [("init --service", "retry"), ("init --compose compose.yml", "[roles.web]")]
+    {
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("compose.yml"), compose).unwrap();
+        let (code, text) = tribunal(directory.path(), &words(init));
+        assert_eq!(code, 0, "{text}");
+        let written = fs::read_to_string(directory.path().join("tribunal.toml")).unwrap();
+        let file: targets::external::SystemFile = toml::from_str(&written).unwrap();
+        assert!(file.effects.is_some() && written.contains(part), "{written}");
+        assert_ne!(tribunal(directory.path(), &words(init)).0, 0, "it overwrites nothing");
+    }
+}
