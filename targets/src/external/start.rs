@@ -190,7 +190,11 @@ fn question(
     };
     let address =
         SocketAddr::new(seat.nodes[seat.me].ip(), given_port.or(own_port).unwrap_or(port));
-    let driver = description.driver().ok().filter(|_| ready.is_none() && role.serves_clients());
+    let driver = match role.serves_clients() && description.require_client().is_ok() {
+        _ if ready.is_some() => None,
+        true => description.driver().ok(),
+        false => role.port.and_then(clients::of_well_known_port),
+    };
     Ok(Some(Question { address, path, driver }))
 }
 
@@ -303,6 +307,18 @@ mod tests {
         let postgres = |url: &str| json!({"postgres": url});
         assert_eq!(asked(json!(null), postgres("postgres://a:b@{ip}:6432/c")), (6432, None));
         assert_eq!(asked(json!(null), postgres("postgres://a@{ip}")), (5432, None));
+    }
+
+    #[test]
+    fn a_database_behind_a_service_has_to_accept_logins() {
+        let file = json!({"system": {"name": "shop"}, "client": {"http": "http://{ip}:8080"}});
+        let file = serde_json::from_value(file).unwrap();
+        for (ready, driver) in [(None, Some("postgres")), (Some(5432), None)] {
+            let role = json!({"port": 5432, "clients": false, "ready": ready});
+            let role = serde_json::from_value(role).unwrap();
+            let asked = question(&file, &role, Seat::new(0, &nodes())).unwrap().unwrap();
+            assert_eq!(asked.driver.map(super::clients::ClientDriver::name), driver);
+        }
     }
 
     #[test]

@@ -139,6 +139,12 @@ pub trait ClientDriver: Debug + Sync {
         Ok(true)
     }
 
+    /// A port that identifies its servers. A role with this `port` gets [`Self::is_ready`] even if
+    /// only other nodes call it.
+    fn well_known_port(&self) -> Option<u16> {
+        None
+    }
+
     /// Whether its clients offer this function of the interface.
     fn has(&self, _client: &ClientConfig, _function: &str) -> bool {
         true
@@ -252,6 +258,10 @@ pub(super) fn select(
             Err(ConfigError::SeveralClients { names })
         }
     }
+}
+
+pub(super) fn of_well_known_port(port: u16) -> Option<&'static dyn ClientDriver> {
+    all().find(|driver| driver.well_known_port() == Some(port))
 }
 
 /// The error of a file that selects no client.

@@ -87,6 +87,10 @@ impl ClientDriver for Driver {
         true
     }
 
+    fn well_known_port(&self) -> Option<u16> {
+        Some(PORT)
+    }
+
     fn is_ready(&self, stream: TcpStream) -> io::Result<bool> {
         readiness::lets_in(stream)
     }
