@@ -80,7 +80,9 @@ pub fn operations(history: &History) -> impl Iterator<Item = Value> {
             "start": invoke.time_ns,
             "end": complete.filter(|_| outcome != EventType::Info).map(|event| event.time_ns),
         });
-if let Some(attempts) = retried.remove(&operation.invoke_index()) { line["attempts"] = json!(attempts); }
+if let Some(attempts) = retried.remove(&operation.invoke_index()) {
+            line["attempts"] = json!(attempts);
+        }
 line
     })
 }

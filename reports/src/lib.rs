@@ -62,6 +62,7 @@ pub mod suite;
 mod text;
 mod timeline;
 mod trail;
+mod unique_value;
 mod view;
 mod warnings;
 

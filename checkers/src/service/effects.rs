@@ -3,42 +3,19 @@
 //! An acknowledged submission must take effect, a rejected one must not, and an indeterminate one
 //! may. A duplicate is a violation at any time; a loss only once the listing has stopped growing.
 
-use super::listing::Listing;
+use super::listing::{Guarantee, Listing};
 use super::{Attempt, Record, violation};
 use crate::budget::Budget;
 use crate::history::{Datum, EventType, History};
 use crate::invariants::evidence_at;
 use crate::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The name of this check.
 pub const CHECKER: &str = "effects";
 /// The only operation.
 pub const SUBMIT: &str = "submit";
-
-/// What a service guarantees of the effect of each request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum Guarantee {
-    /// It is neither lost nor duplicated. This applies unless one of the next two is given.
-    ExactlyOnce,
-    /// It may be duplicated.
-    AtLeastOnce,
-    /// It may be lost.
-    AtMostOnce,
-    /// It first occurs after those of the requests that were acknowledged before it was sent.
-    InOrder,
-}
-
-impl Guarantee {
-    /// Whether this is the only one of `all` about how often an effect occurs.
-    fn is_sole_count(self, all: &[Self]) -> bool {
-        all.contains(&self) && all.iter().all(|it| [self, Self::InOrder].contains(it))
-    }
-}
 
 #[derive(Clone, Copy, Debug)]
 struct Submission {
@@ -180,7 +157,14 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
     let verdict = match found {
         Err((reason, why)) => return unknown(reason, why),
         Ok(None) => Verdict::Valid,
-        Ok(Some((values, sentence))) => {
+        Ok(Some((values, mut sentence))) => {
+            if let [first, second, ..] = &listing.values[..]
+                && first == second
+                && !first.is_empty()
+            {
+                sentence += "; several nodes list the same values, so if they share a database, \
+                    name only one in `on` of [effects]";
+            }
             let invocations = values.iter().map(|value| submissions.0[value].invoked);
             violation(evidence_at(history, invocations.collect()), sentence)
         }
@@ -227,7 +211,7 @@ fn loss(listing: &Listing, comparison: &Comparison) -> Result<Option<(Vec<i64>, 
         ));
     };
     let sentence = format!(
-        "{value} was acknowledged, but never took effect (missing values: \
+        "{value} was acknowledged, but its effect is missing (missing values: \
         {missing}; no new effect for {} s, see --check converge-within)",
         stalled_ms / 1000
     );

@@ -1,11 +1,33 @@
 //! The values that took effect, as a command prints them: one on each line, or a JSON array.
 
 use super::Record;
-use super::effects::Guarantee;
+
 use crate::words::quoted;
 use serde::{Deserialize, Serialize};
 
 const QUOTED_CHARS_MAX: usize = 120;
+
+/// What a service guarantees of the effect of each request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Guarantee {
+    /// It is neither lost nor duplicated. This applies unless one of the next two is given.
+    ExactlyOnce,
+    /// It may be duplicated.
+    AtLeastOnce,
+    /// It may be lost.
+    AtMostOnce,
+    /// It first occurs after those of the requests that were acknowledged before it was sent.
+    InOrder,
+}
+
+impl Guarantee {
+    /// Whether this is the only one of `all` about how often an effect occurs.
+    pub(super) fn is_sole_count(self, all: &[Self]) -> bool {
+        all.contains(&self) && all.iter().all(|it| [self, Self::InOrder].contains(it))
+    }
+}
 
 /// The last result of the command of `[effects]`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

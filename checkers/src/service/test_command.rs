@@ -3,10 +3,12 @@
 use super::{Record, record_evidence, violation};
 use crate::budget::Budget;
 use crate::history::History;
+use crate::history::notes::Note;
 use crate::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use crate::words::quoted;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The name of this check.
 pub const CHECKER: &str = "exec";
@@ -60,6 +62,8 @@ pub struct TestRun {
     pub tests: Vec<NamedTest>,
     /// The first error of `tribunal do`. A command that ignores it has not tested what it says.
     pub failed_step: Option<String>,
+    /// Whether any step of `tribunal do` had a fault.
+    pub has_fault_steps: bool,
 }
 
 impl Record for TestRun {
@@ -69,9 +73,24 @@ impl Record for TestRun {
 /// Judges the recorded result.
 pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
     let (index, run) = TestRun::all_in(history).last().unwrap_or_default();
-    let failed = Vec::from_iter(run.tests.iter().filter(|test| test.has_failed()));
+    // A test framework may repeat a test, and then only the last result counts.
+    let last_starts = BTreeMap::from_iter(run.tests.iter().map(|it| (&it.name, it.start_ns)));
+    let is_failure = |it: &&NamedTest| it.has_failed() && last_starts[&it.name] == it.start_ns;
+    let failed = Vec::from_iter(run.tests.iter().filter(is_failure));
+    let end = match run.end.clone() {
+        CommandEnd::Succeeded if !failed.is_empty() => {
+            CommandEnd::Failed("exited with code 0 after a failed test".to_owned())
+        }
+        end => end,
+    };
+    let is_fault = |event| matches!(Note::from_event(history, event), Some(Note::Fault(_)));
+    let lacks_faults = run.has_fault_steps && !history.events().iter().any(is_fault);
     let unknown = |reason, why| (Verdict::Unknown { why }, reason);
-    let (verdict, reason) = match (&run.end, &run.failed_step) {
+    let (verdict, reason) = match (&end, &run.failed_step) {
+        (CommandEnd::Succeeded, None) if lacks_faults => unknown(
+            Reason::NotInjected,
+            "all faults waited for events that never occurred".to_owned(),
+        ),
         (CommandEnd::Succeeded, None) => (Verdict::Valid, Reason::Other),
         (CommandEnd::Succeeded, Some(why)) => {
             unknown(Reason::NotInjected, format!("the command succeeded, but a step failed: {why}"))

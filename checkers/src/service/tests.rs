@@ -1,7 +1,7 @@
 //! Each guarantee against a listing that keeps it, and one that breaks it.
 
-use super::effects::Guarantee::{self, AtLeastOnce, AtMostOnce, InOrder};
 use super::effects::{self, Submissions};
+use super::listing::Guarantee::{self, AtLeastOnce, AtMostOnce, InOrder};
 use super::listing::Listing;
 use super::*;
 use crate::budget::Budget;

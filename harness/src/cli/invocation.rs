@@ -46,7 +46,6 @@ pub(crate) struct Invocation {
 
 /// What `tribunal` can do.
 #[derive(Debug, Subcommand)]
-#[expect(clippy::large_enum_variant, reason = "a process has one")]
 pub(crate) enum Action {
     /// Run a system under fault injection, record the history, and check it
     Run(Box<RunFlags>),

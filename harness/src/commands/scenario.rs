@@ -31,6 +31,9 @@ pub(super) fn scenario(name: &str, store: &Path) -> Result<Ending, Failure> {
     case.spec.faults = vec!["none".to_owned()];
     case.spec.scenario = Some("faults.txt".to_owned());
     let command = shell::command(&case.portable_words());
+    if case.is_exec() {
+        output::say("# Remove the steps that the command takes itself, with `tribunal do`.");
+    }
     output::say(&format!(
         "# The faults of {}. Save this as faults.txt, and run:\n# {command}\n{}",
         run.name(),

@@ -235,8 +235,8 @@ impl FaultCoverage {
     /// Adds the rules for retries and for `tribunal exec`.
     pub(crate) fn for_service(mut self, case: &TestCase, history: &History) -> Self {
         if !case.retry_limits().is_empty() && Attempt::all_in(history).next().is_none() {
-            let text = "no request was retried, so `retry` was not tested (use faults that lose replies, \
-                        such as lost-replies)";
+            let text = "no request was retried, so `retry` was not tested (use faults that lose \
+                replies, such as lost-replies)";
             let list = if self.requested == 0 { &mut self.warnings } else { &mut self.reasons };
             list.push((Reason::NoRetries, text.to_owned()));
         }
@@ -248,7 +248,10 @@ impl FaultCoverage {
             };
             self.warnings.extend(self.reasons.extract_if(.., is_up_to_command));
             for (_, text) in self.reasons.iter_mut().chain(&mut self.warnings) {
-                *text = text.replace("increase --time", "lower --fault-interval");
+                *text = text.replace("increase --time", "lower --fault-interval").replace(
+                    "--time was over (change that",
+                    "the command had ended (inject it earlier, as with --fault-interval",
+                );
             }
         }
         self

@@ -106,7 +106,7 @@ pub const CHECKERS: &[CheckerInfo] = &[
     },
     CheckerInfo {
         name: "effects",
-        about: "each request to a service takes effect as often, and in the order, that it guarantees",
+        about: "requests to a service take effect as often as guaranteed, and in order if asked",
     },
     CheckerInfo { name: "verify", about: "the commands of `verify` and of `assert` steps succeed" },
     CheckerInfo { name: "exec", about: "the command of `tribunal exec` succeeds" },

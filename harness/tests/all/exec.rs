@@ -131,6 +131,15 @@ fn mistakes_have_a_message_and_never_pass() {
     expect(&cluster, "", "tribunal do 'kill dbb'", (1, "exited with code 64"));
     expect(&cluster, "", "tribunal do 'kill db; pause db' || true", (2, "a step failed"));
     expect(&cluster, "", "tribunal do 'drop a reply from db to api'", (2, "fault 1"));
+    expect(&cluster, "", "tribunal do --test one --result failed", (1, "failed: one"));
+    expect(
+        &cluster,
+        "",
+        "tribunal do 'meanwhile after log \"no such line\": kill'",
+        (2, "never occurred"),
+    );
+    let abandoned = "tribunal do 'kill db; wait 9m' & while redis-cli -h db ping; do :; done";
+    expect(&cluster, "", abandoned, (2, "before `do` returned"));
 }
 
 #[test]
@@ -148,7 +157,8 @@ fn crashes_and_log_patterns_fail_a_command_that_succeeds() {
 #[test]
 fn random_faults_run_under_an_unchanged_command() {
     let Some(cluster) = cluster() else { return };
-    let script = "while redis-cli -h db ping; do sleep 0.1; done; until redis-cli -h db ping; do sleep 0.1; done";
+    let script = "while redis-cli -h db ping; do sleep 0.1; done
+        until redis-cli -h db ping; do sleep 0.1; done";
     expect(&cluster, "--faults kill-one@db", script, (0, "VALID"));
 }
 

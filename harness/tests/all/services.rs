@@ -52,10 +52,10 @@ fn the_report_of_a_double_charge_shows_its_attempts_fault_and_log_lines() {
 fn each_fault_of_connections_finds_its_bug_in_simulation() {
     let Some(shop) = shop() else { return };
     for (fault, bug, message) in [
-        ("lost-replies", "claim-then-charge", "never took effect"),
+        ("lost-replies", "claim-then-charge", "effect is missing"),
         ("late-replies", "check-then-charge", "took effect 2 times"),
         // A reset has to come between two commands.
-        ("delay db to api 150ms; wait 750ms; reset-connections", "claim-then-charge", "never"),
+        ("delay db to api 150ms; wait 750ms; reset-connections", "claim-then-charge", "is missing"),
     ] {
         let steps = format!("--scenario=wait 1s; {fault} on db for 4s; wait 4s; heal");
         for (mode, expected, message) in [(bug, 1, message), ("atomic", 0, "VALID")] {
@@ -121,6 +121,18 @@ fn an_invariant_fails_a_run_with_its_output_unless_it_cannot_run() {
 }
 
 #[test]
+fn an_invariant_cannot_hold_by_accident() {
+    for (verify, result) in [
+        ("{ run = 'echo invalid', contains = 'valid' }", (1, "whole word")),
+        ("'echo no | grep yes'", (64, "sh -c")),
+    ] {
+        let Some(shop) = shop() else { return };
+        add_tables(&shop, &format!("[cluster]\nverify = {verify}"));
+        expect(&shop, "", "wait 0s", result);
+    }
+}
+
+#[test]
 fn a_power_failure_spares_the_setup_but_not_unsynced_effects() {
     let Some(shop) = shop().filter(|_| require_fuse()) else { return };
     add_tables(
@@ -130,7 +142,7 @@ fn a_power_failure_spares_the_setup_but_not_unsynced_effects() {
     );
     shop.edit("tribunal.toml", "appendfsync always", "appendfsync no");
     let steps = "wait 3s; power-off db; wait 1s";
-    expect(&shop, "", steps, (1, "never took effect"));
+    expect(&shop, "", steps, (1, "effect is missing"));
     shop.edit("tribunal.toml", "exactly-once", "at-most-once");
     expect(&shop, "", steps, (0, "verify"));
 }
@@ -143,7 +155,7 @@ fn an_outbox_publishes_at_least_once_and_a_dual_write_does_not() {
     let services = Descriptions::of("services");
     let steps = "wait 1s; kill broker; wait 2s; heal; drop a reply from api to clients; wait 3s";
     expect(&services, "outbox.toml", steps, (0, "0 missing"));
-    expect(&services, "outbox.toml --set vary.mode=dual-write", steps, (1, "never took effect"));
+    expect(&services, "outbox.toml --set vary.mode=dual-write", steps, (1, "effect is missing"));
 }
 
 #[test]

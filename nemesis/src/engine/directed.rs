@@ -66,7 +66,7 @@ impl<E: Environment> Engine<E> {
                 match self.environment.begin_connection_fault(id, &fault) {
                     Ok(()) => self.report_effect(id, true, format!("{text}; armed"), Value::Null),
                     Err(error @ EnvironmentError::Unsupported { .. }) => {
-                        self.skip(id, Reason::Unsupported, error.to_string())
+                        self.skip(id, Reason::Unsupported, error.to_string());
                     }
                     Err(error) => self.report_effect(id, false, error.to_string(), Value::Null),
                 }

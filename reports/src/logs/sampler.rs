@@ -6,7 +6,7 @@
 use crate::context::{Line, LogExcerpt};
 use crate::focus::{self, end_of};
 use crate::text;
-use crate::trail::UniqueValue;
+use crate::unique_value::UniqueValue;
 use checkers::history::History;
 use checkers::verdict::{Judgement, Verdict};
 use rustc_hash::FxHashMap;

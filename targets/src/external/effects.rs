@@ -2,7 +2,7 @@
 
 use super::description::Command;
 use super::steps::{Step, Timeout};
-use checkers::service::effects::Guarantee;
+use checkers::service::listing::Guarantee;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 

@@ -48,6 +48,13 @@ impl Operator {
             Ok(output) if is_listing && output.len() + LIMIT_MARGIN_BYTES > limit => {
                 result.error = Some(format!("its output reaches the limit of {} MiB", limit >> 20));
             }
+            Ok(output)
+                if step.contains.as_ref().is_some_and(|it| is_only_inside_words(it, &output)) =>
+            {
+                let wanted = step.contains.as_deref().unwrap_or_default();
+                result.error = Some(format!("{MISMATCH} {wanted:?} as a whole word"));
+                (result.is_violation, result.output) = (true, output);
+            }
             Ok(output) => result.output = output,
             Err(error) => {
                 result.is_violation = is_false_condition(step, &error.why);
@@ -69,4 +76,14 @@ fn is_false_condition(step: &Step, why: &str) -> bool {
                 || matches!(number("status "), Some(409 | 412 | 417 | 422 | 500))
         }
     }
+}
+
+/// `0` in `10`, or `valid` in `invalid`, must not satisfy an invariant.
+fn is_only_inside_words(wanted: &str, output: &str) -> bool {
+    let joins = |left: &str, right: &str| {
+        left.ends_with(char::is_alphanumeric) && right.starts_with(char::is_alphanumeric)
+    };
+    let is_inside =
+        |(at, _)| joins(&output[..at], wanted) || joins(wanted, &output[at + wanted.len()..]);
+    output.contains(wanted) && output.match_indices(wanted).all(is_inside)
 }

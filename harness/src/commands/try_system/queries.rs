@@ -35,7 +35,8 @@ pub(super) fn try_queries(
                 Vec::from_iter(results.iter().map(|it| &*it.output)).join("\n"),
             );
             listing.add_output(&output, |value| values.contains(&value));
-            let lacks = || format!("{first} is not listed; output: {}", output_excerpt(&output));
+            let lacks =
+                || format!("{first} is not listed in the output \"{}\"", output_excerpt(&output));
             let text = listing.other_text.as_ref().map(|text| format!("\"{text}\" is not a value"));
             text.or_else(|| (listing.count() == 0).then(lacks))
         })?;

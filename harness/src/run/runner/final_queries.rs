@@ -4,8 +4,8 @@
 use super::recorder::Recorder;
 use crate::case::TestCase;
 use checkers::history::History;
-use checkers::service::effects::{Guarantee, Submissions};
-use checkers::service::listing::Listing;
+use checkers::service::effects::Submissions;
+use checkers::service::listing::{Guarantee, Listing};
 use std::time::Duration;
 use targets::inspection::{CommandResult, Evaluation, Query};
 

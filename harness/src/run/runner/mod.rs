@@ -221,7 +221,7 @@ async fn run_final_queries<C: Client>(
             match running.try_recv() {
                 _ if interrupts.interrupted() => return,
                 Err(TryRecvError::Empty) => {
-                    driver.wait_for(rest(Duration::from_millis(10), interrupts)).await
+                    driver.wait_for(rest(Duration::from_millis(10), interrupts)).await;
                 }
                 results => break results.unwrap_or_default(),
             }

@@ -15,7 +15,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use nemesis::engine::ClusterStatus;
 use nemesis::scenario::{Roster, Scenario};
 use serde_json::{Value, json};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::io::{self, Write};
 use std::time::Duration;
 use targets::address_book::AddressBook;
@@ -46,6 +46,8 @@ struct Server<'a> {
     /// As the command reaches them; empty until the supervisor has connected.
     nodes: RefCell<Vec<Node>>,
     result: RefCell<TestRun>,
+    /// The requests of `tribunal do` that have no reply yet.
+    unfinished: Cell<usize>,
 }
 
 impl Session<'_> {
@@ -55,8 +57,8 @@ impl Session<'_> {
         clock: RunClock,
         interrupts: &Interrupts,
     ) -> TestRun {
-        let (roster, (nodes, result)) = (self.case.roster(), Default::default());
-        let server = Server { session: &self, nemesis, clock, roster, nodes, result };
+        let (roster, (nodes, result, unfinished)) = (self.case.roster(), Default::default());
+        let server = Server { session: &self, nemesis, clock, roster, nodes, result, unfinished };
         let (time, mut stop, mut supervisor) = (self.case.spec.time, interrupts.stop(), None);
         let not_run = |error| CommandEnd::NotRun(format!("lost control of the command: {error}"));
         let timed_out = format!("did not end within the --time of {time:?}");
@@ -70,6 +72,9 @@ impl Session<'_> {
         tokio::task::spawn_blocking(|| drop(supervisor));
         let mut result = server.result.into_inner();
         result.tests.iter_mut().for_each(|test| test.end_ns = test.end_ns.min(clock.now_ns()));
+        if server.unfinished.get() > 0 {
+            result.failed_step.get_or_insert("the command ended before `do` returned".to_owned());
+        }
         result.end = end;
         result
     }
@@ -180,7 +185,11 @@ impl Server<'_> {
 
     async fn take_steps(&self, text: &str) -> Reply {
         let parsed = self.session.case.parse_requested_steps(text, &self.roster, self.session.site);
-        let (taken, status) = self.nemesis.take_steps(parsed.clone().unwrap_or_default()).await;
+        let steps = parsed.clone().unwrap_or_default();
+        self.result.borrow_mut().has_fault_steps |= !steps.fault_names().is_empty();
+        self.unfinished.update(|count| count + 1);
+        let (taken, status) = self.nemesis.take_steps(steps).await;
+        self.unfinished.update(|count| count - 1);
         let error = parsed.err().map(StepError::Invalid).or(taken.err().map(StepError::Failed));
         if let Some(error) = &error {
             self.result

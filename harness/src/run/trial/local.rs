@@ -200,7 +200,10 @@ pub(super) fn take_place(
     drop(environment);
     record_log_matches(search, run, &mut recorded);
     if let Some(doubts) = probes.map(|probes| probes.doubts(&recorded.history)) {
-        warnings.note(Reason::EffectUnverified, doubts.unverified);
+        // A test often heals before a probe can time out, and has seen the effect itself.
+        if !case.is_exec() || deployment.outlives_run() {
+            warnings.note(Reason::EffectUnverified, doubts.unverified);
+        }
         let notes: Vec<Note> = doubts.refutations.into_iter().map(Note::Fault).collect();
         late_notes::append(run, &mut recorded, &notes, Note::to_event);
     }

@@ -40,6 +40,9 @@ impl Words<'_> {
         }
         let replies = ["drop", "hold"].contains(&verb).then(|| self.replies()).transpose()?;
         self.take(&["from"]);
+        if self.peek().is_empty() {
+            return Err(self.error(written, "expected a link after this, such as `from db to api`"));
+        }
         let target = self.side()?;
         let receivers = self.take(&["to"]).then(|| self.side()).transpose()?;
         if matches!(&target, Target::Nodes(nodes) if nodes.len() < 2)

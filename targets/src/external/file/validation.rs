@@ -52,6 +52,9 @@ impl<'a> Validation<'a> {
         cluster.all().try_for_each(|step| self.check_step(step))?;
         cluster.assert.keys().try_for_each(|name| check_name("[cluster.assert]", name))?;
         self.check_effects()?;
+        let listing = self.file.effects.as_ref().map(crate::external::Effects::step);
+        let invariants = cluster.assert.values().flatten().chain(&cluster.verify);
+        invariants.chain(&listing).try_for_each(refuse_shell_operators)?;
         if self.file.workload.as_ref().is_some_and(|it| it.checker.is_missing())
             && cluster.verify.is_empty()
         {
@@ -286,4 +289,16 @@ fn check_request(key: &str, request: &str) -> Result<(), ConfigError> {
     RequestLine::parse(request)
         .map(drop)
         .ok_or_else(|| format!("{key} = {request:?}: {hint}").into())
+}
+
+/// As an argument, the `| grep` of a check would be ignored, and the check could never fail.
+fn refuse_shell_operators(step: &Step) -> Result<(), ConfigError> {
+    let Some(command @ Command::Text(text)) = &step.run else { return Ok(()) };
+    let words = command.words().unwrap_or_default();
+    let is_unquoted = |operator: &&str| {
+        words.iter().any(|it| it == operator) && text.split_whitespace().any(|it| it == *operator)
+    };
+    ["|", "||", "&&", ";", "<", ">"].into_iter().find(is_unquoted).map_or(Ok(()), |operator| {
+        Err(format!("no shell interprets the `{operator}` of `{text}`: use sh -c '...'").into())
+    })
 }

@@ -1,4 +1,4 @@
-//! The `effects` workload: clients submit unique values, and a command lists those that took effect.
+//! The `effects` workload: clients submit unique values, and a command lists what took effect.
 
 use crate::generator::from_fn;
 use crate::question::Question;

@@ -346,7 +346,7 @@ impl Rim {
                 self.inject((to, from), &parsed.reset(true));
             }
             Decision::Hold(id) if self.held.len() < HELD_PACKETS_MAX => {
-                self.held.push((id, (from, to), packet.to_vec()))
+                self.held.push((id, (from, to), packet.to_vec()));
             }
             Decision::Hold(_) => {}
         }

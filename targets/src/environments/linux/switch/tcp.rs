@@ -74,7 +74,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_packet_is_refused_or_has_a_valid_reset(mut packet in prop::collection::vec(any::<u8>(), 34..160)) {
+        fn any_packet_is_refused_or_has_a_valid_reset(
+            mut packet in prop::collection::vec(any::<u8>(), 34..160),
+        ) {
             packet[IP_START - 2..IP_START].copy_from_slice(&[8, 0]);
             packet[IP_START + 9] = TCP;
             if let Some(parsed) = TcpPacket::parse(&packet) {
