@@ -61,7 +61,13 @@ pub(crate) enum Action {
         flags: InitFlags,
     },
     /// Smoke-test a system file: start the nodes, send a few requests, and report problems
-    Try(TryArgs),
+    Try {
+        #[command(flatten)]
+        args: TryArgs,
+        /// Random seed of the simulated runs [default: random]
+        #[arg(long)]
+        seed: Option<u64>,
+    },
     /// Search for violations by running many random cases, in simulation or on real nodes
     Hunt {
         #[command(flatten)]

@@ -52,7 +52,7 @@ pub(crate) fn dispatch(command: Action, environment: Option<Selection>) -> ExitC
         Action::Exec(flags) => exec::exec(*flags),
         Action::Do(flags) => conclude(do_steps::do_steps(flags)),
         Action::Init { args, flags } => conclude(init::init(&args, &flags)),
-        Action::Try(args) => try_system::try_system(&args, environment),
+        Action::Try { args, seed } => try_system::try_system(&args, seed, environment),
         Action::Hunt { args, flags } => conclude(hunt::hunt(&args, &flags)),
         Action::Suite { args, deny_warnings } => conclude(suite::suite(&args, deny_warnings)),
         Action::Merge { args, deny_warnings, known } => {

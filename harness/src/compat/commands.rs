@@ -33,7 +33,7 @@ pub fn execute(command: Command) -> ExitCode {
         Command::Check(args) => Action::Check { args, functions: Default::default() },
         Command::Schema { .. } => Action::Schema { of: SchemaFile::Suite },
         Command::Init(args) => Action::Init { args, flags: Default::default() },
-        Command::Try(args) => Action::Try(args),
+        Command::Try(args) => Action::Try { args, seed: None },
         Command::Matrix(args) => Action::Matrix(args),
         Command::Report(args) => Action::Report(args),
         Command::Compare(args) => Action::Compare(args),

@@ -9,6 +9,7 @@ use crate::support::machine::{require_namespaces, require_python_servers};
 use crate::your_system::{SERVERS, said, tribunal};
 use std::fs;
 use std::io::{BufRead, BufReader};
+use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 use tempfile::TempDir;
 
@@ -131,12 +132,47 @@ fn sockets_files_and_signals_behave_as_on_real_nodes() {
 }
 
 #[test]
+fn system_calls_return_what_they_do_on_linux() {
+    if !require_python_servers() {
+        return;
+    }
+    let directory = describe(
+        "[system]\nname = 'calls'\n[roles.db]\nuser = 'nobody'\n\
+         start = '/usr/bin/python3 conformance.py {ip} {data}'\n[client]\nredis = 'redis://{ip}'",
+    );
+    fs::set_permissions(&directory, PermissionsExt::from_mode(0o755)).unwrap();
+    fs::copy(format!("{SERVERS}/conformance.py"), directory.path().join("conformance.py")).unwrap();
+    // The node exits instead of serving, and a failed start keeps its log.
+    let [real, simulated] = ["local", "sim"].map(|on| {
+        expect(&directory, &format!("run --on {on} --faults none"), 10, "all checks ran");
+        let log = stored(&directory, "nodes/db/stderr.log");
+        Vec::from_iter(log.lines().filter_map(|it| Some(it.split_once("result of ")?.1.to_owned())))
+    });
+    assert!(real.len() > 50 && real.len() == simulated.len(), "{real:#?} {simulated:#?}");
+    real.iter().zip(&simulated).for_each(|(real, simulated)| assert_eq!(real, simulated));
+}
+
+#[test]
+fn try_fails_if_the_same_requests_fail_in_both_runs() {
+    if !crate::real_servers::require_redis() {
+        return;
+    }
+    let directory = describe(
+        "[system]\nname = 'mute'\nnodes = 1\n\
+         start = 'redis-server --protected-mode no --dir {data} --rename-command GET OTHER'\n\
+         [client]\nredis = 'redis://{ip}'",
+    );
+    expect(&directory, "try --seed 7", 2, "requests fail without any fault");
+}
+
+#[test]
 fn a_server_that_cannot_be_simulated_is_named_and_is_no_verdict() {
     if !require_python_servers() {
         return;
     }
     for (code, cause) in [
-        ("import ctypes; ctypes.CDLL(None).timerfd_create(1, 0)", "system call timerfd_create"),
+        ("import ctypes; ctypes.CDLL(None).msgget(0, 0)", "system call msgget"),
+        ("import ctypes; ctypes.CDLL(None).inotify_init1(0)", "refused or ignored: inotify_init1"),
         ("import time; time.sleep(1000)", "it is not ready"),
         ("raise SystemExit(str(6 * 7))", "exit code 1\n42"),
     ] {

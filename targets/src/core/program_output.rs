@@ -24,6 +24,8 @@ pub struct ProgramOutput {
     pub clients_log: String,
     /// The executables that ran, and the files of the system's directory that they opened.
     pub files: BTreeSet<String>,
+    /// The system calls, options and files that were refused or had no effect.
+    pub refusals: BTreeSet<String>,
 }
 
 impl ProgramOutput {
@@ -59,7 +61,11 @@ impl ProgramOutput {
         let end = &log[log.floor_char_boundary(log.len().saturating_sub(TAIL_BYTES))..];
         let lines = end.lines().map(|line| line.split_once("Z ").map_or(line, |(_, text)| text));
         let lines: Vec<&str> = lines.collect();
-        lines[lines.len().saturating_sub(TAIL_LINES)..].iter().flat_map(|it| ["\n", it]).collect()
+        lines[lines.len().saturating_sub(TAIL_LINES)..]
+            .iter()
+            .flat_map(|it| ["\n", it])
+            .collect::<String>()
+            .replace('\t', "  ")
     }
 }
 

@@ -94,8 +94,14 @@ pub(super) fn command(
     Ok(command)
 }
 
-/// Makes a command run as `USER` or `USER:GROUP`, and gives that user the node's files.
-fn run_as(command: &mut Command, user: &str, data: &Path) -> Result<(), String> {
+pub(super) struct Account {
+    pub(super) uid: u32,
+    pub(super) gid: u32,
+    /// Only if it exists.
+    pub(super) home: Option<String>,
+}
+
+pub(super) fn find_account(user: &str) -> Result<Account, String> {
     // A static program cannot use the C library's name service.
     let entry = |file: &str, name: &str| {
         let text = fs::read_to_string(file).unwrap_or_default();
@@ -110,6 +116,12 @@ fn run_as(command: &mut Command, user: &str, data: &Path) -> Result<(), String> 
     let uid = account.get(2).map_or(name, String::as_str).parse();
     let gid = group.as_ref().or(account.get(3)).map_or("0", String::as_str).parse();
     let (Ok(uid), Ok(gid)) = (uid, gid) else { return Err(format!("there is no user {user:?}")) };
+    Ok(Account { uid, gid, home: account.get(5).filter(|it| Path::new(it).is_dir()).cloned() })
+}
+
+/// Makes a command run as `USER` or `USER:GROUP`, and gives that user the node's files.
+fn run_as(command: &mut Command, user: &str, data: &Path) -> Result<(), String> {
+    let Account { uid, gid, home } = find_account(user)?;
     let is_closed = |directory: &&Path| {
         directory
             .metadata()
@@ -130,7 +142,7 @@ fn run_as(command: &mut Command, user: &str, data: &Path) -> Result<(), String> 
             format!("cannot change the owner of {} to {user}: {error}", path.display())
         })?;
     }
-    let home = account.get(5).map(Path::new).filter(|home| home.is_dir());
-    command.uid(uid).gid(gid).env("HOME", home.unwrap_or(data));
+
+    command.uid(uid).gid(gid).env("HOME", home.as_ref().map_or(data, Path::new));
     Ok(())
 }

@@ -37,12 +37,9 @@ impl SystemConfig {
         let has_steps =
             file.has_commands() || file.leader.is_some() || file.cluster.all().next().is_some();
         let has_image = system.image.is_some() || file.roles.values().any(|it| it.image.is_some());
-        let has_user =
-            nix::unistd::geteuid().is_root() && file.roles.values().any(|it| it.user.is_some());
         let reasons = [
             (file.runs_already(), "its nodes are running already"),
             (has_image, "`image` is not supported"),
-            (has_user, "`user` is not supported; run tribunal as that user"),
             (file.client.has("commands"), "test commands are not supported"),
             (
                 is_maelstrom && system.serves.as_deref() == Some("kafka"),
@@ -110,9 +107,9 @@ impl SystemConfig {
         for (me, node) in topology.nodes().iter().enumerate() {
             let seat = Seat { labels: &labels, ..Seat::new(me, &addresses) };
             let launch = |is_upgraded, has_rejoined| {
-                let roles = file
-                    .roles_on(node)
-                    .map(|(_, role)| file.start_of(role, is_upgraded, has_rejoined));
+                let roles = file.roles_on(node).map(|(_, role)| {
+                    (file.start_of(role, is_upgraded, has_rejoined), role.user.as_deref())
+                });
                 self.launch(seat, &Vec::from_iter(roles), &base(me, lines.is_none()))
             };
             nodes.push([
@@ -139,22 +136,28 @@ impl SystemConfig {
         Ok(Launches { nodes, transport: Transport::Tcp(clients), leader_log })
     }
 
-    /// A node with one process for each of `starts`.
+    /// A node with one process for each of `starts`, which may name a user.
     fn launch(
         &self,
         seat: Seat<'_>,
-        starts: &[Start],
+        starts: &[(Start, Option<&str>)],
         base: &Launch,
     ) -> Result<Launch, Box<dyn Error>> {
         let (seat, mut launch) = (Seat { data: DATA_DIRECTORY, ..seat }, base.clone());
-        for start in starts {
+        for (start, user) in starts {
             let mut variables = fixed_variables();
+            let user = user.filter(|it| !it.is_empty() && nix::unistd::geteuid().is_root());
+            let account = user.map(super::launch::find_account).transpose()?;
+            let user = account.as_ref().map(|it| (it.uid, it.gid));
+            variables.extend(
+                account.map(|it| ("HOME".into(), it.home.unwrap_or(DATA_DIRECTORY.into()))),
+            );
             for (name, value) in &start.environment {
                 variables.insert(name.clone(), seat.fill(value)?);
             }
             let words = seat.fill_words(&start.start.words()?)?;
             words.first().ok_or("no start command: set `start`")?;
-            launch.processes.push(self.process(words, &variables)?);
+            launch.processes.push(ProcessSpec { user, ..self.process(words, &variables)? });
         }
         for (name, template) in &self.files {
             launch.files.push((seat.file(name), seat.fill(&escape_foreign_braces(template))?));
@@ -169,6 +172,7 @@ impl SystemConfig {
     ) -> io::Result<ProcessSpec> {
         Ok(ProcessSpec {
             words,
+            user: None,
             directory: self.folder.canonicalize()?.to_string_lossy().into_owned(),
             environment: variables.iter().map(|(name, value)| format!("{name}={value}")).collect(),
         })

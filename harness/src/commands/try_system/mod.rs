@@ -42,7 +42,11 @@ const GOES_WITHIN: Duration = Duration::from_secs(1);
 const OP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Tries a description.
-pub(super) fn try_system(args: &TryArgs, environment: Option<Selection>) -> ExitCode {
+pub(super) fn try_system(
+    args: &TryArgs,
+    seed: Option<u64>,
+    environment: Option<Selection>,
+) -> ExitCode {
     Interrupts::hold_back();
     let tried = match prepare(args, environment) {
         Ok(tried) => tried,
@@ -50,7 +54,7 @@ pub(super) fn try_system(args: &TryArgs, environment: Option<Selection>) -> Exit
     };
     if tried.spec.environment.is_simulated() {
         tried.run.remove_if_unused();
-        return conclude(determinism::compare_two_runs(tried.spec.system));
+        return conclude(determinism::compare_two_runs(tried.spec.system, seed));
     }
     tried.spec.launch(&tried.run, |site| {
         let ending = talk(&tried, site);

@@ -110,6 +110,18 @@ pub(crate) struct Programs {
     pub(crate) has_halted: bool,
 }
 
+impl Programs {
+    /// How the run has differed from one on real nodes.
+    pub(crate) fn differences(&self) -> String {
+        let refusals = Vec::from_iter(self.output.refusals.iter().map(String::as_str)).join(", ");
+        let refusals = (!refusals.is_empty()).then(|| format!("\nrefused or ignored: {refusals}"));
+        format!(
+            "simulated nodes get no shell variable but PATH and HOME; see `environment`{}",
+            refusals.unwrap_or_default()
+        )
+    }
+}
+
 /// As [`play`], with what the nodes leave if they are external programs.
 pub(crate) fn play_with_programs(
     case: &TestCase,
@@ -219,13 +231,20 @@ fn simulate(
     let history_length = simulated.recorded.history.len();
     let programs = Programs { output, start_ns, history_length, has_halted };
     let mut failure = programs.output.failure.clone();
-    if let (None, Some(last_look)) = (&failure, inspection.last_look) {
-        inspection.run.map_or(Ok(()), |run| disks::store_power_failures(case, run, &mut world))?;
+    if let Some(last_look) = inspection.last_look {
+        inspection
+            .run
+            .filter(|_| failure.is_none())
+            .map_or(Ok(()), |run| disks::store_power_failures(case, run, &mut world))?;
         last_look(&mut *world, &programs)?;
-        failure = world.take_program_output().and_then(|output| output.failure);
+        failure = failure.or(world.take_program_output().and_then(|output| output.failure));
     }
     match failure {
-        Some(why) => Err(Failure::SetUp(harmless_lines(&why))),
+        Some(why) => {
+            let logs = inspection.run.map(|run| format!("\nlogs: {}", run.file("nodes").display()));
+            let text = format!("{why}\n{}{}", programs.differences(), logs.unwrap_or_default());
+            Err(Failure::SetUp(harmless_lines(&text)))
+        }
         None => Ok((simulated, Some(programs))),
     }
 }

@@ -213,6 +213,10 @@ impl Trial<'_> {
         later.append(of_cluster);
         later.warn(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict, run));
         let untested = super::runner::disks::conclude(case, run, &judged.verdict, &mut later);
+        later.note(
+            Reason::EnvironmentLimit,
+            programs.as_ref().map(super::runner::simulated::Programs::differences),
+        );
         let mut trace = None;
         if let (Some(programs), checkers::verdict::Verdict::Invalid { .. }) =
             (&programs, &judged.verdict)

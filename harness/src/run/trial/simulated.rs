@@ -44,6 +44,7 @@ pub(super) fn take_place(
     let recorder = Recorder::new(create_history(run)?, case.spec.nodes);
     let last_look = |world: &mut dyn Simulation, programs: &Programs| {
         programs::store(run, programs)?;
+        let halt = halt.filter(|_| programs.output.failure.is_none());
         if halt.is_some() {
             programs::store_files(run, world)?;
         }

@@ -144,6 +144,36 @@ fn build_here(nodes: u8, given: &[PathBuf]) -> Result<World, NamespaceError> {
     Ok(world)
 }
 
+/// Gives the calling thread's namespace the interfaces of an endpoint, for programs to look at.
+/// They last as long as the returned namespace, which has the other end of `eth0`.
+pub(crate) fn add_unconnected_interface(
+    position: usize,
+    ip: Ipv4Addr,
+) -> Result<OwnedFd, NamespaceError> {
+    let no_namespace = |errno| refused(Piece::NetworkNamespace, "", errno);
+    let no_link = |error| refused_by(Piece::Veth, &error);
+    // Its addresses would appear in real time. A kernel may lack IPv6 altogether.
+    let disable_ipv6 = || drop(std::fs::write("/proc/sys/net/ipv6/conf/all/disable_ipv6", "1"));
+    let own = enter("/proc/thread-self/ns/net".as_ref()).map_err(no_namespace)?;
+    let other = anonymous().map_err(no_namespace)?;
+    disable_ipv6();
+    let other_route = NetlinkSocket::routes();
+    setns(&own, CloneFlags::CLONE_NEWNET).map_err(no_namespace)?;
+    disable_ipv6();
+
+    let (mut pair, mut settings) = (Batch::default(), Batch::default());
+    let eth0 =
+        FarEnd { name: "eth0", index: ETH0_INDEX, mac: mac(position), namespace: own.as_fd() };
+    pair.add_veth("the veth pair".into(), &NearEnd { name: "p0", index: PORT_INDEX }, &eth0);
+    other_route.and_then(|it| it.commit(&pair)).map_err(no_link)?;
+    settings.set_up("the loopback interface".into(), LOOPBACK_INDEX);
+    settings.add_address("the address".into(), ETH0_INDEX, ip, PREFIX_BITS);
+    settings.set_up("eth0".into(), ETH0_INDEX);
+    let route = NetlinkSocket::routes().map_err(no_link)?;
+    route.commit(&settings).and_then(|()| route.await_link("eth0", ETH0_INDEX)).map_err(no_link)?;
+    Ok(other)
+}
+
 fn open_site(endpoint: Endpoint, given: Option<&PathBuf>) -> Result<Site, NamespaceError> {
     let namespace = given.map_or_else(anonymous, |path| enter(path)).map_err(|errno| {
         refused(Piece::NetworkNamespace, &format!("the namespace of {endpoint}"), errno)

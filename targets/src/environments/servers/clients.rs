@@ -203,7 +203,7 @@ impl ServerWorld {
                 });
                 all.extend(environment.iter().map(|(name, value)| format!("{name}={value}")));
                 let directory = directory.to_string_lossy().into_owned();
-                let process = ProcessSpec { words, directory, environment: all };
+                let process = ProcessSpec { words, directory, environment: all, user: None };
                 self.hosts[at].actions.push(Action::Run { id, process });
                 self.wake_now(at);
             }

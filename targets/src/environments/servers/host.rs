@@ -137,6 +137,7 @@ impl ServerWorld {
         };
         self.hosts[at].disk_reply = report.disk_reply.take();
         self.output.files.extend(report.files.drain(..));
+        self.output.refusals.extend(report.refusals.drain(..));
         if let Some(wake_ns) = report.wake_ns {
             self.plan_wake(at, self.hosts[at].clocks.own.world_at(wake_ns, now_ns));
         }

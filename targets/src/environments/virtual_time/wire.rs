@@ -26,6 +26,8 @@ pub(crate) struct ProcessSpec {
     pub(crate) directory: String,
     /// The whole environment, as `NAME=VALUE`.
     pub(crate) environment: Vec<String>,
+    /// The user and the group that root changes to.
+    pub(crate) user: Option<(u32, u32)>,
 }
 
 /// How to start a node. It lasts as long as all its processes do.
@@ -173,6 +175,8 @@ pub(crate) struct Report {
     pub(crate) disk_reply: Option<DiskReply>,
     /// Executables that it started, and what it opened in its own directory.
     pub(crate) files: Vec<String>,
+    /// Calls, options and files that were refused or had no effect, each only once.
+    pub(crate) refusals: Vec<String>,
 }
 
 impl Report {
@@ -190,7 +194,10 @@ impl Report {
 pub(crate) enum MachineError {
     #[error("programs can be simulated only on x86-64")]
     Architecture,
-    #[error("this machine does not allow {what}: {reason}")]
+    #[error(
+        "this machine does not allow {what}: {reason}\na container or AppArmor may forbid it; see \
+         \"Permissions\" in docs/simulated-programs.md"
+    )]
     Refused { what: String, reason: String },
     #[error("it uses {0}, which the simulator does not support")]
     Unsupported(String),

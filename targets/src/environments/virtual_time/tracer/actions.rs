@@ -93,6 +93,7 @@ impl Program {
         let _ = kill(Pid::from_raw(-1), Signal::SIGKILL);
         while matches!(sys::wait_for_any(), Ok(_) | Err(Errno::EINTR)) {}
         self.udp_sockets.clear();
+        (self.sockets, self.timers, self.io_contexts) = Default::default();
         for pid in Vec::from_iter(self.commands.keys().copied()) {
             self.end_command(pid, "its node is down");
         }
@@ -106,6 +107,7 @@ impl Program {
         self.kill_everything()?;
         self.disk.log.evict_dropped_pages()?;
         isolation::prepare_files(launch, self.file_time())?;
+        self.assume_identity(launch)?;
         self.connections.configure(launch);
         self.sync_us = launch.sync_us;
         self.schedule = Seed(launch.seed).stream("threads");

@@ -7,7 +7,7 @@ use super::state::{
     Awaited, Call, CallError, CallResult, Handled, NEVER, Next, Program, RANDOM_BYTES_MAX, Wait,
     unsupported,
 };
-use super::{sockets, sys};
+use super::{identity, policy, sys};
 use nix::errno::Errno;
 use std::fs::File;
 use std::path::PathBuf;
@@ -34,7 +34,9 @@ impl Program {
             return Err(unsupported("32-bit code"));
         }
         // Programs probe for calls that are newer than this list, and do without them.
-        let name = Sysno::new(it.orig_rax as usize).ok_or(Errno::ENOSYS)?;
+        let Some(name) = Sysno::new(it.orig_rax as usize) else {
+            return self.refuse(&format!("system call {}", it.orig_rax), Errno::ENOSYS);
+        };
         let zeroes = |address, length| memory.write(address, &vec![0; length]);
         let written = match name {
             Sysno::futex => return self.futex(&call),
@@ -58,10 +60,17 @@ impl Program {
                 return self.write(&call, name, 0);
             }
             Sysno::preadv2 | Sysno::pwritev2 => return self.transfer_with_flags(&call, name),
-            Sysno::epoll_wait | Sysno::epoll_pwait => return self.epoll_wait(&call),
-            Sysno::poll | Sysno::ppoll => return self.poll(&call, name),
+            Sysno::epoll_wait => return self.epoll_wait(&call),
+            Sysno::poll => return self.poll(&call, name),
             Sysno::select => return self.select(&call, 1000),
-            Sysno::pselect6 => return self.select(&call, 1),
+            Sysno::epoll_pwait | Sysno::ppoll | Sysno::pselect6 => {
+                let (handled, mask) = match name {
+                    Sysno::epoll_pwait => (self.epoll_wait(&call)?, it.r8),
+                    Sysno::ppoll => (self.poll(&call, name)?, it.r10),
+                    _ => (self.select(&call, 1)?, if it.r9 == 0 { 0 } else { memory.word(it.r9)? }),
+                };
+                return self.with_signal_mask(&call, mask, handled);
+            }
 
             Sysno::clock_gettime => memory.write_time(b, self.clock_ns(a as i32), 1),
             Sysno::clock_getres => memory.write_time(b, 1, 1),
@@ -79,11 +88,15 @@ impl Program {
             }
             Sysno::nanosleep => {
                 let length_ns = memory.time_ns(a, 1)?;
+                self.thread(id).remainder = length_ns.map(|ns| (b, self.now_ns.saturating_add(ns)));
                 return Ok(sleep(self.deadline(length_ns.map(|ns| ns.max(SLEEP_NS_MIN)), None)));
             }
             Sysno::clock_nanosleep => {
                 let clock = (b as i32 & libc::TIMER_ABSTIME != 0).then_some(a as i32);
-                return Ok(sleep(self.deadline(memory.time_ns(c, 1)?, clock)));
+                let until_ns = self.deadline(memory.time_ns(c, 1)?, clock);
+                self.thread(id).remainder =
+                    clock.is_none().then_some((it.r10, until_ns - SLACK_NS));
+                return Ok(sleep(until_ns));
             }
             Sysno::sched_yield => return Ok(sleep(self.now_ns + YIELD_NS)),
             Sysno::pause => return Ok(sleep(NEVER)),
@@ -99,9 +112,24 @@ impl Program {
                     _ if after_ns == 0 => (0, 0),
                     _ => return Err(unsupported("a timer of CPU time")),
                 };
-                let value = if c == 0 { 0 } else { c + 16 };
-                memory.write_time(c, interval_ns, 1000).and(memory.write_time(value, left_ns, 1000))
+                memory.write_interval(c, (left_ns, interval_ns), 1000)
             }
+            Sysno::getitimer => {
+                let alarm = self.alarms.get(&pid).filter(|_| a as i32 == libc::ITIMER_REAL);
+                let (due_ns, interval_ns) = alarm.copied().unwrap_or_default();
+                memory.write_interval(b, (due_ns.saturating_sub(self.now_ns), interval_ns), 1000)
+            }
+            Sysno::adjtimex | Sysno::clock_adjtime => {
+                let address = if name == Sysno::adjtimex { a } else { b };
+                if memory.word32(address)? != 0 {
+                    return self.refuse(name.name(), Errno::EPERM);
+                }
+                // The clock is synchronized, and has no error.
+                zeroes(address, size_of::<libc::timex>())?;
+                let time = address + std::mem::offset_of!(libc::timex, time) as u64;
+                memory.write_time(time, self.clock_ns(libc::CLOCK_REALTIME), 1000)
+            }
+
             Sysno::rt_sigsuspend => {
                 let wanted = !memory.word(a)? & !Signals::of(id).ignored;
                 return self.await_signal(&call, wanted, None);
@@ -111,7 +139,17 @@ impl Program {
             }
             // Ruby asks for this timer to repeat its own signals, and works without it.
             Sysno::timer_create if b != 0 && memory.word(b + 8)? as i32 == libc::SIGVTALRM => {
-                Err(Errno::ENOSYS)
+                return self.refuse("timers with SIGVTALRM", Errno::ENOSYS);
+            }
+            Sysno::timer_create => return self.create_posix_timer(&call),
+            Sysno::timer_delete => return self.delete_posix_timer(&call),
+            Sysno::timer_getoverrun => return self.timer_overruns(&call),
+            Sysno::timerfd_create => return self.create_timer_descriptor(&call),
+            Sysno::timer_settime | Sysno::timerfd_settime => {
+                return self.set_timer(&call, name == Sysno::timer_settime);
+            }
+            Sysno::timer_gettime | Sysno::timerfd_gettime => {
+                return self.get_timer(&call, name == Sysno::timer_gettime, b);
             }
 
             Sysno::getrandom => {
@@ -129,20 +167,15 @@ impl Program {
                 memory.write_words(c, &[1])?;
                 return Ok(Handled::returns(8));
             }
-            Sysno::sched_setaffinity | Sysno::sched_setscheduler | Sysno::ioprio_set => Ok(()),
-            // Every runtime has a fallback for these, because older kernels lack them.
-            Sysno::rseq
-            | Sysno::io_setup
-            | Sysno::io_uring_setup
-            | Sysno::epoll_pwait2
-            | Sysno::openat2
-            | Sysno::pidfd_open
-            | Sysno::copy_file_range
-            | Sysno::sendfile
-            | Sysno::sendmmsg
-            | Sysno::recvmmsg
-            | Sysno::splice => Err(Errno::ENOSYS),
+            Sysno::sched_setaffinity
+            | Sysno::sched_setscheduler
+            | Sysno::sched_setparam
+            | Sysno::ioprio_get
+            | Sysno::ioprio_set => Ok(()),
+            // Every thread of glibc tries it, and no program can tell.
+            Sysno::rseq => Err(Errno::ENOSYS),
 
+            Sysno::ioctl => return identity::query_interface(&call),
             Sysno::socket => return self.create_socket(&call),
             Sysno::bind => return self.bind(&call),
             Sysno::connect => return self.connect(&call),
@@ -150,10 +183,10 @@ impl Program {
             Sysno::getsockname => return self.tell_address(&call, false),
             Sysno::getpeername => return self.tell_address(&call, true),
             Sysno::getsockopt => return self.socket_option(&call),
-            Sysno::setsockopt => return Ok(sockets::set_socket_option(&call)),
+            Sysno::setsockopt => return self.set_socket_option(&call),
 
             Sysno::wait4 | Sysno::waitid => return self.wait_for_child(&call, name),
-            Sysno::kill | Sysno::tgkill | Sysno::tkill => {
+            Sysno::kill | Sysno::tgkill | Sysno::tkill | Sysno::rt_sigqueueinfo => {
                 let signal = if name == Sysno::tgkill { c } else { b } as i32;
                 if signal == libc::SIGSTOP {
                     return Err(unsupported("SIGSTOP"));
@@ -186,8 +219,8 @@ impl Program {
             Sysno::open => self.open(call, HERE, a, b),
             Sysno::openat => self.open(call, base, b, c),
             Sysno::creat => self.open(call, HERE, a, (libc::O_CREAT | libc::O_TRUNC) as u64),
-            Sysno::mkdir => self.create_name(call, HERE, &path(a)?),
-            Sysno::mkdirat => self.create_name(call, base, &path(b)?),
+            Sysno::mkdir | Sysno::mknod => self.create_name(call, HERE, &path(a)?),
+            Sysno::mkdirat | Sysno::mknodat => self.create_name(call, base, &path(b)?),
             Sysno::link | Sysno::symlink => self.create_name(call, HERE, &path(b)?),
             Sysno::linkat => self.create_name(call, other_base, &path(d)?),
             Sysno::symlinkat => self.create_name(call, b as i32, &path(c)?),
@@ -219,6 +252,14 @@ impl Program {
             Sysno::msync => self.sync_mapping(call),
             Sysno::syncfs => self.sync_disk(call, Some(a)),
             Sysno::sync => self.sync_disk(call, None),
+            Sysno::sendfile => self.send_file(call),
+            Sysno::io_setup => self.create_io_context(call),
+            Sysno::io_destroy => self.destroy_io_context(call),
+            Sysno::io_submit => self.submit_io(call),
+            Sysno::io_getevents => self.await_io(call),
+            // No request is ever under way.
+            Sysno::io_cancel => Err(Errno::EINVAL.into()),
+            _ if let Some(errno) = policy::refusal_of(name) => self.refuse(name.name(), errno),
             _ => Err(unsupported(format!("the system call {name}"))),
         }
     }

@@ -13,8 +13,9 @@ use crate::environments::virtual_time::wire::{Content, Launch, Segment};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout};
 use socket2::{Domain, SockAddr, Socket, Type};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{self, ErrorKind, Read};
+use std::mem::MaybeUninit;
 use std::net::{Ipv4Addr, Shutdown, SocketAddrV4};
 use std::os::fd::AsFd;
 
@@ -53,12 +54,25 @@ pub(super) struct Connections {
     hosts: Vec<Ipv4Addr>,
     open: BTreeMap<Ends, Connection>,
     ports_used: usize,
+    /// Connections whose reset the program has not read yet.
+    reset: BTreeSet<Ends>,
+    /// The most listeners that have joined another on its port.
+    extra_listeners: usize,
     sent: VecDeque<Segment>,
     buffer: Vec<u8>,
 }
 
 pub(super) fn socket_name(addresses: &[SocketAddrV4]) -> io::Result<SockAddr> {
     SockAddr::unix(addresses.iter().fold("\0ip".to_owned(), |name, it| format!("{name} {it}")))
+}
+
+/// The name of one of several sockets with the same address.
+fn listener_name(address: SocketAddrV4, number: usize) -> io::Result<SockAddr> {
+    if number == 0 {
+        socket_name(&[address])
+    } else {
+        SockAddr::unix(format!("\0ip {address} {number}"))
+    }
 }
 
 /// The addresses in such a name; none if it is another name.
@@ -72,6 +86,7 @@ pub(super) fn addresses_in(name: io::Result<SockAddr>) -> Vec<SocketAddrV4> {
 impl Connections {
     pub(super) fn configure(&mut self, launch: &Launch) {
         self.address = launch.address;
+        self.reset.clear();
         self.hosts = launch.hosts.iter().map(|(address, _)| *address).collect();
         self.buffer.resize(SEGMENT_BYTES_MAX, 0);
     }
@@ -99,6 +114,42 @@ impl Connections {
         }
     }
 
+    /// Binds a socket, with `SO_REUSEPORT` beside others. Nothing reaches one for IPv6 alone.
+    pub(super) fn bind(
+        &mut self,
+        socket: &Socket,
+        address: SocketAddrV4,
+        shares_port: bool,
+        is_only_ipv6: bool,
+    ) -> io::Result<()> {
+        let mut number = if is_only_ipv6 { usize::MAX / 2 } else { 0 };
+        while let Err(error) = socket.bind(&listener_name(address, number)?) {
+            if !shares_port || error.kind() != ErrorKind::AddrInUse {
+                return Err(error);
+            }
+            number += 1;
+        }
+        if !is_only_ipv6 {
+            self.extra_listeners = self.extra_listeners.max(number);
+        }
+        Ok(())
+    }
+
+    /// Whether a read of this socket has reached a reset, which is reported once.
+    pub(super) fn take_reset(&mut self, socket: &Socket) -> bool {
+        let peek = || {
+            socket
+                .recv_with_flags(&mut [MaybeUninit::uninit()], libc::MSG_PEEK | libc::MSG_DONTWAIT)
+        };
+        if self.reset.is_empty() {
+            return false;
+        }
+        let [local, remote] = addresses_in(socket.peer_addr())[..] else { return false };
+        self.reset.contains(&(local, remote))
+            && !matches!(peek(), Ok(1))
+            && self.reset.remove(&(local, remote))
+    }
+
     /// Begins to connect a program's socket.
     pub(super) fn connect(&mut self, program: &Socket, ends: Ends) -> io::Result<()> {
         let listener = new_socket()?;
@@ -109,6 +160,7 @@ impl Connections {
         program.send_with_flags(&FILLER, libc::MSG_DONTWAIT)?;
         let socket = listener.accept()?.0;
         socket.set_nonblocking(true)?;
+        self.reset.remove(&ends);
         self.open.insert(ends, Connection::new(socket, false)?);
         self.sent.push_back(segment(ends, Content::Open));
         Ok(())
@@ -133,8 +185,11 @@ impl Connections {
             Content::Data(bytes) => connection.undelivered.extend(bytes),
             Content::Window(bytes) => connection.window += bytes,
             Content::Finish => connection.has_received_finish = true,
-            // With the filler unread, the program gets an error; otherwise the end of the stream.
+            // With the filler unread, the kernel gives the program an error.
             Content::Reset => {
+                self.reset.extend(
+                    (connection.is_established && !connection.has_received_finish).then_some(ends),
+                );
                 self.open.remove(&ends);
                 return Ok(());
             }
@@ -153,10 +208,15 @@ impl Connections {
         let socket = new_socket()?;
         socket.bind(&socket_name(&[ends.0, ends.1])?)?;
         let any = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, ends.0.port());
-        let names = [socket_name(&[ends.0])?, socket_name(&[any])?];
-        if !names.iter().any(|name| socket.connect(name).is_ok()) {
+        let count = self.extra_listeners + 1;
+        let numbers = (0..count).map(|it| (it + usize::from(ends.1.port())) % count);
+        let mut names = [ends.0, any]
+            .into_iter()
+            .flat_map(|address| numbers.clone().flat_map(move |it| listener_name(address, it)));
+        if !names.any(|name| socket.connect(&name).is_ok()) {
             return Ok(false);
         }
+        self.reset.remove(&ends);
         self.open.insert(ends, Connection::new(socket, true)?);
         Ok(true)
     }

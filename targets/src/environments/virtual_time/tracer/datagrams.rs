@@ -2,8 +2,8 @@
 //! polls work. The tracer sends and receives in its place.
 
 use super::connections::{addresses_in, socket_name};
-use super::descriptors::{buffers, may_block};
-use super::sockets::{Address, read_address, write_address};
+use super::descriptors::{Message, may_block};
+use super::sockets::{Address, IPV6, read_address, write_address};
 use super::state::{Call, CallError, CallResult, Handled, Program};
 use crate::environments::virtual_time::wire::{Content, Segment};
 use nix::errno::Errno;
@@ -30,39 +30,6 @@ pub(super) fn deliver(from: SocketAddrV4, to: SocketAddrV4, bytes: &[u8]) -> io:
     Ok(names.iter().any(|name| sender.send_to(&queued, name).is_ok()))
 }
 
-/// The arguments of any call that sends or receives.
-struct Message {
-    buffers: Vec<[u64; 2]>,
-    flags: i32,
-    /// Where the other side's address is, and its length or where that is.
-    address: [u64; 2],
-}
-
-impl Message {
-    fn of(call: &Call, name: Sysno) -> Result<Self, Errno> {
-        let [descriptor, b, c, d, e, f] = call.arguments;
-        Ok(match name {
-            Sysno::sendto | Sysno::recvfrom => {
-                Self { buffers: vec![[b, c]], flags: d as i32, address: [e, f] }
-            }
-            Sysno::sendmsg | Sysno::recvmsg => {
-                // A `msghdr` begins with the address, its length, the buffers and their number.
-                let header = call.memory.words(b, 4)?;
-                let vector =
-                    Call { arguments: [descriptor, header[2], header[3], 0, 0, 0], ..*call };
-                let length =
-                    if name == Sysno::sendmsg { u64::from(header[1] as u32) } else { b + 8 };
-                Self {
-                    buffers: buffers(&vector, Sysno::readv)?,
-                    flags: c as i32,
-                    address: [header[0], length],
-                }
-            }
-            _ => Self { buffers: buffers(call, name)?, flags: 0, address: [0, 0] },
-        })
-    }
-}
-
 impl Program {
     /// The address that a socket sends from. It gets a port if it has none.
     fn bind_for(
@@ -86,6 +53,7 @@ impl Program {
     ) -> CallResult {
         let ends = match read_address(call, [call.arguments[1], call.arguments[2]])? {
             Address::Internet(mut remote) => Some((self.bind_for(socket, &mut remote)?, remote)),
+            Address::Ipv6 => return self.refuse(IPV6, Errno::EADDRNOTAVAIL),
             _ => None,
         };
         self.udp_sockets.insert(inode, ends);
@@ -162,7 +130,7 @@ impl Program {
             call.memory.write(address, part)?;
             rest = after;
         }
-        write_address(call, message.address, from)?;
+        write_address(call, message.address, from, self.sockets.is_ipv6(&socket))?;
         if name == Sysno::recvmsg {
             // The length of the control data, and the flags.
             let flags = if rest.is_empty() { 0 } else { libc::MSG_TRUNC as u64 };

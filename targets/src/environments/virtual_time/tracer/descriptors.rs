@@ -9,10 +9,10 @@ use super::sys;
 use crate::environments::virtual_time::wire::{MachineError, OUTPUT_BYTES_MAX};
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
-use nix::poll::{PollFd, PollFlags, PollTimeout};
+use nix::poll::PollFlags;
 use nix::sys::stat::{fstat, makedev};
 use socket2::SockRef;
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use syscalls::Sysno;
 
 const DESCRIPTORS_MAX: u64 = 4096;
@@ -28,15 +28,17 @@ type Copies = Vec<(OwnedFd, PollFlags)>;
 pub(super) fn readiness<'a>(
     copies: impl Iterator<Item = &'a (OwnedFd, PollFlags)>,
 ) -> Result<Vec<PollFlags>, Errno> {
-    let mut polled: Vec<_> = copies.map(|(it, wanted)| PollFd::new(it.as_fd(), *wanted)).collect();
+    let mut polled: Vec<_> = copies
+        .map(|(it, wanted)| libc::pollfd { fd: it.as_raw_fd(), events: wanted.bits(), revents: 0 })
+        .collect();
     while !polled.is_empty() {
-        match nix::poll::poll(&mut polled, PollTimeout::ZERO) {
+        match sys::poll_now(&mut polled) {
             Err(Errno::EINTR) => {}
             Err(errno) => return Err(errno),
             Ok(_) => break,
         }
     }
-    Ok(polled.iter().map(|it| it.revents().unwrap_or(PollFlags::POLLERR)).collect())
+    Ok(polled.iter().map(|it| PollFlags::from_bits_retain(it.revents)).collect())
 }
 
 impl Program {
@@ -45,6 +47,13 @@ impl Program {
             Err(Errno::EBADF) => Err(Errno::EBADF.into()),
             copy => Ok(copy.map_err(MachineError::refused("pidfd_getfd"))?),
         }
+    }
+
+    /// 0 for the standard output of the node, and 1 for its standard error.
+    pub(super) fn standard_output(&self, status: &libc::stat) -> Option<usize> {
+        let is_pipe = status.st_mode & libc::S_IFMT == libc::S_IFIFO;
+        let mut outputs = self.streams.iter().flat_map(|streams| &streams.outputs);
+        outputs.position(|it| is_pipe && it.1 == status.st_ino)
     }
 
     fn is_udp(&self, status: &libc::stat) -> bool {
@@ -77,10 +86,19 @@ impl Program {
             }
             return Ok(Handled::NATIVELY);
         }
+        if status.st_mode & libc::S_IFMT == libc::S_IFSOCK
+            && self.thread(call.thread).transferred == 0
+            && self.connections.take_reset(&SockRef::from(&copy))
+        {
+            return Err(Errno::ECONNRESET.into());
+        }
         if !may_block(call, name, &copy)? {
             return Ok(Handled::NATIVELY);
         }
         self.thread(call.thread).busy_calls = 0;
+        if let Some(result) = self.read_whole(call, name, &copy) {
+            return result;
+        }
         let copies = vec![(copy, PollFlags::POLLIN)];
         let is_stdin = status.st_mode & libc::S_IFMT == libc::S_IFIFO
             && self.streams.as_ref().is_some_and(|streams| streams.stdin_inode == status.st_ino);
@@ -117,10 +135,8 @@ impl Program {
         if self.is_udp(&status) {
             return self.send_datagram(call, name, &copy.into(), status.st_ino);
         }
-        let is_pipe = status.st_mode & libc::S_IFMT == libc::S_IFIFO;
-        let mut outputs = self.streams.iter().flat_map(|streams| &streams.outputs);
-        let output = outputs.position(|it| is_pipe && it.1 == status.st_ino);
-        if let (Some(output), Sysno::write | Sysno::writev) = (output, name) {
+        if let (Some(output), Sysno::write | Sysno::writev) = (self.standard_output(&status), name)
+        {
             let out = if output == 0 { &mut self.report.stdout } else { &mut self.report.stderr };
             return gather(call, name, out).map(Handled::returns);
         }
@@ -136,15 +152,15 @@ impl Program {
         if status.st_mode & libc::S_IFMT == libc::S_IFREG || !may_block(call, name, &copy)? {
             return Ok(Handled::NATIVELY);
         }
+        if let Some(result) = self.write_whole(call, name, &copy) {
+            return result;
+        }
         let copies = vec![(copy, PollFlags::POLLOUT)];
         if readiness(copies.iter())?[0].is_empty() {
             return self.until_ready(call, copies).ok_or(Errno::EAGAIN.into());
         }
         // There may be room for only a part, and the kernel would wait for the rest.
-        let (copy, flags) = (&copies[0].0, flags_of(&copies[0].0)?);
-        fcntl(copy, FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK))?;
-        self.execute_call(call.thread)?;
-        fcntl(copy, FcntlArg::F_SETFL(flags)).map_err(MachineError::from)?;
+        without_blocking(&copies[0].0, || Ok(self.execute_call(call.thread)?))?;
         Ok(Handled::NATIVELY)
     }
 
@@ -185,7 +201,7 @@ impl Program {
         let (mut copies, mut positions) = (Copies::new(), Vec::new());
         for (position, entry) in entries.iter_mut().enumerate() {
             *entry &= u64::MAX >> 16;
-            let wanted = PollFlags::from_bits_truncate((*entry >> 32) as i16);
+            let wanted = PollFlags::from_bits_retain((*entry >> 32) as i16);
             match self.copy(call, *entry) {
                 Ok(copy) => {
                     copies.push((copy, wanted));
@@ -320,4 +336,56 @@ fn gather(call: &Call, name: Sysno, out: &mut Vec<u8>) -> Result<u64, CallError>
         out.extend(call.memory.read(address, length as usize)?);
     }
     Ok((out.len() - before) as u64)
+}
+
+/// The arguments of any call that sends or receives.
+pub(super) struct Message {
+    pub(super) buffers: Vec<[u64; 2]>,
+    pub(super) flags: i32,
+    /// Where the other side's address is, and its length or where that is.
+    pub(super) address: [u64; 2],
+    pub(super) has_control: bool,
+}
+
+impl Message {
+    pub(super) fn of(call: &Call, name: Sysno) -> Result<Self, Errno> {
+        let [descriptor, b, c, d, e, f] = call.arguments;
+        Ok(match name {
+            Sysno::sendto | Sysno::recvfrom => {
+                Self { buffers: vec![[b, c]], flags: d as i32, address: [e, f], has_control: false }
+            }
+            Sysno::sendmsg | Sysno::recvmsg => {
+                // A `msghdr` begins with the address, its length, the buffers and their number.
+                let header = call.memory.words(b, 6)?;
+                let vector =
+                    Call { arguments: [descriptor, header[2], header[3], 0, 0, 0], ..*call };
+                let length =
+                    if name == Sysno::sendmsg { u64::from(header[1] as u32) } else { b + 8 };
+                Self {
+                    buffers: buffers(&vector, Sysno::readv)?,
+                    flags: c as i32,
+                    address: [header[0], length],
+                    has_control: header[5] != 0,
+                }
+            }
+            _ => Self {
+                buffers: buffers(call, name)?,
+                flags: 0,
+                address: [0, 0],
+                has_control: false,
+            },
+        })
+    }
+}
+
+/// The flag is shared with the program, which does not run meanwhile.
+pub(super) fn without_blocking<T>(
+    copy: &OwnedFd,
+    work: impl FnOnce() -> Result<T, CallError>,
+) -> Result<T, CallError> {
+    let flags = flags_of(copy)?;
+    fcntl(copy, FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK))?;
+    let result = work();
+    fcntl(copy, FcntlArg::F_SETFL(flags)).map_err(MachineError::from)?;
+    result
 }

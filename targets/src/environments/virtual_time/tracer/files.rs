@@ -290,7 +290,7 @@ impl Program {
     pub(super) fn open(&mut self, call: &Call, base: i32, path: u64, flags: u64) -> CallResult {
         let (path, flags) = (call.memory.path(path)?, OFlag::from_bits_retain(flags as i32));
         if policy::is_hidden(&path.to_string_lossy()) {
-            return Err(Errno::ENOENT.into());
+            return self.open_volatile(call, &path.to_string_lossy());
         }
         if path.as_os_str() == ASSERTIONS_FILE {
             return Err(unsupported("assertions of an Antithesis SDK"));

@@ -34,6 +34,7 @@ const DESCRIPTORS_MAX: u64 = 4096;
 
 /// Returns only in process 1 of new namespaces, whose end kills everything in them.
 pub(super) fn enter_namespaces() -> Result<(), MachineError> {
+    nix::sys::stat::umask(Mode::from_bits_truncate(0o022));
     let (user, group) = (geteuid(), getegid());
     let mut kinds = CloneFlags::CLONE_NEWPID
         | CloneFlags::CLONE_NEWNS
@@ -140,12 +141,28 @@ fn execute(process: &ProcessSpec) -> io::Result<Infallible> {
         let limit = getrlimit(resource)?.1.min(wanted);
         setrlimit(resource, limit, limit)?;
     }
-    nix::sys::stat::umask(Mode::from_bits_truncate(0o022));
     crate::environments::linux::sys::drop_capabilities();
+    process.user.map(become_user).transpose()?;
     let refused = |what| move |errno| io::Error::other(MachineError::refused(what)(errno));
     sys::forget_origin().map_err(refused("fixed addresses"))?;
     sys::trap_calls_except(&policy::native_calls()).map_err(refused("seccomp"))?;
     Ok(unistd::execve(&program, &words, &environment)?)
+}
+
+/// Also gives that user the node's data directory and configuration files.
+fn become_user((user, group): (u32, u32)) -> io::Result<()> {
+    let entries = |directory: &Path| {
+        fs::read_dir(directory).into_iter().flatten().flatten().map(|it| it.path())
+    };
+    let data = Path::new(DATA_DIRECTORY);
+    for directory in entries(data.parent().unwrap_or(data)) {
+        let mut paths =
+            entries(&directory).filter(|_| directory != data).chain([directory.clone()]);
+        paths.try_for_each(|path| std::os::unix::fs::lchown(path, Some(user), Some(group)))?;
+    }
+    unistd::setgroups(&[])?;
+    unistd::setgid(group.into())?;
+    Ok(unistd::setuid(user.into())?)
 }
 
 fn find_program(process: &ProcessSpec) -> io::Result<PathBuf> {

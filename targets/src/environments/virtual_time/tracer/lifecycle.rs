@@ -45,6 +45,7 @@ impl Program {
                 false => format!("signal {}", libc::WTERMSIG(status)),
             };
             self.alarms.remove(&thread);
+            self.forget_program(thread);
             self.end_command(thread, &end);
             if let Some(at) = self.node_pids.iter().position(|pid| *pid == thread) {
                 self.node_pids.remove(at);
@@ -136,6 +137,7 @@ impl Program {
     /// Prepares a new program before its first instruction.
     pub(super) fn after_exec(&mut self, id: i32) -> Result<(), MachineError> {
         self.execute_call(id)?.ok_or(MachineError::Lost("it was killed during exec".to_owned()))?;
+        self.forget_program(id);
         self.map_vdso(id)?;
         let (memory, stack) = (Memory(id), self.thread(id).registers.rsp);
         // The stack holds argc, argv, the environment, and then the auxiliary vector.
@@ -197,16 +199,23 @@ impl Thread {
     pub(super) fn interrupt(&mut self, id: i32) {
         self.may_have_signal = true;
         let next = match self.wait.as_ref().map(|wait| &wait.on) {
+            Some(Awaited::Descriptors { .. }) if self.signal_mask.is_some() => Next::Call,
+            Some(Awaited::Descriptors { .. }) if self.transferred > 0 => {
+                Next::Return(self.transferred.cast_signed())
+            }
             Some(Awaited::Descriptors { is_restarted: true, .. } | Awaited::Input { .. }) => {
                 Next::Restart
             }
-            Some(Awaited::Descriptors { .. } | Awaited::Time | Awaited::Futex { .. }) => {
-                Next::Return(-i64::from(libc::EINTR))
-            }
+            Some(
+                Awaited::Descriptors { .. }
+                | Awaited::Time
+                | Awaited::Futex { .. }
+                | Awaited::Completions,
+            ) => Next::Return(-i64::from(libc::EINTR)),
             _ => return,
         };
         self.may_have_signal = false;
-        if Signals::of(id).interrupt() {
+        if Signals::of(id).masked_by(self.signal_mask).interrupt() {
             self.wake_with(next);
         }
     }

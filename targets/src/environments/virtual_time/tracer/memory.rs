@@ -54,7 +54,7 @@ impl Memory {
             return Ok(None);
         }
         let time = self.words(address, 2)?;
-        if time.iter().any(|part| part.cast_signed() < 0) {
+        if time.iter().any(|part| part.cast_signed() < 0) || unit_ns == 1 && time[1] >= SECOND_NS {
             return Err(Errno::EINVAL);
         }
         let seconds_ns = time[0].saturating_mul(SECOND_NS);
@@ -75,6 +75,17 @@ impl Memory {
 
     pub(super) fn write_words(self, address: u64, words: &[u64]) -> Result<(), Errno> {
         self.write(address, &Vec::from_iter(words.iter().flat_map(|word| word.to_le_bytes())))
+    }
+
+    /// An `itimerspec`, or an `itimerval` if the unit is 1000.
+    pub(super) fn write_interval(
+        self,
+        address: u64,
+        (left_ns, interval_ns): (u64, u64),
+        unit_ns: u64,
+    ) -> Result<(), Errno> {
+        let times = [interval_ns, left_ns].map(|ns| [ns / SECOND_NS, ns % SECOND_NS / unit_ns]);
+        self.write_words(address, times.as_flattened())
     }
 
     pub(super) fn write_time(self, address: u64, ns: u64, unit_ns: u64) -> Result<(), Errno> {

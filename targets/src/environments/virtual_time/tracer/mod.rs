@@ -6,30 +6,41 @@
 //!   actions     starts, kills and commands     calls         time, futexes, randomness, processes
 //!   lifecycle   births and ends of threads     descriptors   reads, writes and polls
 //!   signals     timers, and waits for signals  files         the node's disk
-//!   memory      a thread's memory              sockets       addresses and options
+//!   memory      a thread's memory              sockets       addresses
 //!   sys         all `unsafe`                   connections   TCP
 //!   vdso        the clock, without a stop      datagrams     UDP
-//!   locks       waits for file locks
-//!   syncs       what each kind of sync covers
+//!   locks       waits for file locks           timers        timer descriptors and POSIX timers
+//!   syncs       what each kind of sync covers  transfers     calls that block until they are whole
+//!   async_io    `io_submit` and its like       proc_files    virtual files under `/proc`
+//!   identity    host name, interface and user
+//!   socket_options, socket_table, timer_table  what the kernel does not keep for a program
 //! ```
 
 mod actions;
+mod async_io;
 mod calls;
 mod connections;
 mod datagrams;
 mod descriptors;
 mod files;
+mod identity;
 mod isolation;
 mod lifecycle;
 mod locks;
 mod memory;
 mod policy;
+mod proc_files;
 mod scheduler;
 mod signals;
+mod socket_options;
+mod socket_table;
 mod sockets;
 mod state;
 mod syncs;
 mod sys;
+mod timer_table;
+mod timers;
+mod transfers;
 mod vdso;
 
 use super::wire::{self, MachineError, Reply, Step};

@@ -4,6 +4,7 @@ use super::calls::rewound;
 use super::datagrams;
 use super::descriptors::readiness;
 use super::memory::Memory;
+use super::signals::Signals;
 use super::state::{Awaited, CallError, FileProgress, Handled, NEVER, Next, Program, Wait};
 use super::sys::{self, Registers};
 use crate::environments::virtual_time::wire::{Content, MachineError, Report, Step};
@@ -71,6 +72,7 @@ impl Program {
         loop {
             self.feed_stdin()?;
             self.ring_alarms()?;
+            self.expire_timers()?;
             if self.report.end.is_some() {
                 return Ok(false);
             }
@@ -84,7 +86,12 @@ impl Program {
                 let waits = self.threads.values().flat_map(|it| &it.wait).map(|it| it.until_ns);
                 let alarms = self.alarms.values().map(|(due_ns, _)| *due_ns);
                 let may_go_on = !std::mem::take(&mut self.has_held) && self.report.is_silent();
-                match waits.chain(alarms).min().filter(|ns| *ns != NEVER) {
+                match waits
+                    .chain(alarms)
+                    .chain(self.next_timer_ns())
+                    .min()
+                    .filter(|ns| *ns != NEVER)
+                {
                     // Short sleeps are frequent, and each step costs two context switches.
                     Some(ns) if ns <= horizon_ns && may_go_on => self.now_ns = ns,
                     wake_ns => {
@@ -176,13 +183,22 @@ impl Program {
                     continue;
                 }
                 Next::Resume(pending) => signal = pending,
+                Next::Restart if Signals::of(id).is_meant_for(id == thread.pid) => {
+                    self.interrupt_call(id)?;
+                    continue;
+                }
                 Next::Restart => sys::set_registers(id, &rewound(&registers))?,
                 Next::Return(result) => {
+                    if let Some((address, until_ns)) = thread.remainder.filter(|_| result != 0) {
+                        let _ =
+                            Memory(id).write_time(address, until_ns.saturating_sub(self.now_ns), 1);
+                    }
                     let (rax, orig_rax) = (result.cast_unsigned(), u64::MAX);
                     sys::set_registers(id, &Registers { rax, orig_rax, ..registers })?;
                 }
             }
             (thread.deadline_ns, thread.file_progress) = (None, FileProgress::Begun);
+            (thread.transferred, thread.signal_mask, thread.remainder) = Default::default();
             thread.may_have_signal = false;
             self.clock_page.publish(self.now_ns);
             sys::resume(id, signal)?;

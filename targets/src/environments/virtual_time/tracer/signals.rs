@@ -2,6 +2,7 @@
 //! keeps and delivers them.
 
 use super::state::{Awaited, Call, CallResult, Handled, NEVER, Next, Program, Wait};
+use super::sys::{self, Registers};
 use crate::environments::virtual_time::wire::MachineError;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
@@ -41,6 +42,38 @@ impl Program {
         Ok(())
     }
 
+    /// Applies the signal mask at this address to the wait of `ppoll`, `pselect` or `epoll_pwait`.
+    pub(super) fn with_signal_mask(
+        &mut self,
+        call: &Call,
+        address: u64,
+        handled: Handled,
+    ) -> CallResult {
+        if address == 0 || !matches!(handled, Handled::Later(..) | Handled::Now(Next::Return(0))) {
+            return Ok(handled);
+        }
+        let mask = Some(call.memory.word(address)?);
+        self.thread(call.thread).signal_mask = mask;
+        if !Signals::of(call.thread).masked_by(mask).interrupt() {
+            return Ok(handled);
+        }
+        // This runs the handler under that mask, and unlike the call itself, reads no real time.
+        let orig_rax = libc::SYS_rt_sigsuspend.cast_unsigned();
+        self.execute_changed(call.thread, |it| Registers { orig_rax, rdi: address, rsi: 8, ..it })?;
+        Ok(Handled::NATIVELY)
+    }
+
+    /// Ends a blocked call so that the kernel restarts it only for a handler with `SA_RESTART`.
+    pub(super) fn interrupt_call(&mut self, id: i32) -> Result<(), MachineError> {
+        const ERESTARTSYS: i64 = 512;
+        let (before, orig_rax) = (self.thread(id).registers, libc::SYS_getpid.cast_unsigned());
+        if self.execute_changed(id, |it| Registers { orig_rax, ..it })?.is_some() {
+            sys::set_registers(id, &Registers { rax: (-ERESTARTSYS).cast_unsigned(), ..before })?;
+            self.thread(id).next = Next::Resume(0);
+        }
+        Ok(())
+    }
+
     /// Lets a call through once one of these signals is pending, since it then does not block.
     pub(super) fn await_signal(
         &mut self,
@@ -63,6 +96,8 @@ impl Program {
 /// The signals of a thread, one bit each.
 pub(super) struct Signals {
     pending: u64,
+    /// Those of them that were sent to this very thread.
+    directed: u64,
     blocked: u64,
     pub(super) ignored: u64,
 }
@@ -79,9 +114,24 @@ impl Signals {
         let harmless = harmless.iter().fold(0, |all, signal| all | 1 << (signal - 1));
         Self {
             pending: set("SigPnd:") | set("ShdPnd:"),
+            directed: set("SigPnd:"),
             blocked: set("SigBlk:"),
             ignored: set("SigIgn:") | harmless & !set("SigCgt:"),
         }
+    }
+
+    pub(super) fn masked_by(self, mask: Option<u64>) -> Self {
+        Self { blocked: mask.unwrap_or(self.blocked), ..self }
+    }
+
+    pub(super) fn is_pending(&self, signal: i32) -> bool {
+        self.pending >> (signal - 1) & 1 == 1
+    }
+
+    /// Linux prefers the main thread for the signals of a process, so others may not expect them.
+    pub(super) fn is_meant_for(&self, is_main_thread: bool) -> bool {
+        Self { pending: if is_main_thread { self.pending } else { self.directed }, ..*self }
+            .interrupt()
     }
 
     /// Whether one is pending that ends a wait.

@@ -1,28 +1,35 @@
-//! The system calls that create, name and configure sockets. A program that asks for TCP or UDP
+//! The system calls that create and name sockets. A program that asks for TCP or UDP
 //! gets a Unix socket, and is told the addresses that it expects.
 
-use super::connections::{addresses_in, socket_name};
+use super::connections::addresses_in;
 use super::descriptors::readiness;
+use super::socket_table::InternetSocket;
 use super::state::{Call, CallError, CallResult, Handled, Program, unsupported};
 use super::sys::Registers;
 use nix::errno::Errno;
 use nix::poll::PollFlags;
 use nix::sys::stat::fstat;
 use socket2::{Socket, Type};
+use std::net::Ipv6Addr;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 const SOCKET_TYPE_MASK: u64 = 0xf;
 
+/// A node is like a host with IPv6 disabled: such sockets work, but only over IPv4.
+pub(super) const IPV6: &str = "IPv6 addresses";
+
 /// A `sockaddr` that a program has passed.
 pub(super) enum Address {
     Internet(SocketAddrV4),
+    /// One that is neither `::` nor a mapped IPv4 address.
+    Ipv6,
     /// A path, or an abstract name.
     Unix(Vec<u8>),
     Other,
 }
 
 impl Program {
-    fn socket_of(&self, call: &Call) -> Result<Socket, CallError> {
+    pub(super) fn socket_of(&self, call: &Call) -> Result<Socket, CallError> {
         Ok(self.copy(call, call.arguments[0])?.into())
     }
 
@@ -31,21 +38,28 @@ impl Program {
         match (family as i32, (kind & SOCKET_TYPE_MASK) as i32, protocol as i32) {
             (libc::AF_UNIX, ..) => Ok(Handled::NATIVELY),
             _ if self.connections.address.is_none() => Err(unsupported("a network socket")),
-            (libc::AF_INET, kind @ libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP)
-            | (libc::AF_INET, kind @ libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => {
+            (libc::AF_INET | libc::AF_INET6, kind @ libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP)
+            | (libc::AF_INET | libc::AF_INET6, kind @ libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => {
                 let rdi = libc::AF_UNIX as u64;
                 let result =
                     self.execute_changed(call.thread, |it| Registers { rdi, rdx: 0, ..it })?;
-                if let (Some(descriptor @ 0..), libc::SOCK_DGRAM) = (result, kind) {
+                if let Some(descriptor @ 0..) = result {
                     let status = fstat(self.copy(call, descriptor.cast_unsigned())?)?;
-                    self.udp_sockets.insert(status.st_ino, None);
+                    self.sockets.add(status.st_ino, InternetSocket::new(family as i32));
+                    if kind == libc::SOCK_DGRAM {
+                        self.udp_sockets.insert(status.st_ino, None);
+                    }
                 }
                 Ok(Handled::NATIVELY)
             }
-            // Resolvers look at the network, and find the machine's empty one.
+            // The kernel knows the node's interfaces.
             (libc::AF_NETLINK, _, libc::NETLINK_ROUTE) => Ok(Handled::NATIVELY),
-            (libc::AF_INET, ..) => Err(Errno::EPROTONOSUPPORT.into()),
-            _ => Err(Errno::EAFNOSUPPORT.into()),
+            (libc::AF_INET | libc::AF_INET6, ..) => {
+                self.refuse("IP protocols other than TCP and UDP", Errno::EPROTONOSUPPORT)
+            }
+            (family, ..) => {
+                self.refuse(&format!("sockets of family {family}"), Errno::EAFNOSUPPORT)
+            }
         }
     }
 
@@ -58,6 +72,7 @@ impl Program {
                 self.unix_names.insert(name);
                 return self.create_name(call, libc::AT_FDCWD, path.as_ref());
             }
+            Address::Ipv6 => return self.refuse(IPV6, Errno::EADDRNOTAVAIL),
             Address::Other => return Ok(Handled::NATIVELY),
         };
         if !address.ip().is_unspecified() && !self.connections.is_local(*address.ip()) {
@@ -66,7 +81,16 @@ impl Program {
         if address.port() == 0 {
             address.set_port(self.connections.next_port());
         }
-        socket.bind(&socket_name(&[address])?)?;
+        let is_set =
+            |level, option| self.sockets.get(&socket).is_some_and(|it| it.is_set(level, option));
+        let shares_port =
+            is_set(libc::SOL_SOCKET, libc::SO_REUSEPORT) && socket.r#type()? == Type::STREAM;
+        self.connections.bind(
+            &socket,
+            address,
+            shares_port,
+            is_set(libc::IPPROTO_IPV6, libc::IPV6_V6ONLY),
+        )?;
         Ok(Handled::returns(0))
     }
 
@@ -80,6 +104,7 @@ impl Program {
             Address::Unix(name) if self.unix_names.contains(&name) => return Ok(Handled::NATIVELY),
             // Services of the real machine are not deterministic.
             Address::Unix(_) => return Err(Errno::ENOENT.into()),
+            Address::Ipv6 => return self.refuse(IPV6, Errno::EADDRNOTAVAIL),
             Address::Other => return Err(Errno::ENETUNREACH.into()),
         };
         let has_waited = self.thread(call.thread).deadline_ns.is_some();
@@ -142,9 +167,17 @@ impl Program {
         let result = self.execute_changed(call.thread, |it| Registers { rsi: 0, rdx: 0, ..it })?;
         if let Some(descriptor @ 0..) = result {
             let accepted = Socket::from(self.copy(call, descriptor.cast_unsigned())?);
+            if let Some(inherited) = self.sockets.get(&copies[0].0).cloned() {
+                self.sockets.add(fstat(&accepted)?.st_ino, inherited);
+            }
             if let [_, remote] = addresses_in(accepted.peer_addr())[..] {
                 // The call is over, so a bad pointer can no longer fail it.
-                let _ = write_address(call, second_and_third(call), remote);
+                let _ = write_address(
+                    call,
+                    second_and_third(call),
+                    remote,
+                    self.sockets.is_ipv6(&accepted),
+                );
             }
         }
         Ok(Handled::NATIVELY)
@@ -169,46 +202,14 @@ impl Program {
             },
             _ => match addresses_in(socket.local_addr())[..] {
                 [local] if !is_of_peer => local,
-                _ if udp.is_some() && !is_of_peer => SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0),
+                _ if self.sockets.get(&socket).is_some() && !is_of_peer => {
+                    SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0)
+                }
                 _ => return Ok(Handled::NATIVELY),
             },
         };
-        write_address(call, second_and_third(call), address)?;
+        write_address(call, second_and_third(call), address, self.sockets.is_ipv6(&socket))?;
         Ok(Handled::returns(0))
-    }
-
-    pub(super) fn socket_option(&mut self, call: &Call) -> CallResult {
-        let [_, level, option, value, length, _] = call.arguments;
-        let socket = self.socket_of(call)?;
-        let is_tcp = !addresses_in(socket.peer_addr().or_else(|_| socket.local_addr())).is_empty();
-        let number = match (level as i32, option as i32) {
-            (libc::SOL_SOCKET, libc::SO_DOMAIN) if is_tcp => libc::AF_INET,
-            (libc::SOL_SOCKET, libc::SO_PROTOCOL) if is_tcp && socket.r#type()? == Type::STREAM => {
-                libc::IPPROTO_TCP
-            }
-            (libc::SOL_SOCKET, libc::SO_ERROR) if is_tcp => {
-                socket.take_error()?.map_or(0, |_| libc::ECONNREFUSED)
-            }
-            (libc::SOL_SOCKET, _) => return Ok(Handled::NATIVELY),
-            (libc::IPPROTO_TCP | libc::IPPROTO_IP, _) => 0,
-            _ => return Err(Errno::ENOPROTOOPT.into()),
-        };
-        let mut bytes = number.to_le_bytes().to_vec();
-        if level as i32 != libc::SOL_SOCKET {
-            bytes.resize(call.memory.word32(length)?.min(256) as usize, 0);
-        }
-        call.memory.write(value, &bytes)?;
-        call.memory.write(length, &(bytes.len() as u32).to_le_bytes())?;
-        Ok(Handled::returns(0))
-    }
-}
-
-/// Only a few options change what a program sees of a simulated connection.
-pub(super) fn set_socket_option(call: &Call) -> Handled {
-    let kept = [libc::SO_RCVTIMEO, libc::SO_SNDTIMEO, libc::SO_PASSCRED];
-    match call.arguments.map(|argument| argument as i32) {
-        [_, libc::SOL_SOCKET, option, ..] if kept.contains(&option) => Handled::NATIVELY,
-        _ => Handled::returns(0),
     }
 }
 
@@ -225,6 +226,13 @@ pub(super) fn read_address(call: &Call, [buffer, length]: [u64; 2]) -> Result<Ad
             [a, b, c, d].into(),
             u16::from_be_bytes([high, low]),
         )),
+        (libc::AF_INET6, [high, low, _, _, _, _, rest @ ..]) => {
+            let ip = Ipv6Addr::from(*rest.first_chunk::<16>().ok_or(Errno::EINVAL)?);
+            let ip = ip.to_ipv4_mapped().or(ip.is_unspecified().then_some(Ipv4Addr::UNSPECIFIED));
+            ip.map_or(Address::Ipv6, |ip| {
+                Address::Internet(SocketAddrV4::new(ip, u16::from_be_bytes([*high, *low])))
+            })
+        }
         (libc::AF_UNIX, [0, ..]) => Address::Unix(rest.to_vec()),
         (libc::AF_UNIX, _) => {
             Address::Unix(rest.iter().copied().take_while(|it| *it != 0).collect())
@@ -238,13 +246,19 @@ pub(super) fn write_address(
     call: &Call,
     [buffer, length]: [u64; 2],
     address: SocketAddrV4,
+    is_ipv6: bool,
 ) -> Result<(), Errno> {
     if buffer == 0 {
         return Ok(());
     }
-    let family = (libc::AF_INET as u16).to_le_bytes();
-    let bytes =
-        [&family[..], &address.port().to_be_bytes(), &address.ip().octets(), &[0; 8]].concat();
+    let (ip, port) = (address.ip(), address.port().to_be_bytes());
+    let mapped = if ip.is_unspecified() { Ipv6Addr::UNSPECIFIED } else { ip.to_ipv6_mapped() };
+    let bytes = match is_ipv6 {
+        true => {
+            [&[libc::AF_INET6 as u8, 0][..], &port, &[0; 4], &mapped.octets(), &[0; 4]].concat()
+        }
+        false => [&[libc::AF_INET as u8, 0][..], &port, &ip.octets(), &[0; 8]].concat(),
+    };
     call.memory.write(buffer, &bytes[..bytes.len().min(call.memory.word32(length)? as usize)])?;
     call.memory.write(length, &(bytes.len() as u32).to_le_bytes())
 }

@@ -3,7 +3,9 @@
 use super::connections::{Connections, Ends};
 use super::isolation::DISK;
 use super::memory::{Memory, SECOND_NS};
+use super::socket_table::Sockets;
 use super::sys::Registers;
+use super::timer_table::Timers;
 use super::vdso::ClockPage;
 use crate::core::simulation::ProgramOutput;
 use crate::environments::linux::disk;
@@ -37,7 +39,7 @@ pub(super) enum Next {
     Call,
     /// That call is skipped, and has this result.
     Return(i64),
-    /// That call is made again after a signal's handler.
+    /// A signal interrupts that call, which its handler may have restarted.
     Restart,
 }
 
@@ -62,6 +64,8 @@ pub(super) enum Awaited {
         length: usize,
     },
     ChildExit,
+    /// Requests of asynchronous I/O.
+    Completions,
     /// A file lock, which is tried again after each wake-up.
     Lock,
     /// A parent waits until this child has called `exec`, or has ended.
@@ -152,6 +156,12 @@ pub(super) struct Thread {
     pub(super) may_have_signal: bool,
     /// It repeats a call for a lock that was busy, in order to wait for it.
     pub(super) was_refused_lock: bool,
+    /// The bytes or requests of the current call that are done.
+    pub(super) transferred: u64,
+    /// The signals that the current call blocks in place of the thread's own mask.
+    pub(super) signal_mask: Option<u64>,
+    /// Where an interrupted sleep writes its remaining time, and when it would end.
+    pub(super) remainder: Option<(u64, u64)>,
 }
 
 impl Thread {
@@ -162,6 +172,9 @@ impl Thread {
             pid,
             registers,
             was_refused_lock: false,
+            transferred: 0,
+            signal_mask: None,
+            remainder: None,
             next,
             wait,
             deadline_ns,
@@ -210,6 +223,10 @@ pub(super) struct Program {
     /// When each process gets `SIGALRM`, and at what interval afterwards.
     pub(super) alarms: BTreeMap<i32, (u64, u64)>,
     pub(super) connections: Connections,
+    pub(super) sockets: Sockets,
+    pub(super) timers: Timers,
+    /// The completed requests of asynchronous I/O, by process and context.
+    pub(super) io_contexts: BTreeMap<(i32, u64), VecDeque<[u64; 4]>>,
     /// By inode, each with its ends if it is connected.
     pub(super) udp_sockets: BTreeMap<u64, Option<Ends>>,
     /// What its own processes have bound Unix sockets to.
@@ -243,6 +260,7 @@ pub(super) struct Program {
     pub(super) randomness: Stream,
     pub(super) last_ticket: u64,
     pub(super) seen_files: BTreeSet<String>,
+    refusals: BTreeSet<String>,
     pub(super) report: Report,
 }
 
@@ -264,6 +282,10 @@ impl Program {
             alarms,
             connections,
             udp_sockets: BTreeMap::new(),
+            sockets: Sockets::default(),
+            timers: Timers::default(),
+            io_contexts: BTreeMap::new(),
+            refusals: BTreeSet::new(),
             unix_names,
             device: std::fs::metadata(DISK)?.dev(),
             disk: disk::State::new(
@@ -321,6 +343,25 @@ impl Program {
     pub(super) fn random_bytes(&mut self, length: usize) -> Vec<u8> {
         let words = std::iter::repeat_with(|| self.randomness.draw().to_le_bytes());
         words.flatten().take(length).collect()
+    }
+
+    /// Tells the user of a call, option or file that does not work as on Linux.
+    pub(super) fn note_refusal(&mut self, what: &str) {
+        const REFUSALS_MAX: usize = 100;
+        if self.refusals.len() < REFUSALS_MAX && self.refusals.insert(what.to_owned()) {
+            self.report.refusals.push(what.to_owned());
+        }
+    }
+
+    pub(super) fn refuse<T>(&mut self, what: &str, errno: Errno) -> Result<T, CallError> {
+        self.note_refusal(what);
+        Err(errno.into())
+    }
+
+    /// Frees what ends with a process, and at `exec`.
+    pub(super) fn forget_program(&mut self, pid: i32) {
+        self.timers.forget_process(pid);
+        self.io_contexts.retain(|(owner, _), _| *owner != pid);
     }
 
     pub(super) fn note_file(&mut self, path: String) {

@@ -170,7 +170,11 @@ pub(super) fn trap_calls_except(allowed: &[u32]) -> Result<(), Errno> {
         |bits: c_int, jt, jf| instruction(libc::BPF_JMP | libc::BPF_JSET, bits as u32, jt, jf);
     let (trace, allow) = (give(libc::SECCOMP_RET_TRACE), give(libc::SECCOMP_RET_ALLOW));
     let waits = [equals(libc::F_SETLKW as u32, 1, 0), equals(libc::F_OFD_SETLKW as u32, 0, 1)];
-    let conditional: [(_, u32, &[_]); 5] = [
+    let queries: [_; 4] = std::array::from_fn(|at| {
+        equals(INTERFACE_QUERIES[at] as u32, 3 - at as u8, (at == 3).into())
+    });
+    let conditional: [(_, u32, &[_]); 6] = [
+        (libc::SYS_ioctl, 1, &queries),
         // Only a shared mapping can change a file.
         (libc::SYS_mmap, 3, &[has_bits(libc::MAP_SHARED, 0, 1)]),
         (libc::SYS_flock, 1, &[has_bits(libc::LOCK_NB | libc::LOCK_UN, 1, 0)]),
@@ -214,4 +218,92 @@ pub(super) fn map_shared(file: &File, bytes: usize) -> Result<&'static [AtomicU6
             address => Ok(std::slice::from_raw_parts(address.cast(), bytes / 8)),
         }
     }
+}
+
+/// `nix` drops the events that it does not know, such as `POLLRDHUP`.
+pub(super) fn poll_now(entries: &mut [libc::pollfd]) -> Result<c_int, Errno> {
+    // SAFETY: the kernel accesses exactly this slice.
+    Errno::result(unsafe { libc::poll(entries.as_mut_ptr(), entries.len() as libc::nfds_t, 0) })
+}
+
+/// Disarms a timer descriptor, and stores two numbers as its interval.
+pub(super) fn tag_timer(timer: &OwnedFd, (id, clock): (i64, i32)) -> Result<(), Errno> {
+    let times = [id, clock.into(), 0, 0];
+    // SAFETY: the kernel only reads the four words of an `itimerspec`.
+    Errno::result(unsafe {
+        libc::syscall(libc::SYS_timerfd_settime, timer.as_raw_fd(), 0, times.as_ptr(), 0_i64)
+    })
+    .map(drop)
+}
+
+pub(super) fn timer_tag(timer: &OwnedFd) -> Result<(i64, i32), Errno> {
+    let mut times = [0_i64; 4];
+    // SAFETY: the kernel writes the four words of an `itimerspec`.
+    Errno::result(unsafe {
+        libc::syscall(libc::SYS_timerfd_gettime, timer.as_raw_fd(), times.as_mut_ptr())
+    })?;
+    Ok((times[0], times[1] as i32))
+}
+
+pub(super) fn set_expirations(timer: &OwnedFd, count: u64) -> Result<(), Errno> {
+    const TFD_IOC_SET_TICKS: c_long = 0x4008_5400;
+    // SAFETY: the kernel only reads the count.
+    Errno::result(unsafe {
+        libc::syscall(libc::SYS_ioctl, timer.as_raw_fd(), TFD_IOC_SET_TICKS, &raw const count)
+    })
+    .map(drop)
+}
+
+/// A receiver that has ended is ignored.
+pub(super) fn send_timer_signal(
+    (pid, thread): (i32, Option<i32>),
+    signal: c_int,
+    timer: i32,
+    value: u64,
+) {
+    let mut info = [0; size_of::<libc::siginfo_t>() / 4];
+    info[..8].copy_from_slice(&[
+        signal,
+        0,
+        libc::SI_TIMER,
+        0,
+        timer,
+        0,
+        value as i32,
+        (value >> 32) as i32,
+    ]);
+    // SAFETY: the kernel only reads one `siginfo_t`.
+    unsafe {
+        match thread {
+            Some(thread) => {
+                libc::syscall(libc::SYS_rt_tgsigqueueinfo, pid, thread, signal, info.as_ptr())
+            }
+            None => libc::syscall(libc::SYS_rt_sigqueueinfo, pid, signal, info.as_ptr()),
+        }
+    };
+}
+
+/// The `ioctl` requests about interfaces that a Unix socket does not answer.
+const INTERFACE_QUERIES: [u64; 4] =
+    [libc::SIOCGIFADDR, libc::SIOCGIFDSTADDR, libc::SIOCGIFBRDADDR, libc::SIOCGIFNETMASK];
+
+pub(super) fn query_interface(
+    socket: &impl AsRawFd,
+    query: u64,
+    request: &mut [u8],
+) -> Result<(), Errno> {
+    assert!(INTERFACE_QUERIES.contains(&query) && request.len() == size_of::<libc::ifreq>());
+    // SAFETY: these queries access one `ifreq`, and follow no pointer in it.
+    Errno::result(unsafe {
+        libc::syscall(libc::SYS_ioctl, socket.as_raw_fd(), query, request.as_mut_ptr())
+    })
+    .map(drop)
+}
+
+/// Lets this process read the real time for a moment.
+pub(super) fn with_real_time<T>(work: impl FnOnce() -> T) -> Result<T, Errno> {
+    // SAFETY: it takes only numbers.
+    Errno::result(unsafe { libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_ENABLE, 0, 0, 0) })?;
+    let result = work();
+    trap_time_stamp_counter().map(|()| result)
 }

@@ -9,6 +9,7 @@
 use super::sys;
 use std::fs::{self, File};
 use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// The file that the tracer and all its programs map.
@@ -18,6 +19,10 @@ pub(super) const PATH: &str = "/dev/shm/vdso";
 pub(super) const ADDRESS: u64 = 0x6f00_0000_0000;
 pub(super) const BYTES: usize = 2 * PAGE_BYTES;
 
+/// The file that stands in for one under `/proc`, and where a program's memory has this path.
+pub(super) const SUBSTITUTE: (&str, u64) = ("/dev/shm/.proc", ADDRESS + 0x600);
+/// Addresses at which a program reads only zeroes.
+pub(super) const ZEROES: std::ops::Range<u64> = ADDRESS + 0x700..ADDRESS + 0xf00;
 const PAGE_BYTES: usize = 4096;
 
 /// Each read takes this long. After so many, the next is a system call, so that a thread that
@@ -111,6 +116,8 @@ pub(super) struct ClockPage(&'static [AtomicU64]);
 impl ClockPage {
     pub(super) fn create() -> io::Result<Self> {
         fs::write(PATH, image())?;
+        // A program may change its user.
+        fs::set_permissions(PATH, PermissionsExt::from_mode(0o666))?;
         let file = File::options().read(true).write(true).open(PATH)?;
         Ok(Self(&sys::map_shared(&file, BYTES)?[PAGE_BYTES / 8..]))
     }
@@ -184,6 +191,7 @@ fn image() -> Vec<u8> {
         );
         put(offset, code);
     }
+    put(SUBSTITUTE.1 - ADDRESS, SUBSTITUTE.0.as_bytes());
     put(STRINGS, strings.as_bytes());
     image
 }

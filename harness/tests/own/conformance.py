@@ -1,0 +1,216 @@
+"""Prints what system calls return, which must be the same on a local and on a simulated node.
+
+Usage: conformance.py ADDRESS DATA
+"""
+
+import ctypes
+import errno
+import fcntl
+import os
+import select
+import signal
+import socket
+import struct
+import sys
+import threading
+import time
+from pathlib import Path
+
+IP, DATA = sys.argv[1:]
+PAYLOAD = bytes(range(251)) * 20_000
+MS = 1_000_000
+libc = ctypes.CDLL(None, use_errno=True)
+handled = []
+signal.signal(signal.SIGUSR1, lambda *_: handled.append(1))
+signal.signal(signal.SIGALRM, lambda *_: None)
+
+
+def call(name, *arguments):
+    result = getattr(libc, name)(*(ctypes.c_long(it) if isinstance(it, int) else it for it in arguments))
+    return errno.errorcode[ctypes.get_errno()] if result < 0 else result
+
+
+def attempt(action, *arguments):
+    try:
+        return action(*arguments)
+    except OSError as error:
+        return errno.errorcode[error.errno]
+
+
+def words(*values):
+    return (ctypes.c_int64 * len(values))(*values)
+
+
+def is_readable(descriptor, seconds=0):
+    return bool(select.select([descriptor], [], [], seconds)[0])
+
+
+def tcp_pair():
+    with socket.create_server((IP, 0)) as listener:
+        return socket.create_connection(listener.getsockname()), listener.accept()[0]
+
+
+def while_reading(read, write):
+    received = []
+    reader = threading.Thread(target=lambda: received.append(read()))
+    reader.start()
+    result = write()
+    reader.join()
+    return result, received == [PAYLOAD]
+
+
+def check_timer_descriptors():
+    timer, old = call("timerfd_create", time.CLOCK_REALTIME, os.O_NONBLOCK), words(1, 1, 1, 1)
+    yield call("timerfd_create", 99, 0), call("timerfd_gettime", 0, old), attempt(os.read, timer, 8)
+    yield call("timerfd_settime", timer, 0, words(0, 0, 0, 1000 * MS), 0)
+    yield call("timerfd_settime", timer, 0, words(7, 0, 100, 0), old), list(old), is_readable(timer)
+    yield call("timerfd_gettime", timer, old), old[0], 50 < old[2] <= 100
+    call("timerfd_settime", timer, 1, words(100, 0, int(time.time()) - 250, 0), 0)
+    yield is_readable(timer, 20), os.read(timer, 8), is_readable(timer)
+    call("timerfd_settime", timer, 0, words(0, 10 * MS, 0, 10 * MS), 0)
+    moved = os.dup(timer)
+    os.close(timer)
+    time.sleep(0.1)
+    yield struct.unpack("Q", os.read(moved, 8))[0] >= 9
+    poller = select.epoll()
+    poller.register(moved, select.EPOLLIN)
+    yield len(poller.poll(20))
+    os.close(moved)
+    yield poller.poll(0.05)
+
+
+def check_posix_timers():
+    timer, left, number = words(0), words(0, 0, 0, 0), signal.SIGRTMIN + 3
+    signal.pthread_sigmask(signal.SIG_BLOCK, [number])
+    yield call("timer_create", time.CLOCK_MONOTONIC, words(42, number, 0, 0, 0, 0, 0, 0), timer)
+    call("timer_settime", timer[0], 0, words(0, 0, 0, 20 * MS), 0)
+    info = signal.sigtimedwait([number], 20)
+    yield info.si_code, info.si_status, call("timer_gettime", timer[0], left), list(left)
+    yield call("timer_getoverrun", timer[0]), call("timer_delete", timer[0]), call("timer_delete", timer[0])
+
+
+def check_interruptions():
+    left, (source, sink) = words(0, 0), os.pipe()
+    signal.setitimer(signal.ITIMER_REAL, 0.05, 0.05)
+    yield signal.getitimer(signal.ITIMER_REAL)[1]
+    yield call("nanosleep", words(100, 0), left), 50 < left[0] <= 100
+    yield call("read", source, left, 1)
+    yield call("write", os.pipe()[1], PAYLOAD, len(PAYLOAD)) in range(1, len(PAYLOAD))
+    signal.siginterrupt(signal.SIGALRM, False)
+    threading.Timer(0.3, os.write, [sink, b"x"]).start()
+    yield call("read", source, left, 1)
+    signal.setitimer(signal.ITIMER_REAL, 0)
+
+
+def check_signal_masks():
+    mask, poller = words(*[0] * 16), select.epoll()
+    send = [threading.get_ident(), signal.SIGUSR1]
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+    for wait in [
+        ("ppoll", 0, 0, words(20, 0), mask),
+        ("pselect", 0, 0, 0, 0, words(20, 0), mask),
+        ("epoll_pwait", poller.fileno(), words(0, 0), 1, 20_000, mask),
+    ]:
+        signal.pthread_kill(*send)
+        yield call(*wait)
+        threading.Timer(0.05, signal.pthread_kill, send).start()
+        yield call(*wait), signal.SIGUSR1 in signal.pthread_sigmask(signal.SIG_BLOCK, []), len(handled)
+    signal.setitimer(signal.ITIMER_REAL, 0.02)
+    mask[0] = 1 << (signal.SIGALRM - 1)
+    yield call("ppoll", 0, 0, words(0, 100 * MS), mask)
+
+
+def check_whole_transfers():
+    (one, other), (source, sink), size = tcp_pair(), os.pipe(), len(PAYLOAD)
+    Path("payload").write_bytes(b"ab" + PAYLOAD)
+    file = os.open("payload", os.O_RDONLY)
+    os.read(file, 2)
+    for write in [
+        lambda: one.send(PAYLOAD),
+        lambda: one.sendmsg([PAYLOAD[:9], b"", PAYLOAD[9:]]),
+        lambda: os.sendfile(one.fileno(), file, 2, size + 5),
+        lambda: os.sendfile(one.fileno(), file, None, size),
+    ]:
+        yield while_reading(lambda: other.recv(size, socket.MSG_WAITALL), write), os.lseek(file, 0, os.SEEK_CUR)
+    with open(source, "rb") as pipe:
+        yield while_reading(lambda: pipe.read(size), lambda: os.write(sink, PAYLOAD))
+    yield attempt(os.write, sink, PAYLOAD)
+    yield one.send(b"end"), one.close(), other.recv(9, socket.MSG_WAITALL)
+
+
+def check_ends_of_connections():
+    one, other = tcp_pair()
+    yield one.send(b"unread"), is_readable(other, 20), other.close()
+    yield attempt(one.recv, 1), attempt(one.recv, 1), attempt(one.send, b"x")
+    (one, other), poller = tcp_pair(), select.poll()
+    poller.register(one, select.POLLRDHUP)
+    yield poller.poll(0), other.shutdown(socket.SHUT_WR), poller.poll(20_000)[0][1]
+
+
+def check_socket_options():
+    listener = socket.create_server((IP, 7001), reuse_port=True)
+    options = [(socket.IPPROTO_TCP, socket.TCP_NODELAY), (socket.SOL_SOCKET, socket.SO_KEEPALIVE)]
+    yield [listener.getsockopt(*it) for it in options]
+    options += [(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE), (socket.SOL_SOCKET, socket.SO_RCVBUF)]
+    yield [listener.setsockopt(*it, 9000) for it in options]
+    with socket.create_connection((IP, 7001)), listener.accept()[0] as accepted:
+        yield [accepted.getsockopt(*it) for it in options]
+    for family, kind in [(socket.AF_UNIX, socket.SOCK_STREAM), (socket.AF_INET, socket.SOCK_DGRAM)]:
+        yield attempt(socket.socket(family, kind).setsockopt, *options[0], 1)
+    second = socket.create_server((IP, 7001), reuse_port=True)
+    yield attempt(socket.socket().bind, (IP, 7001)), listener.close()
+    with socket.create_connection((IP, 7001)):
+        yield second.accept()[0].getsockname(), socket.socket().getsockname()
+
+
+def check_dual_stack():
+    listener = socket.create_server(("::", 7002), family=socket.AF_INET6, dualstack_ipv6=True)
+    for host in [IP, f"::ffff:{IP}"]:
+        client, (accepted, peer) = socket.create_connection((host, 7002)), listener.accept()
+        yield listener.getsockname(), client.getpeername(), accepted.getsockname(), peer[0]
+    with socket.create_server(("::", 7003), family=socket.AF_INET6):
+        yield attempt(socket.create_connection, (IP, 7003)), attempt(socket.socket().bind, ("", 7003))
+    udp = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
+    udp.bind(("::", 7002))
+    yield udp.sendto(b"x", (f"::ffff:{IP}", 7002)), udp.recvfrom(9)
+
+
+def check_identity():
+    yield socket.gethostname(), socket.gethostbyname(socket.gethostname()), os.getuid(), os.getgid()
+    for query in [0x8915, 0x891B, 0x8927]:  # address, netmask, hardware address
+        yield fcntl.ioctl(socket.socket(), query, struct.pack("40s", b"eth0"))[16:24]
+
+
+def check_proc_files():
+    yield Path("/proc/self/stat").read_text().split()[0] == str(os.getpid())
+    yield [Path("/proc", it).read_text().split()[0] for it in ["cpuinfo", "meminfo", "stat", "self/status"]]
+    yield [len(Path("/proc", it).read_text().split()) for it in ["loadavg", "uptime", "self/stat", "self/statm"]]
+    yield len({Path("/proc/sys/kernel/random/uuid").read_text() for _ in range(3)})
+    yield attempt(open, "/proc/4194305/stat"), isinstance(call("adjtimex", words(*[0] * 26)), int)
+
+
+def check_asynchronous_io():
+    setup, destroy, get_events, submit = range(206, 210)
+    context, file, done = words(0), os.open("aio", os.O_CREAT | os.O_RDWR), os.eventfd(0)
+    yield call("syscall", setup, 8, context)
+    events = words(0, 0, 0, 0)
+    for command, buffer, length, offset in [(1, words(77), 8, 4), (2, None, 0, 0), (0, words(0, 0), 16, 4)]:
+        address = ctypes.addressof(buffer) if buffer else 0
+        request = words(5, 0, file << 32 | command, address, length, offset, 0, done << 32 | 1)
+        yield call("syscall", submit, context[0], 1, words(ctypes.addressof(request))), os.eventfd_read(done)
+        yield call("syscall", get_events, context[0], 1, 1, events, 0), events[0], events[2], list(buffer or [])
+    yield call("syscall", get_events, context[0], 1, 1, events, words(0, MS))
+    yield call("syscall", destroy, context[0]), call("syscall", destroy, context[0])
+
+
+def check_named_pipes():
+    os.mkfifo("fifo")
+    pipe = os.open("fifo", os.O_RDWR)
+    yield os.write(pipe, b"x"), os.read(pipe, 9), attempt(os.mkfifo, "fifo"), os.unlink("fifo")
+
+
+os.chdir(DATA)
+for name, check in list(globals().items()):
+    for result in check() if name.startswith("check_") else []:
+        print("result of", name, result, flush=True)
+sys.exit("all checks ran")
