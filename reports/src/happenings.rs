@@ -58,7 +58,7 @@ pub(crate) struct Fault {
     /// The nodes that it was seen to kill, and to pause.
     pub(crate) killed: Vec<String>,
     pub(crate) paused: Vec<String>,
-    /// When it hit a connection, and how.
+    /// When it hit a connection or a thread, and how.
     pub(crate) hits: Vec<(u64, String)>,
     pub(crate) effect: Effect,
     pub(crate) undo: Undo,

@@ -29,6 +29,8 @@ pub(crate) struct SceneFault {
     pub(crate) name: String,
     pub(crate) summary: String,
     pub(crate) window: String,
+    /// The connections or threads that it hit during the operations of the violation.
+    pub(crate) hits: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -61,7 +63,12 @@ impl Scene {
             headline: headline(focus, !cluster.faults.is_empty()),
             ops: lost.into_iter().chain(exposed.map(|op| scene_op(label, op))).collect(),
             keys: keys(evidence, context),
-            faults: focus.faults.iter().take(LISTED_MAX).map(scene_fault).collect(),
+            faults: focus
+                .faults
+                .iter()
+                .take(LISTED_MAX)
+                .map(|it| scene_fault(it, evidence))
+                .collect(),
             has_active_fault: focus.faults.iter().any(|(it, _)| *it == Relation::Active),
             moment: text::moment(focus.moment_ns),
             diagram: Diagram::at(cluster, focus.moment_ns, node),
@@ -88,7 +95,12 @@ fn scene_op(label: &'static str, op: &EvidenceOp) -> SceneOp {
     }
 }
 
-fn scene_fault((relation, injected): &(Relation, &Injected<'_>)) -> SceneFault {
+fn scene_fault(
+    (relation, injected): &(Relation, &Injected<'_>),
+    evidence: &Evidence,
+) -> SceneFault {
+    let is_during = |ns| evidence.ops().iter().any(|op| (op.invoke_ns..=end_of(op)).contains(ns));
+    let hits = injected.fault.hits.iter().filter(|(ns, _)| is_during(ns)).take(LISTED_MAX);
     let doubt = if injected.fault.effect == Effect::Installed { "" } else { ", not confirmed" };
     let (start, end) = (text::moment(injected.start_ns), text::moment(injected.end_ns));
     SceneFault {
@@ -97,6 +109,7 @@ fn scene_fault((relation, injected): &(Relation, &Injected<'_>)) -> SceneFault {
             Relation::Between => "Fault in between",
             Relation::Earlier => "Previous fault",
         },
+        hits: hits.map(|(ns, hit)| format!("{}: {hit}", text::moment(*ns))).collect(),
         number: injected.fault.id,
         name: injected.fault.name.clone(),
         summary: injected.effects.summary.clone(),

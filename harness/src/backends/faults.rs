@@ -18,6 +18,9 @@ pub(crate) fn why_never(
         Some(Feature::Connections) if !backend.intercepts_connections(is_program) => {
             Some("it needs local or Docker nodes, or simulated programs; try `cut A to B`")
         }
+        Some(Feature::Threads) if !is_program || !backend.schedules_threads() => {
+            Some("it needs your own programs, with --on sim")
+        }
         Some(Feature::Deletion) if !is_program || !backend.deletes_nodes() => {
             Some("it needs existing pods, with --on k8s; see docs/kubernetes.md")
         }

@@ -117,6 +117,11 @@ pub(crate) trait Backend: Sync {
         None
     }
 
+    /// Whether it decides when each thread of a program runs.
+    fn schedules_threads(&self) -> bool {
+        false
+    }
+
     /// Whether it can reset or stall single TCP connections.
     fn intercepts_connections(&self, _is_program: bool) -> bool {
         false

@@ -43,6 +43,10 @@ impl Backend for Simulator {
         }
     }
 
+    fn schedules_threads(&self) -> bool {
+        true
+    }
+
     fn intercepts_connections(&self, is_program: bool) -> bool {
         is_program
     }

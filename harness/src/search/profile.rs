@@ -101,8 +101,8 @@ impl Profile {
         let is_claimed = |it: &FaultType| {
             system == Hunted::Bundled && case.target.system.survives().contains(&it.name)
                 || system == Hunted::Disposable
-                    && it.feature == Some(Feature::Connections)
-                    && case.is_service()
+                    && (it.feature == Some(Feature::Threads)
+                        || it.feature == Some(Feature::Connections) && case.is_service())
                     && case.why_never(it).is_none()
         };
         let (mut faults, mut requested) = (Vec::<String>::new(), BTreeMap::new());

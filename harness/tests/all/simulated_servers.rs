@@ -153,6 +153,21 @@ fn system_calls_return_what_they_do_on_linux() {
 }
 
 #[test]
+fn stalled_threads_expose_a_race_and_the_report_names_the_call() {
+    if !require_python_servers() {
+        return;
+    }
+    let [locked, racy] = ["locked", "racy"].map(|mode| describe(&format!(
+        "[system]\nname = 'ids'\nnodes = 1\nstart = 'python3 {SERVERS}/racy_counter.py {mode}'\n\
+             [client]\nhttp = 'http://{{ip}}:8080'\ntimeout = '10s'\n\
+             generate = {{ send = 'POST /', ok = {{ 200 = '{{body}}' }} }}")));
+    let steps = "stall-threads; wait 2s; heal; ".repeat(8) + "wait 1s; end";
+    scenario(&locked, &steps, 0, "8 observed");
+    scenario(&racy, &steps, 1, "is repeatable");
+    assert!(stored(&racy, "report.html").contains("ms before write"));
+}
+
+#[test]
 fn try_fails_if_the_same_requests_fail_in_both_runs() {
     if !crate::real_servers::require_redis() {
         return;

@@ -1,4 +1,4 @@
-//! Faults of the traffic from some endpoints to others.
+//! Faults of single links, connections and threads, which no planned fault can express.
 //!
 //! A fault of connections is installed once it is armed, because its traffic may come only with the
 //! next step. If it ends without a hit, that is withdrawn.
@@ -34,24 +34,12 @@ impl<E: Environment> Engine<E> {
         mut seen: Value,
     ) {
         let (links, text) = (self.links_between(senders, receivers), &directed.text);
-        seen["step"] = text.as_str().into();
         action::record(&describe(&directed.effect, senders, &links), &mut seen);
-        self.report_command(id, directed.name(), Step::Asked, text.clone(), seen);
-
-        // The released `Fault` cannot name single links, so only the layer says what it does.
-        let does = Fault::Links { on: Scope::Everywhere, link: Link::default() };
-        let (undo, fault) = (vanishes(&does), directed.name().to_owned());
-        self.activate(
-            PlannedFault { id, start_ms: self.now_ms, stop_ms, fault, does },
-            Stage::Holding,
-        );
-        let index = self.index_of(id).expect("it was just activated");
-        if links.is_empty() {
-            return self.skip(id, Reason::NoTarget, "faults cannot reach these links".to_owned());
-        }
-        if let Err(error) = self.write_down(index, text, undo) {
-            return self.skip(id, Reason::NotInjected, format!("not tried: {error}"));
-        }
+        let Some(index) =
+            self.open_fault((id, stop_ms), (directed.name(), text), !links.is_empty(), seen)
+        else {
+            return;
+        };
         match directed.effect.clone() {
             Effect::Link(link) => {
                 let mut layer = LinkMatrix::clear(self.environment.nodes());
@@ -62,15 +50,65 @@ impl<E: Environment> Engine<E> {
             }
             Effect::Connections(mut fault) => {
                 fault.links = links;
-                self.active[index].intercepts = true;
-                match self.environment.begin_connection_fault(id, &fault) {
-                    Ok(()) => self.report_effect(id, true, format!("{text}; armed"), Value::Null),
-                    Err(error @ EnvironmentError::Unsupported { .. }) => {
-                        self.skip(id, Reason::Unsupported, error.to_string());
-                    }
-                    Err(error) => self.report_effect(id, false, error.to_string(), Value::Null),
-                }
+                let armed = self.environment.begin_connection_fault(id, &fault);
+                self.report_armed(index, text, armed);
             }
+        }
+    }
+
+    pub(super) fn begin_stalls(
+        &mut self,
+        (id, stop_ms): (u32, u64),
+        name: &str,
+        nodes: &[NodeId],
+        mut seen: Value,
+    ) {
+        let (text, mut action) = (format!("{name} on {}", list(nodes)), FaultAction::default());
+        action.nodes = nodes.iter().map(ToString::to_string).collect();
+        action::record(&action, &mut seen);
+        if let Some(index) = self.open_fault((id, stop_ms), (name, &text), true, seen) {
+            let armed = self.environment.stall_threads(id, nodes, self.stream.draw());
+            self.report_armed(index, &text, armed);
+        }
+    }
+
+    /// Reports a fault and writes it to the ledger. Returns its index, unless it is skipped.
+    fn open_fault(
+        &mut self,
+        (id, stop_ms): (u32, u64),
+        (name, text): (&str, &str),
+        has_target: bool,
+        mut seen: Value,
+    ) -> Option<usize> {
+        seen["step"] = text.into();
+        self.report_command(id, name, Step::Asked, text.to_owned(), seen);
+        // The released `Fault` cannot get more variants, so one without any effect stands in.
+        let does = Fault::Links { on: Scope::Everywhere, link: Link::default() };
+        let (undo, fault) = (vanishes(&does), name.to_owned());
+        self.activate(
+            PlannedFault { id, start_ms: self.now_ms, stop_ms, fault, does },
+            Stage::Holding,
+        );
+        let index = self.index_of(id).expect("it was just activated");
+        if !has_target {
+            self.skip(id, Reason::NoTarget, "faults cannot reach these links".to_owned());
+        } else if let Err(error) = self.write_down(index, text, undo) {
+            self.skip(id, Reason::NotInjected, format!("not tried: {error}"));
+        } else {
+            return Some(index);
+        }
+        None
+    }
+
+    fn report_armed(&mut self, index: usize, text: &str, armed: Result<(), EnvironmentError>) {
+        let id = self.active[index].planned.id;
+        self.active[index].intercepts = true;
+        match armed {
+            Ok(()) => self.report_effect(id, true, format!("{text}; armed"), Value::Null),
+            Err(error @ EnvironmentError::Unsupported { .. }) => {
+                self.skip(id, Reason::Unsupported, error.to_string());
+            }
+            Err(error) => self.report_effect(id, false, error.to_string(), Value::Null),
         }
     }
 
@@ -94,7 +132,7 @@ impl<E: Environment> Engine<E> {
 
     pub(super) fn end_interception(&mut self, index: usize) -> Observation {
         let planned = self.active[index].planned.clone();
-        let hits = match self.environment.end_connection_fault(planned.id) {
+        let hits = match self.environment.end_interception(planned.id) {
             Ok(hits) => hits,
             Err(error) => {
                 return Observation {
@@ -107,14 +145,9 @@ impl<E: Environment> Engine<E> {
         self.active[index].intercepts = false;
         if hits.count == 0 && self.active[index].is_confirmed {
             let seen = json!({ "refuted": true, "reason": Reason::Unconfirmed });
-            self.report_step(
-                &planned,
-                Step::Indeterminate,
-                "it hit no connection".to_owned(),
-                seen,
-            );
+            self.report_step(&planned, Step::Indeterminate, "it hit nothing".to_owned(), seen);
         }
-        let text = format!("connections hit: {}", hits.count);
+        let text = format!("hits: {}", hits.count);
         Observation { confirmed: true, text, seen: json!({ "hits": hits.first }) }
     }
 }

@@ -251,7 +251,7 @@ struct Active {
     was_moved: bool,
     /// The node for which a file operation has failed.
     failed_disk: Option<NodeId>,
-    /// Whether it is a fault of connections that has not ended yet.
+    /// Whether it is a fault of connections or threads that has not ended yet.
     intercepts: bool,
     /// Whether it has been reported as installed or indeterminate.
     reported: bool,

@@ -498,6 +498,9 @@ impl<E: Environment> Engine<E> {
                     let stop_ms = if is_rolling { 0 } else { stop_ms };
                     return self.begin_stop((id, stop_ms), fault, nodes[0], seen);
                 }
+                Mechanism::Stalls => {
+                    return self.begin_stalls((id, stop_ms), fault.name, &nodes, seen);
+                }
                 Mechanism::Connections(effect) => {
                     let directed = self.sweep(fault.name, effect, &nodes);
                     return self.begin_directed((id, stop_ms), &directed, (&nodes, None), seen);

@@ -4,7 +4,7 @@
 //!   planned     the faults of the released catalogue     selection   the parser of `--faults`
 //!   shutdown    graceful stops and deletions             verbs       `kill TARGET` and its like
 //!   damage      damaged files                            removal     membership changes
-//!   connections resets, and lost or late replies
+//!   connections resets, and lost or late replies         threads     stalled threads
 //! ```
 //!
 //! To add a fault, write a [`FaultType`] in a file of this directory, and list it in `TABLE`.
@@ -15,6 +15,7 @@ mod planned;
 mod removal;
 mod selection;
 mod shutdown;
+mod threads;
 mod verbs;
 
 pub use selection::{DEFAULT, FaultSelection, SelectionError, expand_default};
@@ -42,6 +43,7 @@ const TABLE: &[FaultType] = &[
     connections::LOST_REPLIES,
     connections::LATE_REPLIES,
     connections::RESET_CONNECTIONS,
+    threads::STALL_THREADS,
 ];
 
 static REGISTRY: OnceLock<Vec<FaultType>> = OnceLock::new();
@@ -98,6 +100,8 @@ pub enum Feature {
     Membership,
     /// Intercepting single TCP connections.
     Connections,
+    /// Scheduling single threads.
+    Threads,
 }
 
 /// The systems whose hunts inject a fault by default. Each value includes those before it.
@@ -130,6 +134,8 @@ pub(crate) enum Mechanism {
     Removal,
     /// Hits the connections that the nodes serve.
     Connections(targets::connections::ConnectionEffect),
+    /// Stalls threads of the nodes.
+    Stalls,
 }
 
 impl FaultType {

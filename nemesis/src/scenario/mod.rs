@@ -346,7 +346,7 @@ impl Action {
 /// The target of a fault of the registry that is given none.
 fn implicit_target(fault: &FaultType, roster: &Roster) -> Target {
     match fault.mechanism {
-        Mechanism::Planned(_) => Target::Nodes(roster.victims()),
+        Mechanism::Planned(_) | Mechanism::Stalls => Target::Nodes(roster.victims()),
         Mechanism::Connections(effect)
             if effect != targets::connections::ConnectionEffect::Reset =>
         {

@@ -421,7 +421,7 @@ pub trait Environment: Send {
     /// Sets every link at once.
     fn set_links(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError>;
 
-    /// Applies a fault to TCP connections, until [`Environment::end_connection_fault`].
+    /// Applies a fault to TCP connections, until [`Environment::end_interception`].
     fn begin_connection_fault(
         &mut self,
         id: u32,
@@ -431,8 +431,19 @@ pub trait Environment: Send {
         Err(unsupported("intercepting connections"))
     }
 
-    /// Ends such a fault, and delivers what it has held.
-    fn end_connection_fault(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
+    /// Holds single threads back at random system calls, until [`Environment::end_interception`].
+    fn stall_threads(
+        &mut self,
+        id: u32,
+        nodes: &[NodeId],
+        seed: u64,
+    ) -> Result<(), EnvironmentError> {
+        let _ = (id, nodes, seed);
+        Err(unsupported("stalling threads"))
+    }
+
+    /// Ends a fault of connections or of threads, and releases what it has held.
+    fn end_interception(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
         let _ = id;
         Ok(Hits::default())
     }
@@ -722,8 +733,17 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
         (**self).begin_connection_fault(id, fault)
     }
 
-    fn end_connection_fault(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
-        (**self).end_connection_fault(id)
+    fn end_interception(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
+        (**self).end_interception(id)
+    }
+
+    fn stall_threads(
+        &mut self,
+        id: u32,
+        nodes: &[NodeId],
+        seed: u64,
+    ) -> Result<(), EnvironmentError> {
+        (**self).stall_threads(id, nodes, seed)
     }
 
     fn news(&mut self) -> Vec<NodeNews> {

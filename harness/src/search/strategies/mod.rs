@@ -4,9 +4,9 @@ mod at_event;
 mod crash_states;
 pub(crate) mod draw;
 mod events;
-mod exchanges;
 pub(crate) mod guided;
 pub(crate) mod swarm;
+mod sweeps;
 #[cfg(test)]
 mod toy;
 

@@ -55,7 +55,7 @@ impl ConnectionFault {
     }
 }
 
-/// A connection that a fault has hit.
+/// A connection or a thread that a fault has hit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Hit {
@@ -69,7 +69,7 @@ pub struct Hit {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Hits {
-    /// How many connections it has hit.
+    /// How often it has hit.
     pub count: u64,
     /// The first of them.
     pub first: Vec<Hit>,

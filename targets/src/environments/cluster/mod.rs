@@ -584,7 +584,7 @@ impl Environment for RealCluster {
         Ok(self.network.switch()?.intercept(id, fault)?)
     }
 
-    fn end_connection_fault(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
+    fn end_interception(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
         Ok(self.network.switch()?.release(id)?)
     }
 

@@ -215,8 +215,18 @@ impl Environment for ServerWorld {
         Ok(())
     }
 
-    fn end_connection_fault(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
-        Ok(self.release_connections(id))
+    fn end_interception(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
+        Ok(self.end_stalls(id).unwrap_or_else(|| self.release_connections(id)))
+    }
+
+    fn stall_threads(
+        &mut self,
+        id: u32,
+        nodes: &[NodeId],
+        seed: u64,
+    ) -> Result<(), EnvironmentError> {
+        self.begin_stalls(id, nodes, seed);
+        Ok(())
     }
 
     fn set_links(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {

@@ -138,6 +138,7 @@ impl ServerWorld {
         self.hosts[at].disk_reply = report.disk_reply.take();
         self.output.files.extend(report.files.drain(..));
         self.output.refusals.extend(report.refusals.drain(..));
+        report.stalls.iter().for_each(|text| self.record_stall(NodeId(at as u8), text));
         if let Some(wake_ns) = report.wake_ns {
             self.plan_wake(at, self.hosts[at].clocks.own.world_at(wake_ns, now_ns));
         }

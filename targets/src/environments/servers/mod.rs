@@ -10,7 +10,7 @@
 //!   host          stepping a machine, and what it reports     tcp          delivery over links
 //!   clients       talking to the clients' process             messages     what is said there
 //!   environment   the world as faults see it                  traffic      traces of segments
-//!   connections   resets and held replies
+//!   connections   resets and held replies                     stalls       held-back threads
 //!   lines         nodes without sockets, and their clients
 //! ```
 
@@ -20,6 +20,7 @@ mod environment;
 mod host;
 mod lines;
 pub(crate) mod messages;
+mod stalls;
 mod tcp;
 mod traffic;
 
@@ -42,7 +43,7 @@ use checkers::history::Op;
 use checkers::history::trace::Trace;
 use clients::Clients;
 use host::Host;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -76,6 +77,7 @@ pub(crate) struct ServerWorld {
     queue: Queue,
     tcp: Tcp,
     connections: connections::Connections,
+    stalls: BTreeMap<u32, stalls::StallFault>,
     /// The nodes, and behind them the clients.
     hosts: Vec<Host>,
     clients: Clients,
@@ -104,6 +106,7 @@ impl ServerWorld {
             tcp: Tcp::new(Network::new(spec.nodes, spec.calm.link_delay_us, spec.seed)),
             hosts: (0..hosts).map(|_| Host::default()).collect(),
             connections: connections::Connections::default(),
+            stalls: BTreeMap::new(),
             clients: Clients::new(),
             completed,
             news,

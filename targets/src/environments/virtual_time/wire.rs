@@ -66,6 +66,8 @@ pub(crate) enum Action {
         seed: u64,
     },
     Restore,
+    /// Stalls threads as this seed decides; without one, no longer.
+    Stall(Option<u64>),
     /// Lets the held file operation go on.
     Release {
         must_fail: bool,
@@ -177,6 +179,8 @@ pub(crate) struct Report {
     pub(crate) files: Vec<String>,
     /// Calls, options and files that were refused or had no effect, each only once.
     pub(crate) refusals: Vec<String>,
+    /// Which threads have begun to stall, and where.
+    pub(crate) stalls: Vec<String>,
 }
 
 impl Report {

@@ -190,8 +190,7 @@ impl Strategy for Guided {
         knowledge: &mut Knowledge,
         known: &[Cause],
     ) -> Result<TestCase, Failure> {
-        if let Some(case) = super::exchanges::propose(&self.events.template, seed, knowledge, known)
-        {
+        if let Some(case) = super::sweeps::propose(&self.events.template, seed, knowledge, known) {
             return Ok(case);
         }
         let profile = knowledge.profile.as_ref().expect("calibration comes first");

@@ -71,6 +71,12 @@ impl Program {
                     }
                 }
             }
+            Action::Stall(seed) => {
+                self.stalls = seed.map(super::stalls::Stalls::new);
+                for thread in self.threads.values_mut() {
+                    thread.wait.take_if(|it| matches!(it.on, Awaited::Stall));
+                }
+            }
             Action::Run { id, process } => self.start_command(id, &process)?,
             Action::Cancel { id } => {
                 let command = self.commands.iter().find(|(_, (known, _))| *known == id);

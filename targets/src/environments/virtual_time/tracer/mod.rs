@@ -12,7 +12,7 @@
 //!   locks       waits for file locks           timers        timer descriptors and POSIX timers
 //!   syncs       what each kind of sync covers  transfers     calls that block until they are whole
 //!   async_io    `io_submit` and its like       proc_files    virtual files under `/proc`
-//!   identity    host name, interface and user
+//!   identity    host name and interface        stalls        when a thread is held back
 //!   socket_options, socket_table, timer_table  what the kernel does not keep for a program
 //! ```
 
@@ -35,6 +35,7 @@ mod signals;
 mod socket_options;
 mod socket_table;
 mod sockets;
+mod stalls;
 mod state;
 mod syncs;
 mod sys;

@@ -8,6 +8,7 @@ use super::signals::Signals;
 use super::state::{Awaited, CallError, FileProgress, Handled, NEVER, Next, Program, Wait};
 use super::sys::{self, Registers};
 use crate::environments::virtual_time::wire::{Content, MachineError, Report, Step};
+use nix::unistd::{Pid, getsid};
 use std::io::{ErrorKind, Write};
 use syscalls::Sysno;
 
@@ -163,7 +164,8 @@ impl Program {
     }
 
     fn run_slice(&mut self, id: i32) -> Result<(), MachineError> {
-        let mut calls_left = self.schedule.between(1, SLICE_CALLS_MAX);
+        let calls_max = self.stalls.as_ref().map_or(SLICE_CALLS_MAX, |it| it.slice_calls_max);
+        let mut calls_left = self.schedule.between(1, calls_max);
         let mut free_calls = 0;
         while let Some(thread) = self.threads.get_mut(&id).filter(|it| it.wait.is_none()) {
             let (registers, mut signal) = (thread.registers, 0);
@@ -251,7 +253,10 @@ impl Program {
         let thread = self.thread(id);
         (thread.registers, thread.next) = (sys::registers(id)?, Next::Resume(0));
         match status >> 16 {
-            libc::PTRACE_EVENT_SECCOMP => thread.next = Next::Call,
+            libc::PTRACE_EVENT_SECCOMP => {
+                thread.next = Next::Call;
+                self.consider_stall(id);
+            }
             libc::PTRACE_EVENT_EXEC => self.after_exec(id)?,
             0 => self.handle_signal(id, libc::WSTOPSIG(status))?,
             event => {
@@ -263,6 +268,22 @@ impl Program {
             }
         }
         Ok(())
+    }
+
+    fn consider_stall(&mut self, id: i32) {
+        let Some(stalls) = &mut self.stalls else { return };
+        let Registers { orig_rax, rsp, .. } = self.threads[&id].registers;
+        // A command, such as an invariant, is not under test.
+        let is_command = !self.commands.is_empty()
+            && getsid(Some(Pid::from_raw(id)))
+                .is_ok_and(|it| self.commands.contains_key(&it.as_raw()));
+        if !is_command && let Some(length_ms) = stalls.draw_ms((orig_rax, rsp % 4096), self.now_ns)
+        {
+            let call = Sysno::new(orig_rax as usize).map_or("a system call", |it| it.name());
+            self.report.stalls.push(format!("thread {id} stalls for {length_ms} ms before {call}"));
+            let until_ns = self.now_ns + length_ms * 1_000_000;
+            self.thread(id).wait = Some(Wait { on: Awaited::Stall, until_ns });
+        }
     }
 
     /// Reading the time-stamp counter traps, and gets the virtual time. Other signals pass.

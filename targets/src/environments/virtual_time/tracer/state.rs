@@ -66,6 +66,8 @@ pub(super) enum Awaited {
     ChildExit,
     /// Requests of asynchronous I/O.
     Completions,
+    /// A fault holds it back.
+    Stall,
     /// A file lock, which is tried again after each wake-up.
     Lock,
     /// A parent waits until this child has called `exec`, or has ended.
@@ -225,6 +227,7 @@ pub(super) struct Program {
     pub(super) connections: Connections,
     pub(super) sockets: Sockets,
     pub(super) timers: Timers,
+    pub(super) stalls: Option<super::stalls::Stalls>,
     /// The completed requests of asynchronous I/O, by process and context.
     pub(super) io_contexts: BTreeMap<(i32, u64), VecDeque<[u64; 4]>>,
     /// By inode, each with its ends if it is connected.
@@ -284,6 +287,7 @@ impl Program {
             udp_sockets: BTreeMap::new(),
             sockets: Sockets::default(),
             timers: Timers::default(),
+            stalls: None,
             io_contexts: BTreeMap::new(),
             refusals: BTreeSet::new(),
             unix_names,

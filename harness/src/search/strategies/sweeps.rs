@@ -1,4 +1,4 @@
-//! Cases that lose or delay the reply to each kind of request between services. Pure.
+//! Cases with one fault that hits each kind of request, or each system call, in turn. Pure.
 //!
 //! Random faults seldom fall into the millisecond between a commit and its acknowledgement.
 
@@ -8,7 +8,7 @@ use crate::case::TestCase;
 use crate::search::symptom::Cause;
 use targets::seed::Seed;
 
-const FAULTS: [&str; 2] = ["lost-replies", "late-replies"];
+const FAULTS: [&str; 3] = ["lost-replies", "late-replies", "stall-threads"];
 /// Each fault gets one of the first cases, and then one in so many.
 const EVERY: u64 = 6;
 /// Enough for a turn of some twenty kinds of requests.
