@@ -130,7 +130,7 @@ impl Program {
             });
             match timer.target {
                 Target::Descriptor(number) => {
-                    self.add_expirations((id, number), &mut timer, count)?
+                    self.add_expirations((id, number), &mut timer, count)?;
                 }
                 Target::Signal { number, value, thread } => {
                     // As in Linux, a timer has at most one signal pending.
@@ -147,11 +147,8 @@ impl Program {
                 Target::Nobody => {}
             }
             self.timers.store(id, timer);
-            if timer.is_posix() {
-                self.settle()?;
-            }
         }
-        Ok(())
+        if self.may_have_signals { self.settle() } else { Ok(()) }
     }
 
     fn add_expirations(
