@@ -51,16 +51,18 @@ fn the_report_of_a_double_charge_shows_its_attempts_fault_and_log_lines() {
 #[test]
 fn each_fault_of_connections_finds_its_bug_in_simulation() {
     let Some(shop) = shop() else { return };
+    // A reset has to come between two commands, and end before the last retry.
+    let resets = "delay db to api 150ms".to_owned()
+        + &"; wait 1300ms; reset-connections on db for 200ms".repeat(3);
     for (fault, bug, message) in [
-        ("lost-replies", "claim-then-charge", "effect is missing"),
-        ("late-replies", "check-then-charge", "took effect 2 times"),
-        // A reset has to come between two commands.
-        ("delay db to api 150ms; wait 750ms; reset-connections", "claim-then-charge", "is missing"),
+        ("lost-replies on db; wait 4s", "claim-then-charge", "effect is missing"),
+        ("late-replies on db; wait 4s", "check-then-charge", "took effect 2 times"),
+        (&resets, "claim-then-charge", "effect is missing"),
     ] {
-        let steps = format!("--scenario=wait 1s; {fault} on db for 4s; wait 4s; heal");
+        let steps = format!("--scenario=wait 1s; {fault}; wait 200ms; heal; wait 2s; end");
         for (mode, expected, message) in [(bug, 1, message), ("atomic", 0, "VALID")] {
             let run = format!(
-                "run --on sim --time 9s --clients 20 --check converge-within=2s --set vary.mode={mode}"
+                "run --on sim --clients 20 --check converge-within=2s --set vary.mode={mode}"
             );
             let (code, text) = tribunal(shop.0.path(), &[words(&run), vec![&steps]].concat());
             assert!(code == expected && text.contains(message), "{fault} {mode}: {text}");

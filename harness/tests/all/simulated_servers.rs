@@ -169,14 +169,15 @@ fn stalled_threads_expose_a_race_and_the_report_names_the_call() {
 
 #[test]
 fn try_fails_if_the_same_requests_fail_in_both_runs() {
-    if !crate::real_servers::require_redis() {
+    if !require_python_servers() {
         return;
     }
-    let directory = describe(
-        "[system]\nname = 'mute'\nnodes = 1\n\
-         start = 'redis-server --protected-mode no --dir {data} --rename-command GET OTHER'\n\
-         [client]\nredis = 'redis://{ip}'",
-    );
+    let directory = describe(&format!(
+        "[system]\nname = 'mute'\nnodes = 1\nstart = 'python3 {SERVERS}/write_only.py'\n\
+         [client]\nhttp = 'http://{{ip}}:8080'\n\
+         read = {{ send = 'GET /{{key}}', ok = {{ 200 = '{{body}}', 404 = 'nil' }} }}\n\
+         write = {{ send = 'PUT /{{key}}?{{value}}', ok = 204 }}"
+    ));
     expect(&directory, "try --seed 7", 2, "requests fail without any fault");
 }
 

@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use targets::connections::{ConnectionFault, Hits};
 use targets::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, MemberChange,
     NodeEvent, NodeNews, ProcessSeen,
@@ -127,6 +128,8 @@ pub(crate) struct State {
     clocks: Vec<Running>,
     /// How far wall clocks alone were set, in milliseconds.
     walls_ms: Vec<i64>,
+    /// The active faults of connections and threads.
+    interceptions: BTreeSet<u32>,
     pub(crate) disks: Vec<Disk>,
     pub(crate) steps_us: Vec<u32>,
     pub(crate) voters: Vec<bool>,
@@ -158,6 +161,7 @@ impl Cluster {
             now_ns: 0,
             clocks: vec![Running::default(); all],
             walls_ms: vec![0; all],
+            interceptions: BTreeSet::new(),
             disks: vec![Disk::default(); all],
             steps_us: vec![0; all],
             voters: vec![true; all],
@@ -197,6 +201,7 @@ impl Cluster {
     pub(crate) fn is_whole(&self) -> bool {
         self.with(|state| {
             state.links.touched().next().is_none()
+                && state.interceptions.is_empty()
                 && state.clocks.iter().all(|running| running.clock == Clock::default())
                 && state.walls_ms.iter().all(|ahead_ms| *ahead_ms == 0)
                 && state.disks.iter().all(|disk| *disk == Disk::default())
@@ -393,6 +398,26 @@ impl Environment for Cluster {
             state.processes[usize::from(node.0)] = Process::Running;
             Ok(ProcessSeen::Serving { pid: state.pid(node) })
         })
+    }
+
+    fn begin_connection_fault(
+        &mut self,
+        id: u32,
+        _: &ConnectionFault,
+    ) -> Result<(), EnvironmentError> {
+        self.with(|state| state.interceptions.insert(id));
+        Ok(())
+    }
+
+    fn stall_threads(&mut self, id: u32, _: &[NodeId], _: u64) -> Result<(), EnvironmentError> {
+        self.with(|state| state.interceptions.insert(id));
+        Ok(())
+    }
+
+    fn end_interception(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
+        let mut hits = Hits::default();
+        hits.count = self.with(|state| state.interceptions.remove(&id)).into();
+        Ok(hits)
     }
 
     fn set_links(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
