@@ -152,19 +152,19 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
     }
     let submissions = Submissions::of(history);
     let comparison = submissions.compare(&listing);
+    if comparison.has_final_violation()
+        && listing.as_shared().is_some_and(|it| !submissions.compare(&it).has_final_violation())
+    {
+        let why = "several nodes list the same values: if they share a database, name only one in \
+                   `on` of [effects]";
+        return unknown(Reason::CommandFailed, why.to_owned());
+    }
     let found =
         comparison.final_violation().map_or_else(|| loss(&listing, &comparison), |it| Ok(Some(it)));
     let verdict = match found {
         Err((reason, why)) => return unknown(reason, why),
         Ok(None) => Verdict::Valid,
-        Ok(Some((values, mut sentence))) => {
-            if let [first, second, ..] = &listing.values[..]
-                && first == second
-                && !first.is_empty()
-            {
-                sentence += "; several nodes list the same values, so if they share a database, \
-                    name only one in `on` of [effects]";
-            }
+        Ok(Some((values, sentence))) => {
             let invocations = values.iter().map(|value| submissions.0[value].invoked);
             violation(evidence_at(history, invocations.collect()), sentence)
         }

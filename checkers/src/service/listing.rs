@@ -1,6 +1,7 @@
 //! The values that took effect, as a command prints them: one on each line, or a JSON array.
 
 use super::Record;
+use std::collections::BTreeSet;
 
 use crate::words::quoted;
 use serde::{Deserialize, Serialize};
@@ -71,6 +72,15 @@ impl Listing {
         }
         self.foreign_values += values.extract_if(.., |value| !is_submitted(*value)).count();
         self.values.push(values);
+    }
+
+    /// The last node's list alone, if the others may be earlier views of the same database.
+    pub(super) fn as_shared(&self) -> Option<Self> {
+        let (last, others) = self.values.split_last()?;
+        let all = BTreeSet::from_iter(last);
+        let is_view =
+            |list: &Vec<i64>| 2 * list.len() > last.len() && list.iter().all(|it| all.contains(it));
+        others.iter().all(is_view).then(|| Self { values: vec![last.clone()], ..self.clone() })
     }
 
     /// How many effects it has, including duplicates.

@@ -76,6 +76,11 @@ impl Record for Attempt {
 }
 
 impl Attempt {
+    /// Whether any request was sent a second time.
+    pub fn has_retry(history: &History) -> bool {
+        Self::by_operation(history).values().any(|attempts| attempts.len() > 1)
+    }
+
     /// The attempts of each retried operation, by the index of its invocation.
     pub fn by_operation(history: &History) -> BTreeMap<usize, Vec<Self>> {
         let mut operations = BTreeMap::<usize, Vec<Self>>::new();

@@ -29,7 +29,9 @@ fn verdict(expect: &[Guarantee], output: &str, stalled_ms: Option<u64>) -> &'sta
         }
     }
     let mut listing = Listing { expect: expect.to_vec(), stalled_ms, ..Listing::default() };
-    listing.add_output(output, |value| Submissions::of(&history).contains(value));
+    for output in output.split(';') {
+        listing.add_output(output, |value| Submissions::of(&history).contains(value));
+    }
     let event = listing.to_event(0, &mut history.symbols);
     history.push(event);
     effects::check("", &history, &Budget::default()).verdict.word()
@@ -70,6 +72,18 @@ fn a_doubtful_listing_is_no_loss_and_no_pass() {
 fn listings_are_read_as_tools_print_them() {
     for output in ["\u{feff}1\r\n2\r\n", " key\n-----\n  1\n  2\n", "[\n \"1\",\n \"2\"\n]"] {
         assert_eq!(verdict(&[], output, None), "valid", "{output}");
+    }
+}
+
+#[test]
+fn nodes_that_may_share_a_database_prove_no_duplicate() {
+    for (outputs, word) in [
+        ("[1];[2]", "valid"),
+        ("[1,2];[1,2,3]", "unknown"),
+        ("[1,2];[2,3]", "invalid"),
+        ("[1,1];[1,1]", "invalid"),
+    ] {
+        assert_eq!(verdict(&[], outputs, Some(1)), word, "{outputs}");
     }
 }
 

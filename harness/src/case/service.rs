@@ -2,10 +2,12 @@
 
 use super::TestCase;
 use crate::backends::{Nodes, Site, missing_feature};
+use crate::config::checks::{CheckSetting, FIRST_START};
 use checkers::service::test_command;
 use nemesis::registry::FaultType;
 use nemesis::scenario::{Roster, Scenario};
 use std::collections::BTreeMap;
+use std::time::Duration;
 use targets::catalogue::Interface;
 use workloads::catalogue::{Phases, Workload};
 use workloads::generator::from_fn;
@@ -57,7 +59,18 @@ impl TestCase {
 
     /// Whether power failures spare what the nodes wrote before the workload began.
     pub(crate) fn has_durable_setup(&self) -> bool {
-        self.is_exec() || workloads::submissions::are_used_by(self.workload)
+        (self.is_exec() || workloads::submissions::are_used_by(self.workload))
+            && !self.spec.checks.contains(&CheckSetting::Enable(FIRST_START.to_owned()))
+    }
+
+    /// Unless the user has set it, cuts the wait for late duplicates, which outlasts a hunt's case.
+    pub(crate) fn shorten_wait_for_duplicates(&mut self) {
+        if workloads::submissions::are_used_by(self.workload)
+            && !self.is_simulated()
+            && self.checks().duplicates_within.is_none()
+        {
+            self.spec.checks.push(CheckSetting::DuplicatesWithin(Duration::from_secs(1)));
+        }
     }
 
     /// Parses the steps of `tribunal do`, and holds them to the same guard rails as a scenario.

@@ -251,6 +251,7 @@ impl Types {
             switches.map(|name| (name, switch, "If false, findings do not fail the run"));
         let others = [
             ("first-start", switch, "If false, crash states leave out the first start"),
+            ("duplicates-within", text, "How long a complete listing of effects is watched"),
             ("converge-within", text, "How long nodes may lag after the faults are healed"),
             ("recover-within", text, "The longest allowed outage while no fault is active"),
             ("log-pattern", command, "Regular expressions for log lines that fail the run"),

@@ -15,6 +15,8 @@ durability, convergence, crashes, integrity, progress, recovery, all
     with false, findings are reported but do not fail the run
 converge-within=DURATION
     how long nodes may lag after the faults are healed [default: 30s]
+duplicates-within=DURATION
+    how long a complete listing of [effects] is watched [default: converge-within]
 recover-within=DURATION
     fail if an outage lasts longer than this while no fault is active
 first-start=false
@@ -29,8 +31,8 @@ pub(crate) const FACT: &str = "checks";
 const NAMES: [&str; 6] =
     ["durability", "convergence", "crashes", "integrity", "progress", "recovery"];
 
-const OTHER_KEYS: [&str; 5] =
-    ["all", FIRST_START, "converge-within", "recover-within", LOG_PATTERN];
+const OTHER_KEYS: [&str; 6] =
+    ["all", FIRST_START, "duplicates-within", "converge-within", "recover-within", LOG_PATTERN];
 
 /// Whether a system has to recover from a crash during its first start.
 pub(crate) const FIRST_START: &str = "first-start";
@@ -63,6 +65,7 @@ pub(crate) enum CheckSetting {
     Enable(String),
     Disable(String),
     ConvergeWithin(Duration),
+    DuplicatesWithin(Duration),
     RecoverWithin(Duration),
     LogPattern(String),
 }
@@ -73,6 +76,7 @@ impl FromStr for CheckSetting {
     fn from_str(text: &str) -> Result<Self, ChecksError> {
         let setting = match text.split_once('=').ok_or(ChecksError::Syntax)? {
             ("converge-within", value) => duration(value).map(Self::ConvergeWithin),
+            ("duplicates-within", value) => duration(value).map(Self::DuplicatesWithin),
             ("recover-within", value) => duration(value).map(Self::RecoverWithin),
             (LOG_PATTERN, value) => compile(value).map(|_| Self::LogPattern(value.to_owned())),
             (key, _) if !["all", FIRST_START].contains(&key) && !NAMES.contains(&key) => {
@@ -93,6 +97,7 @@ impl fmt::Display for CheckSetting {
             Self::Enable(check) => write!(f, "{check}=true"),
             Self::Disable(check) => write!(f, "{check}=false"),
             Self::ConvergeWithin(time) => write!(f, "converge-within={}s", time.as_secs_f64()),
+            Self::DuplicatesWithin(time) => write!(f, "duplicates-within={}s", time.as_secs_f64()),
             Self::RecoverWithin(time) => write!(f, "recover-within={}s", time.as_secs_f64()),
             Self::LogPattern(pattern) => write!(f, "{LOG_PATTERN}={pattern}"),
         }
@@ -105,6 +110,7 @@ pub(crate) struct Checks {
     /// The checks whose findings are shown and do not change the verdict.
     relaxed: Vec<&'static str>,
     pub(crate) converge_within: Duration,
+    pub(crate) duplicates_within: Option<Duration>,
     pub(crate) recover_within: Option<Duration>,
     pub(crate) log_patterns: Vec<Regex>,
 }
@@ -112,7 +118,13 @@ pub(crate) struct Checks {
 impl Default for Checks {
     fn default() -> Self {
         let (relaxed, log_patterns) = (Vec::new(), Vec::new());
-        Self { relaxed, converge_within: CONVERGE_WITHIN, recover_within: None, log_patterns }
+        Self {
+            relaxed,
+            converge_within: CONVERGE_WITHIN,
+            duplicates_within: None,
+            recover_within: None,
+            log_patterns,
+        }
     }
 }
 
@@ -154,6 +166,7 @@ impl Checks {
     fn apply(&mut self, setting: &CheckSetting) -> Result<(), ChecksError> {
         match setting {
             CheckSetting::ConvergeWithin(time) => self.converge_within = *time,
+            CheckSetting::DuplicatesWithin(time) => self.duplicates_within = Some(*time),
             CheckSetting::RecoverWithin(time) => self.recover_within = Some(*time),
             CheckSetting::LogPattern(pattern) => {
                 self.log_patterns.push(compile(pattern).map_err(ChecksError::Value)?);

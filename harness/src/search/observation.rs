@@ -20,7 +20,7 @@ use crate::verdict::recovery::is_abandoned_removal;
 use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
 use checkers::history::{EventType, History, Process};
 use checkers::reason::Reason;
-use checkers::service::{Attempt, Record};
+use checkers::service::Attempt;
 use checkers::verdict::Judgement;
 use checkers::verdict::Verdict;
 use reports::Warnings;
@@ -151,8 +151,8 @@ impl Observation {
     fn new(case: TestCase, history: History, mut judgements: Vec<Judgement>) -> Self {
         let mut observed = Self::without_history(case, CaseOutcome::Valid);
         let main_ns = observed.count(&history);
-        observed.has_retried = (!observed.case.retry_limits().is_empty())
-            .then(|| Attempt::all_in(&history).next().is_some());
+        observed.has_retried =
+            (!observed.case.retry_limits().is_empty()).then(|| Attempt::has_retry(&history));
         if observed.case.spec.events {
             observed.features = features::of_history(&history);
             observed.slowest_operation_ms = slowest_operation_ms(&history);

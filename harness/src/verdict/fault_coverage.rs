@@ -12,7 +12,7 @@ use crate::terminal::screen::{harmless, harmless_sentence};
 use checkers::history::History;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use checkers::reason::Reason;
-use checkers::service::{Attempt, Record};
+use checkers::service::Attempt;
 use nemesis::catalogue::{self, Class, Entry};
 use nemesis::plan::PlannedFault;
 use std::collections::{BTreeMap, BTreeSet};
@@ -234,7 +234,7 @@ impl FaultCoverage {
 
     /// Adds the rules for retries and for `tribunal exec`.
     pub(crate) fn for_service(mut self, case: &TestCase, history: &History) -> Self {
-        if !case.retry_limits().is_empty() && Attempt::all_in(history).next().is_none() {
+        if !case.retry_limits().is_empty() && !Attempt::has_retry(history) {
             let text = "no request was retried, so `retry` was not tested (use faults that lose \
                 replies, such as lost-replies)";
             let list = if self.requested == 0 { &mut self.warnings } else { &mut self.reasons };

@@ -126,6 +126,7 @@ fn an_invariant_fails_a_run_with_its_output_unless_it_cannot_run() {
 fn an_invariant_cannot_hold_by_accident() {
     for (verify, result) in [
         ("{ run = 'echo invalid', contains = 'valid' }", (1, "whole word")),
+        ("'redis-cli -h db -p 1 ping'", (2, "could not run")),
         ("'echo no | grep yes'", (64, "sh -c")),
     ] {
         let Some(shop) = shop() else { return };
@@ -147,6 +148,7 @@ fn a_power_failure_spares_the_setup_but_not_unsynced_effects() {
     expect(&shop, "", steps, (1, "effect is missing"));
     shop.edit("tribunal.toml", "exactly-once", "at-most-once");
     expect(&shop, "", steps, (0, "verify"));
+    expect(&shop, "--check first-start=true", steps, (1, "verify failed"));
 }
 
 #[test]
@@ -174,4 +176,15 @@ fn init_writes_a_service_that_can_be_loaded() {
         assert!(file.effects.is_some() && written.contains(part), "{written}");
         assert_ne!(tribunal(directory.path(), &words(init)).0, 0, "it overwrites nothing");
     }
+}
+
+#[test]
+fn a_duplicate_is_found_long_after_the_listing_was_complete() {
+    let Some(shop) = shop() else { return };
+    let late =
+        format!("echo >>\"$1/calls\"; {LISTING}\n[ $(wc -l <\"$1/calls\") -lt 9 ] || {LISTING}");
+    shop.write("late.sh", &late);
+    shop.edit("tribunal.toml", LISTING, "sh late.sh {data}");
+    expect(&shop, "--check converge-within=2m", "wait 0s", (1, "took effect 2 times"));
+    expect(&shop, "--check duplicates-within=1s", "wait 0s", (0, "0 duplicated"));
 }

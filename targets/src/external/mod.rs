@@ -24,6 +24,7 @@
 pub mod answer;
 pub mod assertions;
 pub mod clients;
+mod conditions;
 pub mod description;
 pub mod diagnosis;
 mod effects;

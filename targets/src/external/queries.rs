@@ -1,7 +1,8 @@
-//! Runs listings and invariants, and tells a false condition from a command that could not run.
+//! Runs listings and invariants.
 
 use super::clients::BODY_BYTES_MAX;
-use super::operator::{MISMATCH, Operator, shown};
+use super::conditions::{accidental_match, is_false_condition};
+use super::operator::{Operator, shown};
 use super::steps::{Step, Timeout};
 use crate::inspection::{CommandResult, OUTPUT_BYTES_MAX, Query};
 use crate::links::NodeId;
@@ -49,41 +50,19 @@ impl Operator {
                 result.error = Some(format!("its output reaches the limit of {} MiB", limit >> 20));
             }
             Ok(output)
-                if step.contains.as_ref().is_some_and(|it| is_only_inside_words(it, &output)) =>
+                if let Some(mismatch) =
+                    step.contains.as_ref().and_then(|it| accidental_match(it, &output)) =>
             {
-                let wanted = step.contains.as_deref().unwrap_or_default();
-                result.error = Some(format!("{MISMATCH} {wanted:?} as a whole word"));
-                (result.is_violation, result.output) = (true, output);
+                (result.error, result.is_violation) =
+                    (Some(mismatch.to_string()), mismatch.is_certain());
+                result.output = output;
             }
             Ok(output) => result.output = output,
             Err(error) => {
-                result.is_violation = is_false_condition(step, &error.why);
+                result.is_violation = is_false_condition(step, &error.why, &error.output);
                 (result.error, result.output) = (Some(error.why), error.output);
             }
         }
         result
     }
-}
-
-/// `test`, `grep`, `diff`, `psql` and Python exit with 2 if they cannot do their job, and a shell
-/// with 126 or more.
-fn is_false_condition(step: &Step, why: &str) -> bool {
-    let number = |prefix| why.strip_prefix(prefix)?.parse::<u16>().ok();
-    match step.contains {
-        Some(_) => why.starts_with(MISMATCH),
-        None => {
-            matches!(number("exit code "), Some(1 | 3..=123))
-                || matches!(number("status "), Some(409 | 412 | 417 | 422 | 500))
-        }
-    }
-}
-
-/// `0` in `10`, or `valid` in `invalid`, must not satisfy an invariant.
-fn is_only_inside_words(wanted: &str, output: &str) -> bool {
-    let joins = |left: &str, right: &str| {
-        left.ends_with(char::is_alphanumeric) && right.starts_with(char::is_alphanumeric)
-    };
-    let is_inside =
-        |(at, _)| joins(&output[..at], wanted) || joins(wanted, &output[at + wanted.len()..]);
-    output.contains(wanted) && output.match_indices(wanted).all(is_inside)
 }

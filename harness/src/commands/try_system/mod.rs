@@ -56,6 +56,10 @@ pub(super) fn try_system(
         tried.run.remove_if_unused();
         return conclude(determinism::compare_two_runs(tried.spec.system, seed));
     }
+    if seed.is_some() {
+        tried.run.remove_if_unused();
+        return conclude(Err(Failure::Usage("--seed applies only with --on sim".to_owned())));
+    }
     tried.spec.launch(&tried.run, |site| {
         let ending = talk(&tried, site);
         // Nothing of it is worth keeping but what was said.

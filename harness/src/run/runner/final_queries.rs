@@ -10,8 +10,6 @@ use std::time::Duration;
 use targets::inspection::{CommandResult, Evaluation, Query};
 
 const PAUSE: Duration = Duration::from_millis(500);
-/// A complete listing must stay the same for so long, because a duplicate may be under way.
-const QUIET: Duration = Duration::from_secs(1);
 /// A shrinking backlog is awaited for so many times `converge-within`.
 const BACKLOG_FACTOR: u32 = 60;
 
@@ -21,6 +19,8 @@ pub(super) struct FinalQueries {
     effects: Option<(Submissions, Vec<Guarantee>)>,
     has_verify: bool,
     patience: Duration,
+    /// A complete listing must stay the same for so long, since a redelivery may be pending.
+    quiet: Duration,
     /// When the current query first ended.
     first_ns: Option<u64>,
     /// The longest listing, and when it was first seen.
@@ -32,11 +32,13 @@ impl FinalQueries {
         let Some(file) = case.system.configuration.map(|it| &it.description) else {
             return Self::default();
         };
+        let checks = case.checks();
         let effects = file.effects.as_ref().filter(|_| !case.is_exec());
         Self {
             effects: effects.map(|it| (Submissions::of(history), it.expect.clone())),
             has_verify: !file.cluster.verify.is_empty(),
-            patience: case.checks().converge_within,
+            patience: checks.converge_within,
+            quiet: checks.duplicates_within.unwrap_or(checks.converge_within),
             ..Self::default()
         }
     }
@@ -78,12 +80,12 @@ impl FinalQueries {
             self.longest.map_or(waited, |(_, since_ns)| Duration::from_nanos(now_ns - since_ns));
         listing.stalled_ms = (stalled >= self.patience).then_some(stalled.as_millis() as u64);
         let comparison = submissions.compare(&listing);
-        let is_decided =
-            comparison.has_final_violation() || comparison.is_complete() && stalled >= QUIET;
-        if is_decided && listing.error.is_none()
-            || stalled >= self.patience
-            || waited >= self.patience.saturating_mul(BACKLOG_FACTOR)
-        {
+        let wait = match listing.error {
+            None if comparison.has_final_violation() => Duration::ZERO,
+            None if comparison.is_complete() => self.quiet,
+            _ => self.patience.max(self.quiet),
+        };
+        if stalled >= wait || waited >= self.patience.max(wait).saturating_mul(BACKLOG_FACTOR) {
             recorder.record(now_ns, &listing);
             (self.effects, self.first_ns) = (None, None);
         }

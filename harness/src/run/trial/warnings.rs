@@ -53,6 +53,13 @@ pub(super) fn of_setup(case: &TestCase, site: &Site) -> Warnings {
             found.warn(Reason::EnvironmentLimit, deployment.link_warnings());
         }
     }
+    let spared = "power failures spare the setup; to test it too: --check first-start=true";
+    let loses_power = case.faults.iter().any(|it| it.needs.contains(&Need::Disk))
+        || case.scenarios().iter().any(|it| it.needs(Need::Disk));
+    found.note(
+        Reason::EnvironmentLimit,
+        (case.has_durable_setup() && loses_power).then(|| spared.to_owned()),
+    );
     found.warn(Reason::AssertionsNotCollected, assertions::warning(case));
     found
 }

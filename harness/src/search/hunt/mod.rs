@@ -45,6 +45,9 @@ const STORED_CHECK_BUDGET: Duration = Duration::from_secs(30);
 /// A tentative run may take as long as the rest of the calibration, or this long.
 const TENTATIVE_MIN: Duration = Duration::from_secs(5);
 
+/// One case in so many waits for duplicates as long as a run does.
+const LATE_DUPLICATES_EVERY: u64 = 3;
+
 const POLL: Duration = Duration::from_millis(50);
 const SAVE_EVERY: Duration = Duration::from_secs(2);
 const EXCHANGE_EVERY: Duration = Duration::from_secs(30);
@@ -228,7 +231,8 @@ impl Search<'_> {
             let Some(_slot) = self.runner.capacity.acquire(Purpose::Case, &stop) else {
                 return Ok(None);
             };
-            let case = &self.continuing(case.clone());
+            let case = &mut self.continuing(case.clone());
+            case.shorten_wait_for_duplicates();
             // A system that rejects a setting would use up every timeout of the run.
             let (began, is_tentative) = (Instant::now(), calibration == Calibration::Tentative);
             let limit = is_tentative.then(|| *counted_time.get_or_init(|| self.began.elapsed()));
@@ -307,7 +311,10 @@ impl Search<'_> {
         let index = journal.subject.shard.index(position);
         let (seed, known) = (Seed(case_seed(journal.seed, index)), journal.known_causes(position));
         journal.knowledge.pursued_events = journal.pursued_events();
-        let case = self.hunt.strategy.propose(seed, &mut journal.knowledge, &known)?;
+        let mut case = self.hunt.strategy.propose(seed, &mut journal.knowledge, &known)?;
+        if !(position + 1).is_multiple_of(LATE_DUPLICATES_EVERY) {
+            case.shorten_wait_for_duplicates();
+        }
         let needs_faults =
             journal.knowledge.profile.as_ref().is_some_and(|it| !it.faults.is_empty());
         if !self.is_in_memory {

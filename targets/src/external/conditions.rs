@@ -1,0 +1,133 @@
+//! Tells whether an invariant holds, is false, or could not be tested. Pure.
+
+use super::operator::MISMATCH;
+use super::steps::Step;
+use regex::Regex;
+use std::sync::LazyLock;
+
+/// Many clients exit with 1 whatever went wrong, so only the message tells.
+static OPERATIONAL_ERROR: LazyLock<Regex> = LazyLock::new(|| {
+    let pattern = r#"(?ix)
+        (could\ ?n[o']t|can\ ?n?[o']t|unable\ to|failed\ to)\ (connect|resolve|translate)
+        | connection\ (refused|reset|timed\ out|closed|error) | closed\ the\ connection
+        | no\ route\ to\ host | network\ is\ unreachable | no\ such\ host | unknown\ (server\ )?host
+        | name\ or\ service\ not\ known | failure\ in\ name\ resolution | deadline\ exceeded
+        | \bE(CONNREFUSED|CONNRESET|NOTFOUND|TIMEDOUT)\b
+        | authentication\ failed | (access|permission)\ denied | command\ not\ found
+        | sh:\ .*:\ not\ found
+        | syntax\ ?error | SQL\ syntax | (relation|column|table|database)\ \S+\ does\ ?n[o']t\ exist
+        | no\ such\ (table|column) | \b(Import|ModuleNotFound|Name|Timeout)Error\b
+        | cannot\ find\ module"#;
+    Regex::new(pattern).expect("the pattern is valid")
+});
+
+/// Why an output does not satisfy `contains`, although it has that text.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Mismatch {
+    #[error("{MISMATCH} {0:?} as a whole word or number")]
+    OtherValue(String),
+    #[error(
+        "its output has {0} only among other text; print only the number, \
+         or add its label to `contains`"
+    )]
+    AmbiguousNumber(String),
+}
+
+impl Mismatch {
+    pub(super) fn is_certain(&self) -> bool {
+        matches!(self, Self::OtherValue(_))
+    }
+}
+
+/// `test`, `grep`, `diff`, `psql` and Python exit with 2 if they cannot do their job, and a shell
+/// with 126 or more.
+pub(super) fn is_false_condition(step: &Step, why: &str, output: &str) -> bool {
+    let number = |prefix| why.strip_prefix(prefix)?.parse::<u16>().ok();
+    let is_false = match step.contains {
+        Some(_) => why.starts_with(MISMATCH),
+        None => {
+            matches!(number("exit code "), Some(1 | 3..=123))
+                || matches!(number("status "), Some(409 | 412 | 417 | 422 | 500))
+        }
+    };
+    is_false && !OPERATIONAL_ERROR.is_match(output)
+}
+
+/// Neither `valid` in `invalid`, nor `0` in `0.50` or in a warning, may satisfy an invariant.
+pub(super) fn accidental_match(wanted: &str, output: &str) -> Option<Mismatch> {
+    let is_whole = |(at, _)| {
+        !continues(&output[..at], wanted) && !continues(wanted, &output[at + wanted.len()..])
+    };
+    // A text with placeholders is not found here, and was compared after their expansion.
+    let has_whole = !output.contains(wanted) || output.match_indices(wanted).any(is_whole);
+    let numbers = Vec::from_iter(output.lines().filter_map(decimal));
+    match decimal(wanted) {
+        Some(number) if numbers.contains(&number) => None,
+        Some(_) if numbers.is_empty() && has_whole => {
+            Some(Mismatch::AmbiguousNumber(wanted.to_owned()))
+        }
+        None if has_whole => None,
+        _ => Some(Mismatch::OtherValue(wanted.to_owned())),
+    }
+}
+
+/// A number without trailing zeroes. Floats would confuse large integers.
+fn decimal(text: &str) -> Option<&str> {
+    let text = Some(text.trim()).filter(|it| it.parse().is_ok_and(f64::is_finite))?;
+    Some(if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { text })
+}
+
+/// Whether one word or number spans the end of `left` and the beginning of `right`.
+fn continues(left: &str, right: &str) -> bool {
+    let is_word = |it: char| it.is_alphanumeric() || it == '_';
+    let has_fraction = right
+        .strip_prefix('.')
+        .is_some_and(|it| it.trim_start_matches('0').starts_with(char::is_numeric));
+    left.ends_with(is_word) && right.starts_with(is_word)
+        || left.ends_with(char::is_numeric) && has_fraction
+        || left.ends_with(['.', '-']) && right.starts_with(char::is_numeric)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Step, accidental_match, is_false_condition};
+
+    #[test]
+    fn a_part_of_another_value_is_no_match() {
+        for (wanted, output, is_violation) in [
+            ("0", " sum\n-----\n 0.00\n(1 row)\n", None),
+            ("ok", r#"{"status":"ok"}"#, None),
+            ("sum=0", "sum=0.00.", None),
+            ("0", "0.50\n", Some(true)),
+            ("5", "-5", Some(true)),
+            ("sum=0", "sum=0.05", Some(true)),
+            ("ok", "not_ok", Some(true)),
+            ("0", "warning: 0 indexes\n7\n", Some(true)),
+            ("0", "lost=0 duplicated=3", Some(false)),
+        ] {
+            assert_eq!(
+                accidental_match(wanted, output).map(|it| it.is_certain()),
+                is_violation,
+                "{output}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_client_that_cannot_do_its_job_proves_nothing() {
+        for (output, is_false) in [
+            ("Could not connect to Redis at db:1: Connection refused", false),
+            ("ERROR 2002 (HY000): Can't connect to server on 'db' (115)", false),
+            ("ERROR:  relation \"ledger\" does not exist", false),
+            ("ModuleNotFoundError: No module named 'psycopg2'", false),
+            ("AssertionError: order 7 does not exist", true),
+            ("", true),
+        ] {
+            assert_eq!(
+                is_false_condition(&Step::default(), "exit code 1", output),
+                is_false,
+                "{output}"
+            );
+        }
+    }
+}
