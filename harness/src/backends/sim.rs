@@ -52,7 +52,12 @@ impl Backend for Simulator {
     }
 
     fn diagnose(&self, _: Option<&str>) -> Result<Ending, Failure> {
-        say("bundled systems have no requirements; for your own, use: tribunal try --on sim");
+        say("bundled systems have no requirements");
+        if let Some(why) = targets::environments::virtual_time::why_unavailable() {
+            say(&format!("your own programs cannot be simulated: {why}"));
+            return Ok(Ending::Unknown);
+        }
+        say("your own programs can be simulated here; to check one: tribunal try --on sim");
         Ok(Ending::Valid)
     }
 

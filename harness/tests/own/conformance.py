@@ -209,6 +209,119 @@ def check_named_pipes():
     yield os.write(pipe, b"x"), os.read(pipe, 9), attempt(os.mkfifo, "fifo"), os.unlink("fifo")
 
 
+def check_clocks():
+    clocks, now = [time.process_time, time.thread_time, lambda: os.times().user], words(0, 0)
+    before = [it() for it in clocks]
+    time.sleep(0.5)
+    yield [0 <= it() - old < 0.25 for it, old in zip(clocks, before, strict=True)]
+    while time.thread_time() < before[1] + 0.005:
+        pass
+    yield time.clock_gettime(time.pthread_getcpuclockid(threading.get_ident())) > before[1]
+    yield call("clock_gettime", 99, now), call("clock_getres", 99, now), call("syscall", 230, 99, 0, now, 0)
+    yield call("syscall", 96, now, 0), abs(now[0] - time.time()) < 20, abs(call("syscall", 201, 0) - now[0]) < 20
+    yield call("syscall", 35, words(0, -1), 0), call("syscall", 35, 1, 0), call("clock_nanosleep", 0, 1, now, 0)
+    yield signal.alarm(100), signal.alarm(0) > 50, call("getitimer", 9, words(0, 0, 0, 0))
+
+
+def check_machine():
+    buffer = words(*[0] * 128)
+    yield call("getrandom", buffer, 16, 0), call("getrandom", buffer, 1, 64), call("syscall", 318, 1, 1, 0)
+    yield call("getrusage", 0, buffer), call("getrusage", 9, buffer), call("sysinfo", buffer), buffer[4] > 0
+    yield call("sched_getaffinity", 0, 1024, buffer), call("sched_setaffinity", 0, 1024, buffer)
+    yield call("sched_getaffinity", 0, 3, buffer), call("syscall", 309, buffer, 0, 0), call("sched_yield")
+    yield call("sched_rr_get_interval", 0, buffer), call("sched_setparam", 0, words(0)), call("chroot", b"/")
+
+
+def check_futexes():
+    word, soon = words(7), words(0, MS)
+    for arguments in [(0, 8, 0), (0, 7, soon), (0, 7, words(-1, 0)), (1, 1, 0), (9, 7, soon, 0, 1), (9, 7, 0, 0, 0)]:
+        yield call("syscall", 202, word, *arguments)
+    yield call("syscall", 202, word, 4, 1, 1, words(0), 8), call("syscall", 202, ctypes.addressof(word) + 1, 1, 1)
+    mutex, attributes, results = words(*[0] * 5), words(0), []
+    call("pthread_mutexattr_setprotocol", attributes, 1)
+    yield call("pthread_mutex_init", mutex, attributes), call("pthread_mutex_lock", mutex)
+    for name in ["trylock", "timedlock", "lock"]:
+        thread = threading.Thread(target=lambda it=name: results.append(call(f"pthread_mutex_{it}", mutex, soon)))
+        thread.start()
+        thread.join(0.1 if name == "lock" else None)
+    yield len(results), call("pthread_mutex_unlock", mutex), thread.join(), results
+
+
+def check_semaphores():
+    semaphore = call("semget", 0, 1, 0o600)
+    take, try_take, give = (struct.pack("hhh", 0, *it) for it in [(-1, 0), (-1, 0o4000), (1, 0)])
+    yield call("semop", semaphore, try_take, 1), call("semtimedop", semaphore, take, 1, words(0, 30 * MS))
+    threading.Timer(0.05, call, ["semop", semaphore, give, 1]).start()
+    yield call("semop", semaphore, take, 1), call("semctl", semaphore, 0, 0), call("semop", semaphore, take, 1)
+
+
+def check_children_and_signals():
+    child, slept = os.posix_spawn("/bin/sleep", ["sleep", "100"], {}), []
+    sleeper = threading.Thread(target=lambda: slept.append(call("usleep", 300_000)))
+    sleeper.start()
+    signal.siginterrupt(signal.SIGALRM, True)
+    signal.setitimer(signal.ITIMER_REAL, 0.05, 0.05)
+    nothing = words(*[0] * 16)
+    results = [call("waitpid", child, 0, 0), call("pause"), call("sigsuspend", nothing)]
+    results += [call("sigtimedwait", nothing, 0, words(20, 0)), call("sem_wait", nothing)]
+    signal.setitimer(signal.ITIMER_REAL, 0)
+    yield results, sleeper.join(), slept, call("sigtimedwait", words(*[0] * 16), 0, words(0, MS))
+    yield os.waitpid(child, os.WNOHANG), call("kill", child, 0), call("kill", child, 99), call("kill", child, 15)
+    yield os.waitid(os.P_PID, child, os.WEXITED | os.WNOWAIT).si_status, os.waitpid(child, 0)[1]
+    yield attempt(os.wait), call("kill", child, 15), attempt(os.execv, "/absent", ["absent"])
+    code = "import _thread, os, time; _thread.start_new_thread(time.sleep, (99,)); os.execv('/bin/false', ['x'])"
+    yield os.spawnv(os.P_WAIT, sys.executable, [sys.executable, "-c", code])
+
+
+def check_polls():
+    (source, sink), poller, epoll = os.pipe(), select.poll(), select.epoll()
+    for descriptor in [source, sink, 999]:
+        poller.register(descriptor)
+    epoll.register(source, select.EPOLLIN | select.EPOLLET)
+    yield [it[1] for it in poller.poll(1)], attempt(is_readable, 999), call("select", -1, 0, 0, 0, 0)
+    yield call("epoll_wait", epoll.fileno(), words(0, 0), 0, 1), call("epoll_wait", 999, words(0, 0), 1, 1)
+    yield attempt(os.read, sink, 1), attempt(os.write, source, b"x"), os.read(source, 0)
+    yield os.writev(sink, [b"a", b"b"]), len(epoll.poll(20)), epoll.poll(0.01), os.close(sink)
+    yield os.readv(source, [bytearray(1), bytearray(9)]), [it[1] for it in poller.poll(1)], is_readable(source)
+
+
+def check_errors_of_sockets():
+    (one, other), fresh = tcp_pair(), socket.socket()
+    yield attempt(fresh.recv, 1), attempt(fresh.send, b"x"), attempt(fresh.getpeername), attempt(fresh.accept)
+    yield attempt(fresh.bind, ("192.0.2.1", 1)), attempt(fresh.connect, (IP, 1)), attempt(one.connect, (IP, 1))
+    yield attempt(one.recv, 1, socket.MSG_DONTWAIT), other.send(b"ab"), one.recv(9, socket.MSG_PEEK), one.recvfrom(9)
+    one.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("qq", 0, 20_000))
+    yield attempt(one.recv, 1), attempt(one.setsockopt, socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 0)
+    for option in [socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL, socket.TCP_KEEPCNT]:
+        one.setsockopt(socket.IPPROTO_TCP, option, 1)
+    yield one.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1), is_readable(one, 2.5)
+    one.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    yield one.close(), attempt(other.recv, 1)
+
+
+def check_datagrams():
+    udp, payload = socket.socket(type=socket.SOCK_DGRAM), words(5)
+    yield attempt(udp.send, b"x")
+    udp = socket.socket(type=socket.SOCK_DGRAM)
+    yield udp.bind((IP, 7005)), udp.connect((IP, 7005)), attempt(udp.send, PAYLOAD), udp.send(b"abc"), udp.recvmsg(2)
+    vector = words(ctypes.addressof(payload), 8)
+    headers = words(*[0, 0, ctypes.addressof(vector), 1, 0, 0, 0, 0] * 3)
+    yield call("sendmmsg", udp.fileno(), headers, 2, 0), headers[7::8], call("recvmmsg", udp.fileno(), headers, 2, 0, 0)
+    yield call("recvmmsg", udp.fileno(), headers, 3, socket.MSG_DONTWAIT, 0)
+
+
+def check_name_resolution():
+    for host in [socket.gethostname(), "localhost"]:
+        yield socket.getaddrinfo(host, 80, socket.AF_INET, socket.SOCK_STREAM, 0, socket.AI_ADDRCONFIG)[0]
+    yield socket.gethostbyaddr(IP)[0], socket.getfqdn(), [name for _, name in socket.if_nameindex() if name == "eth0"]
+    yield libc.getaddrinfo(b"absent.invalid", None, None, words(0)) < 0
+
+
+def check_file_notifications():
+    watcher = call("inotify_init1", 0)
+    yield call("inotify_add_watch", watcher, b".", 0x100), Path("new").touch(), os.read(watcher, 99)[16:19]
+
+
 os.chdir(DATA)
 for name, check in list(globals().items()):
     for result in check() if name.startswith("check_") else []:

@@ -26,6 +26,8 @@ pub struct ProgramOutput {
     pub files: BTreeSet<String>,
     /// The system calls, options and files that were refused or had no effect.
     pub refusals: BTreeSet<String>,
+    /// The assertion records of each node, and last those of the clients.
+    pub(crate) assertions: Vec<Vec<u8>>,
 }
 
 impl ProgramOutput {
@@ -33,7 +35,11 @@ impl ProgramOutput {
     pub const EPOCH_SECONDS: u64 = 1_893_456_000;
 
     pub(crate) fn new(nodes: usize) -> Self {
-        Self { logs: vec![String::new(); nodes], ..Self::default() }
+        Self {
+            logs: vec![String::new(); nodes],
+            assertions: vec![Vec::new(); nodes],
+            ..Self::default()
+        }
     }
 
     pub(crate) fn log(&mut self, node: usize, world_ns: u64, bytes: &[u8]) {

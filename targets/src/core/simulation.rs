@@ -4,6 +4,7 @@ pub use crate::core::program_output::ProgramOutput;
 
 use crate::environment::Environment;
 use crate::links::NodeId;
+use crate::seed::Seed;
 use checkers::history::trace::Trace;
 use checkers::history::{Op, Outcome};
 use serde::{Deserialize, Serialize};
@@ -69,6 +70,9 @@ pub trait Simulation: Environment {
 
     /// See [`World::take_trace`](crate::sim::World::take_trace).
     fn take_trace(&mut self) -> Option<Trace>;
+
+    /// Draws all further delays, schedules and random numbers from another seed.
+    fn reseed(&mut self, _seed: Seed) {}
 
     /// Lets a bundled system report [events](Environment::events). Call it before a node starts.
     fn watch_events(&mut self) {}

@@ -10,7 +10,7 @@ use crate::core::simulation::Simulation;
 use crate::environment::Capabilities;
 use crate::environments::linux::namespace::address;
 use crate::environments::servers::{self, Launches, Lines, ServerWorld, Transport};
-use crate::environments::virtual_time::{ASSERTIONS_FILE, DATA_DIRECTORY, Launch, ProcessSpec};
+use crate::environments::virtual_time::{ASSERTIONS, DATA_DIRECTORY, Launch, ProcessSpec};
 use crate::links::LinkMatrix;
 use crate::system::SimulationSpec;
 use std::collections::BTreeMap;
@@ -20,8 +20,9 @@ use std::io;
 /// Any other variable of the user's shell would make a replay depend on that shell.
 const INHERITED: [&str; 2] = ["HOME", "PATH"];
 
-const FIXED: [(&str, &str); 5] = [
-    ("ANTITHESIS_SDK_LOCAL_OUTPUT", ASSERTIONS_FILE),
+const FIXED: [(&str, &str); 6] = [
+    ("ANTITHESIS_OUTPUT_DIR", ASSERTIONS.0),
+    ("ANTITHESIS_SDK_LOCAL_OUTPUT", ASSERTIONS.1[0]),
     ("LANG", "C.UTF-8"),
     // A cache that one run writes would change what the next one does.
     ("PYTHONDONTWRITEBYTECODE", "1"),

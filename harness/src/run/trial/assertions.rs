@@ -9,6 +9,7 @@ use checkers::assertions::Finding;
 use serde::Deserialize;
 use targets::external::SystemConfig;
 use targets::external::assertions::{Assertions, services_without_output};
+use targets::sim::ProgramOutput;
 
 /// Starts to collect, before the nodes start. Bundled systems have no such assertions.
 pub(super) fn start(case: &TestCase, run: &RunDir) -> Result<Option<Assertions>, Failure> {
@@ -44,4 +45,9 @@ pub(super) fn warning(case: &TestCase) -> Option<String> {
 pub(super) fn record(assertions: Option<Assertions>, run: &RunDir, recorded: &mut Recorded) {
     let findings = assertions.map(|it| it.finish(&run.file("clients.log"))).unwrap_or_default();
     late_notes::append(run, recorded, &findings, Finding::to_event);
+}
+
+/// The same for simulated programs.
+pub(super) fn record_simulated(output: &ProgramOutput, run: &RunDir, recorded: &mut Recorded) {
+    late_notes::append(run, recorded, &Assertions::of_simulation(output).0, Finding::to_event);
 }

@@ -43,6 +43,7 @@ use nemesis::catalogue::{Entry, fault};
 use nemesis::scenario::Scenario;
 use reports::{RunFacts, Warnings};
 use std::fs::File;
+use targets::external::assertions::Assertions;
 
 /// Runs a test in this process, without the faults that the site does not support.
 pub(crate) fn run_test(case: &TestCase, run: &RunDir, site: &Site) -> Result<Ending, Failure> {
@@ -189,7 +190,10 @@ impl Trial<'_> {
                 let (simulated, left) =
                     simulated::take_place(self.case, run, None, Some(&hub), &stop, &mut progress)?;
                 if let Some(hub) = hub.get() {
-                    events::EventsFile::new(&of_setup, self.site, Some(hub)).write(run)?;
+                    let mut seen = events::EventsFile::new(&of_setup, self.site, Some(hub));
+                    seen.satisfied_assertions
+                        .extend(left.iter().flat_map(|it| Assertions::of_simulation(&it.output).1));
+                    seen.write(run)?;
                 }
                 programs = left;
                 (simulated.recorded, Warnings::default())

@@ -61,7 +61,8 @@ pub(super) fn take_place(
         last_look: Some(&last_look),
     };
     let (mut simulated, programs) = play_caught(case, recorder, &inspection, stop, progress)?;
-    if programs.is_some() {
+    if let Some(programs) = &programs {
+        super::assertions::record_simulated(&programs.output, run, &mut simulated.recorded);
         let (patterns, recorded) = (case.checks().log_patterns, &mut simulated.recorded);
         let search = PatternSearch::start(run.file("nodes"), case.spec.nodes, patterns);
         super::local::record_log_matches(search, run, recorded);

@@ -48,7 +48,7 @@ pub(crate) enum Fate {
 /// The state of a directed link: its stream, and how far its packets have come.
 #[derive(Debug)]
 pub(crate) struct Course {
-    stream: Stream,
+    pub(crate) stream: Stream,
     /// When the last packet that keeps its place leaves.
     last_at_ns: u64,
     /// When the rate allows the next packet to start.

@@ -21,6 +21,8 @@ const AHEAD_NS_MAX: u64 = 1_000_000;
 const CRASH_DELAY_NS_MIN: u64 = 250_000_000;
 const CRASH_DELAY_NS_MAX: u64 = 4_000_000_000;
 
+const ASSERTION_BYTES_MAX: usize = 256 << 20;
+
 /// So much of a log line is searched.
 const LINE_BYTES_MAX: usize = 4096;
 
@@ -55,6 +57,8 @@ pub(super) struct Host {
     /// What its disk has answered in the last step.
     pub(super) disk_reply: Option<crate::persistence::DiskReply>,
     log_line: Vec<u8>,
+    /// A refused call that it has not shown to survive, and when that was.
+    pub(super) failed_call: Option<(String, u64)>,
 }
 
 impl Host {
@@ -138,6 +142,11 @@ impl ServerWorld {
         self.hosts[at].disk_reply = report.disk_reply.take();
         self.output.files.extend(report.files.drain(..));
         self.output.refusals.extend(report.refusals.drain(..));
+        self.watch_refusal(at, report.failed_call.take());
+        self.output.assertions[at].append(&mut report.assertions);
+        if self.output.assertions[at].len() > ASSERTION_BYTES_MAX {
+            self.fail(format!("{} wrote more than 256 MiB of assertions", self.name_of(at)));
+        }
         report.stalls.iter().for_each(|text| self.record_stall(NodeId(at as u8), text));
         if let Some(wake_ns) = report.wake_ns {
             self.plan_wake(at, self.hosts[at].clocks.own.world_at(wake_ns, now_ns));
@@ -221,7 +230,7 @@ impl ServerWorld {
                 refusal.map(|why| crate::secrets::mask(&why).into_owned()).or(report.end)
             {
                 let is_expected = self.hosts[at].is_stopping && !FATAL_SIGNALS.contains(&&*how);
-                if !is_expected {
+                if !is_expected && !self.blame_refusal(at, &format!("ended with {how}")) {
                     let host = &mut self.hosts[at];
                     host.crash_delay_ns =
                         match self.now_ns - host.launched_ns < CRASH_DELAY_NS_MAX {
@@ -242,6 +251,7 @@ impl ServerWorld {
         self.hub().into_iter().for_each(|hub| hub.abandon(node, |_| {}));
         let host = &mut self.hosts[at];
         (host.end, host.held, host.is_paused, host.launch) = (Some(how), None, false, None);
+        host.failed_call = None;
         self.order(&Order::AwaitReady { node, start: None });
         self.break_requests(node);
     }

@@ -11,7 +11,7 @@
 //!   clients       talking to the clients' process             messages     what is said there
 //!   environment   the world as faults see it                  traffic      traces of segments
 //!   connections   resets and held replies                     stalls       held-back threads
-//!   lines         nodes without sockets, and their clients
+//!   lines         nodes without sockets, and their clients    refusals     crashes that prove nothing
 //! ```
 
 mod clients;
@@ -20,6 +20,7 @@ mod environment;
 mod host;
 mod lines;
 pub(crate) mod messages;
+mod refusals;
 mod stalls;
 mod tcp;
 mod traffic;
@@ -188,6 +189,7 @@ impl Simulation for ServerWorld {
 
     fn advance(&mut self, until_ns: u64) -> Advanced {
         self.release_operations();
+        self.check_stuck_restarts();
         self.start_fault_commands();
         loop {
             if let Some(completion) = self.completed.pop_front() {
@@ -212,6 +214,13 @@ impl Simulation for ServerWorld {
 
     fn invoke(&mut self, client: u32, node: NodeId, op: &Op) {
         self.send_operation(client, node, op);
+    }
+
+    fn reseed(&mut self, seed: Seed) {
+        self.seed = seed;
+        self.tcp.network.reseed(seed);
+        let mut stream = seed.stream("hosts");
+        self.hosts.iter_mut().for_each(|host| host.actions.push(Action::Reseed(stream.draw())));
     }
 
     fn places(&self) -> Vec<(String, u64)> {

@@ -31,6 +31,7 @@ fn describe(Segment { from, to, content }: &Segment) -> String {
         Content::Open => return format!("connect: port {port}"),
         Content::Accepted => return format!("accept: port {port}"),
         Content::Window(_) => return format!("window: port {port}"),
+        Content::Probe => return format!("keepalive: port {port}"),
         Content::Finish => return format!("close: port {port}"),
         Content::Reset => return format!("reset: port {port}"),
     };

@@ -141,6 +141,12 @@ impl<R: Clone> Disks<R> {
         Self { disks: (0..nodes).map(disk).collect(), sync_ns }
     }
 
+    pub(crate) fn reseed(&mut self, seed: Seed) {
+        for (at, disk) in self.disks.iter_mut().enumerate() {
+            disk.stream = seed.stream(&format!("disk {at}"));
+        }
+    }
+
     /// Lets a node's disk work, or fail, in this way from now on.
     pub(crate) fn set(&mut self, node: NodeId, fault: &Disk) {
         let disk = self.disk(node);

@@ -138,6 +138,12 @@ pub(crate) struct Network<C> {
 }
 
 impl<C: Clone> Network<C> {
+    pub(crate) fn reseed(&mut self, seed: Seed) {
+        for (at, line) in self.lines.iter_mut().enumerate() {
+            line.course.stream = seed.stream(&format!("link {at}"));
+        }
+    }
+
     /// Calm links, each with its own streams.
     pub(crate) fn new(nodes: u8, calm_us: (u32, u32), seed: Seed) -> Self {
         let matrix = LinkMatrix::clear(nodes);

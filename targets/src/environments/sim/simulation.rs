@@ -4,6 +4,7 @@ use super::events::EventWatch;
 use super::{Advanced, Simulation, World};
 use crate::links::NodeId;
 use crate::protocol::Protocol;
+use crate::seed::Seed;
 use checkers::history::Op;
 use checkers::history::trace::Trace;
 
@@ -22,6 +23,16 @@ impl<P: Protocol + Send> Simulation for World<P> {
 
     fn watch_events(&mut self) {
         self.watch = Some(Box::new(EventWatch::new(self.nodes.len())));
+    }
+
+    fn reseed(&mut self, seed: Seed) {
+        self.spec.seed = seed;
+        self.network.reseed(seed);
+        self.disks.reseed(seed);
+        for (node, boots) in self.nodes.iter_mut().zip(&mut self.boots) {
+            [node.entropy, *boots] =
+                ["node", "boots"].map(|it| seed.stream(&format!("{it} {}", node.id)));
+        }
     }
 
     fn places(&self) -> Vec<(String, u64)> {

@@ -18,7 +18,7 @@ mod wire;
 pub(crate) use core_pin::CorePin;
 pub(crate) use machine::Machine;
 pub(crate) use wire::{
-    ASSERTIONS_FILE, Action, Content, DATA_DIRECTORY, FileEvent, Launch, MachineError, ProcessSpec,
+    ASSERTIONS, Action, Content, DATA_DIRECTORY, FileEvent, Launch, MachineError, ProcessSpec,
     Report, Segment, Step,
 };
 
@@ -34,5 +34,20 @@ pub fn serve_machine() {
     if let Err(error) = served {
         // If this fails, the simulator is gone.
         let _ = wire::send(&mut std::io::stdout(), &wire::Reply::Failed(error));
+    }
+}
+
+/// Simulates this executable, and says why that is not possible here, if it is not.
+pub fn why_unavailable() -> Option<String> {
+    let words = vec!["/proc/self/exe".to_owned(), "--version".to_owned()];
+    let processes =
+        vec![ProcessSpec { words, directory: "/".to_owned(), ..ProcessSpec::default() }];
+    let actions = vec![Action::Launch(Launch { processes, ..Launch::default() })];
+    match Machine::start()
+        .and_then(|mut it| it.step(&Step { actions, ..Step::default() }, |_| false))
+    {
+        Ok(report) if !report.stdout.is_empty() => None,
+        Ok(report) => Some(String::from_utf8_lossy(&report.stderr).trim().to_owned()),
+        Err(error) => Some(error.to_string()),
     }
 }

@@ -12,9 +12,11 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 /// Where every node sees its own data. It is in memory, and survives the node's restarts.
 pub(crate) const DATA_DIRECTORY: &str = "/dev/shm/disk/node/data";
 
-/// Where an Antithesis SDK is told to write. Opening it ends the run, because assertions that
-/// nobody collects would let a broken system pass.
-pub(crate) const ASSERTIONS_FILE: &str = "/dev/shm/assertions";
+/// The directory for Antithesis assertions, and its files. What is written to them is reported.
+pub(crate) const ASSERTIONS: (&str, [&str; 2]) = (
+    "/dev/shm/assertions",
+    ["/dev/shm/assertions/sdk-local.jsonl", "/dev/shm/assertions/sdk.jsonl"],
+);
 
 /// The most that a program may write to its standard output between two waits.
 pub(super) const OUTPUT_BYTES_MAX: usize = 64 << 20;
@@ -66,6 +68,8 @@ pub(crate) enum Action {
         seed: u64,
     },
     Restore,
+    /// Draws schedules and random numbers from another seed.
+    Reseed(u64),
     /// Stalls threads as this seed decides; without one, no longer.
     Stall(Option<u64>),
     /// Lets the held file operation go on.
@@ -108,6 +112,8 @@ pub(crate) enum Content {
     Data(Vec<u8>),
     /// The receiver has room for so many more bytes.
     Window(usize),
+    /// A keepalive probe, which an empty window answers.
+    Probe,
     Finish,
     Reset,
     Datagram(Vec<u8>),
@@ -179,6 +185,9 @@ pub(crate) struct Report {
     pub(crate) files: Vec<String>,
     /// Calls, options and files that were refused or had no effect, each only once.
     pub(crate) refusals: Vec<String>,
+    /// The last of those that has returned an error.
+    pub(crate) failed_call: Option<String>,
+    pub(crate) assertions: Vec<u8>,
     /// Which threads have begun to stall, and where.
     pub(crate) stalls: Vec<String>,
 }
@@ -199,10 +208,12 @@ pub(crate) enum MachineError {
     #[error("programs can be simulated only on x86-64")]
     Architecture,
     #[error(
-        "this machine does not allow {what}: {reason}\na container or AppArmor may forbid it; see \
-         \"Permissions\" in docs/simulated-programs.md"
+        "this machine does not allow {what}: {reason}\nin Docker, add `--cap-add SYS_PTRACE \
+         --security-opt seccomp=unconfined`; see \"Permissions\" in docs/simulated-programs.md"
     )]
     Refused { what: String, reason: String },
+    #[error("{0}")]
+    Namespaces(String),
     #[error("it uses {0}, which the simulator does not support")]
     Unsupported(String),
     #[error(

@@ -26,6 +26,7 @@ pub use output::variables;
 pub use services::{MOUNT_POINT, services_without_output};
 
 use super::SystemConfig;
+use crate::core::simulation::ProgramOutput;
 use crate::links::NodeId;
 use checkers::assertions::Finding;
 use spool::Collector;
@@ -60,6 +61,19 @@ impl Assertions {
             None => (0..nodes).map(NodeId).map(of_node).collect::<io::Result<_>>()?,
         };
         Ok(Self { collectors })
+    }
+
+    /// The findings of a simulated run, and the hashes of its satisfied assertions.
+    pub fn of_simulation(output: &ProgramOutput) -> (Vec<Finding>, BTreeSet<u32>) {
+        let (mut all, mut satisfied) = (Vec::new(), BTreeSet::new());
+        let nodes = (0..output.logs.len() as u8).map(|it| NodeId(it).to_string());
+        for (source, bytes) in nodes.chain(["clients".to_owned()]).zip(&output.assertions) {
+            let mut findings = records::Findings::new(&source);
+            String::from_utf8_lossy(bytes).lines().for_each(|line| _ = findings.read_line(line));
+            all.extend(findings.take());
+            satisfied.extend(findings.satisfied.lock().iter().flat_map(|it| it.iter().copied()));
+        }
+        (all, satisfied)
     }
 
     /// Hashes of the `Sometimes` and `Reachable` assertions that any node has satisfied so far.

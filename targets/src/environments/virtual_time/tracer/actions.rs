@@ -29,6 +29,10 @@ impl Program {
         let data = Path::new(DATA_DIRECTORY);
         match action {
             Action::Launch(launch) => self.launch(&launch)?,
+            Action::Reseed(seed) => {
+                self.draw_from(Seed(seed));
+                self.stalls.iter_mut().for_each(|it| it.reseed(Seed(seed)));
+            }
             Action::Kill => self.kill_everything()?,
             Action::PowerOff(survivors) => {
                 self.kill_everything()?;
@@ -99,6 +103,7 @@ impl Program {
         let _ = kill(Pid::from_raw(-1), Signal::SIGKILL);
         while matches!(sys::wait_for_any(), Ok(_) | Err(Errno::EINTR)) {}
         self.udp_sockets.clear();
+        self.process_cpu_ns.clear();
         (self.sockets, self.timers, self.io_contexts) = Default::default();
         for pid in Vec::from_iter(self.commands.keys().copied()) {
             self.end_command(pid, "its node is down");
@@ -109,6 +114,10 @@ impl Program {
         self.disk.log.end_mappings()
     }
 
+    fn draw_from(&mut self, seed: Seed) {
+        (self.schedule, self.randomness) = (seed.stream("threads"), seed.stream("randomness"));
+    }
+
     fn launch(&mut self, launch: &Launch) -> Result<(), MachineError> {
         self.kill_everything()?;
         self.disk.log.evict_dropped_pages()?;
@@ -116,8 +125,7 @@ impl Program {
         self.assume_identity(launch)?;
         self.connections.configure(launch);
         self.sync_us = launch.sync_us;
-        self.schedule = Seed(launch.seed).stream("threads");
-        self.randomness = Seed(launch.seed).stream("randomness");
+        self.draw_from(Seed(launch.seed));
         let [stdin, stdout, stderr] = [(); 3].map(|()| pipe2(OFlag::O_CLOEXEC));
         let (stdin, stdout, stderr) = (stdin?, stdout?, stderr?);
         fcntl(&stdin.1, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;

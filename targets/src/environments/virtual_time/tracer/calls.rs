@@ -8,6 +8,7 @@ use super::state::{
     unsupported,
 };
 use super::{identity, policy, sys};
+use crate::environments::virtual_time::wire::DATA_DIRECTORY;
 use nix::errno::Errno;
 use std::fs::File;
 use std::path::PathBuf;
@@ -40,6 +41,10 @@ impl Program {
         let zeroes = |address, length| memory.write(address, &vec![0; length]);
         let written = match name {
             Sysno::futex => return self.futex(&call),
+            Sysno::semop => return self.operate_semaphores(&call, None),
+            Sysno::semtimedop => return self.operate_semaphores(&call, memory.time_ns(it.r10, 1)?),
+            Sysno::sendmmsg => return self.transfer_datagrams(&call, Sysno::sendmsg),
+            Sysno::recvmmsg => return self.transfer_datagrams(&call, Sysno::recvmsg),
             Sysno::pread64 | Sysno::preadv if self.disk.does.corrupt_ppm == 0 => {
                 return Ok(Handled::NATIVELY);
             }
@@ -72,8 +77,11 @@ impl Program {
                 return self.with_signal_mask(&call, mask, handled);
             }
 
-            Sysno::clock_gettime => memory.write_time(b, self.clock_ns(a as i32), 1),
-            Sysno::clock_getres => memory.write_time(b, 1, 1),
+            Sysno::clock_gettime => memory.write_time(b, self.read_clock(&call, a as i32)?, 1),
+            Sysno::clock_getres => {
+                self.read_clock(&call, a as i32).and_then(|_| memory.write_time(b, 1, 1))
+            }
+            Sysno::sched_rr_get_interval => memory.write_time(b, YIELD_NS, 1),
             Sysno::gettimeofday => {
                 memory.write_time(a, self.clock_ns(libc::CLOCK_REALTIME), 1000).and(zeroes(b, 8))
             }
@@ -83,7 +91,8 @@ impl Program {
                 return Ok(Handled::returns(seconds));
             }
             Sysno::times => {
-                zeroes(a, size_of::<libc::tms>())?;
+                let used_ns = self.read_clock(&call, libc::CLOCK_PROCESS_CPUTIME_ID)?;
+                memory.write_words(a, &[used_ns / 10_000_000, 0, 0, 0])?;
                 return Ok(Handled::returns(self.clock_ns(libc::CLOCK_MONOTONIC) / 10_000_000));
             }
             Sysno::nanosleep => {
@@ -92,6 +101,7 @@ impl Program {
                 return Ok(sleep(self.deadline(length_ns.map(|ns| ns.max(SLEEP_NS_MIN)), None)));
             }
             Sysno::clock_nanosleep => {
+                self.read_clock(&call, a as i32)?;
                 let clock = (b as i32 & libc::TIMER_ABSTIME != 0).then_some(a as i32);
                 let until_ns = self.deadline(memory.time_ns(c, 1)?, clock);
                 self.thread(id).remainder =
@@ -103,6 +113,9 @@ impl Program {
             Sysno::alarm => {
                 let (left_ns, _) = self.set_alarm(pid, u64::from(a as u32) * SECOND_NS, 0);
                 return Ok(Handled::returns(left_ns.div_ceil(SECOND_NS)));
+            }
+            Sysno::setitimer | Sysno::getitimer if a as u32 > libc::ITIMER_PROF as u32 => {
+                Err(Errno::EINVAL)
             }
             Sysno::setitimer => {
                 let [interval_ns, after_ns] = [b, b + 16].map(|at| memory.time_ns(at, 1000));
@@ -152,17 +165,21 @@ impl Program {
                 return self.get_timer(&call, name == Sysno::timer_gettime, b);
             }
 
+            Sysno::getrandom if c as u32 > libc::GRND_INSECURE | libc::GRND_NONBLOCK => {
+                Err(Errno::EINVAL)
+            }
             Sysno::getrandom => {
                 let length = b.min(RANDOM_BYTES_MAX);
                 memory.write(a, &self.random_bytes(length as usize))?;
                 return Ok(Handled::returns(length));
             }
-            Sysno::getrusage => zeroes(b, size_of::<libc::rusage>()),
+            Sysno::getrusage => self.write_usage(&call),
             // The uptime, three loads, total and free memory, six more sizes, and their unit.
             Sysno::sysinfo => {
                 memory.write_words(a, &[1, 0, 0, 0, 8 << 30, 4 << 30, 0, 0, 0, 0, 1, 0, 0, 1])
             }
             Sysno::getcpu => zeroes(a, 4).and(zeroes(b, 4)),
+            Sysno::sched_getaffinity if b == 0 || !b.is_multiple_of(8) => Err(Errno::EINVAL),
             Sysno::sched_getaffinity => {
                 memory.write_words(c, &[1])?;
                 return Ok(Handled::returns(8));
@@ -186,18 +203,15 @@ impl Program {
             Sysno::setsockopt => return self.set_socket_option(&call),
 
             Sysno::wait4 | Sysno::waitid => return self.wait_for_child(&call, name),
-            Sysno::kill | Sysno::tgkill | Sysno::tkill | Sysno::rt_sigqueueinfo => {
-                let signal = if name == Sysno::tgkill { c } else { b } as i32;
-                if signal == libc::SIGSTOP {
-                    return Err(unsupported("SIGSTOP"));
-                }
-                self.execute_call(id)?;
-                self.may_have_signals = true;
-                self.settle()?;
-                return Ok(Handled::NATIVELY);
+            Sysno::kill | Sysno::rt_sigqueueinfo => {
+                return self.signal_others(&call, a as i32, b as i32, false);
             }
-            Sysno::execve | Sysno::execveat if self.thread_count(pid) > 1 => {
-                return Err(unsupported("execve in a process with several threads"));
+            Sysno::tkill => return self.signal_others(&call, a as i32, b as i32, true),
+            Sysno::tgkill | Sysno::rt_tgsigqueueinfo => {
+                return self.signal_others(&call, b as i32, c as i32, true);
+            }
+            Sysno::execve | Sysno::execveat if id != pid => {
+                return Err(unsupported("execve outside the main thread"));
             }
             Sysno::exit if id == pid && self.thread_count(pid) > 1 => {
                 let wait = Wait { on: Awaited::LastThread, until_ns: NEVER };
@@ -252,6 +266,13 @@ impl Program {
             Sysno::msync => self.sync_mapping(call),
             Sysno::syncfs => self.sync_disk(call, Some(a)),
             Sysno::sync => self.sync_disk(call, None),
+            Sysno::inotify_add_watch => {
+                // The disk keeps a removed file for a power failure, by moving it.
+                if path(b)?.starts_with(DATA_DIRECTORY) {
+                    self.note_refusal("exact inotify events in {data}");
+                }
+                Ok(Handled::NATIVELY)
+            }
             Sysno::sendfile => self.send_file(call),
             Sysno::io_setup => self.create_io_context(call),
             Sysno::io_destroy => self.destroy_io_context(call),
@@ -265,7 +286,7 @@ impl Program {
     }
 
     /// When a wait ends. Its time is relative, or else a reading of this clock.
-    fn deadline(&self, time_ns: Option<u64>, clock: Option<i32>) -> u64 {
+    pub(super) fn deadline(&self, time_ns: Option<u64>, clock: Option<i32>) -> u64 {
         let until_ns = match (time_ns, clock) {
             (None, _) => NEVER,
             (Some(ns), None) => self.now_ns.saturating_add(ns),
@@ -274,56 +295,10 @@ impl Program {
         until_ns.saturating_add(SLACK_NS)
     }
 
-    fn futex(&mut self, call: &Call) -> CallResult {
-        let [address, flags, value, timeout, _, mask] = call.arguments;
-        let (flags, value) = (flags as i32, value as u32);
-        let operation = flags & libc::FUTEX_CMD_MASK;
-        let has_mask = matches!(operation, libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET);
-        let mask = if has_mask { mask as u32 } else { u32::MAX };
-        let count = match operation {
-            libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => {
-                if call.memory.word32(address)? != value {
-                    return Err(Errno::EAGAIN.into());
-                }
-                let clock = match flags & libc::FUTEX_CLOCK_REALTIME {
-                    0 => libc::CLOCK_MONOTONIC,
-                    _ => libc::CLOCK_REALTIME,
-                };
-                let until_ns =
-                    self.deadline(call.memory.time_ns(timeout, 1)?, has_mask.then_some(clock));
-                self.last_ticket += 1;
-                let on = Awaited::Futex { address, value, mask, ticket: self.last_ticket };
-                let timed_out = Next::Return(-i64::from(libc::ETIMEDOUT));
-                return Ok(Handled::Later(Wait { on, until_ns }, timed_out));
-            }
-            libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => value as usize,
-            // Waiters must tolerate spurious wake-ups, so waking them stands in for moving them.
-            libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => usize::MAX,
-            _ => return Err(unsupported(format!("futex operation {operation}"))),
-        };
-        let waiters =
-            self.threads.iter().filter_map(|(id, thread)| match thread.wait.as_ref()?.on {
-                Awaited::Futex { address: at, mask: wanted, ticket, .. } => {
-                    (thread.pid == call.pid && at == address && wanted & mask != 0)
-                        .then_some((ticket, *id))
-                }
-                _ => None,
-            });
-        let mut waiters: Vec<(u64, i32)> = waiters.collect();
-        waiters.sort_unstable();
-        waiters.truncate(count);
-        waiters.iter().for_each(|(_, id)| self.thread(*id).wake_with(Next::Return(0)));
-        if flags & libc::FUTEX_PRIVATE_FLAG == 0 && self.processes.len() > 1 {
-            // Shared memory has another address in each process, but its waiters see the change.
-            self.settle()?;
-        }
-        Ok(Handled::returns(waiters.len() as u64))
-    }
-
     /// Asks the kernel without blocking, and again after the next exit if no child has ended.
     fn wait_for_child(&mut self, call: &Call, name: Sysno) -> CallResult {
         let (id, no_hang, is_waitid) = (call.thread, libc::WNOHANG as u64, name == Sysno::waitid);
-        let ([_, _, c, d, e, _], before) = (call.arguments, self.thread(id).registers);
+        let [_, _, c, d, e, _] = call.arguments;
         let (options, usage) = if is_waitid { (d, e) } else { (c, d) };
         let result = self.execute_changed(id, |it| match is_waitid {
             true => sys::Registers { r10: options | no_hang, ..it },
@@ -335,8 +310,7 @@ impl Program {
             let _ = call.memory.write(usage, &[0; size_of::<libc::rusage>()]);
             return Ok(Handled::NATIVELY);
         }
-        sys::set_registers(id, &rewound(&before))?;
-        Ok(Handled::Later(Wait { on: Awaited::ChildExit, until_ns: NEVER }, Next::Resume(0)))
+        Ok(Handled::Later(Wait { on: Awaited::ChildExit, until_ns: NEVER }, Next::RepeatWait))
     }
 }
 

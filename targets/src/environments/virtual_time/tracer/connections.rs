@@ -9,11 +9,13 @@
 //! closes its socket: `ip LOCAL` for a bound socket, and `ip LOCAL REMOTE` for the tracer's end.
 //! Stream and datagram sockets have separate names.
 
+use super::keepalive::Keepalive;
+use super::socket_table::InternetSocket;
 use crate::environments::virtual_time::wire::{Content, Launch, Segment};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout};
 use socket2::{Domain, SockAddr, Socket, Type};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind, Read};
 use std::mem::MaybeUninit;
 use std::net::{Ipv4Addr, Shutdown, SocketAddrV4};
@@ -46,6 +48,9 @@ struct Connection {
     /// Delivered bytes that the sender has not been told of.
     unannounced: usize,
     has_received_finish: bool,
+    keepalive: Option<Keepalive>,
+    /// `SO_LINGER` with a time of zero.
+    resets_on_close: bool,
 }
 
 #[derive(Debug, Default)]
@@ -54,8 +59,10 @@ pub(super) struct Connections {
     hosts: Vec<Ipv4Addr>,
     open: BTreeMap<Ends, Connection>,
     ports_used: usize,
-    /// Connections whose reset the program has not read yet.
-    reset: BTreeSet<Ends>,
+    /// Broken connections whose error the program has not read yet.
+    reset: BTreeMap<Ends, Errno>,
+    /// When their timers were last looked at.
+    pub(super) now_ns: u64,
     /// The most listeners that have joined another on its port.
     extra_listeners: usize,
     sent: VecDeque<Segment>,
@@ -135,19 +142,53 @@ impl Connections {
         Ok(())
     }
 
-    /// Whether a read of this socket has reached a reset, which is reported once.
-    pub(super) fn take_reset(&mut self, socket: &Socket) -> bool {
+    /// The error that a read of this socket has reached, which is reported once.
+    pub(super) fn take_error(&mut self, socket: &Socket) -> Option<Errno> {
         let peek = || {
             socket
                 .recv_with_flags(&mut [MaybeUninit::uninit()], libc::MSG_PEEK | libc::MSG_DONTWAIT)
         };
         if self.reset.is_empty() {
-            return false;
+            return None;
         }
-        let [local, remote] = addresses_in(socket.peer_addr())[..] else { return false };
-        self.reset.contains(&(local, remote))
-            && !matches!(peek(), Ok(1))
-            && self.reset.remove(&(local, remote))
+        let [local, remote] = addresses_in(socket.peer_addr())[..] else { return None };
+        self.reset.get(&(local, remote)).filter(|_| !matches!(peek(), Ok(1)))?;
+        self.reset.remove(&(local, remote))
+    }
+
+    /// Applies the options of a socket to its connection, if it has one.
+    pub(super) fn apply_options(&mut self, socket: &Socket, own: &InternetSocket) {
+        if let [local, remote] = addresses_in(socket.peer_addr())[..]
+            && let Some(connection) = self.open.get_mut(&(local, remote))
+        {
+            connection.keepalive = Keepalive::of(own, self.now_ns);
+            let linger = (libc::SOL_SOCKET, libc::SO_LINGER);
+            connection.resets_on_close =
+                own.is_set(linger.0, linger.1) && own.options[&linger].ends_with(&[0; 4]);
+        }
+    }
+
+    pub(super) fn next_probe_ns(&self) -> Option<u64> {
+        self.open.values().filter_map(Connection::probe_ns).min()
+    }
+
+    /// Sends the keepalive probes that are due, and says whether any timer was.
+    pub(super) fn send_probes(&mut self, now_ns: u64) -> bool {
+        self.now_ns = now_ns;
+        let is_due = |it: &Connection| it.probe_ns().is_some_and(|ns| ns <= now_ns);
+        let due = self.open.iter_mut().filter(|(_, it)| is_due(it));
+        let probed = Vec::from_iter(
+            due.filter_map(|(ends, it)| Some((*ends, it.keepalive.as_mut()?.probe(now_ns)))),
+        );
+        for &(ends, is_alive) in &probed {
+            if is_alive {
+                self.sent.push_back(segment(ends, Content::Probe));
+            } else {
+                self.reset.insert(ends, Errno::ETIMEDOUT);
+                self.close(ends, false);
+            }
+        }
+        !probed.is_empty()
     }
 
     /// Begins to connect a program's socket.
@@ -171,13 +212,17 @@ impl Connections {
         let Some(connection) = self.open.get_mut(&ends) else {
             let reply = match arrived.content {
                 Content::Open if self.accept(ends)? => Content::Accepted,
-                Content::Open | Content::Accepted | Content::Data(_) => Content::Reset,
+                Content::Open | Content::Accepted | Content::Data(_) | Content::Probe => {
+                    Content::Reset
+                }
                 _ => return Ok(()),
             };
             self.sent.push_back(segment(ends, reply));
             return Ok(());
         };
+        connection.keepalive.iter_mut().for_each(|it| it.restart(self.now_ns));
         match arrived.content {
+            Content::Probe => self.sent.push_back(segment(ends, Content::Window(0))),
             Content::Accepted if !connection.is_established => {
                 (&connection.socket).read_exact(&mut self.buffer[..FILLER.len()])?;
                 connection.is_established = true;
@@ -188,7 +233,8 @@ impl Connections {
             // With the filler unread, the kernel gives the program an error.
             Content::Reset => {
                 self.reset.extend(
-                    (connection.is_established && !connection.has_received_finish).then_some(ends),
+                    (connection.is_established && !connection.has_received_finish)
+                        .then_some((ends, Errno::ECONNRESET)),
                 );
                 self.open.remove(&ends);
                 return Ok(());
@@ -289,11 +335,23 @@ impl Connection {
             socket,
             is_established,
             window: WINDOW_BYTES,
+            keepalive: None,
+            resets_on_close: false,
             has_sent_finish,
             undelivered,
             unannounced,
             has_received_finish,
         })
+    }
+
+    fn probe_ns(&self) -> Option<u64> {
+        Some(
+            self.keepalive
+                .filter(|_| {
+                    self.is_established && !self.has_received_finish && !self.has_sent_finish
+                })?
+                .due_ns,
+        )
     }
 
     fn may_send(&self) -> bool {
@@ -304,6 +362,13 @@ impl Connection {
     fn collect(&mut self, ends: Ends, buffer: &mut [u8], sent: &mut VecDeque<Segment>) -> bool {
         while self.may_send() {
             match (&self.socket).read(&mut buffer[..self.window.min(SEGMENT_BYTES_MAX)]) {
+                // After `shutdown`, unlike `close`, the program could still receive.
+                Ok(0)
+                    if self.resets_on_close
+                        && self.socket.send_with_flags(&[], libc::MSG_NOSIGNAL).is_err() =>
+                {
+                    return false;
+                }
                 Ok(0) => {
                     self.has_sent_finish = true;
                     sent.push_back(segment(ends, Content::Finish));

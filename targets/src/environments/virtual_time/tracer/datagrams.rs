@@ -4,7 +4,7 @@
 use super::connections::{addresses_in, socket_name};
 use super::descriptors::{Message, may_block};
 use super::sockets::{Address, IPV6, read_address, write_address};
-use super::state::{Call, CallError, CallResult, Handled, Program};
+use super::state::{Call, CallError, CallResult, Handled, Next, Program};
 use crate::environments::virtual_time::wire::{Content, Segment};
 use nix::errno::Errno;
 use nix::poll::PollFlags;
@@ -58,6 +58,41 @@ impl Program {
         };
         self.udp_sockets.insert(inode, ends);
         Ok(Handled::returns(0))
+    }
+
+    /// `sendmmsg` and `recvmmsg`, as a series of `single` calls.
+    pub(super) fn transfer_datagrams(&mut self, call: &Call, single: Sysno) -> CallResult {
+        let [descriptor, headers, count, flags, timeout, _] = call.arguments;
+        let inode = self.udp_inode(&self.socket_of(call)?)?;
+        let Some(inode) = inode.filter(|_| single == Sysno::sendmsg || timeout == 0) else {
+            return self
+                .refuse("sendmmsg and recvmmsg without UDP, or with a timeout", Errno::ENOSYS);
+        };
+        let mut done = self.thread(call.thread).transferred;
+        while done < u64::from(count as u32).min(libc::UIO_MAXIOV as u64) {
+            let header = headers + done * size_of::<libc::mmsghdr>() as u64;
+            let has_enough = done > 0 && flags as i32 & libc::MSG_WAITFORONE != 0;
+            let flags = if has_enough { flags | libc::MSG_DONTWAIT as u64 } else { flags };
+            let (one, socket) = (
+                Call { arguments: [descriptor, header, flags, 0, 0, 0], ..*call },
+                self.socket_of(call)?,
+            );
+            let result = match single {
+                Sysno::sendmsg => self.send_datagram(&one, single, &socket, inode),
+                _ => self.receive_datagram(&one, single, socket, inode),
+            };
+            match result {
+                Ok(Handled::Now(Next::Return(length))) => call.memory.write(
+                    header + size_of::<libc::msghdr>() as u64,
+                    &(length as u32).to_le_bytes(),
+                )?,
+                Err(CallError::Errno(_)) if done > 0 => break,
+                other => return other,
+            }
+            done += 1;
+            self.thread(call.thread).transferred = done;
+        }
+        Ok(Handled::returns(done))
     }
 
     pub(super) fn send_datagram(

@@ -88,9 +88,9 @@ impl Program {
         }
         if status.st_mode & libc::S_IFMT == libc::S_IFSOCK
             && self.thread(call.thread).transferred == 0
-            && self.connections.take_reset(&SockRef::from(&copy))
+            && let Some(errno) = self.connections.take_error(&SockRef::from(&copy))
         {
-            return Err(Errno::ECONNRESET.into());
+            return Err(errno.into());
         }
         if !may_block(call, name, &copy)? {
             return Ok(Handled::NATIVELY);
@@ -141,6 +141,9 @@ impl Program {
             return gather(call, name, out).map(Handled::returns);
         }
         let is_socket_call = matches!(name, Sysno::sendto | Sysno::sendmsg);
+        if self.assertion_files.contains(&(status.st_dev, status.st_ino)) && !is_socket_call {
+            return gather(call, name, &mut self.report.assertions).map(Handled::returns);
+        }
         if status.st_dev == self.device
             && status.st_mode & libc::S_IFMT == libc::S_IFREG
             && !is_socket_call
@@ -179,6 +182,9 @@ impl Program {
     }
 
     pub(super) fn epoll_wait(&mut self, call: &Call) -> CallResult {
+        if call.arguments[2] as i32 <= 0 {
+            return Err(Errno::EINVAL.into());
+        }
         let copies = vec![(self.copy(call, call.arguments[0])?, PollFlags::POLLIN)];
         if !readiness(copies.iter())?[0].is_empty() {
             return Ok(Handled::NATIVELY);

@@ -8,7 +8,7 @@ use super::state::{
 };
 use crate::environments::linux::disk::handle_path;
 use crate::environments::virtual_time::wire::{
-    self, ASSERTIONS_FILE, DATA_DIRECTORY, FileEvent, MachineError, Reply,
+    self, DATA_DIRECTORY, FileEvent, MachineError, Reply,
 };
 use crate::events::FileOperation;
 use nix::errno::Errno;
@@ -292,9 +292,7 @@ impl Program {
         if policy::is_hidden(&path.to_string_lossy()) {
             return self.open_volatile(call, &path.to_string_lossy());
         }
-        if path.as_os_str() == ASSERTIONS_FILE {
-            return Err(unsupported("assertions of an Antithesis SDK"));
-        }
+
         self.note_opened(call, &path);
         let changes = flags.intersects(OFlag::O_CREAT | OFlag::O_TRUNC)
             && !flags.intersects(OFlag::O_DIRECTORY | OFlag::O_PATH);

@@ -2,7 +2,10 @@
 //! same in every run. They are not a sandbox: a program sees the user's files.
 
 use super::{policy, sys};
-use crate::environments::virtual_time::wire::{DATA_DIRECTORY, Launch, MachineError, ProcessSpec};
+use crate::environments::linux::refusal::{Facts, Piece, Refused};
+use crate::environments::virtual_time::wire::{
+    ASSERTIONS, DATA_DIRECTORY, Launch, MachineError, ProcessSpec,
+};
 use nix::errno::Errno;
 use nix::fcntl::AT_FDCWD;
 use nix::mount::{MsFlags, mount};
@@ -16,7 +19,7 @@ use nix::unistd::{self, getegid, geteuid};
 use std::convert::Infallible;
 use std::ffi::CString;
 use std::os::fd::BorrowedFd;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{fs, io};
@@ -28,6 +31,9 @@ pub(super) const DISK: &str = "/dev/shm/disk";
 /// Programs see the size of their disk, so it must not depend on the machine's memory.
 const DISK_SIZE: &str = "size=2g,nr_inodes=1m";
 const HOSTS_FILE: &str = "/dev/shm/.hosts";
+
+const MOUNT_HELP: &str = "in Docker, add `--cap-add SYS_ADMIN --security-opt apparmor=unconfined`; \
+    on Ubuntu, run `sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0`";
 
 const STACK_BYTES: u64 = 8 << 20;
 const DESCRIPTORS_MAX: u64 = 4096;
@@ -42,12 +48,19 @@ pub(super) fn enter_namespaces() -> Result<(), MachineError> {
         | CloneFlags::CLONE_NEWUTS
         | CloneFlags::CLONE_NEWIPC;
     kinds.set(CloneFlags::CLONE_NEWUSER, !user.is_root());
-    unshare(kinds).map_err(MachineError::refused("namespaces"))?;
+    let facts = Facts::read();
+    let explain = |piece, errno| {
+        MachineError::Namespaces(Refused::explain(piece, "", errno, &facts).to_string())
+    };
+    let first = if user.is_root() { Piece::ProcessNamespace } else { Piece::UserNamespace };
+    unshare(kinds).map_err(|errno| explain(first, errno))?;
     if !user.is_root() {
         fs::write("/proc/self/setgroups", "deny")
             .and_then(|()| fs::write("/proc/self/uid_map", format!("{user} {user} 1")))
             .and_then(|()| fs::write("/proc/self/gid_map", format!("{group} {group} 1")))
-            .map_err(MachineError::refused("user namespaces"))?;
+            .map_err(|error| {
+                explain(Piece::IdentityMap, error.try_into().unwrap_or(Errno::EPERM))
+            })?;
     }
     set_pdeathsig(Signal::SIGKILL)?;
     if sys::fork()?.is_some() {
@@ -63,7 +76,11 @@ pub(super) fn enter_namespaces() -> Result<(), MachineError> {
         .and_then(|()| in_memory("/dev/shm"))
         .and_then(|()| unistd::mkdir(DISK, Mode::S_IRWXU))
         .and_then(|()| in_memory(DISK))
-        .map_err(MachineError::refused("mounting /proc and /dev/shm in a namespace"))?;
+        .map_err(|errno| {
+            MachineError::Namespaces(format!(
+                "cannot mount /proc and /dev/shm ({errno}); {MOUNT_HELP}"
+            ))
+        })?;
     // A new network queues only ten datagrams for a socket. If this fails, bursts lose more.
     let _ = fs::write("/proc/sys/net/unix/max_dgram_qlen", "256");
     // The tracer holds the other end of every connection.
@@ -71,6 +88,18 @@ pub(super) fn enter_namespaces() -> Result<(), MachineError> {
     setrlimit(Resource::RLIMIT_NOFILE, descriptors_max, descriptors_max)?;
     unistd::sethostname("localhost")?;
     Ok(())
+}
+
+/// Returns their devices and inodes.
+pub(super) fn create_assertion_files() -> io::Result<Vec<(u64, u64)>> {
+    fs::create_dir(ASSERTIONS.0)?;
+    let create = |path| {
+        fs::File::create(path)?.set_permissions(PermissionsExt::from_mode(0o666))?;
+        // A mount point cannot be replaced by a file that nobody reads.
+        mount(Some(path), path, None::<&str>, MsFlags::MS_BIND, None::<&str>)?;
+        fs::metadata(path).map(|it| (it.dev(), it.ino()))
+    };
+    ASSERTIONS.1.into_iter().map(create).collect()
 }
 
 pub(super) fn prepare_files(launch: &Launch, now: SystemTime) -> io::Result<()> {
@@ -145,7 +174,7 @@ fn execute(process: &ProcessSpec) -> io::Result<Infallible> {
     process.user.map(become_user).transpose()?;
     let refused = |what| move |errno| io::Error::other(MachineError::refused(what)(errno));
     sys::forget_origin().map_err(refused("fixed addresses"))?;
-    sys::trap_calls_except(&policy::native_calls()).map_err(refused("seccomp"))?;
+    sys::trap_calls_except(policy::native_calls()).map_err(refused("seccomp"))?;
     Ok(unistd::execve(&program, &words, &environment)?)
 }
 

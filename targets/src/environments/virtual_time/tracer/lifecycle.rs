@@ -1,7 +1,6 @@
 //! Waiting for the kernel's reports on threads: their stops, births, ends and signals.
 
 use super::memory::Memory;
-use super::signals::Signals;
 use super::state::{Awaited, Next, Program, Thread};
 use super::sys::{self, Registers};
 use super::vdso;
@@ -45,6 +44,7 @@ impl Program {
                 false => format!("signal {}", libc::WTERMSIG(status)),
             };
             self.alarms.remove(&thread);
+            self.process_cpu_ns.remove(&thread);
             self.forget_program(thread);
             self.end_command(thread, &end);
             if let Some(at) = self.node_pids.iter().position(|pid| *pid == thread) {
@@ -108,7 +108,7 @@ impl Program {
                 Err(errno) => return Err(errno.into()),
             }
         }
-        let may_have_signals = std::mem::take(&mut self.may_have_signals);
+
         let ids: Vec<i32> = self.threads.keys().copied().collect();
         for id in ids {
             let thread = &self.threads[&id];
@@ -122,14 +122,14 @@ impl Program {
                 Some(Awaited::ChildExit | Awaited::Signal) => thread.next,
                 Some(Awaited::Vfork(child)) if !self.threads.contains_key(child) => thread.next,
                 Some(Awaited::LastThread) if self.thread_count(thread.pid) == 1 => thread.next,
-                _ => {
-                    if may_have_signals {
-                        self.thread(id).interrupt(id);
-                    }
-                    continue;
-                }
+                _ => continue,
             };
             self.thread(id).wake_with(next);
+        }
+        if std::mem::take(&mut self.may_have_signals) {
+            Vec::from_iter(self.processes.keys().copied())
+                .into_iter()
+                .for_each(|pid| self.interrupt_process(pid));
         }
         Ok(())
     }
@@ -191,33 +191,6 @@ impl Program {
         call(Sysno::close, [file, 0, 0, 0, 0])?;
         code.write_all_at(&original, saved.rip)?;
         Ok(sys::set_registers(id, &saved)?)
-    }
-}
-
-impl Thread {
-    /// Ends its wait if a signal is pending. If it does not wait, its next wait is checked.
-    pub(super) fn interrupt(&mut self, id: i32) {
-        self.may_have_signal = true;
-        let next = match self.wait.as_ref().map(|wait| &wait.on) {
-            Some(Awaited::Descriptors { .. }) if self.signal_mask.is_some() => Next::Call,
-            Some(Awaited::Descriptors { .. }) if self.transferred > 0 => {
-                Next::Return(self.transferred.cast_signed())
-            }
-            Some(Awaited::Descriptors { is_restarted: true, .. } | Awaited::Input { .. }) => {
-                Next::Restart
-            }
-            Some(
-                Awaited::Descriptors { .. }
-                | Awaited::Time
-                | Awaited::Futex { .. }
-                | Awaited::Completions,
-            ) => Next::Return(-i64::from(libc::EINTR)),
-            _ => return,
-        };
-        self.may_have_signal = false;
-        if Signals::of(id).masked_by(self.signal_mask).interrupt() {
-            self.wake_with(next);
-        }
     }
 }
 

@@ -3,7 +3,7 @@
 //! ```text
 //!   isolation   namespaces, and the start      policy        the calls that the kernel answers
 //!   state       threads, waits and clocks      scheduler     which thread runs next
-//!   actions     starts, kills and commands     calls         time, futexes, randomness, processes
+//!   actions     starts, kills and commands     calls         time, randomness, processes
 //!   lifecycle   births and ends of threads     descriptors   reads, writes and polls
 //!   signals     timers, and waits for signals  files         the node's disk
 //!   memory      a thread's memory              sockets       addresses
@@ -13,6 +13,8 @@
 //!   syncs       what each kind of sync covers  transfers     calls that block until they are whole
 //!   async_io    `io_submit` and its like       proc_files    virtual files under `/proc`
 //!   identity    host name and interface        stalls        when a thread is held back
+//!   futexes     waits and wake-ups             cpu_time      clocks of CPU time
+//!   keepalive   when a silent peer is probed
 //!   socket_options, socket_table, timer_table  what the kernel does not keep for a program
 //! ```
 
@@ -20,11 +22,14 @@ mod actions;
 mod async_io;
 mod calls;
 mod connections;
+mod cpu_time;
 mod datagrams;
 mod descriptors;
 mod files;
+mod futexes;
 mod identity;
 mod isolation;
+mod keepalive;
 mod lifecycle;
 mod locks;
 mod memory;

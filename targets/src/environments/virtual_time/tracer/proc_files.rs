@@ -28,7 +28,10 @@ impl Program {
         else {
             // A machine may lack the others too.
             if path.starts_with("/proc/") {
-                self.note_refusal(&format!("{} in /proc", path.rsplit('/').next().unwrap_or(path)));
+                return self.refuse(
+                    &format!("{} in /proc", path.rsplit('/').next().unwrap_or(path)),
+                    Errno::ENOENT,
+                );
             }
             return Err(Errno::ENOENT.into());
         };

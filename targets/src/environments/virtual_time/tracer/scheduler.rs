@@ -1,12 +1,12 @@
 //! Runs one thread at a time, chosen by the seed, until all of them wait.
 
 use super::calls::rewound;
-use super::datagrams;
 use super::descriptors::readiness;
 use super::memory::Memory;
-use super::signals::Signals;
+use super::signals::{Signals, interrupted};
 use super::state::{Awaited, CallError, FileProgress, Handled, NEVER, Next, Program, Wait};
 use super::sys::{self, Registers};
+use super::{datagrams, policy};
 use crate::environments::virtual_time::wire::{Content, MachineError, Report, Step};
 use nix::unistd::{Pid, getsid};
 use std::io::{ErrorKind, Write};
@@ -33,6 +33,16 @@ const FREE_CALLS: [i64; 5] =
     [libc::SYS_fstat, libc::SYS_newfstatat, libc::SYS_statx, libc::SYS_flock, libc::SYS_fcntl];
 const SLICE_FREE_CALLS_MAX: u32 = 10_000;
 
+/// Only some of their arguments make these stop.
+const MOSTLY_NATIVE: [i64; 6] = [
+    libc::SYS_newfstatat,
+    libc::SYS_statx,
+    libc::SYS_flock,
+    libc::SYS_fcntl,
+    libc::SYS_mmap,
+    libc::SYS_ioctl,
+];
+
 const RDTSC: [u8; 2] = [0x0f, 0x31];
 const RDTSCP: [u8; 3] = [0x0f, 0x01, 0xf9];
 
@@ -40,6 +50,7 @@ impl Program {
     pub(super) fn run_step(&mut self, step: Step) -> Result<Report, MachineError> {
         (self.now_ns, self.wall_ahead_ns) = (self.now_ns.max(step.now_ns), step.wall_ahead_ns);
         self.watches_files = step.watches_files;
+        self.connections.now_ns = self.now_ns;
         // Not the later time of the machine: no client has seen any effect of this step yet.
         self.disk.log.now_ns = step.now_ns;
         self.clock_page.set_bases(|clock| self.clock_base_ns(clock));
@@ -79,6 +90,7 @@ impl Program {
             }
             let ready = self.ready_threads()?;
             if ready.is_empty() {
+                is_exchanged &= !self.connections.send_probes(self.now_ns);
                 if !std::mem::replace(&mut is_exchanged, true)
                     && self.connections.exchange(&mut self.report.segments)?
                 {
@@ -90,6 +102,7 @@ impl Program {
                 match waits
                     .chain(alarms)
                     .chain(self.next_timer_ns())
+                    .chain(self.connections.next_probe_ns())
                     .min()
                     .filter(|ns| *ns != NEVER)
                 {
@@ -190,6 +203,14 @@ impl Program {
                     continue;
                 }
                 Next::Restart => sys::set_registers(id, &rewound(&registers))?,
+                Next::RepeatWait => {
+                    let signals = Signals::of(id).without(1 << (libc::SIGCHLD - 1));
+                    let ends = signals.is_meant_for(id == thread.pid);
+                    sys::set_registers(
+                        id,
+                        &if ends { interrupted(&registers) } else { rewound(&registers) },
+                    )?;
+                }
                 Next::Return(result) => {
                     if let Some((address, until_ns)) = thread.remainder.filter(|_| result != 0) {
                         let _ =
@@ -202,11 +223,20 @@ impl Program {
             (thread.deadline_ns, thread.file_progress) = (None, FileProgress::Begun);
             (thread.transferred, thread.signal_mask, thread.remainder) = Default::default();
             thread.may_have_signal = false;
-            self.clock_page.publish(self.now_ns);
-            sys::resume(id, signal)?;
+            self.publish_clocks(id);
+            match self.stalls.as_ref().is_some_and(|it| it.stops_native_calls) {
+                true => sys::resume_until_any_call(id, signal)?,
+                false => sys::resume(id, signal)?,
+            }
             let status = self.await_stop(id)?;
-            self.now_ns += self.clock_page.elapsed_ns();
+            self.spend(id, self.clock_page.elapsed_ns());
             match status {
+                Some(status) if status >> 8 == sys::CALL_STOP => {
+                    if self.handle_call_stop(id)? {
+                        let Some(left) = calls_left.checked_sub(1) else { break };
+                        calls_left = left;
+                    }
+                }
                 Some(status) => self.handle_stop(id, status)?,
                 None => self.settle()?,
             }
@@ -223,7 +253,7 @@ impl Program {
         }
         thread.busy_calls += 1;
         let doublings = (thread.busy_calls / CALLS_PER_DOUBLING).min(20);
-        self.now_ns += (CALL_NS << doublings).min(CALL_NS_MAX);
+        self.spend(id, (CALL_NS << doublings).min(CALL_NS_MAX));
         true
     }
 
@@ -242,8 +272,8 @@ impl Program {
                 thread.busy_calls = 0;
             }
             (thread.wait, thread.next) = (wait, next);
-            if thread.may_have_signal {
-                thread.interrupt(id);
+            if thread.may_have_signal && thread.wait.is_some() {
+                thread.interrupt(&Signals::of(id));
             }
         }
         Ok(())
@@ -268,6 +298,20 @@ impl Program {
             }
         }
         Ok(())
+    }
+
+    /// Says whether the thread is about to make a call that the kernel answers.
+    fn handle_call_stop(&mut self, id: i32) -> Result<bool, MachineError> {
+        let (registers, thread) = (sys::registers(id)?, self.thread(id));
+        (thread.registers, thread.next) = (registers, Next::Resume(0));
+        let is_entry = registers.rax.cast_signed() == -i64::from(libc::ENOSYS);
+        let is_native = is_entry
+            && (policy::native_calls().contains(&(registers.orig_rax as u32))
+                || MOSTLY_NATIVE.contains(&registers.orig_rax.cast_signed()));
+        if is_native {
+            self.consider_stall(id);
+        }
+        Ok(is_native)
     }
 
     fn consider_stall(&mut self, id: i32) {

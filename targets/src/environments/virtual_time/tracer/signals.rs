@@ -1,7 +1,9 @@
 //! Signals: those that the machine sends, the alarm timer, and calls that wait for one. The kernel
 //! keeps and delivers them.
 
-use super::state::{Awaited, Call, CallResult, Handled, NEVER, Next, Program, Wait};
+use super::state::{
+    Awaited, Call, CallResult, Handled, NEVER, Next, Program, Thread, Wait, unsupported,
+};
 use super::sys::{self, Registers};
 use crate::environments::virtual_time::wire::MachineError;
 use nix::errno::Errno;
@@ -21,6 +23,43 @@ impl Program {
             self.may_have_signals = true;
         }
         self.settle()
+    }
+
+    /// A call that sends a signal to a thread, or to the processes that `kill` would choose.
+    pub(super) fn signal_others(
+        &mut self,
+        call: &Call,
+        target: i32,
+        signal: i32,
+        is_thread: bool,
+    ) -> CallResult {
+        match signal {
+            0 => return Ok(Handled::NATIVELY),
+            libc::SIGSTOP => return Err(unsupported("SIGSTOP")),
+            _ => self.execute_call(call.thread)?,
+        };
+        // Looking for signals is slow, so only their receivers are looked at.
+        match self.threads.get_mut(&target).filter(|_| signal != libc::SIGKILL) {
+            Some(thread) if is_thread => thread.interrupt(&Signals::of(target)),
+            Some(&mut Thread { pid, .. }) => self.interrupt_process(pid),
+            None => {
+                self.may_have_signals = true;
+                self.settle()?;
+            }
+        }
+        Ok(Handled::NATIVELY)
+    }
+
+    /// As on Linux, a signal for a process interrupts only the first thread that accepts it.
+    pub(super) fn interrupt_process(&mut self, pid: i32) {
+        let mut taken = 0;
+        for (id, thread) in self.threads.iter_mut().filter(|(_, it)| it.pid == pid) {
+            let signals = Signals::of(*id).without(taken);
+            if !matches!(thread.wait, Some(Wait { on: Awaited::LastThread, .. })) {
+                taken |= signals.pending & !signals.masked_by(thread.signal_mask).blocked;
+            }
+            thread.interrupt(&signals);
+        }
     }
 
     /// Sets a process's `ITIMER_REAL`, and gives what was left of it and its interval.
@@ -65,10 +104,9 @@ impl Program {
 
     /// Ends a blocked call so that the kernel restarts it only for a handler with `SA_RESTART`.
     pub(super) fn interrupt_call(&mut self, id: i32) -> Result<(), MachineError> {
-        const ERESTARTSYS: i64 = 512;
         let (before, orig_rax) = (self.thread(id).registers, libc::SYS_getpid.cast_unsigned());
         if self.execute_changed(id, |it| Registers { orig_rax, ..it })?.is_some() {
-            sys::set_registers(id, &Registers { rax: (-ERESTARTSYS).cast_unsigned(), ..before })?;
+            sys::set_registers(id, &interrupted(&before))?;
             self.thread(id).next = Next::Resume(0);
         }
         Ok(())
@@ -81,7 +119,10 @@ impl Program {
         wanted: u64,
         timeout_ns: Option<u64>,
     ) -> CallResult {
-        if Signals::of(call.thread).pending & wanted != 0 {
+        let signals = Signals::of(call.thread);
+        let is_suspended =
+            self.thread(call.thread).registers.orig_rax.cast_signed() == libc::SYS_rt_sigsuspend;
+        if signals.pending & wanted != 0 || !is_suspended && signals.interrupt() {
             return Ok(Handled::NATIVELY);
         }
         let deadline_ns = timeout_ns.map_or(NEVER, |ns| self.now_ns.saturating_add(ns));
@@ -93,7 +134,51 @@ impl Program {
     }
 }
 
+/// With these, the kernel restarts a call only after a handler with `SA_RESTART`.
+pub(super) fn interrupted(registers: &Registers) -> Registers {
+    const ERESTARTSYS: i64 = 512;
+    Registers { rax: (-ERESTARTSYS).cast_unsigned(), ..*registers }
+}
+
+impl Thread {
+    /// Ends its wait if it has one of these signals. If it does not wait, its next wait is checked.
+    pub(super) fn interrupt(&mut self, signals: &Signals) {
+        let is_interrupted = signals.masked_by(self.signal_mask).interrupt();
+        let next = match self.wait.as_ref().map(|wait| (&wait.on, wait.until_ns)) {
+            Some((Awaited::ChildExit, _)) => self.next,
+            Some((Awaited::Signal, _)) => {
+                self.may_have_signal = false;
+                return self.wake_with(self.next);
+            }
+            Some((Awaited::Descriptors { .. }, _)) if self.signal_mask.is_some() => Next::Call,
+            Some((Awaited::Descriptors { .. }, _)) if self.transferred > 0 => {
+                Next::Return(self.transferred.cast_signed())
+            }
+            Some(
+                (Awaited::Descriptors { is_restarted: true, .. } | Awaited::Input { .. }, _)
+                | (Awaited::Futex { .. }, NEVER),
+            ) => Next::Restart,
+            Some((
+                Awaited::Descriptors { .. }
+                | Awaited::Time
+                | Awaited::Futex { .. }
+                | Awaited::Completions,
+                _,
+            )) => Next::Return(-i64::from(libc::EINTR)),
+            _ => {
+                self.may_have_signal |= is_interrupted;
+                return;
+            }
+        };
+        self.may_have_signal = false;
+        if is_interrupted {
+            self.wake_with(next);
+        }
+    }
+}
+
 /// The signals of a thread, one bit each.
+#[derive(Clone, Copy)]
 pub(super) struct Signals {
     pending: u64,
     /// Those of them that were sent to this very thread.
@@ -122,6 +207,11 @@ impl Signals {
 
     pub(super) fn masked_by(self, mask: Option<u64>) -> Self {
         Self { blocked: mask.unwrap_or(self.blocked), ..self }
+    }
+
+    /// Leaves out these signals, unless they were sent to this very thread.
+    pub(super) fn without(self, signals: u64) -> Self {
+        Self { pending: self.pending & !signals | self.directed, ..self }
     }
 
     pub(super) fn is_pending(&self, signal: i32) -> bool {

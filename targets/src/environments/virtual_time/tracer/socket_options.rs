@@ -1,6 +1,7 @@
 //! Options of sockets. Most only read back as they were set; a run lists those whose missing effect
 //! a program could notice.
 
+use super::keepalive;
 use super::state::{Call, CallResult, Handled, Program};
 use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET};
 use nix::errno::Errno;
@@ -24,8 +25,6 @@ const SWITCHES: [(i32, i32); 7] = [
 
 fn missing_effect(key: (i32, i32), is_tcp: bool) -> Option<&'static str> {
     Some(match key {
-        (SOL_SOCKET, libc::SO_KEEPALIVE) => "SO_KEEPALIVE",
-        (SOL_SOCKET, libc::SO_LINGER) => "SO_LINGER",
         (SOL_SOCKET, libc::SO_RCVLOWAT) => "SO_RCVLOWAT",
         (SOL_SOCKET, libc::SO_REUSEPORT) if !is_tcp => "SO_REUSEPORT of UDP",
         (IPPROTO_TCP, libc::TCP_USER_TIMEOUT) => "TCP_USER_TIMEOUT",
@@ -62,9 +61,15 @@ impl Program {
                 (SOL_SOCKET, libc::SO_RCVBUF | libc::SO_SNDBUF) => {
                     number?.saturating_mul(2).to_le_bytes().into()
                 }
+                (IPPROTO_TCP, libc::TCP_KEEPIDLE..=libc::TCP_KEEPCNT)
+                    if !(1..=i16::MAX.into()).contains(&number?) =>
+                {
+                    return Err(Errno::EINVAL.into());
+                }
                 _ => bytes,
             },
         );
+        self.connections.apply_options(&socket, own);
         if let Some(name) = missing_effect(key, is_tcp).filter(|_| own.is_set(key.0, key.1)) {
             self.note_refusal(name);
         }
@@ -83,16 +88,20 @@ impl Program {
                 number(IPPROTO_TCP)
             }
             (SOL_SOCKET, libc::SO_PROTOCOL) => number(libc::IPPROTO_UDP),
-            (SOL_SOCKET, libc::SO_ERROR) if self.connections.take_reset(&socket) => {
-                number(libc::ECONNRESET)
+            (SOL_SOCKET, libc::SO_ERROR)
+                if let Some(errno) = self.connections.take_error(&socket) =>
+            {
+                number(errno as i32)
             }
             (SOL_SOCKET, libc::SO_ERROR) => {
                 number(socket.take_error()?.map_or(0, |_| libc::ECONNREFUSED))
             }
             (SOL_SOCKET, _) => return Ok(Handled::NATIVELY),
-            (IPPROTO_TCP, libc::TCP_KEEPIDLE) => number(7200),
-            (IPPROTO_TCP, libc::TCP_KEEPINTVL) => number(75),
-            (IPPROTO_TCP, libc::TCP_KEEPCNT) => number(9),
+            (IPPROTO_TCP, option)
+                if let Some(it) = keepalive::OPTIONS.iter().find(|it| it.0 == option) =>
+            {
+                number(it.1)
+            }
             (IPPROTO_TCP, libc::TCP_INFO) => {
                 self.note_refusal("TCP_INFO");
                 vec![0; VALUE_BYTES_MAX as usize]

@@ -118,6 +118,9 @@ impl Program {
             _ => {
                 let local = self.route_from(&socket, &mut remote)?;
                 self.connections.connect(&socket, (local, remote))?;
+                if let Some(own) = self.sockets.get(&socket) {
+                    self.connections.apply_options(&socket, own);
+                }
                 Errno::EINPROGRESS
             }
         };
@@ -128,7 +131,7 @@ impl Program {
             .ok_or(Errno::EINPROGRESS.into())
     }
 
-    fn udp_inode(&self, socket: &Socket) -> Result<Option<u64>, Errno> {
+    pub(super) fn udp_inode(&self, socket: &Socket) -> Result<Option<u64>, Errno> {
         Ok(Some(fstat(socket)?.st_ino).filter(|inode| self.udp_sockets.contains_key(inode)))
     }
 
@@ -168,6 +171,7 @@ impl Program {
         if let Some(descriptor @ 0..) = result {
             let accepted = Socket::from(self.copy(call, descriptor.cast_unsigned())?);
             if let Some(inherited) = self.sockets.get(&copies[0].0).cloned() {
+                self.connections.apply_options(&accepted, &inherited);
                 self.sockets.add(fstat(&accepted)?.st_ino, inherited);
             }
             if let [_, remote] = addresses_in(accepted.peer_addr())[..] {

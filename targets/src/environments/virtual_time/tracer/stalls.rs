@@ -17,6 +17,8 @@ pub(super) type Site = (u64, u64);
 #[derive(Debug)]
 pub(super) struct Stalls {
     pub(super) slice_calls_max: u64,
+    /// It triples the stops, so only half of the faults do.
+    pub(super) stops_native_calls: bool,
     stream: Stream,
     longest_ms: u64,
     /// One thread stalls at a time, and the node gets some time to catch up.
@@ -29,7 +31,19 @@ impl Stalls {
         let mut stream = Seed(seed).stream("stalls");
         let [longest_ms, slice_calls_max] = [&LONGEST_MS[..], &SLICE_CALLS_MAX]
             .map(|it| it[stream.below(it.len() as u64) as usize]);
-        Self { slice_calls_max, stream, longest_ms, next_ns: 0, counts: BTreeMap::new() }
+        let stops_native_calls = stream.below(2) == 0;
+        Self {
+            slice_calls_max,
+            stops_native_calls,
+            stream,
+            longest_ms,
+            next_ns: 0,
+            counts: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn reseed(&mut self, seed: Seed) {
+        self.stream = seed.stream("stalls");
     }
 
     /// How long a thread stalls before this call, if at all. Sites that have had their turn get

@@ -41,6 +41,8 @@ pub(super) enum Next {
     Return(i64),
     /// A signal interrupts that call, which its handler may have restarted.
     Restart,
+    /// It stands behind a wait that has found no child, and repeats it unless a signal ends it.
+    RepeatWait,
 }
 
 #[derive(Debug)]
@@ -158,6 +160,9 @@ pub(super) struct Thread {
     pub(super) may_have_signal: bool,
     /// It repeats a call for a lock that was busy, in order to wait for it.
     pub(super) was_refused_lock: bool,
+    /// When it stops repeating a `semtimedop`.
+    pub(super) semaphore_deadline_ns: Option<u64>,
+    pub(super) cpu_ns: u64,
     /// The bytes or requests of the current call that are done.
     pub(super) transferred: u64,
     /// The signals that the current call blocks in place of the thread's own mask.
@@ -174,6 +179,8 @@ impl Thread {
             pid,
             registers,
             was_refused_lock: false,
+            semaphore_deadline_ns: None,
+            cpu_ns: 0,
             transferred: 0,
             signal_mask: None,
             remainder: None,
@@ -257,6 +264,9 @@ pub(super) struct Program {
     pub(super) streams: Option<Streams>,
     pub(super) clock_page: ClockPage,
     pub(super) now_ns: u64,
+    pub(super) process_cpu_ns: BTreeMap<i32, u64>,
+    /// The devices and inodes of the files for assertions.
+    pub(super) assertion_files: Vec<(u64, u64)>,
     pub(super) wall_ahead_ns: i64,
     pub(super) sync_us: (u32, u32),
     pub(super) schedule: Stream,
@@ -288,6 +298,8 @@ impl Program {
             sockets: Sockets::default(),
             timers: Timers::default(),
             stalls: None,
+            process_cpu_ns: BTreeMap::new(),
+            assertion_files: super::isolation::create_assertion_files()?,
             io_contexts: BTreeMap::new(),
             refusals: BTreeSet::new(),
             unix_names,
@@ -329,7 +341,7 @@ impl Program {
         self.threads.values().filter(|thread| thread.pid == pid).count()
     }
 
-    /// What a clock shows at time zero of the node. Clocks of CPU time run like the monotonic one.
+    /// What a clock shows at time zero of the node. Only those of CPU time show 0.
     pub(super) fn clock_base_ns(&self, clock: i32) -> u64 {
         match clock {
             libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI => {
@@ -358,6 +370,9 @@ impl Program {
     }
 
     pub(super) fn refuse<T>(&mut self, what: &str, errno: Errno) -> Result<T, CallError> {
+        if !self.refusals.contains(what) {
+            self.report.failed_call = Some(what.to_owned());
+        }
         self.note_refusal(what);
         Err(errno.into())
     }

@@ -48,6 +48,14 @@ pub(super) fn resume(thread: i32, signal: c_int) -> Result<(), Errno> {
     request(libc::PTRACE_CONT as c_uint, thread, signal.into())
 }
 
+/// The signal of a stop at the entry or the exit of a system call.
+pub(super) const CALL_STOP: c_int = libc::SIGTRAP | 0x80;
+
+/// The thread also stops around the calls that the filter lets through.
+pub(super) fn resume_until_any_call(thread: i32, signal: c_int) -> Result<(), Errno> {
+    request(libc::PTRACE_SYSCALL as c_uint, thread, signal.into())
+}
+
 /// Resumes a thread inside a system call until that returns.
 pub(super) fn finish_call(thread: i32) -> Result<(), Errno> {
     request(libc::PTRACE_SYSCALL as c_uint, thread, 0)

@@ -126,8 +126,11 @@ impl ClockPage {
         (0..8).zip(&self.0[2..]).for_each(|(clock, word)| word.store(base_ns(clock), Relaxed));
     }
 
-    /// Before a thread is resumed.
-    pub(super) fn publish(self, now_ns: u64) {
+    /// Before a thread is resumed, with the CPU time of its process and its own.
+    pub(super) fn publish(self, now_ns: u64, cpu_ns: [u64; 2]) {
+        for (word, ns) in self.0[2 + libc::CLOCK_PROCESS_CPUTIME_ID as usize..].iter().zip(cpu_ns) {
+            word.store(ns.wrapping_sub(now_ns), Relaxed);
+        }
         self.0[0].store(READS_MAX, Relaxed);
         self.0[1].store(now_ns, Relaxed);
     }
