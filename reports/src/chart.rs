@@ -231,6 +231,27 @@ pub(crate) fn two_rates(both: [&Series; 2], time: TimeAxis, height: u32) -> Plot
     Plot { height, ticks: linear_ticks(top, height), shapes }
 }
 
+/// Shares from 0 to 1 at some times, as dots on a line.
+pub(crate) fn shares(
+    points: impl Iterator<Item = (u64, f64)> + Clone,
+    time: TimeAxis,
+    height: u32,
+) -> Plot {
+    // A margin keeps lines at 0 and 1 off the frame.
+    let y = |share: f64| f64::from(height) * (0.95 - 0.9 * share);
+    let points = points.map(|(time_ns, share)| Some((time.x(time_ns), y(share))));
+    let shapes = vec![
+        Shape { class: "line fail", d: broken_line(points.clone()) },
+        Shape { class: "dots info", d: broken_line(points.flat_map(|it| [it, None])) },
+    ];
+    let tick = |share| Tick {
+        at: format!("{:.1}", y(share)),
+        label: format!("{}%", 100.0 * share),
+        minor: false,
+    };
+    Plot { height, ticks: [1.0, 0.5, 0.0].map(tick).into(), shapes }
+}
+
 /// A staircase: a rate holds for its bucket.
 fn steps(rates: &[f64], bucket_ns: u64, time: TimeAxis, top: f64, height: u32) -> String {
     let height = f64::from(height);

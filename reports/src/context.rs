@@ -14,6 +14,8 @@ pub struct RunContext {
     pub lost_writes: Vec<usize>,
     /// Lines that say what the last power failures left on the disks.
     pub crash_states: Vec<String>,
+    /// The result of `tribunal explain`.
+    pub explanation: Option<crate::explanation::Explanation>,
     /// An excerpt of each log.
     pub logs: Vec<LogExcerpt>,
     /// Whether the page is stored in the run's directory, beside [`crate::STYLESHEET_NAME`]. Only

@@ -15,6 +15,7 @@ use crate::fact::Fact;
 use crate::findings::{DRAWN_MAX, Findings};
 use crate::happenings::Happenings;
 use crate::inside::sequence::Sequence;
+use crate::moments::Moments;
 use crate::operations::Operations;
 use crate::payload::Band;
 use crate::recovery::Clockwork;
@@ -99,6 +100,7 @@ pub(crate) struct View {
     /// Whether the page may link to the files of the run.
     pub(crate) is_in_run_directory: bool,
     pub(crate) crash_states: Vec<String>,
+    pub(crate) moments: Option<Moments>,
     pub(crate) sequence: Option<Sequence>,
     pub(crate) story: Story,
     pub(crate) timeline_summary: String,
@@ -142,6 +144,10 @@ impl View {
             scope: Scope::of(facts, operations, &cluster, judgements),
             timeline: Timeline::of(operations.end_ns, happenings, &cluster, &findings.logs),
             is_in_run_directory: context.is_in_run_directory,
+            moments: context
+                .explanation
+                .as_ref()
+                .map(|it| Moments::of(it, operations.end_ns, &findings.logs)),
             crash_states: context
                 .crash_states
                 .iter()

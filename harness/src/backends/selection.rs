@@ -87,6 +87,7 @@ impl Selection {
             ("link-delay", spec.link_delay != calm.link_delay_us),
             ("sync-delay", spec.sync_delay != calm.sync_us),
             ("fabric", spec.fabric != crate::config::values::Fabric::Auto),
+            ("branch", !spec.branch.is_empty()),
             ("keep-data", spec.keep_data),
             ("compose", spec.compose.is_some()),
         ];

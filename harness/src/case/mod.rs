@@ -102,6 +102,10 @@ impl TestCase {
         spec.on = environment.to_string();
         let default = CaseSpec::default();
         if !environment.is_simulated() {
+            if !spec.branch.is_empty() {
+                let text = "a run with --branch needs --on sim; for its faults: tribunal scenario";
+                return Err(Failure::Usage(text.to_owned()));
+            }
             (spec.link_delay, spec.sync_delay) = (default.link_delay, default.sync_delay);
         }
         if !environment.backend.flags().contains(&"fabric") {

@@ -2,6 +2,7 @@
 
 use super::TestCase;
 use crate::config::CaseSpec;
+use crate::config::branch::{Branch, LaterFaults};
 use crate::config::toml_error::Location;
 use crate::exit::Failure;
 use nemesis::fault::Need;
@@ -20,6 +21,35 @@ impl TestCase {
     }
 
     fn parse_scenarios(&self) -> Result<Vec<Scenario>, Failure> {
+        let mut scenarios = self.initial_scenarios()?;
+        for branch in &self.spec.branch {
+            scenarios.extend(self.steps_of(branch)?);
+        }
+        Ok(scenarios)
+    }
+
+    pub(crate) fn steps_of(&self, branch: &Branch) -> Result<Option<Scenario>, Failure> {
+        let LaterFaults::Steps(text) = &branch.faults else { return Ok(None) };
+        parse("--branch", text, &self.roster()).map(Some)
+    }
+
+    /// The same case until the time of this branch, which it then takes.
+    pub(crate) fn branched(&self, branch: Branch) -> Self {
+        let mut case = self.clone();
+        case.spec.seed = Some(self.seed.0);
+        // Later branches are a part of the faults that are kept.
+        case.spec.branch.retain(|it| it.at_ms < branch.at_ms || branch.faults == LaterFaults::Kept);
+        case.spec.branch.push(branch);
+        case
+    }
+
+    /// Whether a branch takes away faults that were requested.
+    pub(crate) fn drops_faults(&self) -> bool {
+        self.spec.branch.iter().any(|it| it.faults != LaterFaults::Kept)
+    }
+
+    /// Those that the run begins with.
+    pub(crate) fn initial_scenarios(&self) -> Result<Vec<Scenario>, Failure> {
         let (mut roster, time_ms) = (self.roster(), self.spec.time.as_millis() as u64);
         roster.fits_every_value = !self.is_simulated();
         let scheduled =

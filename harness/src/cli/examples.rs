@@ -86,3 +86,10 @@ Examples:
 
   # Lose the acknowledgement of the next commit
   tribunal do 'drop a reply from db to api matching \"COMMIT\"'";
+
+pub(crate) const EXPLAIN: &str = "\
+Examples:
+  # Find the fault that decided the latest run
+  tribunal explain latest
+  # Find the moment at which its timing went wrong
+  tribunal explain latest --keep-faults --budget 10m";

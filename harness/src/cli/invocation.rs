@@ -2,6 +2,7 @@
 //! flags stand beside it in its command.
 
 use super::exec::{DoFlags, ExecFlags};
+use super::explain::ExplainFlags;
 use super::functions::FunctionArgs;
 use super::hunt::HuntFlags;
 use crate::backends::Selection;
@@ -110,6 +111,8 @@ pub(crate) enum Action {
         #[arg(skip)]
         has_budget: bool,
     },
+    /// Find the moments at which a simulated failure became inevitable
+    Explain(ExplainFlags),
     /// Print the faults of a stored run as a scenario that you can edit and rerun
     Scenario {
         /// A stored run: a name, a path, or "latest"

@@ -3,6 +3,7 @@
 pub mod check;
 pub(crate) mod examples;
 pub(crate) mod exec;
+pub(crate) mod explain;
 pub(crate) mod functions;
 pub mod hunt;
 pub(crate) mod invocation;

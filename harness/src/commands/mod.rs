@@ -6,6 +6,7 @@ mod do_steps;
 mod doctor;
 mod dry_run;
 mod exec;
+mod explain;
 mod export;
 mod heal;
 mod hunt;
@@ -61,6 +62,7 @@ pub(crate) fn dispatch(command: Action, environment: Option<Selection>) -> ExitC
         Action::Matrix(args) => conclude(matrix::matrix(&args, &or_default())),
         Action::Replay { args, flags } => replay::replay(&args, environment, &flags),
         Action::Shrink { args, has_budget } => conclude(shrink::shrink(&args, has_budget)),
+        Action::Explain(flags) => conclude(explain::explain(&flags)),
         Action::Check { args, functions } => conclude(check::check(&args, &functions)),
         Action::Report(args) => conclude(report::report(&args)),
         Action::Compare(args) => conclude(compare::compare(&args)),

@@ -30,14 +30,19 @@ pub(super) fn report(args: &ReportArgs) -> Result<Ending, Failure> {
         )));
     }
     let run = RunDir::find(&args.store.store, &args.run)?;
-    let StoredRun { mut record, history, damage, judged } =
-        stored::load(&run, |_| Spend::time(CHECK_BUDGET))?;
-    record.facts.history_damage = damage;
-    let trace = trace(&run)?;
     let path = args.output.clone().unwrap_or_else(|| run.file("report.html"));
+    announce(&path, rewrite(&run, &path)?)
+}
+
+/// The outer error is that of the run, and the inner one that of the report's file.
+pub(super) fn rewrite(run: &RunDir, path: &Path) -> Result<Result<(), Failure>, Failure> {
+    let StoredRun { mut record, history, damage, judged } =
+        stored::load(run, |_| Spend::time(CHECK_BUDGET))?;
+    record.facts.history_damage = damage;
+    let trace = trace(run)?;
     let (judgements, trace) = (&judged.judgements, trace.as_ref());
-    let page = Page { run: &run, record: &record, history: &history, judgements, trace };
-    announce(&path, page.write(&path))
+    let page = Page { run, record: &record, history: &history, judgements, trace };
+    Ok(page.write(path))
 }
 
 fn announce(path: &Path, written: Result<(), Failure>) -> Result<Ending, Failure> {

@@ -18,6 +18,7 @@ const SETTINGS: &[(&str, &str, &str)] = &[
     ("allow-missing-faults", "", ""),
     ("antithesis", "", "run suite hunt test"),
     ("ask", "round-robin", ""),
+    ("branch", "1000ms:7", "local hunt"),
     ("bug", "stale-read", "own"),
     ("check", "all=false", ""),
     ("check-budget", "7000ms", "hunt+sim+bundled"),

@@ -43,7 +43,8 @@ impl FromArgMatches for PartialSpec {
 }
 
 /// The released argument types have no field for these, and carry them as `--set NAME=VALUE`.
-pub(crate) const NEWER_FLAGS: [&str; 4] = ["idle-rate", "value-size", "disk-model", "crash-states"];
+pub(crate) const NEWER_FLAGS: [&str; 5] =
+    ["branch", "idle-rate", "value-size", "disk-model", "crash-states"];
 
 impl PartialSpec {
     /// The parser of what follows `tribunal run`.
@@ -89,6 +90,7 @@ impl PartialSpec {
         }
         // A complete case has "no scenario" and "no events" as values, which must not win.
         self.scenario.take_if(|steps| steps.is_none());
+        self.branch.take_if(|branches| branches.is_empty());
         self.idle_rate.take_if(|rate| rate.is_none());
         self.value_size.take_if(|sizes| sizes.is_none());
         self.disk_model.take_if(|model| model.is_none());
@@ -177,6 +179,7 @@ impl CaseSpec {
             ("settle", millis(Some(self.settle))),
             ("link-delay", micros(self.link_delay)),
             ("sync-delay", micros(self.sync_delay)),
+            ("branch", each(&self.branch)),
             ("stop-on", choice(self.stop_on)),
             ("restart-crashed", switch(self.restart_crashed)),
             ("fabric", choice(Some(self.fabric))),

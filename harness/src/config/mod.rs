@@ -1,5 +1,6 @@
 //! Configuration as data: the settings of a case, partial settings, and system files.
 
+pub(crate) mod branch;
 pub(crate) mod checks;
 pub(crate) mod claim;
 mod flags;

@@ -1,5 +1,6 @@
 //! The settings of a case. A new setting is one field here, and one line of [`CaseSpec::flags`].
 
+use super::branch::Branch;
 use super::checks::{self, CheckSetting};
 use super::values::{
     Fabric, StopOn, clients, count_range, duration, mix, node_count, size_range, us_range,
@@ -198,6 +199,11 @@ settings! {
     #[arg(long, default_value = "300us..1500us", value_parser = us_range, value_name = "MIN..MAX")]
     #[arg(help_heading = "Simulation")]
     sync_delay: (u32, u32),
+    /// From this time on, follow another seed, and with STEPS or "none" other faults; may be
+    /// repeated
+    #[arg(long, value_name = "TIME:SEED[:STEPS]", help_heading = "Simulation")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    branch: Vec<Branch>,
     /// Configure a built-in check; may be repeated
     #[arg(long = "check", value_name = "KEY=VALUE", long_help = checks::HELP)]
     #[arg(help_heading = "Checking")]
@@ -299,6 +305,9 @@ impl PartialSpec {
             own.splice(0..0, others.drain(..));
         }
         if let (Some(own), Some(others)) = (&mut self.checks, &mut lower.checks) {
+            own.splice(0..0, others.drain(..));
+        }
+        if let (Some(own), Some(others)) = (&mut self.branch, &mut lower.branch) {
             own.splice(0..0, others.drain(..));
         }
         if let Some(others) = &mut lower.vary {

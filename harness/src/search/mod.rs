@@ -12,6 +12,7 @@ mod confirm;
 pub(crate) mod corpus_directory;
 mod coverage;
 pub(crate) mod directory;
+pub(crate) mod explain;
 mod features;
 pub(crate) mod finding;
 mod grouping;

@@ -47,10 +47,13 @@ pub(crate) struct Observation {
     pub(crate) events: EventsFile,
     /// Empty unless events were watched.
     pub(super) features: BTreeSet<Feature>,
+    /// When those of the history were first seen.
+    pub(super) features_ms: BTreeMap<Feature, u64>,
     /// Of the acknowledged operations, if events were watched.
     pub(super) slowest_operation_ms: Option<u64>,
     pub(crate) crash_states: CrashStatesFile,
     pub(crate) main_ms: u64,
+    pub(super) main_start_ns: u64,
     /// When a new leader was seen.
     pub(crate) elections_ms: Vec<u64>,
     /// When the first write was acknowledged, and the longest time without one after that.
@@ -80,6 +83,8 @@ impl Observation {
             steps: Vec::new(),
             events: EventsFile::default(),
             features: BTreeSet::new(),
+            features_ms: BTreeMap::new(),
+            main_start_ns: 0,
             slowest_operation_ms: None,
             crash_states: CrashStatesFile::default(),
             main_ms: 0,
@@ -151,10 +156,16 @@ impl Observation {
     fn new(case: TestCase, history: History, mut judgements: Vec<Judgement>) -> Self {
         let mut observed = Self::without_history(case, CaseOutcome::Valid);
         let main_ns = observed.count(&history);
+        observed.main_start_ns = main_ns;
         observed.has_retried =
             (!observed.case.retry_limits().is_empty()).then(|| Attempt::has_retry(&history));
         if observed.case.spec.events {
-            observed.features = features::of_history(&history);
+            observed.features_ms = features::of_history(&history);
+            observed
+                .features_ms
+                .values_mut()
+                .for_each(|it| *it = it.saturating_sub(main_ns) / 1_000_000);
+            observed.features = observed.features_ms.keys().copied().collect();
             observed.slowest_operation_ms = slowest_operation_ms(&history);
         }
         if let Some((symptom, evidence)) = Symptom::of(&judgements) {

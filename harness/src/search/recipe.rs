@@ -55,6 +55,7 @@ impl Recipe {
         args.seed = args.seed.filter(|_| case.is_simulated());
         (args.fault_interval, args.fault_length) = (None, None);
         args.faults = vec!["none".to_owned()];
+        args.branch.clear();
         args.stop_on = Some(StopOn::Violation);
         let options = CaseDraft { system: case.system, spec: args };
         let roster = case.roster();

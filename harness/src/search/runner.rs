@@ -38,6 +38,8 @@ pub(crate) struct Runner<'a> {
     cancelled: &'a (dyn Fn() -> bool + Sync),
     /// When runs end, except those that may show that the system does not recover.
     pub(crate) deadline: Option<Instant>,
+    /// Whether runs are only counted, and none is kept.
+    pub(crate) is_verdict_only: bool,
     /// Why no further run may begin.
     halt: OnceLock<(Ending, String)>,
     has_shared_nodes: AtomicBool,
@@ -74,6 +76,7 @@ impl<'a> Runner<'a> {
             capacity,
             cancelled,
             deadline: None,
+            is_verdict_only: false,
             halt,
             has_shared_nodes: AtomicBool::new(false),
             repetitions: AtomicU64::new(0),
@@ -166,7 +169,8 @@ impl<'a> Runner<'a> {
         let data_cache = uses_cache.then(|| {
             self.data_cache.get_or_init(|| self.directory.join(RUNS).join(DATA_CACHE)).clone()
         });
-        let shortcuts = &Shortcuts { defers_report: true, data_cache };
+        let shortcuts =
+            &Shortcuts { defers_report: true, is_verdict_only: self.is_verdict_only, data_cache };
         let output = Output::Searched { store: &store, log: "log.txt", shortcuts };
         let observed = match executor::execute(case, output, stop) {
             Ok(execution) => {

@@ -232,8 +232,9 @@ impl FaultCoverage {
         coverage
     }
 
-    /// Adds the rules for retries and for `tribunal exec`.
-    pub(crate) fn for_service(mut self, case: &TestCase, history: &History) -> Self {
+    /// Adds the rules for branches, for retries and for `tribunal exec`.
+    pub(crate) fn for_case(mut self, case: &TestCase, history: &History) -> Self {
+        self.reasons.retain(|it| it.0 != Reason::OutOfTime || !case.drops_faults());
         if !case.retry_limits().is_empty() && !Attempt::has_retry(history) {
             let text = "no request was retried, so `retry` was not tested (use faults that lose \
                 replies, such as lost-replies)";

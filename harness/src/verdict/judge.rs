@@ -488,7 +488,7 @@ pub(crate) fn judge_recorded(
         let unplanned = unplanned.iter().map(|it| it.name.to_owned()).chain(untried);
         let unplanned = Vec::from_iter(unplanned.filter(|_| facts.version != "0.1.0"));
         FaultCoverage::of(&case.spec.faults, &unplanned, &record.plan, history)
-            .for_service(case, history)
+            .for_case(case, history)
     });
     let mut judged = judge_with(history, &claims, faults.clone(), |check| {
         judge_within(spend, &cancelled, check)

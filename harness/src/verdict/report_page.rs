@@ -15,6 +15,7 @@ use reports::{Limits, RunContext, RunFacts};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
+pub(crate) const EXPLANATION_FILE: &str = "explanation.json";
 const CONTEXT_FILE: &str = "context.json";
 
 /// What relates the history of a run on real nodes to the world outside it.
@@ -84,6 +85,9 @@ impl Page<'_> {
         if self.judgements.iter().any(|judgement| judgement.verdict != Verdict::Valid) {
             context.crash_states = CrashStatesFile::read(self.run).unwrap_or_default().explanation;
         }
+        context.explanation = std::fs::read(self.run.file(EXPLANATION_FILE))
+            .ok()
+            .and_then(|it| serde_json::from_slice(&it).ok());
         let stored = StoredContext::read(self.run);
         context.first_key = stored.as_ref().map_or(0, |stored| stored.first_key);
         let origin_us = stored.map(|stored| stored.origin_unix_us);

@@ -42,6 +42,7 @@
 mod action;
 mod adapt;
 mod at_event;
+mod branch;
 mod commands;
 mod crashed;
 mod damage;

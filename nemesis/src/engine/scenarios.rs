@@ -232,6 +232,24 @@ impl<E: Environment> Engine<E> {
         }
     }
 
+    /// Leaves a scenario only its waits, heals and assertions.
+    pub(super) fn drop_faults_of(&mut self, progress: &mut Progress) {
+        self.disarm(progress);
+        // A step that has begun goes on, but to no further node.
+        progress.queue.iter_mut().for_each(Vec::clear);
+        let (next, mut has_dropped) =
+            (progress.position + usize::from(progress.awaited.is_some()), false);
+        for step in &mut progress.scenario.steps[next..] {
+            match &mut step.kind {
+                StepKind::Inject { .. } | StepKind::AtEvent(_) => {
+                    (step.kind, has_dropped) = (StepKind::Wait { ms: 0 }, true)
+                }
+                StepKind::AwaitLeader { is_new, .. } if has_dropped => *is_new = false,
+                _ => {}
+            }
+        }
+    }
+
     pub(super) fn disarm(&mut self, progress: &mut Progress) {
         for mut waiting in progress.background.drain(..).chain(progress.waiting.take()) {
             self.end_hold(&mut waiting);

@@ -15,6 +15,7 @@
 //! user ends a run early, or a violation does (`--stop-on violation`), the main phase ends, the
 //! faults are undone, and there are no final reads.
 
+mod branches;
 pub(crate) mod crash_states;
 pub(crate) mod disks;
 pub mod driver;

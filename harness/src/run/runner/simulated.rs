@@ -11,6 +11,7 @@
 //! lived for a moment by then: its nodes had to start and elect a leader.
 
 use super::Recorded;
+use super::branches::Branches;
 use super::crash_states::SimulatedNodes;
 use super::disks;
 use super::driver::NemesisReport;
@@ -190,7 +191,7 @@ fn simulate(
     }
     let mut engine = Engine::new(world, case.plan.clone(), ledger, stream, options)
         .map_err(|error| Failure::Internal(error.to_string()))?;
-    engine.follow(case.scenarios(), case.roster(), commands.map(|it| Box::new(it) as _));
+    engine.follow(case.initial_scenarios()?, case.roster(), commands.map(|it| Box::new(it) as _));
     engine.hear(news);
     let scheduler = case.scheduler()?;
     let mut stage = Stage {
@@ -209,6 +210,7 @@ fn simulate(
         start_ns,
         running: vec![None; args.clients as usize],
         retries: Retries::of(case),
+        branches: Branches::of(case)?,
         healed: true,
         // A turn of a protocol takes microseconds, and one of a program far longer.
         turns_between_looks: if is_program { 1 } else { 1024 },
@@ -287,6 +289,7 @@ struct Stage<'a> {
     /// By thread: what it is doing, and whom it asked first.
     running: Vec<Option<(Op, NodeId)>>,
     retries: Retries,
+    branches: Branches,
     healed: bool,
     /// The run's time at which everything stops as it is.
     until_ns: u64,
@@ -487,6 +490,9 @@ impl Stage<'_> {
     fn poll(&mut self) {
         let now_ns = self.now_ns();
         let main_ns = now_ns.saturating_sub(self.main_ns);
+        if now_ns >= self.main_ns {
+            self.branches.take_due(main_ns / MS, &mut self.engine);
+        }
         for mut happened in self.engine.poll(Duration::from_nanos(main_ns)) {
             match (&mut happened, self.engine.environment_mut().servers()) {
                 (&mut Happened::Leader { node, term }, Some(_))
@@ -516,7 +522,7 @@ impl Stage<'_> {
             evaluation.time_ns = evaluation.time_ns.saturating_add(self.main_ns);
             self.recorder.record(now_ns, &evaluation);
         }
-        self.wake_ms = self.engine.wake_ms();
+        self.wake_ms = self.branches.wake_ms(&self.engine);
     }
 
     fn phase(&mut self, phase: Phase, name: &'static str) {

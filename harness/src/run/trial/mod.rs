@@ -225,6 +225,7 @@ impl Trial<'_> {
         if let (Some(programs), checkers::verdict::Verdict::Invalid { .. }) =
             (&programs, &judged.verdict)
             && !recorded.interrupted
+            && !Shortcuts::of_this_process().is_verdict_only
         {
             let stop = || interrupts.interrupted();
             let (history, window) =
@@ -419,8 +420,9 @@ fn store(
     let mut failures = Vec::new();
     failures.extend(record.facts.history_damage.clone().map(Failure::ControlLost));
     failures.extend(run.write_judgements(verdict, judgements).err());
-    let is_deferred = matches!(ending, Ending::Valid | Ending::Unknown)
-        && Shortcuts::of_this_process().defers_report;
+    let shortcuts = Shortcuts::of_this_process();
+    let is_deferred = shortcuts.is_verdict_only
+        || shortcuts.defers_report && matches!(ending, Ending::Valid | Ending::Unknown);
     let report = match is_deferred {
         true => "generated if the hunt keeps this run".to_owned(),
         false => write_report(run, record, recorded, judgements, trace)

@@ -206,7 +206,10 @@ pub(super) fn of_history(
         let supervised = "kills were much shorter than --fault-length, because of a supervisor";
         let explain = |text| if restarts == 0 { text } else { supervised.to_owned() };
         found.warn(Reason::FaultsShortened, cut_short(case, &lasted_ms).map(explain));
-        found.note(Reason::OutOfTime, dropped_faults(case, &begun).filter(|_| !case.is_exec()));
+        found.note(
+            Reason::OutOfTime,
+            dropped_faults(case, &begun).filter(|_| !case.is_exec() && !case.drops_faults()),
+        );
         for (reason, text) in coverage.warnings {
             found.warn(reason, [text]);
         }

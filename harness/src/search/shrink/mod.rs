@@ -15,6 +15,7 @@ mod edit;
 mod passes;
 mod recoveries;
 mod search;
+mod simulated;
 mod steps;
 
 pub(crate) use search::{Found, Listener, Shrinker};

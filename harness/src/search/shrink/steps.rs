@@ -77,6 +77,9 @@ impl Shrinker<'_> {
             return;
         }
         self.reserved_runs = if self.recipe.is_simulated() { 0 } else { MEASURED_RUNS as u32 + 2 };
+        if self.recipe.is_simulated() {
+            self.keep_prefix();
+        }
         let mut whole = self.steadier_variants(&self.recipe);
         let has_steadier_variants = whole.len() > 1;
         // A bug may also be one of a particular node.
@@ -94,6 +97,7 @@ impl Shrinker<'_> {
                 self.adopt_first(&[Recipe { is_compact: true, ..self.recipe.clone() }], 2);
             }
             self.drop_events();
+            self.reduce_stalls();
         }
         // A simulated run needs no rate of reproduction: it replays.
         if self.recipe.is_simulated() {
@@ -221,7 +225,7 @@ impl Shrinker<'_> {
         Some(positions[number as usize])
     }
 
-    fn adopt_first(&mut self, candidates: &[Recipe], tries: usize) -> bool {
+    pub(super) fn adopt_first(&mut self, candidates: &[Recipe], tries: usize) -> bool {
         self.first_failing(candidates, tries).is_some()
     }
 

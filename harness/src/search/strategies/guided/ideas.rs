@@ -4,6 +4,8 @@ use clap::ValueEnum;
 
 #[derive(Clone, Copy, ValueEnum)]
 pub(super) enum Idea {
+    /// In simulation, new faults from the instant of a rare state.
+    Branches,
     /// A light load with bursts, instead of a steady heavy one.
     Bursts,
     /// More than one fault between two heals.

@@ -1,0 +1,30 @@
+//! Changes the course of a simulated run in its middle.
+
+use super::Engine;
+use super::scenarios::Progress;
+use crate::scenario::Scenario;
+use targets::environment::Environment;
+use targets::seed::Stream;
+
+impl<E: Environment> Engine<E> {
+    /// Draws all further random choices from this stream.
+    pub fn reseed(&mut self, stream: Stream) {
+        self.stream = stream;
+    }
+
+    /// Drops the faults that have not begun. The others end as they would have.
+    pub fn drop_later_faults(&mut self) {
+        self.waiting.clear();
+        let mut scenarios = std::mem::take(&mut self.scenarios);
+        scenarios.iter_mut().for_each(|progress| self.drop_faults_of(progress));
+        self.scenarios = scenarios;
+    }
+
+    /// Takes these steps in place of all that are left. Their `heal` also undoes earlier faults.
+    pub fn continue_with(&mut self, steps: Scenario, now_ms: u64) {
+        self.drop_later_faults();
+        let mut next = Progress::new(steps, now_ms);
+        next.injected.extend(self.scenarios.drain(..).flat_map(|it| it.injected));
+        self.scenarios.extend(self.healing.is_none().then_some(next));
+    }
+}
