@@ -51,7 +51,7 @@ impl RareStates {
         seed: Seed,
         generator: &mut Generator<'_>,
     ) -> Option<TestCase> {
-        let Generator { profile, coverage, avoided, .. } = *generator;
+        let (profile, avoided) = (generator.profile, generator.avoided);
         // Earlier faults may be active, so only those are added that may overlap with any other.
         let may_overlap = |fault: &str| {
             registry::verb(fault).is_some() && profile.allows_on_majority(fault) != Some(false)
@@ -65,7 +65,7 @@ impl RareStates {
         }
         let (stream, failover_ms) = (seed.stream("steps"), load::failover_ms(state.load, profile));
         let (roster, has_files) = (&state.case.roster(), !state.case.runs_in_memory());
-        let steps = Writer { stream, profile, coverage, avoided, roster, has_files, failover_ms }
+        let steps = Writer { stream, profile, coverage: generator.coverage, avoided, roster, has_files, failover_ms }
             .write(&[], &chains);
         // The first step waits for the cluster to warm up.
         let faults = LaterFaults::Steps(steps.lines[1..].join("; "));
