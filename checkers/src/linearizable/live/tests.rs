@@ -278,7 +278,8 @@ proptest! {
         let found = agrees(&history, &semantics, live);
         let at_once = shape.values == 0
             && semantics.failed_cas == FailedCas::DidNotHappen
-            && shape.operations <= 60.min(shape.twice_at)
+            && shape.operations <= 60
+            && shape.operations < shape.twice_at
             && semantics.open == Open::MayHaveHappened;
         if let (Some(index), true) = (found, at_once) {
             prop_assert!(is_valid(&prefix(&history, index), &semantics), "said too late");
