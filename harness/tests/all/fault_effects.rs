@@ -94,9 +94,10 @@ fn a_default_class_without_effect_is_a_warning_and_a_requested_one_is_unknown() 
     let Some(store) = system("correct", BYSTANDER) else { return };
     let run = |faults| format!("run --on sim --fault-length 500ms --time 15s --faults {faults}");
     let text = expect(&store, &run("mixed"), 0, " had no effect");
-// The warning also names any other class whose faults have all hit the bystander.
-let mut classes = text.lines().filter_map(|it| it.strip_prefix("WARNING: ")?.split_once(" had no effect"));
-assert!(classes.any(|it| it.0.contains("partition")), "{text}");
+    // The warning also names any other class whose faults have all hit the bystander.
+    let mut classes =
+        text.lines().filter_map(|it| it.strip_prefix("WARNING: ")?.split_once(" had no effect"));
+    assert!(classes.any(|it| it.0.contains("partition")), "{text}");
     let codes = &stored(&store, "store/latest/warnings.json")["codes"];
     assert!(codes.as_array().unwrap().iter().any(|it| it["code"] == "no-traffic"), "{codes}");
     expect(&store, &run("partition,pause"), 2, "UNKNOWN: vacuous: partition had no effect");

@@ -278,11 +278,12 @@ def check_polls():
     for descriptor in [source, sink, 999]:
         poller.register(descriptor)
     epoll.register(source, select.EPOLLIN | select.EPOLLET)
-    yield [it[1] for it in poller.poll(1)], attempt(is_readable, 999), call("select", -1, 0, 0, 0, 0)
+    yield [it[1] for it in poller.poll(1)], call("select", -1, 0, 0, 0, 0)
     yield call("epoll_wait", epoll.fileno(), words(0, 0), 0, 1), call("epoll_wait", 999, words(0, 0), 1, 1)
     yield attempt(os.read, sink, 1), attempt(os.write, source, b"x"), os.read(source, 0)
     yield os.writev(sink, [b"a", b"b"]), len(epoll.poll(20)), epoll.poll(0.01), os.close(sink)
     yield os.readv(source, [bytearray(1), bytearray(9)]), [it[1] for it in poller.poll(1)], is_readable(source)
+    yield attempt(is_readable, sink)
 
 
 def check_errors_of_sockets():
@@ -297,6 +298,20 @@ def check_errors_of_sockets():
     yield one.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1), is_readable(one, 2.5)
     one.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     yield one.close(), attempt(other.recv, 1)
+
+
+def check_frequent_calls():
+    """The simulator answers these inside the process once it has seen enough of them."""
+    (one, other), udp = tcp_pair(), socket.socket(type=socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
+    one.setblocking(False)
+    udp.bind((IP, 7006))
+    udp.connect((IP, 7006))
+    results = set()
+    for _ in range(100):
+        results.add((attempt(one.recv, 9), one.send(b"ab"), other.send(other.recv(9)), is_readable(one, 20)))
+        results.add((os.read(one.fileno(), 9), udp.send(b"c"), is_readable(udp, 20), udp.recv(9)))
+    yield sorted(map(str, results)), one.send(b"x"), is_readable(other, 20), other.close(), is_readable(one, 20)
+    yield attempt(one.recv, 9), attempt(one.send, b"x")
 
 
 def check_datagrams():

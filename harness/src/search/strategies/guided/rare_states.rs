@@ -65,8 +65,16 @@ impl RareStates {
         }
         let (stream, failover_ms) = (seed.stream("steps"), load::failover_ms(state.load, profile));
         let (roster, has_files) = (&state.case.roster(), !state.case.runs_in_memory());
-        let steps = Writer { stream, profile, coverage: generator.coverage, avoided, roster, has_files, failover_ms }
-            .write(&[], &chains);
+        let steps = Writer {
+            stream,
+            profile,
+            coverage: generator.coverage,
+            avoided,
+            roster,
+            has_files,
+            failover_ms,
+        }
+        .write(&[], &chains);
         // The first step waits for the cluster to warm up.
         let faults = LaterFaults::Steps(steps.lines[1..].join("; "));
         let mut draft =

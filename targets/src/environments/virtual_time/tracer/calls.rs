@@ -300,6 +300,9 @@ impl Program {
         let (id, no_hang, is_waitid) = (call.thread, libc::WNOHANG as u64, name == Sysno::waitid);
         let [_, _, c, d, e, _] = call.arguments;
         let (options, usage) = if is_waitid { (d, e) } else { (c, d) };
+        if options & no_hang != 0 && usage == 0 {
+            return Ok(Handled::NATIVELY);
+        }
         let result = self.execute_changed(id, |it| match is_waitid {
             true => sys::Registers { r10: options | no_hang, ..it },
             false => sys::Registers { rdx: options | no_hang, ..it },

@@ -142,6 +142,10 @@ impl Connections {
         Ok(())
     }
 
+    pub(super) fn has_unread_error(&self) -> bool {
+        !self.reset.is_empty()
+    }
+
     /// The error that a read of this socket has reached, which is reported once.
     pub(super) fn take_error(&mut self, socket: &Socket) -> Option<Errno> {
         let peek = || {

@@ -92,8 +92,8 @@ impl Program {
         {
             return Err(errno.into());
         }
-        if !may_block(call, name, &copy)? {
-            return Ok(Handled::NATIVELY);
+        if name == Sysno::read && length == 0 || !may_block(call, name, &copy)? {
+            return self.read_natively(call, name, &copy);
         }
         self.thread(call.thread).busy_calls = 0;
         if let Some(result) = self.read_whole(call, name, &copy) {
@@ -102,14 +102,35 @@ impl Program {
         let copies = vec![(copy, PollFlags::POLLIN)];
         let is_stdin = status.st_mode & libc::S_IFMT == libc::S_IFIFO
             && self.streams.as_ref().is_some_and(|streams| streams.stdin_inode == status.st_ino);
-        match readiness(copies.iter())?[0].is_empty() {
+        let events = readiness(copies.iter())?[0];
+        match events.is_empty() {
             true if is_stdin && name == Sysno::read => {
                 let on = Awaited::Input { address: buffer, length: length as usize };
                 Ok(Handled::Later(Wait { on, until_ns: NEVER }, Next::Call))
             }
             true => self.until_ready(call, copies).ok_or(Errno::EAGAIN.into()),
-            false => Ok(Handled::NATIVELY),
+            false if self.is_unconnected(&copies[0].0, events) => Err(Errno::ENOTCONN.into()),
+            false => self.read_natively(call, name, &copies[0].0),
         }
+    }
+
+    /// TCP tells no sender's address, unlike the Unix socket that stands in for it.
+    fn read_natively(&mut self, call: &Call, name: Sysno, copy: &OwnedFd) -> CallResult {
+        if matches!(name, Sysno::recvfrom | Sysno::recvmsg)
+            && let [1..=u64::MAX, length] = Message::of(call, name)?.address
+            && self.sockets.get(copy).is_some()
+        {
+            self.execute_call(call.thread)?;
+            // The kernel has reported a bad pointer already.
+            let _ = call.memory.write(length, &[0; 4]);
+        }
+        Ok(Handled::NATIVELY)
+    }
+
+    fn is_unconnected(&self, copy: &OwnedFd, events: PollFlags) -> bool {
+        events.contains(PollFlags::POLLHUP)
+            && self.sockets.get(copy).is_some()
+            && SockRef::from(copy).peer_addr().is_err()
     }
 
     /// `preadv2` and `pwritev2`, whose offset -1 stands for the position of the file.
@@ -159,8 +180,17 @@ impl Program {
             return result;
         }
         let copies = vec![(copy, PollFlags::POLLOUT)];
-        if readiness(copies.iter())?[0].is_empty() {
+        let events = readiness(copies.iter())?[0];
+        if events.is_empty() {
             return self.until_ready(call, copies).ok_or(Errno::EAGAIN.into());
+        }
+        if self.is_unconnected(&copies[0].0, events) {
+            return Err(Errno::EPIPE.into());
+        }
+        if matches!(name, Sysno::write | Sysno::sendto)
+            && call.arguments[2] <= libc::PIPE_BUF as u64
+        {
+            return Ok(Handled::NATIVELY);
         }
         // There may be room for only a part, and the kernel would wait for the rest.
         without_blocking(&copies[0].0, || Ok(self.execute_call(call.thread)?))?;
@@ -312,7 +342,13 @@ pub(super) fn may_block(call: &Call, name: Sysno, descriptor: &impl AsFd) -> Res
         Sysno::recvmsg | Sysno::sendmsg => call.arguments[2],
         _ => 0,
     };
-    Ok(flags as i32 & libc::MSG_DONTWAIT == 0 && !flags_of(descriptor)?.contains(OFlag::O_NONBLOCK))
+    let mode = flags_of(descriptor)?;
+    let is_wrong_end = matches!(
+        (name, mode & OFlag::O_ACCMODE),
+        (Sysno::read | Sysno::readv, OFlag::O_WRONLY)
+            | (Sysno::write | Sysno::writev, OFlag::O_RDONLY)
+    );
+    Ok(flags as i32 & libc::MSG_DONTWAIT == 0 && !mode.contains(OFlag::O_NONBLOCK) && !is_wrong_end)
 }
 
 /// The address and the length of each buffer of a read or a write.

@@ -3,7 +3,7 @@
 use super::memory::Memory;
 use super::state::{Awaited, Next, Program, Thread};
 use super::sys::{self, Registers};
-use super::vdso;
+use super::{in_process, vdso};
 use crate::environments::virtual_time::wire::MachineError;
 use nix::errno::Errno;
 use std::fs;
@@ -188,6 +188,13 @@ impl Program {
         let rights = (libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC) as u64;
         let flags = (libc::MAP_SHARED | libc::MAP_FIXED_NOREPLACE) as u64;
         call(Sysno::mmap, [vdso::ADDRESS, vdso::BYTES as u64, rights, flags, file])?;
+        call(Sysno::close, [file, 0, 0, 0, 0])?;
+        code.write_all_at(format!("{}\0", in_process::PATH).as_bytes(), path)?;
+        let file = call(Sysno::open, [path, libc::O_RDWR as u64, 0, 0, 0])?;
+        for address in sys::IN_PROCESS_ADDRESSES {
+            // If it is taken, the calls near it keep stopping.
+            let _ = call(Sysno::mmap, [address, in_process::BYTES as u64, rights, flags, file]);
+        }
         call(Sysno::close, [file, 0, 0, 0, 0])?;
         code.write_all_at(&original, saved.rip)?;
         Ok(sys::set_registers(id, &saved)?)

@@ -15,6 +15,7 @@
 //!   identity    host name and interface        stalls        when a thread is held back
 //!   futexes     waits and wake-ups             cpu_time      clocks of CPU time
 //!   keepalive   when a silent peer is probed
+//!   in_process, granted_calls                  frequent calls, without a stop
 //!   socket_options, socket_table, timer_table  what the kernel does not keep for a program
 //! ```
 
@@ -27,7 +28,9 @@ mod datagrams;
 mod descriptors;
 mod files;
 mod futexes;
+mod granted_calls;
 mod identity;
+mod in_process;
 mod isolation;
 mod keepalive;
 mod lifecycle;

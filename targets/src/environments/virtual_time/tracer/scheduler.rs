@@ -224,12 +224,16 @@ impl Program {
             (thread.transferred, thread.signal_mask, thread.remainder) = Default::default();
             thread.may_have_signal = false;
             self.publish_clocks(id);
+            self.grant_calls(id, calls_left);
             match self.stalls.as_ref().is_some_and(|it| it.stops_native_calls) {
                 true => sys::resume_until_any_call(id, signal)?,
                 false => sys::resume(id, signal)?,
             }
             let status = self.await_stop(id)?;
             self.spend(id, self.clock_page.elapsed_ns());
+            let calls = self.collect_calls(id);
+            (0..calls).for_each(|_| self.take_time_of_call(id));
+            calls_left -= calls;
             match status {
                 Some(status) if status >> 8 == sys::CALL_STOP => {
                     if self.handle_call_stop(id)? {
@@ -251,10 +255,15 @@ impl Program {
         if Sysno::new(thread.registers.orig_rax as usize) == Some(Sysno::openat) {
             return false;
         }
+        self.take_time_of_call(id);
+        true
+    }
+
+    fn take_time_of_call(&mut self, id: i32) {
+        let thread = self.thread(id);
         thread.busy_calls += 1;
         let doublings = (thread.busy_calls / CALLS_PER_DOUBLING).min(20);
         self.spend(id, (CALL_NS << doublings).min(CALL_NS_MAX));
-        true
     }
 
     fn decide_call(&mut self, id: i32) -> Result<(), MachineError> {
@@ -285,6 +294,8 @@ impl Program {
         match status >> 16 {
             libc::PTRACE_EVENT_SECCOMP => {
                 thread.next = Next::Call;
+                let thread = &self.threads[&id];
+                self.in_process.note_stop(thread.pid, &thread.registers);
                 self.consider_stall(id);
             }
             libc::PTRACE_EVENT_EXEC => self.after_exec(id)?,

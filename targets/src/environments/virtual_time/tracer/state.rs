@@ -1,6 +1,7 @@
 //! A traced program: its threads, what each waits for, its clocks, sockets and disk.
 
 use super::connections::{Connections, Ends};
+use super::in_process::InProcess;
 use super::isolation::DISK;
 use super::memory::{Memory, SECOND_NS};
 use super::socket_table::Sockets;
@@ -263,6 +264,7 @@ pub(super) struct Program {
     pub(super) may_have_signals: bool,
     pub(super) streams: Option<Streams>,
     pub(super) clock_page: ClockPage,
+    pub(super) in_process: InProcess,
     pub(super) now_ns: u64,
     pub(super) process_cpu_ns: BTreeMap<i32, u64>,
     /// The devices and inodes of the files for assertions.
@@ -298,6 +300,7 @@ impl Program {
             sockets: Sockets::default(),
             timers: Timers::default(),
             stalls: None,
+            in_process: InProcess::create()?,
             process_cpu_ns: BTreeMap::new(),
             assertion_files: super::isolation::create_assertion_files()?,
             io_contexts: BTreeMap::new(),
@@ -380,6 +383,7 @@ impl Program {
     /// Frees what ends with a process, and at `exec`.
     pub(super) fn forget_program(&mut self, pid: i32) {
         self.timers.forget_process(pid);
+        self.in_process.stops.retain(|(owner, _), _| *owner != pid);
         self.io_contexts.retain(|(owner, _), _| *owner != pid);
     }
 

@@ -168,8 +168,34 @@ pub(super) fn trap_calls_except(allowed: &[u32]) -> Result<(), Errno> {
     let equals = |value, jt, jf| instruction(libc::BPF_JMP | libc::BPF_JEQ, value, jt, jf);
     let give = |action| instruction(libc::BPF_RET, action, 0, 0);
     let mut filter = vec![load(4), equals(X86_64, 1, 0), give(libc::SECCOMP_RET_TRACE), load(0)];
+    // These pass if they come from `in_process.s` or its trampolines.
+    let inspected = [
+        libc::SYS_read,
+        libc::SYS_write,
+        libc::SYS_readv,
+        libc::SYS_writev,
+        libc::SYS_recvfrom,
+        libc::SYS_sendto,
+        libc::SYS_getsockopt,
+    ];
+    let page = instruction(libc::BPF_ALU | libc::BPF_AND, !(PAGE_BYTES as u32 - 1), 0, 0);
+    let is_at = |it: u64| {
+        [
+            load(12),
+            equals((it >> 32) as u32, 0, 4),
+            load(8),
+            page,
+            equals(it as u32, 0, 1),
+            give(libc::SECCOMP_RET_ALLOW),
+        ]
+    };
+    let by_address = IN_PROCESS_ADDRESSES.map(is_at).concat();
+    for call in inspected {
+        filter.push(equals(call as u32, 0, by_address.len() as u8 + 1));
+        filter.extend(by_address.iter().chain(&[give(libc::SECCOMP_RET_TRACE)]));
+    }
     // The most frequent stops need not pass the whole list.
-    let frequent = [libc::SYS_futex, libc::SYS_read, libc::SYS_write, libc::SYS_nanosleep];
+    let frequent = [libc::SYS_futex, libc::SYS_nanosleep];
     for call in frequent {
         filter.extend([equals(call as u32, 0, 1), give(libc::SECCOMP_RET_TRACE)]);
     }
@@ -314,4 +340,23 @@ pub(super) fn with_real_time<T>(work: impl FnOnce() -> T) -> Result<T, Errno> {
     Errno::result(unsafe { libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_ENABLE, 0, 0, 0) })?;
     let result = work();
     trap_time_stamp_counter().map(|()| result)
+}
+
+pub(super) const PAGE_BYTES: usize = 4096;
+
+/// Programs have `in_process.s` within a jump of a fixed executable, of a position-independent one,
+/// and of their libraries.
+pub(super) const IN_PROCESS_ADDRESSES: [u64; 3] = [0x10_0000, 0x5555_5000_0000, 0x7fff_f900_0000];
+pub(super) const IN_PROCESS_BYTES: usize = 384;
+/// Where its list of futexes begins in its second page.
+pub(super) const WAITERS_WORD: usize = 12;
+
+std::arch::global_asm!(include_str!("in_process.s"), page = const PAGE_BYTES, bytes = const IN_PROCESS_BYTES, waiters = const WAITERS_WORD);
+
+pub(super) fn in_process_code() -> &'static [u8] {
+    // SAFETY: the assembler pads the constant to this length.
+    unsafe extern "C" {
+        safe static tribunal_in_process: [u8; IN_PROCESS_BYTES];
+    }
+    &tribunal_in_process
 }

@@ -6,7 +6,7 @@
 //!   page 1   reads left, the node's time, and what each of the clocks 0 to 7 adds to it
 //! ```
 
-use super::sys;
+use super::sys::{self, PAGE_BYTES};
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
@@ -23,7 +23,6 @@ pub(super) const BYTES: usize = 2 * PAGE_BYTES;
 pub(super) const SUBSTITUTE: (&str, u64) = ("/dev/shm/.proc", ADDRESS + 0x600);
 /// Addresses at which a program reads only zeroes.
 pub(super) const ZEROES: std::ops::Range<u64> = ADDRESS + 0x700..ADDRESS + 0xf00;
-const PAGE_BYTES: usize = 4096;
 
 /// Each read takes this long. After so many, the next is a system call, so that a thread that
 /// watches the clock can be preempted.
