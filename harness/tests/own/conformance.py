@@ -273,6 +273,27 @@ def check_children_and_signals():
     yield os.spawnv(os.P_WAIT, sys.executable, [sys.executable, "-c", code])
 
 
+def check_signal_descriptors():
+    mask, poller, send = words(1 << (signal.SIGUSR2 - 1), *[0] * 15), select.epoll(), [os.getpid(), signal.SIGUSR2]
+    for thread in set(threading.enumerate()) - {threading.current_thread()}:
+        thread.join()
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR2])
+    source = call("signalfd", -1, mask, os.O_NONBLOCK)
+    poller.register(source, select.EPOLLIN)
+    yield attempt(os.read, source, 128), attempt(os.read, source, 1), call("signalfd", 0, mask, 0)
+    threading.Timer(0.05, os.kill, send).start()
+    yield len(poller.poll(20)), is_readable(source), struct.unpack_from("3i", os.read(source, 999)), poller.poll(0.01)
+    os.set_blocking(source, True)
+    threading.Timer(0.05, os.kill, send).start()
+    yield struct.unpack_from("4i", os.read(source, 128))[3] == os.getpid()
+
+
+def check_listening_sockets():
+    with socket.create_server((IP, 0x2000)) as listener:
+        rows = [it.split() for it in Path("/proc/net/tcp").read_text().splitlines() if ":2000 " in it]
+        yield [(it[1:4], int(it[9]) == os.fstat(listener.fileno()).st_ino) for it in rows]
+
+
 def check_polls():
     (source, sink), poller, epoll = os.pipe(), select.poll(), select.epoll()
     for descriptor in [source, sink, 999]:

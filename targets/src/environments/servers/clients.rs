@@ -20,7 +20,7 @@ const NOT_READY: &str =
 const NO_ANSWER: &str = "it did not answer `init` within 60s";
 
 /// How often a set-up looks whether the user has interrupted it.
-const LOOK_EVERY_NS: u64 = 50_000_000;
+const LOOK_EVERY_NS: u64 = 2_000_000;
 
 type FaultResult = Sender<Result<String, String>>;
 type QueryRequest = (Query, Sender<Vec<CommandResult>>);

@@ -143,6 +143,8 @@ impl Program {
                 memory.write_time(time, self.clock_ns(libc::CLOCK_REALTIME), 1000)
             }
 
+            Sysno::signalfd => return self.set_signal_descriptor(&call, 0),
+            Sysno::signalfd4 => return self.set_signal_descriptor(&call, it.r10),
             Sysno::rt_sigsuspend => {
                 let wanted = !memory.word(a)? & !Signals::of(id).ignored;
                 return self.await_signal(&call, wanted, None);

@@ -68,6 +68,14 @@ impl Program {
         if self.is_udp(&status) {
             return self.receive_datagram(call, name, copy.into(), status.st_ino);
         }
+        if status.st_mode & libc::S_IFMT == libc::S_IFSOCK
+            && self.signal_descriptors.contains_key(&status.st_ino)
+        {
+            return match name {
+                Sysno::read => self.read_signal(call, copy.into(), status.st_ino),
+                _ => Err(unsupported(format!("{name} of a signalfd"))),
+            };
+        }
         let is_device = status.st_mode & libc::S_IFMT == libc::S_IFCHR;
         if is_device && [makedev(1, 8), makedev(1, 9)].contains(&status.st_rdev) {
             if name != Sysno::read {

@@ -1,5 +1,5 @@
 //! Answers frequent system calls without a stop: futex wake-ups, and transfers on non-blocking
-//! stream sockets. They count against a thread's slice and take time like any other call.
+//! streams. They count against a thread's slice and take time like any other call.
 //!
 //! As in rr, the instruction before a frequent `syscall` becomes a jump. The `syscall` itself
 //! stays, and takes every call that needs the tracer, so threads stop only in their own code.

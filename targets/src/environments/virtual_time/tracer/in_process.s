@@ -49,6 +49,15 @@ tribunal_in_process:
     mov esi, 1
     mov edx, 3
     syscall
+    test eax, eax
+    jz .Lrestore
+    cmp qword ptr [rip + .Lsaved], 0        # a read may also be of a pipe
+    jne .Lrestore
+    mov eax, 72                             # fcntl(F_GETPIPE_SZ)
+    mov esi, 1032
+    syscall
+    test eax, eax
+    setg byte ptr [r10]
 .Lrestore:
     cmp dword ptr [r10], 1                  # SOCK_STREAM
     mov rax, [rip + .Lsaved]

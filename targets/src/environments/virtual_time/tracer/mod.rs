@@ -16,6 +16,7 @@
 //!   futexes     waits and wake-ups             cpu_time      clocks of CPU time
 //!   keepalive   when a silent peer is probed
 //!   in_process, granted_calls                  frequent calls, without a stop
+//!   signal_descriptors                         signals that are read
 //!   socket_options, socket_table, timer_table  what the kernel does not keep for a program
 //! ```
 
@@ -39,6 +40,7 @@ mod memory;
 mod policy;
 mod proc_files;
 mod scheduler;
+mod signal_descriptors;
 mod signals;
 mod socket_options;
 mod socket_table;

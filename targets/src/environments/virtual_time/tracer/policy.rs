@@ -21,7 +21,7 @@ const NATIVE: &str = "
     sched_get_priority_min sched_getparam sched_getscheduler semctl semget set_mempolicy
     set_robust_list set_thread_area set_tid_address setfsgid setfsuid setgid setgroups setpgid
     setpriority setregid setresgid setresuid setreuid setrlimit setsid setuid shmat shmctl shmdt
-    shmget shutdown sigaltstack signalfd signalfd4 socketpair stat statfs umask uname utime
+    shmget shutdown sigaltstack socketpair stat statfs umask uname utime
     utimensat utimes vfork";
 
 /// Calls that fail as they may on Linux, so that programs use their fallbacks.
@@ -68,7 +68,7 @@ fn numbers(names: &str) -> impl Iterator<Item = u32> {
 }
 
 /// Files under `/proc` with figures of the real machine.
-const VOLATILE_FILES: [&str; 12] = [
+const VOLATILE_FILES: [&str; 14] = [
     "cgroup",
     "cpuinfo",
     "io",
@@ -79,6 +79,8 @@ const VOLATILE_FILES: [&str; 12] = [
     "stat",
     "statm",
     "status",
+    "tcp",
+    "udp",
     "uptime",
     "uuid",
 ];

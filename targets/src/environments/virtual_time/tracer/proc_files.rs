@@ -6,13 +6,19 @@ use super::state::{Call, CallResult, Handled, Program};
 use super::sys::Registers;
 use super::vdso::SUBSTITUTE;
 use nix::errno::Errno;
+use std::collections::BTreeSet;
 use std::fs;
+use std::net::SocketAddrV4;
 
 /// These agree with `sysinfo` and `sched_getaffinity`.
 const MEMORY: &str = "MemTotal: 8388608 kB\nMemFree: 4194304 kB\nMemAvailable: 4194304 kB\n\
     Buffers: 0 kB\nCached: 0 kB\nSwapTotal: 0 kB\nSwapFree: 0 kB\n";
 const PROCESSOR: &str = "processor\t: 0\nmodel name\t: simulated\ncpu MHz\t\t: 1000.000\n\
     physical id\t: 0\nsiblings\t: 1\ncore id\t\t: 0\ncpu cores\t: 1\nflags\t\t: fpu sse sse2\n\n";
+
+const MOUNTS: &str = "1 0 8:1 / / rw - ext4 /dev/root rw\n2 1 0:1 / /proc rw - proc proc rw\n";
+const IO: &str = "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\n\
+    cancelled_write_bytes: 0\n";
 
 /// Every process has 1 GiB of address space, of which 64 MiB are resident.
 const STATM: &str = "262144 16384 0 0 0 0 0\n";
@@ -66,6 +72,11 @@ impl Program {
                     [32, 16, 12, 12, 48].map(|bits| self.randomness.draw() >> (64 - bits));
                 Ok(format!("{a:08x}-{b:04x}-4{c:03x}-8{d:03x}-{e:012x}\n"))
             }
+            _ if path.ends_with("net/tcp") => socket_table("0001"),
+            _ if path.ends_with("net/udp") => socket_table("0002"),
+            _ if path.ends_with("/cgroup") => Ok("0::/\n".to_owned()),
+            _ if path.ends_with("/mountinfo") => Ok(MOUNTS.to_owned()),
+            _ if path.ends_with("/io") => Ok(IO.to_owned()),
             _ if path.ends_with("/stat") => real().map(|it| process_stat(&it)),
             _ if path.ends_with("/statm") => real().map(|_| STATM.to_owned()),
             _ if path.ends_with("/status") => real().map(|text| {
@@ -88,4 +99,28 @@ fn process_stat(real: &str) -> String {
         _ => "0",
     });
     format!("{name}) {}\n", Vec::from_iter(fields).join(" "))
+}
+
+/// The listening or bound sockets of a type of `/proc/net/unix`. Start scripts look for them.
+fn socket_table(kind: &str) -> std::io::Result<String> {
+    let row = |line: &str| {
+        let [_, _, _, flags, own_kind, _, inode, "@ip", address, ..] =
+            Vec::from_iter(line.split_whitespace())[..]
+        else {
+            return None;
+        };
+        let state = if kind == "0002" { "07" } else { (flags == "00010000").then_some("0A")? };
+        let address = address.parse::<SocketAddrV4>().ok().filter(|_| own_kind == kind)?;
+        let (ip, port) = (u32::from_le_bytes(address.ip().octets()), address.port());
+        Some(format!(
+            "   0: {ip:08X}:{port:04X} 00000000:0000 {state} 00000000:00000000 00:00000000 \
+             00000000 0 0 {inode:10} 1 0\n"
+        ))
+    };
+    let rows = BTreeSet::from_iter(
+        String::from_utf8_lossy(&fs::read("/proc/net/unix")?).lines().filter_map(row),
+    );
+    let header = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   \
+                  uid  timeout inode\n";
+    Ok(header.to_owned() + &String::from_iter(rows))
 }

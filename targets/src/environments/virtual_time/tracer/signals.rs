@@ -40,7 +40,11 @@ impl Program {
         };
         // Looking for signals is slow, so only their receivers are looked at.
         match self.threads.get_mut(&target).filter(|_| signal != libc::SIGKILL) {
-            Some(thread) if is_thread => thread.interrupt(&Signals::of(target)),
+            Some(thread) if is_thread => {
+                let (pid, signals) = (thread.pid, Signals::of(target));
+                thread.interrupt(&signals);
+                self.announce_signals(pid, signals.pending);
+            }
             Some(&mut Thread { pid, .. }) => self.interrupt_process(pid),
             None => {
                 self.may_have_signals = true;
@@ -52,14 +56,16 @@ impl Program {
 
     /// As on Linux, a signal for a process interrupts only the first thread that accepts it.
     pub(super) fn interrupt_process(&mut self, pid: i32) {
-        let mut taken = 0;
+        let (mut taken, mut pending) = (0, 0);
         for (id, thread) in self.threads.iter_mut().filter(|(_, it)| it.pid == pid) {
             let signals = Signals::of(*id).without(taken);
             if !matches!(thread.wait, Some(Wait { on: Awaited::LastThread, .. })) {
                 taken |= signals.pending & !signals.masked_by(thread.signal_mask).blocked;
             }
+            pending |= signals.pending;
             thread.interrupt(&signals);
         }
+        self.announce_signals(pid, pending);
     }
 
     /// Sets a process's `ITIMER_REAL`, and gives what was left of it and its interval.
@@ -180,7 +186,7 @@ impl Thread {
 /// The signals of a thread, one bit each.
 #[derive(Clone, Copy)]
 pub(super) struct Signals {
-    pending: u64,
+    pub(super) pending: u64,
     /// Those of them that were sent to this very thread.
     directed: u64,
     blocked: u64,

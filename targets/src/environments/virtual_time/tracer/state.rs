@@ -235,6 +235,8 @@ pub(super) struct Program {
     pub(super) connections: Connections,
     pub(super) sockets: Sockets,
     pub(super) timers: Timers,
+    /// By inode: the process that last used it, and its mask.
+    pub(super) signal_descriptors: BTreeMap<u64, (i32, u64)>,
     pub(super) stalls: Option<super::stalls::Stalls>,
     /// The completed requests of asynchronous I/O, by process and context.
     pub(super) io_contexts: BTreeMap<(i32, u64), VecDeque<[u64; 4]>>,
@@ -300,6 +302,7 @@ impl Program {
             sockets: Sockets::default(),
             timers: Timers::default(),
             stalls: None,
+            signal_descriptors: BTreeMap::new(),
             in_process: InProcess::create()?,
             process_cpu_ns: BTreeMap::new(),
             assertion_files: super::isolation::create_assertion_files()?,
