@@ -15,6 +15,7 @@ mod docker;
 mod dry_run;
 mod events;
 mod exec;
+mod explain;
 mod export;
 mod fault_effects;
 mod fault_selection;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 /// A directory with the node, unless this machine cannot run it.
-fn describe(defect: &str) -> Option<TempDir> {
+pub(crate) fn describe(defect: &str) -> Option<TempDir> {
     let directory = require_python_servers().then(|| tempfile::tempdir().unwrap())?;
     fs::copy(format!("{SERVERS}/threaded.py"), directory.path().join("threaded.py")).unwrap();
     let system = format!(

@@ -148,7 +148,7 @@ fn system_calls_return_what_they_do_on_linux() {
         let log = stored(&directory, "nodes/db/stderr.log");
         Vec::from_iter(log.lines().filter_map(|it| Some(it.split_once("result of ")?.1.to_owned())))
     });
-    assert!(real.len() > 50 && real.len() == simulated.len(), "{real:#?} {simulated:#?}");
+    assert!(real.len() > 100 && real.len() == simulated.len(), "{real:#?} {simulated:#?}");
     real.iter().zip(&simulated).for_each(|(real, simulated)| assert_eq!(real, simulated));
 }
 
@@ -188,7 +188,7 @@ fn a_server_that_cannot_be_simulated_is_named_and_is_no_verdict() {
     }
     for (code, cause) in [
         ("import ctypes; ctypes.CDLL(None).msgget(0, 0)", "system call msgget"),
-        ("import ctypes; ctypes.CDLL(None).inotify_init1(0)", "refused or ignored: inotify_init1"),
+        ("import ctypes; ctypes.CDLL(None).chroot(0)", "refused or ignored: chroot"),
         ("import time; time.sleep(1000)", "it is not ready"),
         ("raise SystemExit(str(6 * 7))", "exit code 1\n42"),
     ] {
@@ -197,5 +197,63 @@ fn a_server_that_cannot_be_simulated_is_named_and_is_no_verdict() {
              [client]\nredis = 'redis://{{ip}}:6379'"
         ));
         expect(&directory, "run --faults none", 10, cause);
+    }
+}
+
+/// A server that runs this Python statement under load, and a peer without clients.
+fn hooked(statement: &str) -> TempDir {
+    describe(&format!(
+        "[system]\nname = 'ids'\n[roles.ids]\n\
+         start = ['python3', '{SERVERS}/hooked.py', {statement:?}]\n[roles.peer]\nclients = false\n\
+         port = 8080\nstart = 'python3 {SERVERS}/hooked.py pass'\n\
+         [client]\nhttp = 'http://{{ip}}:8080'\n\
+         generate = {{ send = 'POST /', ok = {{ 200 = '{{body}}' }} }}"
+    ))
+}
+
+#[test]
+fn a_crash_after_a_refused_call_is_no_violation_unless_the_node_had_a_fallback() {
+    if !require_python_servers() {
+        return;
+    }
+    for (statement, code, text) in [
+        ("libc.chroot(0); os._exit(3)", 10, "exit code 3 after chroot was refused"),
+        ("libc.chroot(0); libc.sleep(2); libc.chroot(0); os._exit(3)", 1, "exit code 3"),
+        ("libc.chroot(0)", 0, "refused or ignored: chroot"),
+    ] {
+        scenario(&hooked(statement), "wait 4s; end", code, text);
+    }
+    expect(&hooked(""), "doctor --on sim", 0, "can be simulated here");
+}
+
+#[test]
+fn assertions_are_collected_from_both_files() {
+    if !require_python_servers() {
+        return;
+    }
+    for file in ["'ANTITHESIS_SDK_LOCAL_OUTPUT']", "'ANTITHESIS_OUTPUT_DIR'] + '/sdk.jsonl'"] {
+        for (condition, code, text) in [("True", 0, "VALID"), ("False", 1, "ids are even")] {
+            let statement = format!(
+                "print(json.dumps(dict(antithesis_assert=dict(assert_type='always', hit=True, \
+                 condition={condition}, message='ids are even'))), \
+                 file=open(os.environ[{file}, 'w'), flush=True)"
+            );
+            scenario(&hooked(&statement), "wait 2s; end", code, text);
+        }
+    }
+}
+
+#[test]
+fn keepalive_notices_a_partition_but_not_a_pause() {
+    if !require_python_servers() {
+        return;
+    }
+    let directory = hooked(
+        "peer = socket.create_connection(('peer', 8080))\n\
+         for it in (6, 4), (6, 5), (6, 6), (1, 9): peer.setsockopt(*it, 1)\npeer.recv(1)",
+    );
+    for (fault, times_out) in [("isolate", true), ("pause", false)] {
+        scenario(&directory, &format!("wait 2s; {fault} peer; wait 4s; heal; end"), 0, "VALID");
+        assert_eq!(stored(&directory, "nodes/ids/stderr.log").contains("Errno 110"), times_out);
     }
 }

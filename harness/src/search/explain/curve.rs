@@ -9,7 +9,7 @@ const JUMP_MIN: f64 = 0.3;
 /// A jump is not narrowed further, unless a fault begins in it.
 const RESOLUTION_MS: u64 = 20;
 
-/// Once the jumps are located, no gap stays longer than this part of the run.
+/// Once the jumps are located, no undecided gap stays longer than this part of the run.
 const PARTS: u64 = 8;
 
 /// An instant, and how many of its continuations have failed.
@@ -48,10 +48,9 @@ impl Curve {
         let mut gaps = Vec::from_iter(points.windows(2).map(|it| [it[0], it[1]]));
         gaps.sort_by(|one, other| rise(other).total_cmp(&rise(one)));
         let (mut steep, end_ms) = (gaps.iter().filter(|it| rise(it) >= JUMP_MIN), points.last()?.0);
-        let widest = gaps
-            .iter()
-            .max_by_key(|it| width_ms(it))
-            .filter(|it| width_ms(it) > end_ms / PARTS + 1);
+        let undecided = gaps.iter().filter(|gap| gap.iter().any(|it| it.1.failed < it.1.runs));
+        let widest =
+            undecided.max_by_key(|it| width_ms(it)).filter(|it| width_ms(it) > end_ms / PARTS + 1);
         steep
             .clone()
             .chain(&self.onset())

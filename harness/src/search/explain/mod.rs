@@ -12,7 +12,7 @@ use crate::case::TestCase;
 use crate::config::branch::{Branch, LaterFaults};
 use crate::exit::Failure;
 use crate::run::runner::recorder::Recorder;
-use crate::run::runner::simulated::play;
+use crate::run::runner::simulated::{Inspection, play_with_programs};
 use crate::run::trial::programs::explain_difference;
 use crate::terminal::{self, progress::Progress};
 use crate::verdict::injected::TimedStep;
@@ -149,8 +149,20 @@ impl Explainer<'_> {
             (&self.original.case, (moment.before.time_ns, moment.after.time_ns + TRACED_AFTER_NS));
         let (recorder, mut silent) =
             (Recorder::in_memory(case.spec.nodes), Progress::new(terminal::Progress::None));
-        let trace =
-            play(case, recorder, Some(window), &|| self.runner.is_aborted(), &mut silent)?.trace;
+        let inspection = Inspection {
+            trace_ns: Some(window),
+            until_ns: Some(window.1),
+            ..Inspection::default()
+        };
+        let trace = play_with_programs(
+            case,
+            recorder,
+            &inspection,
+            &|| self.runner.is_aborted(),
+            &mut silent,
+        )?
+        .0
+        .trace;
         let text = trace
             .filter(|it| !it.events.is_empty())
             .as_ref()
@@ -167,10 +179,15 @@ fn faults_at(steps: &[TimedStep], from_ms: u64, to_ms: u64) -> Vec<String> {
     let describe = |step: &TimedStep| {
         let state = match step {
             _ if step.start_ms >= from_ms => "begins",
-            _ if step.healed_ms >= from_ms => "is active",
-            _ => "has ended",
+            _ if step.healed_ms >= from_ms => "active",
+            _ => "ended",
         };
-        format!("`{}` {state}", step.text())
+        // A fault with all its parameters as JSON has them in words as a comment.
+        let text = step.text();
+        match text.split_once(" as {").zip(text.rsplit_once("  # ")) {
+            Some(((name, _), (_, words))) => format!("{state}: {name} ({words})"),
+            None => format!("{state}: {text}"),
+        }
     };
     let mut faults = Vec::from_iter(begun().filter(|it| it.healed_ms >= from_ms).map(describe));
     if faults.is_empty() {
