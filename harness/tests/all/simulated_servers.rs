@@ -257,3 +257,14 @@ fn keepalive_notices_a_partition_but_not_a_pause() {
         assert_eq!(stored(&directory, "nodes/ids/stderr.log").contains("Errno 110"), times_out);
     }
 }
+
+#[test]
+fn a_hunt_does_not_pass_if_one_of_its_cases_cannot_be_simulated() {
+    if !require_python_servers() {
+        return;
+    }
+    let on_shutdown = "libc.signal(15, libc.msgget)";
+    let directory = hooked(on_shutdown);
+    let hunt = "hunt --on sim --seeds 30 --faults restart@ids --threads 1";
+    expect(&directory, hunt, 2, "system call msgget");
+}

@@ -34,6 +34,9 @@ impl ProgramOutput {
     /// The Unix time at which every world begins: 2030-01-01.
     pub const EPOCH_SECONDS: u64 = 1_893_456_000;
 
+    /// What a failure says after the name of a node that needs something unsupported.
+    pub const CANNOT_BE_SIMULATED: &str = "cannot be simulated";
+
     pub(crate) fn new(nodes: usize) -> Self {
         Self {
             logs: vec![String::new(); nodes],

@@ -31,6 +31,7 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use targets::seed::Seed;
+use targets::sim::ProgramOutput;
 
 /// So many cases in a row without a verdict end the hunt.
 const FAILURES_MAX: u32 = 5;
@@ -338,6 +339,10 @@ impl Search<'_> {
                 if self.failures_in_a_row.fetch_add(1, Ordering::Relaxed) + 1 >= FAILURES_MAX {
                     let text = format!("{FAILURES_MAX} cases in a row could not run: {why}");
                     self.fail(Failure::SetUp(text));
+                }
+                // The path that the simulator lacks may be the one with the bug.
+                if why.contains(ProgramOutput::CANNOT_BE_SIMULATED) {
+                    self.runner.halt(Ending::Unknown, why.clone());
                 }
                 let why = why.lines().next().unwrap_or_default().to_owned();
                 Ok(Some(Observation::without_history(case, CaseOutcome::Unknown(why))))

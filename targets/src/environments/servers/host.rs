@@ -132,10 +132,7 @@ impl ServerWorld {
         let mut report = match self.step_machine(at, own_ns, is_paused) {
             Ok(report) => report,
             Err(error) => {
-                let name = self.name_of(at);
-                self.fail(format!(
-                    "{name} cannot be simulated: {error}\nto test it anyway: --on local"
-                ));
+                self.fail_as_unsupported(at, &error.to_string());
                 return None;
             }
         };

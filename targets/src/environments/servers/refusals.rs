@@ -4,6 +4,7 @@
 //! only until the node has shown that it has a fallback.
 
 use super::ServerWorld;
+use crate::core::simulation::ProgramOutput;
 
 /// A ready node that lives on for so long has a fallback.
 const SURVIVED_NS: u64 = 1_000_000_000;
@@ -36,11 +37,13 @@ impl ServerWorld {
     /// Ends the run if a refusal may explain what a node did, and says whether it has.
     pub(super) fn blame_refusal(&mut self, at: usize, what: &str) -> bool {
         let Some((call, _)) = self.hosts[at].failed_call.take() else { return false };
-        let (name, tail) = (self.name_of(at), self.output.log_tail(at));
-        self.fail(format!(
-            "{name} cannot be simulated: it {what} after {call} was refused{tail}\n\
-             to test it anyway: --on local"
-        ));
+        let tail = self.output.log_tail(at);
+        self.fail_as_unsupported(at, &format!("it {what} after {call} was refused{tail}"));
         true
+    }
+
+    pub(super) fn fail_as_unsupported(&mut self, at: usize, why: &str) {
+        let (name, verdict) = (self.name_of(at), ProgramOutput::CANNOT_BE_SIMULATED);
+        self.fail(format!("{name} {verdict}: {why}\nto test it anyway: --on local"));
     }
 }
