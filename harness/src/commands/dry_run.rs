@@ -29,7 +29,7 @@ pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
     say(&listing(["node", "role", "clients", "faults"], &nodes));
     preview.iter().chain(&services).for_each(|text| say(&format!("\n{text}")));
     let plan = crate::verdict::fault_coverage::plan_with_named_faults(case, &case.faults)?;
-    let scenarios = case.scenarios();
+    let scenarios = case.initial_scenarios()?;
     let (seed, seconds) = (case.seed.0, case.spec.time.as_secs_f64());
     say(&format!("\nfaults for seed {seed}, over {seconds} s:"));
     for planned in &plan {
@@ -41,6 +41,7 @@ pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
     if plan.is_empty() && scenarios.is_empty() {
         say("  none");
     }
+    case.spec.branch.iter().for_each(|branch| say(&format!("  until --branch {branch}")));
     say(&format!(
         "{}\nnothing was started. To run this: {}",
         screen::warnings(&warnings),

@@ -10,7 +10,7 @@ use crate::search::explain::Explainer;
 use crate::search::observation::Observation;
 use crate::search::runner::Runner;
 use crate::store::RunDir;
-use crate::terminal::output::say_json;
+use crate::terminal::output::{say_json, tell};
 use crate::terminal::progress::Progress;
 use crate::terminal::screen::{harmless_lines, listing, say};
 use crate::verdict::injected::seconds;
@@ -29,8 +29,12 @@ pub(super) fn explain(flags: &ExplainFlags) -> Result<Ending, Failure> {
     let explanation = measure(flags, &run, original, &cancelled)?;
     let ending = if cancelled() { Ending::Interrupted } else { Ending::Valid };
     if explanation.samples.len() < 2 {
+        if cancelled() {
+            tell("tribunal: no instant was measured, so the report is unchanged");
+            return Ok(ending);
+        }
         let text = "--budget was over before the first instant was measured: increase it";
-        return if cancelled() { Ok(ending) } else { Err(Failure::Nothing(text.to_owned())) };
+        return Err(Failure::Nothing(text.to_owned()));
     }
     let (document, page) = (serde_json::json!(explanation), run.file("report.html"));
     run.write(EXPLANATION_FILE, document.to_string().as_bytes())?;

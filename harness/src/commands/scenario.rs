@@ -16,7 +16,11 @@ pub(super) fn scenario(name: &str, store: &Path) -> Result<Ending, Failure> {
     }
     let mut case = TestCase::of_stored(&record, spec)?;
     case.install_node_names();
-    let written = case.spec.scenario.as_deref().filter(|_| case.spec.faults == ["none"]);
+    let written = case
+        .spec
+        .scenario
+        .as_deref()
+        .filter(|_| case.spec.faults == ["none"] && !case.drops_faults());
     let steps = match written {
         Some(steps) => steps.split(';').map(|step| step.trim().to_owned()).collect(),
         None => {
@@ -28,6 +32,7 @@ pub(super) fn scenario(name: &str, store: &Path) -> Result<Ending, Failure> {
     if steps.is_empty() {
         return Err(Failure::Nothing(format!("{} injected no fault", run.name())));
     }
+    case.spec.branch.clear();
     case.spec.faults = vec!["none".to_owned()];
     case.spec.scenario = Some("faults.txt".to_owned());
     let command = shell::command(&case.portable_words());

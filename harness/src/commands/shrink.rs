@@ -158,12 +158,14 @@ fn closing(shrunk: &Shrunk, kept: &StoredTrial) -> String {
         ("replay", format!("tribunal replay {name} --trace{place}")),
         ("check", record.facts.check_command.clone()),
     ];
-    if exists_for_real(&shrunk.best.case.plan) {
+    if args.branch.is_empty() && exists_for_real(&shrunk.best.case.plan) {
         let command = format!("tribunal replay {name} --on local --rounds 20{place}");
         next.insert(2, ("real run", command));
     }
     next.extend(failures.iter().map(|failure| ("error", failure.to_string())));
-    let plan: Vec<String> = shrunk.best.case.plan.iter().map(ToString::to_string).collect();
+    let mut plan: Vec<String> = shrunk.best.case.plan.iter().map(ToString::to_string).collect();
+    plan.extend(args.scenario.clone());
+    plan.extend(args.branch.iter().map(|branch| format!("--branch {branch}")));
     let plan = if plan.is_empty() { "no faults".to_owned() } else { plan.join("\n") };
     format!(
         "{table}\n\n{} runs were tried; remaining faults:\n{plan}\n\n{}",

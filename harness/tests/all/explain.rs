@@ -38,6 +38,12 @@ fn a_branch_keeps_the_history_until_its_time() {
     assert_branches(&directory, "raft");
     expect(&directory, "run raft --on sim --branch 2s", 64, "expected TIME:SEED");
     expect(&directory, "run raft --on sim --branch 2s:1:dance", 64, "--branch");
+    expect(
+        &directory,
+        "run raft --on sim --time 2s -f none --branch 3s:1:kill-all",
+        2,
+        "--time was over",
+    );
     expect(&directory, "explain", 3, "it is not invalid");
     describe("none").iter().for_each(|it| assert_branches(it, "tribunal.toml"));
 }

@@ -97,6 +97,9 @@ def check_interruptions():
     yield call("read", source, left, 1)
     yield call("write", os.pipe()[1], PAYLOAD, len(PAYLOAD)) in range(1, len(PAYLOAD))
     signal.siginterrupt(signal.SIGALRM, False)
+    (one, _other), timeout = tcp_pair(), words(100, 0)
+    one.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, timeout)
+    yield call("read", one.fileno(), left, 1), call("select", 0, 0, 0, 0, timeout), timeout[0] < 100
     threading.Timer(0.3, os.write, [sink, b"x"]).start()
     yield call("read", source, left, 1)
     signal.setitimer(signal.ITIMER_REAL, 0)
@@ -141,6 +144,9 @@ def check_whole_transfers():
 def check_ends_of_connections():
     one, other = tcp_pair()
     yield one.send(b"unread"), is_readable(other, 20), other.close()
+    poller = select.poll()
+    poller.register(one, select.POLLIN)
+    yield poller.poll(20_000)[0][1]
     yield attempt(one.recv, 1), attempt(one.recv, 1), attempt(one.send, b"x")
     (one, other), poller = tcp_pair(), select.poll()
     poller.register(one, select.POLLRDHUP)

@@ -25,6 +25,6 @@ impl<E: Environment> Engine<E> {
         self.drop_later_faults();
         let mut next = Progress::new(steps, now_ms);
         next.injected.extend(self.scenarios.drain(..).flat_map(|it| it.injected));
-        self.scenarios.extend(self.healing.is_none().then_some(next));
+        self.scenarios.push(next);
     }
 }

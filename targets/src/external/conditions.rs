@@ -15,6 +15,7 @@ static OPERATIONAL_ERROR: LazyLock<Regex> = LazyLock::new(|| {
         | \bE(CONNREFUSED|CONNRESET|NOTFOUND|TIMEDOUT)\b
         | authentication\ failed | (access|permission)\ denied | command\ not\ found
         | sh:\ .*:\ not\ found
+        | (?m-i:^(ERR|WRONGTYPE|NOAUTH|LOADING|MOVED|CLUSTERDOWN)\ )
         | syntax\ ?error | SQL\ syntax | (relation|column|table|database)\ \S+\ does\ ?n[o']t\ exist
         | no\ such\ (table|column) | \b(Import|ModuleNotFound|Name|Timeout)Error\b
         | cannot\ find\ module"#;
@@ -120,6 +121,7 @@ mod tests {
             ("ERROR 2002 (HY000): Can't connect to server on 'db' (115)", false),
             ("ERROR:  relation \"ledger\" does not exist", false),
             ("ModuleNotFoundError: No module named 'psycopg2'", false),
+            ("ERR unknown command 'lenn'", false),
             ("AssertionError: order 7 does not exist", true),
             ("", true),
         ] {

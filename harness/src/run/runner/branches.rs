@@ -25,6 +25,13 @@ impl Branches {
         engine.wake_ms().into_iter().chain(self.0.front().map(|it| it.0.at_ms)).min()
     }
 
+    /// The main phase is over. The engine reports the steps that are left as not taken.
+    pub(super) fn end_steps(&mut self, engine: &mut Engine<Box<dyn Simulation>>) {
+        for (branch, steps) in &mut self.0 {
+            steps.take().into_iter().for_each(|steps| engine.continue_with(steps, branch.at_ms));
+        }
+    }
+
     pub(super) fn take_due(&mut self, now_ms: u64, engine: &mut Engine<Box<dyn Simulation>>) {
         while let Some((branch, steps)) = self.0.pop_front_if(|it| it.0.at_ms <= now_ms) {
             if let Some(seed) = branch.seed.map(Seed) {

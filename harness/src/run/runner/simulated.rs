@@ -464,6 +464,7 @@ impl Stage<'_> {
         }
         // A fault that could not be undone at its end has one more chance now.
         self.healed = true;
+        self.branches.end_steps(&mut self.engine);
         self.engine.begin_heal();
         self.poll();
         while !self.engine.is_healed() && !self.is_halted() {

@@ -22,6 +22,7 @@ use crate::search::recipe::{Rate, Recipe};
 use crate::search::runner::{AttemptError, Runner};
 use crate::search::symptom::{CRASHES, Symptom};
 use checkers::verdict::{Judgement, Verdict};
+use nemesis::scenario::Scenario;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use targets::seed::{Seed, Stream};
@@ -332,7 +333,11 @@ impl<'a> Shrinker<'a> {
 
     pub(super) fn report_progress(&mut self) -> Standing {
         let Found { case, done, simulated_ns, .. } = &self.best;
-        let faults = if case.runs_in_memory() { case.plan.len() } else { self.recipe.faults() };
+        let faults = if case.runs_in_memory() {
+            case.plan.len() + case.scenarios().iter().flat_map(Scenario::fault_names).count()
+        } else {
+            self.recipe.faults()
+        };
         let standing = Standing {
             runs: self.runs,
             operations: done.len(),

@@ -97,7 +97,8 @@ impl Program {
             }
             Sysno::nanosleep => {
                 let length_ns = memory.time_ns(a, 1)?;
-                self.thread(id).remainder = length_ns.map(|ns| (b, self.now_ns.saturating_add(ns)));
+                self.thread(id).remainder =
+                    length_ns.map(|ns| (b, self.now_ns.saturating_add(ns), 1));
                 return Ok(sleep(self.deadline(length_ns.map(|ns| ns.max(SLEEP_NS_MIN)), None)));
             }
             Sysno::clock_nanosleep => {
@@ -105,7 +106,7 @@ impl Program {
                 let clock = (b as i32 & libc::TIMER_ABSTIME != 0).then_some(a as i32);
                 let until_ns = self.deadline(memory.time_ns(c, 1)?, clock);
                 self.thread(id).remainder =
-                    clock.is_none().then_some((it.r10, until_ns - SLACK_NS));
+                    clock.is_none().then_some((it.r10, until_ns - SLACK_NS, 1));
                 return Ok(sleep(until_ns));
             }
             Sysno::sched_yield => return Ok(sleep(self.now_ns + YIELD_NS)),

@@ -152,12 +152,16 @@ impl Connections {
             socket
                 .recv_with_flags(&mut [MaybeUninit::uninit()], libc::MSG_PEEK | libc::MSG_DONTWAIT)
         };
+        self.reset.remove(&self.broken_ends(socket).filter(|_| !matches!(peek(), Ok(1)))?)
+    }
+
+    /// Those of this socket, if it has an error to report.
+    pub(super) fn broken_ends(&self, socket: &Socket) -> Option<Ends> {
         if self.reset.is_empty() {
             return None;
         }
         let [local, remote] = addresses_in(socket.peer_addr())[..] else { return None };
-        self.reset.get(&(local, remote)).filter(|_| !matches!(peek(), Ok(1)))?;
-        self.reset.remove(&(local, remote))
+        Some((local, remote)).filter(|ends| self.reset.contains_key(ends))
     }
 
     /// Applies the options of a socket to its connection, if it has one.

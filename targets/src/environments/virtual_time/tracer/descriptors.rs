@@ -63,7 +63,12 @@ impl Program {
 
     pub(super) fn read(&mut self, call: &Call, name: Sysno) -> CallResult {
         let [descriptor, buffer, length, ..] = call.arguments;
-        let copy = self.copy(call, descriptor)?;
+        let copy = match self.copy(call, descriptor) {
+            Err(CallError::Errno(errno)) if self.thread(call.thread).deadline_ns.is_some() => {
+                return self.refuse("a read that outlives its descriptor", errno);
+            }
+            copy => copy?,
+        };
         let status = fstat(&copy)?;
         if self.is_udp(&status) {
             return self.receive_datagram(call, name, copy.into(), status.st_ino);
@@ -215,7 +220,7 @@ impl Program {
         let timeout_ns = timeout.ok().flatten().map(|it| it.as_nanos().try_into().unwrap_or(NEVER));
         let deadline_ns = timeout_ns.map_or(NEVER, |ns| self.now_ns.saturating_add(ns));
         let until_ns = *self.thread(call.thread).deadline_ns.get_or_insert(deadline_ns);
-        let on = Awaited::Descriptors { copies, is_restarted: true };
+        let on = Awaited::Descriptors { copies, is_restarted: timeout_ns.is_none() };
         (until_ns > self.now_ns).then_some(Handled::Later(Wait { on, until_ns }, Next::Call))
     }
 
@@ -256,7 +261,14 @@ impl Program {
                 Err(error) => return Err(error),
             }
         }
-        for (position, ready) in positions.into_iter().zip(readiness(copies.iter())?) {
+        for ((position, mut ready), (copy, _)) in
+            positions.into_iter().zip(readiness(copies.iter())?).zip(&copies)
+        {
+            if ready.contains(PollFlags::POLLHUP)
+                && self.connections.broken_ends(&SockRef::from(copy)).is_some()
+            {
+                ready |= PollFlags::POLLERR;
+            }
             entries[position] |= u64::from(ready.bits().cast_unsigned()) << 48;
         }
         let ready = entries.iter().filter(|entry| **entry >> 48 != 0).count();
@@ -299,6 +311,8 @@ impl Program {
         if let Some(wait) =
             (ready == 0).then(|| self.until_timeout(call, copies, timeout_ns)).flatten()
         {
+            let thread = self.thread(call.thread);
+            thread.remainder = thread.deadline_ns.map(|ns| (timeout, ns, unit_ns));
             return Ok(wait);
         }
         for ((address, _), result) in sets.iter().zip(&results) {

@@ -212,9 +212,14 @@ impl Program {
                     )?;
                 }
                 Next::Return(result) => {
-                    if let Some((address, until_ns)) = thread.remainder.filter(|_| result != 0) {
-                        let _ =
-                            Memory(id).write_time(address, until_ns.saturating_sub(self.now_ns), 1);
+                    if let Some((address, until_ns, unit_ns)) =
+                        thread.remainder.filter(|_| result < 0)
+                    {
+                        let _ = Memory(id).write_time(
+                            address,
+                            until_ns.saturating_sub(self.now_ns),
+                            unit_ns,
+                        );
                     }
                     let (rax, orig_rax) = (result.cast_unsigned(), u64::MAX);
                     sys::set_registers(id, &Registers { rax, orig_rax, ..registers })?;

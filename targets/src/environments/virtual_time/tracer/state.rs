@@ -168,8 +168,8 @@ pub(super) struct Thread {
     pub(super) transferred: u64,
     /// The signals that the current call blocks in place of the thread's own mask.
     pub(super) signal_mask: Option<u64>,
-    /// Where an interrupted sleep writes its remaining time, and when it would end.
-    pub(super) remainder: Option<(u64, u64)>,
+    /// Where an interrupted wait writes its remaining time, when it would end, and the unit.
+    pub(super) remainder: Option<(u64, u64, u64)>,
 }
 
 impl Thread {
