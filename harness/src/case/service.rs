@@ -63,12 +63,16 @@ impl TestCase {
             && !self.spec.checks.contains(&CheckSetting::Enable(FIRST_START.to_owned()))
     }
 
-    /// Unless the user has set it, cuts the wait for late duplicates, which outlasts a hunt's case.
-    pub(crate) fn shorten_wait_for_duplicates(&mut self) {
-        if workloads::submissions::are_used_by(self.workload)
+    /// Whether it spends real time on the default wait for duplicates.
+    pub(crate) fn awaits_late_duplicates(&self) -> bool {
+        workloads::submissions::are_used_by(self.workload)
             && !self.is_simulated()
             && self.checks().duplicates_within.is_none()
-        {
+    }
+
+    /// That wait is several times as long as a hunt's case.
+    pub(crate) fn shorten_wait_for_duplicates(&mut self) {
+        if self.awaits_late_duplicates() {
             self.spec.checks.push(CheckSetting::DuplicatesWithin(Duration::from_secs(1)));
         }
     }

@@ -130,7 +130,15 @@ impl<'a> Runner<'a> {
     /// Executes a repetition even after the deadline.
     pub(super) fn repeat_to_the_end(&self, case: &TestCase) -> Result<Observation, AttemptError> {
         let number = self.repetitions.fetch_add(1, Ordering::Relaxed);
-        let name = format!("repeat-{}-{number}", case.seed.0);
+        self.run_to_the_end(case, &format!("repeat-{}-{number}", case.seed.0))
+    }
+
+    /// As [`Self::run`], for processes that go on after the deadline.
+    pub(super) fn run_to_the_end(
+        &self,
+        case: &TestCase,
+        name: &str,
+    ) -> Result<Observation, AttemptError> {
         self.run_in(case, self.directory.join(RUNS).join(name), &|| self.is_aborted())
     }
 

@@ -59,7 +59,7 @@ impl Explainer<'_> {
         Ok(explanation)
     }
 
-    /// Returns the time at which the run ends.
+    /// Returns the time at which the run ends, or 0 if it was stopped, which leaves no instant.
     fn confirm_replay(&self) -> Result<u64, Failure> {
         let again = match self.runner.repeat(&self.original.case, &|| false) {
             Err(AttemptError::Interrupted) => return Ok(0),
@@ -145,31 +145,20 @@ impl Explainer<'_> {
         let mut moment = Moment::default();
         (moment.before, moment.after) = (self.sample(from), self.sample(to));
         moment.faults = faults_at(&self.original.steps, from.0, to.0);
-        let (case, window) =
-            (&self.original.case, (moment.before.time_ns, moment.after.time_ns + TRACED_AFTER_NS));
-        let (recorder, mut silent) =
-            (Recorder::in_memory(case.spec.nodes), Progress::new(terminal::Progress::None));
-        let inspection = Inspection {
-            trace_ns: Some(window),
-            until_ns: Some(window.1),
-            ..Inspection::default()
-        };
-        let trace = play_with_programs(
-            case,
-            recorder,
-            &inspection,
-            &|| self.runner.is_aborted(),
-            &mut silent,
-        )?
-        .0
-        .trace;
-        let text = trace
-            .filter(|it| !it.events.is_empty())
-            .as_ref()
-            .map(reports::trace_text)
-            .unwrap_or_default();
-        moment.trace = text.lines().take(TRACE_LINES_MAX).map(String::from).collect();
+        moment.trace = self.trace(moment.before.time_ns, moment.after.time_ns + TRACED_AFTER_NS)?;
         Ok(moment)
+    }
+
+    fn trace(&self, from_ns: u64, to_ns: u64) -> Result<Vec<String>, Failure> {
+        let (case, stop) = (&self.original.case, || self.runner.is_aborted());
+        let (trace_ns, until_ns) = (Some((from_ns, to_ns)), Some(to_ns));
+        let inspection = Inspection { trace_ns, until_ns, ..Inspection::default() };
+        let recorder = Recorder::in_memory(case.spec.nodes);
+        let mut silent = Progress::new(terminal::Progress::None);
+        let (played, _) = play_with_programs(case, recorder, &inspection, &stop, &mut silent)?;
+        let trace = played.trace.filter(|it| !it.events.is_empty());
+        let text = trace.as_ref().map(reports::trace_text).unwrap_or_default();
+        Ok(text.lines().take(TRACE_LINES_MAX).map(String::from).collect())
     }
 }
 

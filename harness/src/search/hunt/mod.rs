@@ -313,7 +313,7 @@ impl Search<'_> {
         let (seed, known) = (Seed(case_seed(journal.seed, index)), journal.known_causes(position));
         journal.knowledge.pursued_events = journal.pursued_events();
         let mut case = self.hunt.strategy.propose(seed, &mut journal.knowledge, &known)?;
-        if !(position + 1).is_multiple_of(LATE_DUPLICATES_EVERY) {
+        if !position.is_multiple_of(LATE_DUPLICATES_EVERY) {
             case.shorten_wait_for_duplicates();
         }
         let needs_faults =
@@ -325,7 +325,13 @@ impl Search<'_> {
         }
         drop(journal);
         let case = self.continuing(case);
-        match self.runner.run(&case, &format!("case-{index}"), stop) {
+        let name = &format!("case-{index}");
+        // Otherwise a short hunt could pass on the cases that do not wait.
+        let result = match position == 0 && case.awaits_late_duplicates() {
+            true => self.runner.run_to_the_end(&case, name),
+            false => self.runner.run(&case, name, stop),
+        };
+        match result {
             Ok(mut observed) => {
                 self.failures_in_a_row.store(0, Ordering::Relaxed);
                 if needs_faults {

@@ -11,7 +11,7 @@
 //!   clients       talking to the clients' process             messages     what is said there
 //!   environment   the world as faults see it                  traffic      traces of segments
 //!   connections   resets and held replies                     stalls       held-back threads
-//!   lines         nodes without sockets, and their clients    refusals     crashes that prove nothing
+//!   lines         nodes without sockets, and their clients    refusals     crashes that they cause
 //! ```
 
 mod clients;

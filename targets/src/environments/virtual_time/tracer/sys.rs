@@ -351,7 +351,12 @@ pub(super) const IN_PROCESS_BYTES: usize = 384;
 /// Where its list of futexes begins in its second page.
 pub(super) const WAITERS_WORD: usize = 12;
 
-std::arch::global_asm!(include_str!("in_process.s"), page = const PAGE_BYTES, bytes = const IN_PROCESS_BYTES, waiters = const WAITERS_WORD);
+std::arch::global_asm!(
+    include_str!("in_process.s"),
+    page = const PAGE_BYTES,
+    bytes = const IN_PROCESS_BYTES,
+    waiters = const WAITERS_WORD,
+);
 
 pub(super) fn in_process_code() -> &'static [u8] {
     // SAFETY: the assembler pads the constant to this length.
