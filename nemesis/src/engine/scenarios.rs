@@ -242,7 +242,7 @@ impl<E: Environment> Engine<E> {
         for step in &mut progress.scenario.steps[next..] {
             match &mut step.kind {
                 StepKind::Inject { .. } | StepKind::AtEvent(_) => {
-                    (step.kind, has_dropped) = (StepKind::Wait { ms: 0 }, true)
+                    (step.kind, has_dropped) = (StepKind::Wait { ms: 0 }, true);
                 }
                 StepKind::AwaitLeader { is_new, .. } if has_dropped => *is_new = false,
                 _ => {}
