@@ -263,8 +263,11 @@ fn a_hunt_does_not_pass_if_one_of_its_cases_cannot_be_simulated() {
     if !require_python_servers() {
         return;
     }
-    let on_shutdown = "libc.signal(15, libc.msgget)";
-    let directory = hooked(on_shutdown);
-    let hunt = "hunt --on sim --seeds 30 --faults restart@ids --threads 1";
-    expect(&directory, hunt, 2, "system call msgget");
+    let directory = hooked("pass");
+    let file = directory.path().join("tribunal.toml");
+    let fault = "[faults.queue]\n\
+                 run = ['python3', '-c', 'import ctypes; ctypes.CDLL(None).msgget(0, 0)']";
+    fs::write(&file, fs::read_to_string(&file).unwrap() + fault).unwrap();
+    let hunt = "hunt --on sim --seeds 30 --faults queue --threads 1";
+    expect(&directory, hunt, 2, "the hunt was stopped: ids cannot be simulated");
 }
