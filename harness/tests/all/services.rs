@@ -127,6 +127,8 @@ fn an_invariant_cannot_hold_by_accident() {
     for (verify, result) in [
         ("{ run = 'echo invalid', contains = 'valid' }", (1, "whole word")),
         ("'redis-cli -h db -p 1 ping'", (2, "could not run")),
+        ("{ run = 'echo not_{name}', contains = '{name}' }", (1, "whole word")),
+        ("'sh -c \"exit 7\"'", (2, "could not run")),
         ("'echo no | grep yes'", (64, "sh -c")),
     ] {
         let Some(shop) = shop() else { return };

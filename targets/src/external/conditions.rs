@@ -40,18 +40,21 @@ impl Mismatch {
     }
 }
 
-/// `test`, `grep`, `diff`, `psql` and Python exit with 2 if they cannot do their job, and a shell
-/// with 126 or more.
+/// Only exit code 1 conventionally means "false". Others, such as 7 from `curl`, and status 500
+/// also result from a check that could not be made.
 pub(super) fn is_false_condition(step: &Step, why: &str, output: &str) -> bool {
     let number = |prefix| why.strip_prefix(prefix)?.parse::<u16>().ok();
     let is_false = match step.contains {
         Some(_) => why.starts_with(MISMATCH),
         None => {
-            matches!(number("exit code "), Some(1 | 3..=123))
-                || matches!(number("status "), Some(409 | 412 | 417 | 422 | 500))
+            matches!(number("exit code "), Some(1))
+                || matches!(number("status "), Some(409 | 412 | 417 | 422))
         }
     };
-    is_false && !OPERATIONAL_ERROR.is_match(output)
+    // Python exits with 1 after any exception.
+    let has_crashed =
+        output.contains("Traceback (most recent") && !output.contains("AssertionError");
+    is_false && !has_crashed && !OPERATIONAL_ERROR.is_match(output)
 }
 
 /// Neither `valid` in `invalid`, nor `0` in `0.50` or in a warning, may satisfy an invariant.
@@ -59,8 +62,7 @@ pub(super) fn accidental_match(wanted: &str, output: &str) -> Option<Mismatch> {
     let is_whole = |(at, _)| {
         !continues(&output[..at], wanted) && !continues(wanted, &output[at + wanted.len()..])
     };
-    // A text with placeholders is not found here, and was compared after their expansion.
-    let has_whole = !output.contains(wanted) || output.match_indices(wanted).any(is_whole);
+    let has_whole = output.match_indices(wanted).any(is_whole);
     let numbers = Vec::from_iter(output.lines().filter_map(decimal));
     match decimal(wanted) {
         Some(number) if numbers.contains(&number) => None,
@@ -123,6 +125,7 @@ mod tests {
             ("ModuleNotFoundError: No module named 'psycopg2'", false),
             ("ERR unknown command 'lenn'", false),
             ("AssertionError: order 7 does not exist", true),
+            ("Traceback (most recent call last):\nKeyError: 'HOST'", false),
             ("", true),
         ] {
             assert_eq!(

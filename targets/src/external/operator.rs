@@ -260,6 +260,19 @@ impl Operator {
         self.run_for(step, node, node, timeout, cancelled)
     }
 
+    /// The `contains` of a step as its output would show it: expanded, and with secrets masked.
+    pub(super) fn expected_text(&self, step: &Step, node: NodeId) -> Option<String> {
+        let (nodes, data) = self.addresses_and_data(step, node);
+        let seat = Seat { data: &data, ..Seat::new(node.0.into(), &nodes) };
+        Some(mask(&seat.fill(step.contains.as_ref()?).ok()?).into_owned())
+    }
+
+    fn addresses_and_data(&self, step: &Step, node: NodeId) -> (Vec<SocketAddr>, String) {
+        let nodes = if step.run.is_some() { self.addresses_at(node) } else { self.book.all() };
+        let shell = self.shells[usize::from(node.0)].as_ref();
+        (nodes, shell.map(|shell| shell.data_directory()).unwrap_or_default())
+    }
+
     /// The same with the placeholders of `subject`, except for `{data}`.
     fn run_for(
         &self,
@@ -269,9 +282,7 @@ impl Operator {
         timeout: Duration,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<String, StepError> {
-        let nodes = if step.run.is_some() { self.addresses_at(node) } else { self.book.all() };
-        let me = usize::from(node.0);
-        let data = self.shells[me].as_ref().map(|shell| shell.data_directory()).unwrap_or_default();
+        let (me, (nodes, data)) = (usize::from(node.0), self.addresses_and_data(step, node));
         let seat = Seat { data: &data, ..Seat::new(subject.0.into(), &nodes) };
         let mut output = String::new();
         let mut attempt = || {

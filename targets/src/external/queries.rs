@@ -50,8 +50,9 @@ impl Operator {
                 result.error = Some(format!("its output reaches the limit of {} MiB", limit >> 20));
             }
             Ok(output)
-                if let Some(mismatch) =
-                    step.contains.as_ref().and_then(|it| accidental_match(it, &output)) =>
+                if let Some(mismatch) = self
+                    .expected_text(step, node)
+                    .and_then(|it| accidental_match(&it, &output)) =>
             {
                 (result.error, result.is_violation) =
                     (Some(mismatch.to_string()), mismatch.is_certain());
