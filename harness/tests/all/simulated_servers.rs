@@ -218,7 +218,14 @@ fn a_crash_after_a_refused_call_is_no_violation_unless_the_node_had_a_fallback()
     }
     for (statement, code, text) in [
         ("libc.chroot(0); os._exit(3)", 10, "exit code 3 after chroot was refused"),
-        ("libc.chroot(0); libc.sleep(2); libc.chroot(0); os._exit(3)", 1, "exit code 3"),
+        ("libc.chroot(0); libc.sleep(2); os._exit(3)", 10, "after chroot was refused"),
+        ("libc.splice(0, 0, 1, 0, 1, 0); libc.sleep(2); os._exit(3)", 1, "exit code 3"),
+        (
+            "libc.splice(0, 0, 1, 0, 1, 0); libc.sleep(2); print(os.strerror(38), flush=True); os._exit(3)",
+            10,
+            "was refused",
+        ),
+        ("open('/proc/net/tcp')", 0, "connections in /proc/net/tcp"),
         ("libc.chroot(0)", 0, "refused or ignored: chroot"),
     ] {
         scenario(&hooked(statement), "wait 4s; end", code, text);

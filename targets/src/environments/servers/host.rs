@@ -59,6 +59,7 @@ pub(super) struct Host {
     log_line: Vec<u8>,
     /// A refused call that it has not shown to survive, and when that was.
     pub(super) failed_call: Option<(String, u64)>,
+    pub(super) suspicion: super::refusals::Suspicion,
 }
 
 impl Host {
@@ -166,6 +167,7 @@ impl ServerWorld {
     ) -> Result<Report, MachineError> {
         let hub = self.hub().filter(|_| at != self.clients_at()).cloned();
         let host = &mut self.hosts[at];
+        host.actions.iter().for_each(|action| host.suspicion.observe(action, self.now_ns));
         let wall_ns = host.clocks.wall.ahead_ns(self.now_ns) + self.now_ns.cast_signed();
         let step = Step {
             now_ns: own_ns,

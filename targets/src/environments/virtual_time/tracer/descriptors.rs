@@ -230,6 +230,9 @@ impl Program {
         }
         let copies = vec![(self.copy(call, call.arguments[0])?, PollFlags::POLLIN)];
         if !readiness(copies.iter())?[0].is_empty() {
+            if self.connections.has_unread_error() {
+                self.note_refusal("EPOLLERR after a reset");
+            }
             return Ok(Handled::NATIVELY);
         }
         let timeout_ns = milliseconds(call.arguments[3]);

@@ -72,7 +72,14 @@ impl Program {
                     [32, 16, 12, 12, 48].map(|bits| self.randomness.draw() >> (64 - bits));
                 Ok(format!("{a:08x}-{b:04x}-4{c:03x}-8{d:03x}-{e:012x}\n"))
             }
-            _ if path.ends_with("net/tcp") => socket_table("0001"),
+            _ if path.ends_with("net/tcp") => {
+                self.note_refusal("connections in /proc/net/tcp");
+                socket_table("0001")
+            }
+            _ if path.ends_with("/smaps") => {
+                self.note_refusal("mappings in /proc/PID/smaps");
+                Ok(String::new())
+            }
             _ if path.ends_with("net/udp") => socket_table("0002"),
             _ if path.ends_with("/cgroup") => Ok("0::/\n".to_owned()),
             _ if path.ends_with("/mountinfo") => Ok(MOUNTS.to_owned()),
