@@ -104,7 +104,7 @@ pub(crate) enum Action {
         #[command(flatten)]
         flags: ReplayFlags,
     },
-    /// Minimize a failing run, and store the result as a new run
+    /// Minimize a failing run to fewer faults and operations
     Shrink {
         #[command(flatten)]
         args: ShrinkArgs,
@@ -272,7 +272,7 @@ impl Invocation {
 
 /// The whole command line, in which `--on` takes every backend.
 pub fn parser() -> clap::Command {
-    Invocation::command()
+    super::overview::with_grouped_commands(Invocation::command())
         .mut_subcommands(with_all_backends)
         .mut_subcommand("exec", super::exec::adjust_flags)
 }

@@ -7,6 +7,7 @@ pub(crate) mod explain;
 pub(crate) mod functions;
 pub mod hunt;
 pub(crate) mod invocation;
+mod overview;
 pub(crate) mod system_schema;
 
 pub use crate::backends::on::On;
