@@ -35,6 +35,7 @@ pub mod transactions;
 pub mod user_checker;
 pub mod vacuity;
 pub mod verdict;
+pub mod watch;
 mod words;
 
 #[doc(hidden)]

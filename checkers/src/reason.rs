@@ -53,6 +53,7 @@ reasons! {
 
     CommandFailed = "command-failed": "A listing, an invariant or a test command could not run."
     NoRetries = "no-retries": "Operations have `retry`, but none was retried."
+    WatchStalled = "watch-stalled": "A watch stopped delivering events although its node answered reads."
     // Faults without effect.
     OutOfTime = "out-of-time": "The run or the fault's window ended before the fault began."
     Unsupported = "unsupported": "The environment does not support the fault."

@@ -148,6 +148,7 @@ impl Judgement {
             "effects" => "a request's effect was lost, duplicated or out of place",
             "exec" => "the test command failed",
             "verify" => "an invariant does not hold",
+            "watch" => "a watch, a revision or a lease broke its guarantee",
             "elections" => "a term had two leaders",
             "integrity" => "a successful response had an unreadable value",
             "liveness" | "recovery" => "the system did not recover from its faults",
