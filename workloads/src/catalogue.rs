@@ -45,5 +45,8 @@ pub fn runs_test_commands(workload: &Workload) -> bool {
 /// The function that a workload cannot do without and the target does not serve, if there is one.
 pub fn lacks(target: &Target, workload: &Workload) -> Option<&'static str> {
     let mut functions = workload.functions.iter().copied();
-    functions.find(|f| !target.system.has(f) && !workload.does_without(f))
+    // A bundled system claims every function of an interface, but has no revisions.
+    let has =
+        |f| target.system.has(f) && (target.system.is_a_program() || !workload.uses_revisions());
+    functions.find(|f| !has(*f) && !workload.does_without(f))
 }

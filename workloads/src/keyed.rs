@@ -6,6 +6,7 @@
 
 use crate::generator::{Context, Generator, Next, Rotation, Update};
 use crate::keys::{KeyUse, Keys};
+use crate::workload::{Settings, SettingsError};
 use checkers::history::{Datum, Op, Outcome};
 use targets::seed::Stream;
 
@@ -32,6 +33,10 @@ impl<T: Default, S> Keyed<T, S> {
     pub fn new(setup: S, usage: KeyUse, mut stream: Stream, act: Act<T, S>) -> Self {
         let keys = Keys::new(usage, &mut stream);
         Self { setup, stream, keys, turn: Rotation::default(), act, learn: |_, _, _| {} }
+    }
+
+    pub(crate) fn with_distribution(self, settings: &Settings) -> Result<Self, SettingsError> {
+        Ok(Self { keys: self.keys.with_distribution(settings)?, ..self })
     }
 
     /// The same, which learns from what was answered: the operation and its result.

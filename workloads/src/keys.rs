@@ -12,7 +12,8 @@
 //!   that grows fast with the operations on a key. A key is used up and a fresh one takes its
 //!   place; keys count up from zero and none is used again.
 
-use crate::workload::Settings;
+use crate::distribution::KeyDistribution;
+use crate::workload::{Settings, SettingsError};
 use rustc_hash::FxHashMap;
 use targets::seed::Stream;
 
@@ -43,6 +44,7 @@ impl KeyUse {
 pub struct Keys<T> {
     usage: KeyUse,
     slots: Vec<Slot<T>>,
+    distribution: KeyDistribution,
     /// Where a key is in use. Looked up, never iterated.
     slot_of: FxHashMap<i64, usize>,
     key_next: i64,
@@ -65,13 +67,22 @@ impl<T: Default> Keys<T> {
         assert!(usage.active > 0, "at least one key is in use");
         assert!(usage.ops_min > 0, "a key is used at least once");
         assert!(usage.ops_min <= usage.ops_max, "a range runs upwards");
-        let mut keys =
-            Self { usage, slots: Vec::new(), slot_of: FxHashMap::default(), key_next: 0 };
+        let mut keys = Self {
+            usage,
+            distribution: KeyDistribution::Uniform { keys: usage.active },
+            slots: Vec::new(),
+            slot_of: FxHashMap::default(),
+            key_next: 0,
+        };
         for index in 0..usage.active as usize {
             let slot = keys.fresh(index, stream);
             keys.slots.push(slot);
         }
         keys
+    }
+
+    pub(crate) fn with_distribution(self, settings: &Settings) -> Result<Self, SettingsError> {
+        Ok(Self { distribution: KeyDistribution::of(settings, self.usage.active)?, ..self })
     }
 
     /// A fresh key for this slot.
@@ -90,7 +101,7 @@ impl<T: Default> Keys<T> {
         stream: &mut Stream,
         work: impl FnOnce(i64, &mut T, &mut Stream) -> R,
     ) -> R {
-        let index = stream.below(self.slots.len() as u64) as usize;
+        let index = self.distribution.draw(stream);
         let slot = &mut self.slots[index];
         let result = work(slot.key, &mut slot.memory, stream);
         slot.ops_left -= 1;

@@ -20,6 +20,7 @@
 pub mod bundled;
 pub mod catalogue;
 pub mod choice;
+mod distribution;
 pub mod eventual;
 pub mod final_reads;
 pub mod final_rounds;

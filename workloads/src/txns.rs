@@ -23,7 +23,7 @@ pub fn phases(
 ) -> Result<Phases, SettingsError> {
     settings.validate()?;
     let mut stream = seed.stream("workload txns");
-    let keys = Keys::new(KeyUse::of(settings), &mut stream);
+    let keys = Keys::new(KeyUse::of(settings), &mut stream).with_distribution(settings)?;
     let txns = Txns { stream, keys, turn: Rotation::default(), write };
     let reads = final_reads(|key| txn::op([Micro::Read(key)]));
     Ok(settings.phases(txns, reads, seed))

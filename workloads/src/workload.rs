@@ -14,6 +14,7 @@
 
 use crate::generator::{BoxGenerator, Context, Generator, GeneratorExt, Next, TimeLimit, Update};
 use crate::question::Question;
+use checkers::watch::{GET, PUT, WATCH};
 use std::time::Duration;
 use targets::catalogue::Interface;
 use targets::seed::Seed;
@@ -46,7 +47,12 @@ pub struct Workload {
 impl Workload {
     /// Whether it can be tried without this function: one that is drawn by a weight is left out.
     pub fn does_without(&self, f: &str) -> bool {
-        f == "cas" && self.has("mix")
+        f == "cas" && self.has("mix") || self.uses_revisions() && ![PUT, GET, WATCH].contains(&f)
+    }
+
+    /// Whether its operations return revisions, unlike the reads and writes of its interface.
+    pub fn uses_revisions(&self) -> bool {
+        self.checkers.contains(&checkers::watch::CHECKER)
     }
 
     /// Whether it has an option of this name.
@@ -77,6 +83,13 @@ impl WorkloadOption {
         about: "Keys in use at once.",
     };
 
+    /// How operations are spread over the keys in use.
+    pub const DISTRIBUTION: Self = Self {
+        name: "distribution",
+        takes: "uniform, zipf or hotspot",
+        default: "uniform",
+        about: "How often each key in use is chosen.",
+    };
     /// How long a key is in use.
     pub const OPS_PER_KEY: Self = Self {
         name: "ops-per-key",

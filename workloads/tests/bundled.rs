@@ -71,7 +71,9 @@ pub(crate) fn history(schedules: [&Schedule; 2]) -> History {
 fn served() -> impl Iterator<Item = &'static Workload> {
     use Interface::{Counter, Ids, Kv, Log, Queue, Set, Txn};
     let interfaces = [Kv, Txn, Set, Counter, Queue, Log, Ids];
-    WORKLOADS.iter().filter(move |workload| interfaces.contains(&workload.interface))
+    WORKLOADS.iter().filter(move |workload| {
+        interfaces.contains(&workload.interface) && !workload.uses_revisions()
+    })
 }
 
 #[test]

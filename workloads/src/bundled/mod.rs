@@ -27,6 +27,7 @@ workloads! {
     lock
     register
     monotonic
+    watch
     list_append
     rw_register
     long_fork

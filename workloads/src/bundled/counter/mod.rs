@@ -30,6 +30,7 @@ pub const WORKLOAD: Workload = Workload {
     options: &[
         WorkloadOption::KEYS,
         WorkloadOption::OPS_PER_KEY,
+        WorkloadOption::DISTRIBUTION,
         WorkloadOption {
             name: "deltas",
             takes: "any, positive",
@@ -56,7 +57,8 @@ fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
         }
     };
     let stream = seed.stream("workload counter");
-    let operations = Keyed::new(may_fall, KeyUse::of(settings), stream, op);
+    let operations =
+        Keyed::new(may_fall, KeyUse::of(settings), stream, op).with_distribution(settings)?;
     Ok(settings.phases(operations, FinalReads::new(FinalReadsOptions::default()), seed))
 }
 

@@ -22,7 +22,7 @@ pub const WORKLOAD: Workload = Workload {
     functions: &["txn", "poll"],
     looks: &["poll"],
     checkers: &["exactly-once"],
-    options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY],
+    options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY, WorkloadOption::DISTRIBUTION],
     build,
     questions: |_| vec![Question::Own(|claim, history, _| check_exactly_once(claim, history))],
 };
@@ -36,7 +36,7 @@ const READ_ONCE_IN: u64 = 12;
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
     settings.validate()?;
     let mut stream = seed.stream("workload exactly-once");
-    let keys = Keys::new(KeyUse::of(settings), &mut stream);
+    let keys = Keys::new(KeyUse::of(settings), &mut stream).with_distribution(settings)?;
     let processors = Processors { stream, keys, turn: Rotation::default() };
     let final_reads = txns::final_reads(|key| TopicRequest::Read { key }.op());
     Ok(settings.phases(processors, final_reads, seed))

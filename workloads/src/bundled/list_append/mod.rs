@@ -16,7 +16,7 @@ pub const WORKLOAD: Workload = Workload {
     functions: &["txn"],
     looks: &["txn"],
     checkers: &["transactions"],
-    options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY],
+    options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY, WorkloadOption::DISTRIBUTION],
     build: |settings, seed| txns::phases(settings, seed, Micro::Append),
     questions: |_| vec![Question::Transactions(Kind::ListAppend)],
 };

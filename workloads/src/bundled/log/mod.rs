@@ -22,7 +22,7 @@ pub const WORKLOAD: Workload = Workload {
     functions: &["append", "poll"],
     looks: &["poll"],
     checkers: &["linearizable"],
-    options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY],
+    options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY, WorkloadOption::DISTRIBUTION],
     build,
     questions: |_| vec![Question::Linearizable(Object::Log)],
 };
@@ -37,7 +37,8 @@ struct Seen {
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
     settings.validate()?;
-    let operations = Keyed::new((), KeyUse::of(settings), seed.stream("workload log"), op);
+    let operations = Keyed::new((), KeyUse::of(settings), seed.stream("workload log"), op)
+        .with_distribution(settings)?;
     let until_end = |op: &Op, entries: &Datum| Some(poll(op.key?, last_offset(entries)? + 1));
     let final_reads = FinalReads::new(FinalReadsOptions::default())
         .looking(|key| poll(key, 0))

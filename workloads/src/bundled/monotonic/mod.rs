@@ -26,7 +26,7 @@ pub const WORKLOAD: Workload = Workload {
     functions: &["read", "write", "cas"],
     looks: &["read"],
     checkers: &["monotonic"],
-    options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY],
+    options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY, WorkloadOption::DISTRIBUTION],
     build,
     questions: |_| vec![Question::Invariant(Invariant::Monotonic, Options::default())],
 };
@@ -41,7 +41,8 @@ struct Known {
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
     settings.validate()?;
-    let operations = Keyed::new((), KeyUse::of(settings), seed.stream("workload monotonic"), op);
+    let operations = Keyed::new((), KeyUse::of(settings), seed.stream("workload monotonic"), op)
+        .with_distribution(settings)?;
     let final_reads = FinalReads::new(FinalReadsOptions::default());
     Ok(settings.phases(operations.learning(learn), final_reads, seed))
 }

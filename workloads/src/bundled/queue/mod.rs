@@ -25,14 +25,15 @@ pub const WORKLOAD: Workload = Workload {
     functions: &["enqueue", "dequeue"],
     looks: &["dequeue"],
     checkers: &["linearizable"],
-    options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY],
+    options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY, WorkloadOption::DISTRIBUTION],
     build,
     questions: |_| vec![Question::Linearizable(Object::FifoQueue)],
 };
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
     settings.validate()?;
-    let operations = Keyed::new((), KeyUse::of(settings), seed.stream("workload queue"), op);
+    let operations = Keyed::new((), KeyUse::of(settings), seed.stream("workload queue"), op)
+        .with_distribution(settings)?;
     let until_empty = |op: &Op, taken: &Datum| (*taken != Datum::Nil).then(|| op.clone());
     let final_reads =
         FinalReads::new(FinalReadsOptions::default()).looking(dequeue).following(until_empty);

@@ -37,6 +37,7 @@ pub const WORKLOAD: Workload = Workload {
     options: &[
         WorkloadOption::KEYS,
         WorkloadOption::OPS_PER_KEY,
+        WorkloadOption::DISTRIBUTION,
         WorkloadOption {
             name: "mix",
             takes: "READ,WRITE,CAS",
@@ -64,7 +65,8 @@ fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
         ops_per_key_max: ops_max,
         weights: Weights { read, write, cas },
     };
-    let operations = Register::new(options, seed.stream("workload register"));
+    let operations =
+        Register::new(options, seed.stream("workload register")).0.with_distribution(settings)?;
     if settings.eventual {
         // Whether the nodes agree shows only if several of them are asked.
         let read = |key| Op { f: READ, key: Some(key), value: Datum::Nil };

@@ -22,7 +22,7 @@ pub const WORKLOAD: Workload = Workload {
     functions: &["add", "read"],
     looks: &["read"],
     checkers: &["linearizable", "set-full"],
-    options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY],
+    options: &[WorkloadOption::KEYS, WorkloadOption::OPS_PER_KEY, WorkloadOption::DISTRIBUTION],
     build,
     questions: |_| {
         let options = Options { linearizable: true, ..Options::default() };
@@ -32,7 +32,8 @@ pub const WORKLOAD: Workload = Workload {
 
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
     settings.validate()?;
-    let operations = Keyed::new((), KeyUse::of(settings), seed.stream("workload set"), op);
+    let operations = Keyed::new((), KeyUse::of(settings), seed.stream("workload set"), op)
+        .with_distribution(settings)?;
     Ok(settings.phases(operations, FinalReads::new(FinalReadsOptions::default()), seed))
 }
 

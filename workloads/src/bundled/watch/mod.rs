@@ -1,0 +1,40 @@
+//! The `watch` workload: some clients change a fixed set of keys, and the others watch them.
+//!
+//! Watchers never write. A write that times out ends its process, which would move the watcher
+//! away from a node just when that node is in trouble.
+
+mod catch_up;
+mod cursors;
+mod traffic;
+
+use crate::question::Question;
+use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
+use checkers::watch::{CHECKER, FUNCTIONS, READS, check};
+use targets::catalogue::Interface;
+use targets::seed::Seed;
+
+/// Its description and its checker.
+pub const WORKLOAD: Workload = Workload {
+    name: "watch",
+    about: "changes and watches keys with revisions; then every watch has to catch up",
+    interface: Interface::Kv,
+    functions: FUNCTIONS,
+    looks: READS,
+    checkers: &[CHECKER],
+    options: &[WorkloadOption::KEYS, WorkloadOption::DISTRIBUTION],
+    build,
+    questions: |_| vec![Question::OfClaim(question)],
+};
+
+fn question(model: &str) -> Question {
+    match model {
+        "linearizable" => Question::Own(|claim, history, _| check(claim, history, true)),
+        _ => Question::Own(|claim, history, _| check(claim, history, false)),
+    }
+}
+
+fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
+    settings.validate()?;
+    let traffic = traffic::Traffic::new(settings, seed.stream("workload watch"))?;
+    Ok(settings.phases(traffic, catch_up::CatchUp::default(), seed))
+}
