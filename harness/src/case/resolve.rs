@@ -29,7 +29,7 @@ impl TestCase {
     pub(crate) fn validate(draft: CaseDraft, supported: &Capabilities) -> Result<Self, Failure> {
         let environment = draft.environment()?;
         let CaseDraft { system, mut spec } = draft;
-        let system = system.with_value_size(spec.value_size)?;
+        let system = system.with_value_size(spec.value_size)?.with_sql(&spec.options)?;
         let target = system.target;
         let is_exec = !spec.command.is_empty();
         if let Some(config) = system.configuration.filter(|_| !is_exec) {
@@ -96,7 +96,8 @@ impl TestCase {
             let store = spec.store.display();
             return Err(Failure::Usage(format!("--store {store}: the path is not UTF-8")));
         }
-        of_services(&spec, &options)?;
+        // The options of a user's system are those of its clients.
+        of_services(&spec, if system.configuration.is_some() { &[] } else { &options })?;
         of_another_workload(&spec, workload)?;
         let seed = Seed(*spec.seed.get_or_insert_with(random_seed));
         let mut case = Self {

@@ -11,8 +11,8 @@ use crate::exit::Failure;
 use crate::terminal::suggest;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use targets::catalogue::{self, Target};
-use targets::external::clients::ConfigError;
+use targets::catalogue::{self, Interface, Target};
+use targets::external::clients::{ConfigError, SqlForms};
 use targets::external::description::Start;
 use targets::external::{ExternalSystem, SystemConfig, SystemFile};
 
@@ -88,6 +88,16 @@ impl SystemUnderTest {
         };
         let config = self.configuration.ok_or_else(|| refuse(&"bundled systems store integers"))?;
         Self::described(self.argument, config.with_value_size(sizes).map_err(|why| refuse(&why))?)
+    }
+
+    /// The same system with the SQL forms that these values of `--set` select.
+    pub(crate) fn with_sql(self, options: &[String]) -> Result<Self, Failure> {
+        let Some(config) = self.configuration else { return Ok(self) };
+        let name = SqlForms::OPTION.name;
+        let forms = options.iter().rev().find_map(|it| it.strip_prefix(name)?.strip_prefix('='));
+        let changed =
+            config.with_sql(forms).map_err(|why| Failure::Usage(format!("--set {name}: {why}")))?;
+        changed.map_or(Ok(self), |config| Self::described(self.argument, config))
     }
 
     /// The cluster sizes that a hunt may choose from; empty if the file gives no choice.
@@ -182,6 +192,8 @@ fn made_of(name: &str, configuration: SystemConfig) -> Result<SystemUnderTest, F
     configuration.check().map_err(|error| refusal(Path::new(name), &error))?;
     let interface = description.interface().map_err(|error| refuse(error.to_string()))?;
     let promise = claim::known(interface, description.promise()).map_err(refuse)?;
+    let varies_sql =
+        interface == Interface::Txn && description.driver().is_ok_and(|it| it.varies_sql());
     let argument = String::leak(name.to_owned());
     let name: &'static str = String::leak(description.system.name.clone());
     let system: &'static ExternalSystem = Box::leak(Box::new(ExternalSystem::new(configuration)));
@@ -189,7 +201,7 @@ fn made_of(name: &str, configuration: SystemConfig) -> Result<SystemUnderTest, F
         name,
         about: "a user-defined system",
         claims: Box::leak(Box::new([(interface, promise)])),
-        options: &[],
+        options: if varies_sql { &[SqlForms::OPTION] } else { &[] },
         bugs: &[],
         places: &[],
         breaks_claim: None,

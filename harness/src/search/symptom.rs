@@ -2,6 +2,7 @@
 
 use crate::verdict::injected::TimedStep;
 use checkers::verdict::{Evidence, EvidenceOp, Judgement, Verdict};
+use checkers::watch;
 use nemesis::registry;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
@@ -38,7 +39,8 @@ const FATAL_WORDS: [&str; 10] = [
 pub(crate) struct Symptom {
     /// The check that failed.
     pub(crate) check: String,
-    /// For a crash or a failed assertion, its message with numbers masked.
+    /// For a crash or a failed assertion, its message with numbers masked. For a watch, the kind
+    /// of anomaly.
     pub(crate) crash: Option<String>,
 }
 
@@ -77,6 +79,9 @@ fn fatal_message(log: &str) -> Option<String> {
 impl Symptom {
     pub(super) fn new(check: &str, evidence: &Evidence) -> Self {
         let crash = evidence.ops().first().filter(|_| check == CRASHES).map(crash_message);
+        let crash = crash.or_else(|| {
+            (check == watch::CHECKER).then(|| watch::kind_of(evidence.sentence()).to_owned())
+        });
         Self { check: check.to_owned(), crash }
     }
 
@@ -97,7 +102,8 @@ impl Symptom {
             | CONVERGENCE
             | checkers::recovery::CHECKER
             | "elections"
-            | "commands") => own,
+            | "commands"
+            | watch::CHECKER) => own,
             _ => "consistency",
         }
     }

@@ -8,6 +8,7 @@ use checkers::history::notes::{FaultStep, Note, Phase};
 use checkers::history::{EventType, History};
 use checkers::reason::Reason;
 use checkers::verdict::{EvidenceOp, Verdict};
+use checkers::watch;
 use nemesis::engine::NOT_RESTARTED;
 use targets::events::mask_line;
 
@@ -43,6 +44,18 @@ impl Observation {
                 ASSERTIONS => Vec::from_iter(evidence.ops().chunks(1).map(|ops| {
                     Violation::new(check, Some(mask_line(&ops[0].text)), &ops[0].text, ops)
                 })),
+                watch::CHECKER => {
+                    let all =
+                        watch::each(history, run_checks::CURRENT_READS.contains(&self.case.claim));
+                    Vec::from_iter(all.iter().map(|it| {
+                        Violation::new(
+                            check,
+                            Some(watch::kind_of(&it.sentence).to_owned()),
+                            &it.sentence,
+                            &it.ops,
+                        )
+                    }))
+                }
                 _ => Vec::new(),
             };
             if found.is_empty() {

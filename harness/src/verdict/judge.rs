@@ -108,6 +108,10 @@ pub const CHECKERS: &[CheckerInfo] = &[
         name: "effects",
         about: "requests to a service take effect as often as guaranteed, and in order if asked",
     },
+    CheckerInfo {
+        name: "watch",
+        about: "watches deliver each change once and in order; revisions and leases hold",
+    },
     CheckerInfo { name: "verify", about: "the commands of `verify` and of `assert` steps succeed" },
     CheckerInfo { name: "exec", about: "the command of `tribunal exec` succeeds" },
     CheckerInfo {

@@ -87,7 +87,8 @@ pub(crate) fn requirements(
     plan: &[PlannedFault],
     checks: &Checks,
 ) -> Option<Requirements> {
-    let model = read_back::data_model(case.workload.interface)?;
+    let model = read_back::data_model(case.workload.interface)
+        .filter(|_| !case.workload.uses_revisions())?;
     let skews_clocks = |planned: &PlannedFault| {
         matches!(planned.does, Fault::Clocks { .. } | Fault::WallClocks { .. })
     };

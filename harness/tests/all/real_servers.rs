@@ -73,7 +73,7 @@ pub(crate) fn require_redis() -> bool {
     require_command(Prerequisite::Redis, &["redis-server", "--version"]) && require_namespaces()
 }
 
-fn require_postgres() -> bool {
+pub(crate) fn require_postgres() -> bool {
     // Debian keeps the server's programs outside the PATH.
     let find = "command -v initdb || ls /usr/lib/postgresql/*/bin/initdb";
     require_command(Prerequisite::Postgres, &["sh", "-c", find]) && require_namespaces()
@@ -314,6 +314,12 @@ fn the_mysql_client_finds_what_each_isolation_level_of_mariadb_allows() {
     let mariadb = Descriptions::of("mariadb");
     let load = "--faults none --settle 100ms --op-timeout 5s";
     mariadb.expect(0, "serializable.toml", &format!("{load} --rate 200 --time 4s"));
+    let varied = mariadb.expect(
+        0,
+        "serializable.toml",
+        &format!("{load} --rate 100 --time 4s --set sql=all"),
+    );
+    assert!(varied.contains("does not support the SQL form merge"), "{varied}");
     mariadb.expect(1, "repeatable-read.toml", &format!("{load} {UNTIL_VIOLATION}"));
     for serves in ["kv", "bank"] {
         let file = fs::read_to_string(mariadb.0.path().join("serializable.toml")).unwrap();

@@ -1,7 +1,7 @@
 //! The reference pages agree with the code: keys, faults, exit codes, commands, messages and flag
 //! aliases. A table is found by the first cell of its header.
 //!
-//! `UPDATE_GOLDENFILES=1` regenerates the table of `docs/faults.md`.
+//! `UPDATE_GOLDENFILES=1` regenerates the tables of faults and of features.
 
 use super::support::tribunal;
 use checkers::reason::Reason;
@@ -142,18 +142,30 @@ fn the_documented_defaults_of_the_test_table_are_those_of_the_flags() {
 
 #[test]
 fn the_fault_table_is_what_list_faults_prints() {
-    let page = page("faults.md");
+    assert_generated(
+        "faults.md",
+        &super::support::fault_table::render(&json_output(&["list", "faults", "--json"])),
+    );
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn the_feature_table_is_what_runs_accept() {
+    assert_generated("reference.md", &super::support::feature_table::render());
+}
+
+fn assert_generated(name: &str, actual: &str) {
+    let page = page(name);
     let (before, rest) = page.split_once(TABLE_BEGINS).expect("the first marker");
     let (documented, after) = rest.split_once(TABLE_ENDS).expect("the second marker");
-    let actual = super::support::fault_table::render(&json_output(&["list", "faults", "--json"]));
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-        let updated = [before, TABLE_BEGINS, actual.as_str(), TABLE_ENDS, after].concat();
-        fs::write(root().join("docs/faults.md"), updated).expect("the page is writable");
+        let updated = [before, TABLE_BEGINS, actual, TABLE_ENDS, after].concat();
+        fs::write(root().join("docs").join(name), updated).expect("the page is writable");
         return;
     }
     assert!(
         documented == actual,
-        "docs/faults.md is out of date: set UPDATE_GOLDENFILES=1. Expected:\n{actual}"
+        "docs/{name} is out of date: set UPDATE_GOLDENFILES=1. Expected:\n{actual}"
     );
 }
 

@@ -256,6 +256,9 @@ pub(super) fn oversized(interface: Interface, op: &Op, beginning: &str) -> Outco
 pub fn silence(interface: Interface, op: &Op, why: String) -> Outcome {
     match interface.request(op) {
         Some(request) => request.silence(why),
+        None if interface == Interface::Kv && checkers::watch::READS.contains(&op.f) => {
+            Outcome::Fail(why.into())
+        }
         None => Outcome::Info(why.into()),
     }
 }

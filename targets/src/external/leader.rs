@@ -214,6 +214,7 @@ fn own_client(operator: &Operator) -> Result<AnyClient, String> {
             tap: None,
             count: 1,
             value_size: None,
+            sql: None,
         };
         file.driver()?.connect(&connection)
     };

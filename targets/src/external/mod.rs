@@ -74,7 +74,7 @@ use crate::node::{NodeConfig, NodeError};
 use crate::remote_client::Language;
 use crate::secrets;
 use crate::system::{ClientSeat, Draw, Setup, SetupError, SimulationSpec, System};
-use clients::{ConfigError, Connection, StorableHeaders};
+use clients::{ConfigError, Connection, SqlForms, StorableHeaders};
 use description::{Ready, Speaks};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -103,6 +103,8 @@ pub struct SystemConfig {
     /// The range of the sizes that clients pad values to, in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     value_size: Option<(u32, u32)>,
+    #[serde(default, skip_serializing_if = "SqlForms::is_plain")]
+    sql: SqlForms,
     /// The value of `nodes`, if it is a list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     node_counts: Vec<u8>,
@@ -137,6 +139,7 @@ impl SystemConfig {
             ready_headers: StorableHeaders::new(),
             files: BTreeMap::new(),
             value_size: None,
+            sql: SqlForms::default(),
             node_counts: Vec::new(),
             written,
         }
@@ -151,6 +154,7 @@ impl SystemConfig {
         Self {
             files: files.iter().map(fill).collect(),
             value_size: self.value_size,
+            sql: self.sql.clone(),
             node_counts: self.node_counts.clone(),
             written: self.written.clone(),
             ..Self::new(self.folder.clone(), description.with_settings(chosen))
@@ -175,6 +179,15 @@ impl SystemConfig {
             }
         }
         Ok(Self { value_size, ..self.clone() })
+    }
+
+    /// The same with this value of [`SqlForms::OPTION`]; nothing if that changes nothing.
+    ///
+    /// # Errors
+    /// It names an unknown form.
+    pub fn with_sql(&self, forms: Option<&str>) -> Result<Option<Self>, ConfigError> {
+        let sql = forms.map(SqlForms::parse).transpose()?.unwrap_or_default();
+        Ok((sql != self.sql).then(|| Self { sql, ..self.clone() }))
     }
 
     /// Sets the number of nodes of a role, under every setting of `[vary]`.
@@ -402,6 +415,7 @@ impl System for ExternalSystem {
             tap,
             count,
             value_size: self.0.value_size,
+            sql: Some(&self.0.sql),
         };
         let clients = description.driver().and_then(|driver| driver.connect(&connection));
         let clients = clients.map_err(|error| error.to_string())?;

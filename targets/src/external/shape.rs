@@ -4,6 +4,7 @@
 //! expected, `null` is the empty one, because that is how Go encodes it.
 
 use crate::interfaces::Interface;
+use checkers::watch::{COMPACT, DELETE, GET, GRANT, KEEP_ALIVE, PUT, REVISION, WATCH};
 use serde_json::{Map, Value, json};
 
 /// The value as the history records it, or the part of it that the operation cannot return.
@@ -11,14 +12,25 @@ pub(super) type Checked<'a> = Result<Value, &'a Value>;
 
 /// Whether a function has a result; the others complete with their argument.
 pub(super) fn has_result(f: &str) -> bool {
-    !["write", "cas", "add", "enqueue", "renew", "release", "transfer", "vote", "broadcast"]
-        .contains(&f)
+    ![
+        "write",
+        "cas",
+        "add",
+        "enqueue",
+        "renew",
+        "release",
+        "transfer",
+        "vote",
+        "broadcast",
+        COMPACT,
+    ]
+    .contains(&f)
 }
 
 /// Whether a correct result can be of any length.
 pub(super) fn is_collection(interface: Interface, f: &str) -> bool {
     let reads_all = matches!(interface, Interface::Set | Interface::Broadcast | Interface::Bank);
-    matches!(f, "txn" | "poll") || (reads_all && f == "read")
+    matches!(f, "txn" | "poll" | WATCH) || (reads_all && f == "read")
 }
 
 /// Checks the result of a function.
@@ -30,6 +42,10 @@ pub(super) fn check<'a>(interface: Interface, f: &str, value: &'a Value) -> Chec
         (Interface::Topic, _) => Err(value),
         (_, "read" | "dequeue" | "learn") if value.is_null() => Ok(Value::Null),
         (_, "read" | "dequeue" | "learn" | "append" | "propose") => integer(value),
+        (_, DELETE) if value.is_null() => Ok(Value::Null),
+        (_, PUT | DELETE | REVISION | GRANT | KEEP_ALIVE) => integer(value),
+        (_, GET) => version(value),
+        (_, WATCH) => list(value, version),
         (_, "generate") => id(value),
         (_, "poll") => list(value, pair),
         (_, "acquire") => pair(value),
@@ -68,6 +84,14 @@ fn pair(value: &Value) -> Checked<'_> {
     match elements(value) {
         [first, second] => Ok(json!([integer(first)?, integer(second)?])),
         _ => Err(value),
+    }
+}
+
+/// A revision, and a value or `null`.
+fn version(value: &Value) -> Checked<'_> {
+    match elements(value) {
+        [revision, Value::Null] => Ok(json!([integer(revision)?, null])),
+        _ => pair(value),
     }
 }
 

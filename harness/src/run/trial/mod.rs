@@ -450,7 +450,7 @@ fn conclude(
     failures.extend(warnings::write(run, warnings).err());
     let mut next = vec![("report", report), ("check", record.facts.check_command.clone())];
     if let Some(Violation { index, sentence, .. }) = &recorded.violation {
-        let sentence = screen::harmless(sentence);
+        let sentence = screen::harmless_sentence(sentence);
         next.push(("stopped", format!("early, when event {index} proved a violation: {sentence}")));
     }
     next.extend(failures.iter().map(|failure| ("error", failure.to_string())));

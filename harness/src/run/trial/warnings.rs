@@ -23,6 +23,7 @@ use reports::Warnings;
 use std::collections::{BTreeMap, BTreeSet};
 use targets::environment::SUPERVISOR_RESTART;
 use targets::environments::linux::may_have_missed_syncs;
+use targets::external::clients::SqlForms;
 
 const FILE: &str = "warnings.json";
 
@@ -130,6 +131,14 @@ fn requested_length_ms(case: &TestCase) -> Option<u64> {
     case.spec.fault_length.map(|length| length.as_millis() as u64)
 }
 
+fn unsupported_sql_forms(history: &checkers::history::History) -> BTreeSet<String> {
+    let errors = history.events().iter().filter_map(|event| Some(history.text(event.error?)));
+    let errors = errors.filter(|error| error.starts_with(SqlForms::UNSUPPORTED));
+    errors
+        .filter_map(|error| Some(crate::terminal::screen::harmless(error.split_once(':')?.0)))
+        .collect()
+}
+
 fn seconds(ms: u64) -> String {
     format!("{:.1} s", ms as f64 / 1e3)
 }
@@ -214,6 +223,7 @@ pub(super) fn of_history(
             found.warn(reason, [text]);
         }
     }
+    found.note(Reason::SettingIgnored, unsupported_sql_forms(history));
     found.warn(Reason::KeptAnswering, answering);
     found.warn(Reason::EffectUnverified, unverified);
     let stopped = crate::verdict::recovery::stopped_by_damage(case, history).into_iter();

@@ -195,7 +195,13 @@ impl CaseTemplate {
         let (mut spread, needs_many) = (options.clone(), focus == Focus::FailedSyncs);
         spread.spec.keys = Some(stream.spread(if needs_many { 48 } else { 8 }, 64) as u32);
         let has_many_keys = is_free("keys") && (needs_many || stream.below(2) == 0);
-        if has_many_keys && spread.clone().resolve().is_ok() { spread } else { options }
+        let options =
+            if has_many_keys && spread.clone().resolve().is_ok() { spread } else { options };
+        if needs_many {
+            options
+        } else {
+            super::variety::vary_requests(options, seed, &self.pinned)
+        }
     }
 
     fn raise_load(&self, options: &mut CaseDraft) {

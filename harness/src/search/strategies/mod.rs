@@ -9,6 +9,7 @@ pub(crate) mod swarm;
 mod sweeps;
 #[cfg(test)]
 mod toy;
+mod variety;
 
 use super::coverage::Coverage;
 use super::observation::Observation;

@@ -2,6 +2,8 @@
 
 pub(crate) mod browser;
 pub(crate) mod fault_table;
+#[cfg(target_arch = "x86_64")]
+pub(crate) mod feature_table;
 pub(crate) mod machine;
 
 use std::path::Path;

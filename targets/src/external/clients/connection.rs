@@ -44,6 +44,8 @@ pub struct Connection<'a> {
     pub count: u32,
     /// The range of `--value-size`.
     pub(crate) value_size: Option<(u32, u32)>,
+    #[cfg_attr(not(any(feature = "mysql", feature = "postgres")), expect(dead_code))]
+    pub(crate) sql: Option<&'a super::SqlForms>,
 }
 
 impl Connection<'_> {

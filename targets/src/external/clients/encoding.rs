@@ -11,6 +11,7 @@ use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key};
 use crate::external::template;
 use crate::interfaces::Interface;
 use crate::seed::Seed;
+use checkers::watch;
 use serde::Deserialize;
 use serde_json::Value;
 use std::borrow::Cow;
@@ -166,6 +167,7 @@ impl Encoding {
         match argument {
             // The argument of a poll is an offset.
             _ if self.sizes.is_none() || f == "poll" => argument,
+            _ if f != watch::PUT && watch::FUNCTIONS.contains(&f) => argument,
             Value::Array(parts) => parts.into_iter().map(|part| self.argument(f, part)).collect(),
             other => other.as_i64().map_or(other, |number| self.value(number).into()),
         }

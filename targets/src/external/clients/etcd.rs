@@ -1,9 +1,8 @@
 //! How etcd is asked: by HTTP, in JSON, with keys and values in base64.
 
-use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, http};
-use crate::client::AnyClient;
+use super::shorthand::Shorthand;
+use super::{ClientConfig, Key, http};
 use crate::external::description::{Ready, Request, Start};
-use crate::interfaces::Interface;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -34,47 +33,12 @@ fn request(f: &str, has_prefix: bool) -> Value {
     }
 }
 
-pub(super) const DRIVER: Driver = Driver;
+pub(super) const DRIVER: Shorthand = Shorthand { key: &[Key::new::<String>("etcd")], add_defaults };
 
-#[derive(Debug)]
-pub(super) struct Driver;
-
-impl ClientDriver for Driver {
-    fn name(&self) -> &'static str {
-        "etcd"
+fn add_defaults(system: &mut Start, client: &mut ClientConfig) {
+    for f in ["read", "write", "cas"] {
+        let request = request(f, client.has("key-prefix"));
+        client.default_request(f, Request::deserialize(&request).expect("it is one"));
     }
-
-    fn keys(&self) -> &'static [Key] {
-        const { &[Key::new::<String>("etcd")] }
-    }
-
-    /// The key stands for `http` and its requests. What the file says itself stays.
-    fn expand(&self, system: &mut Start, client: &mut ClientConfig) {
-        client.rename(self.name(), http::DRIVER.name());
-        for f in ["read", "write", "cas"] {
-            let request = request(f, client.has("key-prefix"));
-            client.default_request(f, Request::deserialize(&request).expect("it is one"));
-        }
-        system.ready.get_or_insert(Ready::Request("GET /health".to_owned()));
-    }
-
-    fn check(&self, system: &Start, client: &ClientConfig) -> Result<(), ConfigError> {
-        http::DRIVER.check(system, &expanded(system, client))
-    }
-
-    fn interface(&self, system: &Start, client: &ClientConfig) -> Result<Interface, ConfigError> {
-        http::DRIVER.interface(system, &expanded(system, client))
-    }
-
-    fn connect(&self, connection: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {
-        let client = &expanded(connection.system, connection.client);
-        http::DRIVER.connect(&Connection { client, ..*connection })
-    }
-}
-
-/// The table for the HTTP driver, for a file that was not expanded when it was read.
-fn expanded(system: &Start, client: &ClientConfig) -> ClientConfig {
-    let mut client = client.clone();
-    DRIVER.expand(&mut system.clone(), &mut client);
-    client
+    system.ready.get_or_insert(Ready::Request("GET /health".to_owned()));
 }

@@ -7,6 +7,7 @@
 //!   address      the URL of a node                          transport, tls   a connection to it
 //!   encoding     key prefixes and string values             request   an operation over HTTP
 //!   wire         a client with one connection to each node, for binary protocols
+//!   shorthand    a driver that stands for `http`            sql     transactions in several forms
 //! ```
 //!
 //! To add a protocol, write a file with a `DRIVER` that implements [`ClientDriver`], and add its
@@ -19,6 +20,8 @@ mod encoding;
 mod error;
 mod request;
 mod serves;
+mod shorthand;
+mod sql;
 #[cfg(feature = "tls")]
 mod tls;
 #[cfg(not(feature = "tls"))]
@@ -39,6 +42,7 @@ pub(super) use none::NAME as NO_CLIENT;
 pub use program::ProgramClient;
 pub(super) use request::Operation;
 pub use serves::database_interface;
+pub use sql::forms::SqlForms;
 pub use transport::NOT_TRUSTED;
 
 use super::description::Start;
@@ -70,6 +74,7 @@ drivers! {
     postgres
     program
     redis
+    s3
     zookeeper
 }
 
@@ -148,6 +153,16 @@ pub trait ClientDriver: Debug + Sync {
     /// Whether its clients offer this function of the interface.
     fn has(&self, _client: &ClientConfig, _function: &str) -> bool {
         true
+    }
+
+    /// Whether [`Self::has`] also answers for the functions of [`checkers::watch`].
+    fn supports_watches(&self) -> bool {
+        false
+    }
+
+    /// Whether its clients vary their transactions as the option `sql` says.
+    fn varies_sql(&self) -> bool {
+        false
     }
 
     /// The consistency model that such a system guarantees, unless `claims` names one.

@@ -15,6 +15,7 @@ use crate::environments::ssh::Running;
 use crate::interfaces::Interface;
 use crate::user_input::unknown_name;
 use checkers::service::effects::SUBMIT;
+use checkers::watch;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -169,7 +170,9 @@ impl SystemFile {
     /// How often an indeterminate request of this operation is sent again.
     pub fn retries(&self, f: &str) -> u8 {
         let own = self.workload.as_ref().and_then(|it| it.operations.get(f)?.retry);
-        own.unwrap_or_else(|| self.client.retries(f))
+        // A repeated put would be a second change, which a watch rightly reports.
+        let is_watched = self.workload.is_none() && watch::FUNCTIONS.contains(&f);
+        own.unwrap_or_else(|| if is_watched { 0 } else { self.client.retries(f) })
     }
 
     /// Whether it has commands that run on nodes, beside those that start them.
@@ -293,6 +296,11 @@ impl SystemFile {
                 f == user_workload::ANY_OPERATION || workload.operations.contains_key(f)
             }
             None if self.effects.is_some() || f == SUBMIT => self.effects.is_some() && f == SUBMIT,
+            // A compaction discards the history of every user of a store.
+            None if f == watch::COMPACT && self.runs_already() => false,
+            None if watch::FUNCTIONS.contains(&f) => {
+                self.driver().is_ok_and(|it| it.supports_watches() && it.has(&self.client, f))
+            }
             None => self.driver().is_ok_and(|driver| driver.has(&self.client, f)),
         }
     }
@@ -334,6 +342,12 @@ impl SystemFile {
         let driver = self.driver()?;
         self.client.check_keys(driver)?;
         driver.check(&self.system, &self.client)?;
+        if self.workload.is_none()
+            && self.has(watch::WATCH)
+            && self.has(watch::GRANT) != self.has(watch::KEEP_ALIVE)
+        {
+            return Err("[client] functions: grant and keep-alive need each other".into());
+        }
         self.workload.iter().try_for_each(|workload| workload.check(driver))?;
         clients::Encoding::of(&self.client).check(self.interface()?, driver)
     }
@@ -352,7 +366,10 @@ impl SystemFile {
         let unsure = unsure.filter(|(f, status)| *f != "read" && UNSURE.contains(status));
         // A released file may list these, so they are not refused.
         let listed: Vec<String> = self.client.get("functions").unwrap_or_default();
-        let known = clients::operation_names().iter().chain(&["vote", "decide", "outcome"]);
+        let known = clients::operation_names()
+            .iter()
+            .chain(&["vote", "decide", "outcome"])
+            .chain(watch::FUNCTIONS);
         let known: Vec<String> = known.map(|name| (*name).to_owned()).collect();
         let unknown = listed.iter().filter(|name| !known.contains(name) && self.workload.is_none());
         let unknown = unknown

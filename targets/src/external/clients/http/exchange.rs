@@ -18,6 +18,7 @@ pub(in crate::external) const BODY_BYTES_MAX: usize = 1 << 20;
 
 /// How long the sockets of a killed process may take to close, one after the other.
 const CLOSES_WITHIN: Duration = Duration::from_millis(100);
+const PROBE_EVERY: Duration = Duration::from_secs(2);
 
 pub(super) type Sender = SendRequest<Full<Bytes>>;
 
@@ -62,6 +63,27 @@ pub(super) async fn open(
     until: Instant,
 ) -> Result<Sender, Failed> {
     let stream = connect(address, until).await.map_err(Failed::NotSent)?;
+    handshake(stream, address, tls, until).await
+}
+
+/// Opens a connection that may stay silent for long. Only keepalive shows that its server is gone.
+pub(super) async fn open_for_streaming(
+    address: SocketAddr,
+    tls: Option<&Tls>,
+    until: Instant,
+) -> Result<Sender, Failed> {
+    let stream = connect(address, until).await.map_err(Failed::NotSent)?;
+    let probes = socket2::TcpKeepalive::new().with_time(PROBE_EVERY).with_interval(PROBE_EVERY);
+    let _ = socket2::SockRef::from(&stream).set_tcp_keepalive(&probes);
+    handshake(stream, address, tls, until).await
+}
+
+async fn handshake(
+    stream: tokio::net::TcpStream,
+    address: SocketAddr,
+    tls: Option<&Tls>,
+    until: Instant,
+) -> Result<Sender, Failed> {
     let stream = timeout_at(until, secure(stream, address.ip(), tls)).await;
     let stream = stream.unwrap_or(Err("connecting timed out")).map_err(Failed::NotSent)?;
     let made = http1::handshake(TokioIo::new(stream)).await;

@@ -2,16 +2,20 @@
 //!
 //! ```text
 //!   exchange   a request and its response      headers     `[client.headers]`
-//!   readiness  the request of `ready`
+//!   readiness  the request of `ready`          signing     AWS Signature Version 4
+//!   etcd_gateway, etcd_watch   the requests to etcd that no table can describe
 //! ```
 //!
 //! One connection to each node, one request at a time, nothing sent twice: a library that repeats a
 //! request by itself would let a write take effect when its client has given it up. Only a node of
 //! the cluster is asked, also when an answer says to ask elsewhere.
 
+mod etcd_gateway;
+mod etcd_watch;
 mod exchange;
 mod headers;
 mod readiness;
+mod signing;
 
 pub(in crate::external) use exchange::BODY_BYTES_MAX;
 pub(in crate::external) use headers::{StorableHeaders, storable_headers};
@@ -40,6 +44,7 @@ use base64::prelude::BASE64_STANDARD as BASE64;
 use bytes::Bytes;
 use checkers::history::{Datum, Op, Outcome};
 use checkers::integrity::is_unreadable;
+use checkers::watch;
 use exchange::{BodyEnd, Failed, Response, Sender, Target};
 use hyper::header::HeaderMap;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -59,6 +64,8 @@ const KEYS: &[Key] = &[
     Key::new::<String>("server-name").tolerated(),
     Key::new::<String>("certificate").tolerated(),
     Key::new::<String>("key").tolerated(),
+    signing::KEY,
+    signing::CREATE_BUCKET,
     super::config::RETRY,
     encoding::KEY_PREFIX,
     encoding::VALUES,
@@ -70,6 +77,7 @@ const VERSION_BYTES_MAX: usize = 1024;
 
 /// The read of etcd's gateway, by which etcd is known however its table was written.
 pub(super) const ETCD_READ: &str = "POST /v3/kv/range";
+pub(super) const OBJECT_READ: &str = "GET /{key}";
 
 pub(super) const DRIVER: Driver = Driver;
 
@@ -102,7 +110,14 @@ impl ClientDriver for Driver {
     }
 
     fn has(&self, client: &ClientConfig, function: &str) -> bool {
+        if watch::FUNCTIONS.contains(&function) {
+            return self.finds_leader(client) && etcd_gateway::offers(client, function);
+        }
         client.request(function).is_some()
+    }
+
+    fn supports_watches(&self) -> bool {
+        true
     }
 
     fn key_pattern(&self, client: &ClientConfig, _: Interface) -> Option<String> {
@@ -115,7 +130,7 @@ impl ClientDriver for Driver {
     }
 
     fn removes_keys(&self, client: &ClientConfig) -> bool {
-        self.finds_leader(client)
+        self.finds_leader(client) || signing::stores_objects(client)
     }
 
     fn finds_leader(&self, client: &ClientConfig) -> bool {
@@ -147,6 +162,7 @@ struct Plan {
     tables: Vec<(&'static str, Table, Operation)>,
     encoding: Encoding,
     headers: HeaderMap,
+    signer: Option<signing::Signer>,
     /// Where the nodes are; only the port at which each is asked stands below.
     book: AddressBook,
     /// The port, and the path before every request's.
@@ -172,7 +188,17 @@ impl Plan {
         let nodes = (0..addresses.len()).map(node).collect::<Result<_, _>>()?;
         let (book, tls) = (book.clone(), tls_of(folder, client)?);
         let (encoding, tap) = (Encoding::of_run(connection), tap.cloned());
-        Ok(Self { interface, tables, encoding, headers, book, nodes, tls, tap })
+        Ok(Self {
+            interface,
+            tables,
+            encoding,
+            headers,
+            signer: signing::Signer::of(client)?,
+            book,
+            nodes,
+            tls,
+            tap,
+        })
     }
 
     fn table(&self, f: &str) -> Option<(&Table, &Operation)> {
@@ -227,6 +253,10 @@ impl Plan {
         response.redirect(from, &nodes, self.tls.is_some(), &self.headers)
     }
 
+    fn target(&self, node: usize, path: &str) -> Target {
+        Target { node, path: format!("{}{path}", self.nodes[node].1) }
+    }
+
     /// Where a node is asked now.
     fn address(&self, node: usize) -> SocketAddr {
         let found = self.book.find(NodeId(node as u8)).expect("there is a port for each node");
@@ -265,12 +295,13 @@ pub struct HttpClient {
     plan: Arc<Plan>,
     options: ClientOptions,
     connections: Vec<Option<Sender>>,
+    subscription: Option<etcd_watch::Subscription>,
 }
 
 impl HttpClient {
     fn new(plan: Arc<Plan>, options: ClientOptions) -> Self {
         let connections = plan.nodes.iter().map(|_| None).collect();
-        Self { plan, options, connections }
+        Self { plan, options, connections, subscription: None }
     }
 
     /// Sends a request and reads the whole answer.
@@ -284,6 +315,11 @@ impl HttpClient {
         let to = (self.plan.address(*node), path.as_str());
         let mut request = exchange::request(method, to, &self.plan.headers, body.clone())?;
         request.headers_mut().extend(headers.clone());
+        if let Some(signer) = &self.plan.signer {
+            signer
+                .sign(&mut request, body)
+                .ok_or(Failed::NotSent("the request cannot be signed"))?;
+        }
         // A connection on which an answer is still to come is dropped here.
         let response = timeout_at(deadline, exchange::send(&mut connection, request)).await;
         let response = response.map_err(|_| Failed::Open("timeout"))??;
@@ -346,8 +382,14 @@ impl Client for HttpClient {
         if op.f == LEADER {
             return self.etcd_status(node, deadline).await;
         }
+        if op.f == REMOVE && self.plan.signer.is_some() {
+            return self.delete_object(node, op, deadline).await;
+        }
         if op.f == REMOVE {
             return self.remove_from_etcd(node, op, deadline).await;
+        }
+        if self.plan.interface == Interface::Kv && watch::FUNCTIONS.contains(&op.f) {
+            return self.invoke_with_revisions(node, op, deadline).await;
         }
         let mut version = String::new();
         if self.plan.table(op.f).is_some_and(|(_, operation)| operation.needs_version()) {
@@ -375,7 +417,7 @@ impl HttpClient {
         let Some(message) = plan.fill(operation, op, version) else {
             return (Outcome::Fail("cannot build a request for the operation".into()), None);
         };
-        let mut target = Target { node, path: format!("{}{}", plan.nodes[node].1, message.path) };
+        let mut target = plan.target(node, &message.path);
         for _ in 0..=self.options.redirects_max {
             let response = match self.exchange(&message, &target, deadline).await {
                 Ok(response) => response,
@@ -384,6 +426,9 @@ impl HttpClient {
                     return (silence(plan.interface, op, why.to_owned()), None);
                 }
             };
+            if let Some(why) = self.rejection(target.node, &response, deadline).await {
+                return (Outcome::Fail(why.into()), None);
+            }
             let Some(next) = plan.redirect(&target, &response) else {
                 let address = plan.address(target.node);
                 return (
@@ -419,44 +464,6 @@ impl HttpClient {
         };
         let version = version().filter(|version| version.len() <= VERSION_BYTES_MAX);
         version.ok_or("the response to the read has no version".into())
-    }
-
-    /// A request that deletes has the same body as one that reads.
-    async fn remove_from_etcd(&mut self, node: usize, op: &Op, deadline: Instant) -> Outcome {
-        let read = Op { f: "read", ..op.clone() };
-        let plan = Arc::clone(&self.plan);
-        let message = plan.table("read").and_then(|(_, it)| plan.fill(it, &read, ""));
-        let Some(message) = message else {
-            return Outcome::Fail("no such request is configured".into());
-        };
-        let path = format!("{}/v3/kv/deleterange", self.plan.nodes[node].1);
-        match self.exchange(&message, &Target { node, path }, deadline).await {
-            Ok(response) if response.status == 200 => Outcome::Ok(Datum::Nil),
-            _ => Outcome::Info("the request did not succeed".into()),
-        }
-    }
-
-    /// Whether an etcd member leads, with its term as the rank.
-    async fn etcd_status(&mut self, node: usize, deadline: Instant) -> Outcome {
-        let path = format!("{}/v3/maintenance/status", self.plan.nodes[node].1);
-        let message = Message {
-            method: "POST",
-            path: path.clone(),
-            headers: HeaderMap::new(),
-            body: "{}".into(),
-        };
-        let response = self.exchange(&message, &Target { node, path }, deadline).await.ok();
-        let status =
-            response.and_then(|it| serde_json::from_slice::<serde_json::Value>(&it.body).ok());
-        let status = status.unwrap_or_default();
-        let term = status["raftTerm"].as_str().and_then(|term| term.parse().ok());
-        match term {
-            Some(term) if status["leader"] == status["header"]["member_id"] => {
-                Outcome::Ok(Datum::Int(term))
-            }
-            Some(_) => Outcome::Ok(Datum::Nil),
-            None => Outcome::Fail("no status".into()),
-        }
     }
 }
 

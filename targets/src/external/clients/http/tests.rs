@@ -65,6 +65,7 @@ fn read(server: SocketAddr) -> Outcome {
         tap: None,
         count: 1,
         value_size: None,
+        sql: None,
     };
     let mut clients = DRIVER.connect(&connection).expect("the file is valid");
     let op = Op { f: "read", key: Some(3), value: Datum::Nil };

@@ -1,6 +1,7 @@
 //! A client with one connection to each node. Nothing is sent twice, and no other node is asked.
 
 use super::super::address::NodeUrl;
+use super::super::sql::transaction::Variety;
 use super::super::tls::Tls;
 use super::super::{ConfigError, Connection, LEADER};
 use super::PORT;
@@ -55,6 +56,7 @@ pub(super) fn options(
 
 #[derive(Debug)]
 struct Plan {
+    variety: Variety,
     interface: Interface,
     isolation: Isolation,
     template: String,
@@ -70,6 +72,7 @@ pub(super) fn clients(connection: &Connection<'_>) -> Result<Vec<AnyClient>, Con
     let tls = tls.map(|tls| tls.for_mysql(folder, client)).transpose();
     let tls = tls.map_err(|error| format!("[client] cannot load the TLS files: {error}"))?;
     let plan = Arc::new(Plan {
+        variety: Variety::new(&super::session::DIALECT, connection.sql),
         interface,
         isolation: client.get("isolation").unwrap_or_default(),
         template: client.get("mysql").unwrap_or_default(),
@@ -100,7 +103,8 @@ impl Client for MysqlClient {
             Err(_) => return Outcome::Fail("login timed out".into()),
         };
         if op.f == crate::external::clients::REMOVE {
-            let Ok(Ok(())) = timeout_at(deadline, session.remove(op.key)).await else {
+            let Ok(Ok(())) = timeout_at(deadline, session.remove(&self.plan.variety, op.key)).await
+            else {
                 return Outcome::Info("the request did not succeed".into());
             };
             self.sessions[node] = Some(session);
@@ -117,7 +121,7 @@ impl Client for MysqlClient {
             return Outcome::Fail("unsupported operation".into());
         };
         // A session that is dropped takes its transaction with it.
-        let done = timeout_at(deadline, session.carry_out(&request))
+        let done = timeout_at(deadline, session.carry_out(&self.plan.variety, &request))
             .await
             .unwrap_or(Err(SqlError::Timeout));
         if let (Some(tap), Ok(_) | Err(SqlError::Server { .. } | SqlError::Unreadable(_))) =
@@ -157,7 +161,7 @@ impl MysqlClient {
         let opened = Session::open(
             options(base.clone(), template, node, &book.all())?,
             *isolation,
-            needs_tables,
+            needs_tables.then_some(&self.plan.variety),
         )
         .await;
         opened.map_err(|error| {

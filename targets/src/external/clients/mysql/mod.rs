@@ -60,6 +60,10 @@ impl ClientDriver for Driver {
         true
     }
 
+    fn varies_sql(&self) -> bool {
+        true
+    }
+
     fn creates_schema(&self) -> bool {
         true
     }

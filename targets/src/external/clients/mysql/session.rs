@@ -1,11 +1,13 @@
 //! One connection to a MySQL server, and the statements of each operation. Nothing but numbers is
 //! ever put into a statement.
 
+use super::super::sql::statements::{self, Dialect};
+use super::super::sql::transaction::{ErrorKind, Statements, Variety};
 use super::errors::SqlError;
 use crate::external::description::Isolation;
 use crate::interfaces::bank::BankRequest;
 use crate::interfaces::kv::KvRequest;
-use crate::interfaces::txn::{Micro, TxnRequest};
+use crate::interfaces::txn::TxnRequest;
 use crate::interfaces::{Reply, Request, Value};
 use futures_util::FutureExt;
 use mysql_async::prelude::Queryable;
@@ -25,6 +27,15 @@ const SCHEMA: [&str; 3] = [
     "CREATE TABLE IF NOT EXISTS tribunal_keys (k BIGINT PRIMARY KEY, register BIGINT, list MEDIUMTEXT)",
 ];
 
+pub(super) const DIALECT: Dialect = Dialect {
+    key_column: "k",
+    list_type: "MEDIUMTEXT",
+    list_of: |value| format!("'{value}'"),
+    appended: |list, value| format!("CONCAT_WS(',', {list}, '{value}')"),
+    on_conflict: "ON DUPLICATE KEY UPDATE",
+    ignoring_conflict: |insert| insert.replacen("INSERT", "INSERT IGNORE", 1),
+};
+
 /// The text of each column; nothing for NULL.
 type Row = Vec<Option<String>>;
 
@@ -38,7 +49,7 @@ impl Session {
     pub(super) async fn open(
         options: OptsBuilder,
         isolation: Isolation,
-        needs_tables: bool,
+        tables: Option<&Variety>,
     ) -> Result<Self, SqlError> {
         // The driver panics if the server asks for a plugin that it was built without.
         let connected = AssertUnwindSafe(Conn::new(options)).catch_unwind().await;
@@ -51,10 +62,13 @@ impl Session {
             Isolation::Serializable => "SERIALIZABLE",
         };
         session.query(&format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}")).await?;
-        if needs_tables {
+        if let Some(variety) = tables {
             match session.query("SELECT 1 FROM tribunal_keys, tribunal_accounts LIMIT 0").await {
                 Err(SqlError::Server { code: NO_TABLE, .. }) => session.create_tables().await?,
                 found => drop(found?),
+            }
+            if variety.has_tables() && session.is_primary().await? {
+                variety.create_tables(&mut session).await?;
             }
         }
         Ok(session)
@@ -76,8 +90,12 @@ impl Session {
     }
 
     /// Deletes the row of a key; without one, the accounts.
-    pub(super) async fn remove(&mut self, key: Option<i64>) -> Result<(), SqlError> {
-        let delete = |key| format!("DELETE FROM tribunal_keys WHERE k = {key}");
+    pub(super) async fn remove(
+        &mut self,
+        variety: &Variety,
+        key: Option<i64>,
+    ) -> Result<(), SqlError> {
+        let delete = |key| variety.row(key).delete();
         self.query(&key.map_or("DROP TABLE IF EXISTS tribunal_accounts".to_owned(), delete))
             .await?;
         self.query("COMMIT").await.map(drop)
@@ -106,17 +124,15 @@ impl Session {
     }
 
     /// Every operation is an explicit transaction, whatever the server's `autocommit` is.
-    pub(super) async fn carry_out(&mut self, request: &Request) -> Result<Reply, SqlError> {
+    pub(super) async fn carry_out(
+        &mut self,
+        variety: &Variety,
+        request: &Request,
+    ) -> Result<Reply, SqlError> {
         self.has_sent_commit = false;
         self.query("START TRANSACTION").await?;
         let reply = match request {
-            Request::Txn(TxnRequest(steps)) => {
-                let mut done = Vec::with_capacity(steps.len());
-                for step in steps {
-                    done.push(step.done(self.step(*step).await?));
-                }
-                Reply::Value(Value::List(done))
-            }
+            Request::Txn(TxnRequest(steps)) => variety.run(self, steps).await?,
             Request::Kv(request) => self.kv(*request).await?,
             Request::Bank(request) => self.bank(*request).await?,
             _ => Reply::Refused("unsupported operation".into()),
@@ -126,30 +142,15 @@ impl Session {
         Ok(reply)
     }
 
-    async fn step(&mut self, step: Micro) -> Result<Value, SqlError> {
-        let (column, key, value, update) = match step {
-            Micro::Read(key) => {
-                let rows = self
-                    .query(&format!("SELECT register, list FROM tribunal_keys WHERE k = {key}"))
-                    .await?;
-                return parse(&rows, register_or_list);
-            }
-            Micro::Write(key, value) => ("register", key, value, value.to_string()),
-            Micro::Append(key, value) => {
-                ("list", key, value, format!("CONCAT_WS(',', list, '{value}')"))
-            }
-        };
-        let insert = format!("INSERT INTO tribunal_keys (k, {column}) VALUES ({key}, '{value}')");
-        self.query(&format!("{insert} ON DUPLICATE KEY UPDATE {column} = {update}"))
-            .await
-            .map(|_| Value::Nil)
-    }
-
     async fn kv(&mut self, request: KvRequest) -> Result<Reply, SqlError> {
         match request {
-            KvRequest::Read { key } => self.step(Micro::Read(key)).await.map(Reply::Value),
+            KvRequest::Read { key } => {
+                let row = statements::Row::plain(&DIALECT, key);
+                self.select(&row.select(&row.by_key())).await.map(Reply::Value)
+            }
             KvRequest::Write { key, value } => {
-                self.step(Micro::Write(key, value)).await.map(|_| Reply::Done)
+                let row = statements::Row::plain(&DIALECT, key);
+                self.execute(&row.upsert(&row.change(false, value))).await.map(|_| Reply::Done)
             }
             KvRequest::Cas { key, from, to } => {
                 self.query(&format!(
@@ -220,6 +221,29 @@ impl Session {
             rows.push(wanted.map(text).collect());
         }
         Ok(rows)
+    }
+}
+
+impl Statements for Session {
+    type Error = SqlError;
+
+    async fn execute(&mut self, statement: &str) -> Result<u64, SqlError> {
+        self.query(statement).await?;
+        Ok(self.connection.affected_rows())
+    }
+
+    async fn select(&mut self, query: &str) -> Result<Value, SqlError> {
+        parse(&self.query(query).await?, register_or_list)
+    }
+
+    fn kind_of(error: &SqlError) -> ErrorKind {
+        match error {
+            // A syntax error, or a feature that the storage engine or the version lacks.
+            SqlError::Server { code: 1064 | 1178 | 1235, .. } => ErrorKind::Unsupported,
+            SqlError::Server { code: NO_TABLE, .. } => ErrorKind::MissingTable,
+            SqlError::Server { code: 1050 | 1061, .. } => ErrorKind::AlreadyExists,
+            _ => ErrorKind::Other,
+        }
     }
 }
 

@@ -4,6 +4,7 @@
 //! operation. Nothing is sent twice, and nobody else is asked: a driver that helps itself hides
 //! what is on trial.
 
+use super::super::sql::transaction::Variety;
 use super::super::tls::Tls;
 use super::super::transport::connect;
 use super::super::{ConfigError, Connection, LEADER};
@@ -26,6 +27,7 @@ use tokio::time::{Instant, timeout_at};
 /// What all clients of a run share.
 #[derive(Debug)]
 struct Plan {
+    variety: Variety,
     interface: Interface,
     isolation: Isolation,
     /// The address, places not filled in.
@@ -46,7 +48,15 @@ pub(super) fn clients(
     let tls = mode.is_encrypted(client).then(|| Tls::new(folder, client)).transpose()?;
     let tls = tls.map(|tls| tls.checking_name(mode != SslMode::VerifyCa));
     let (book, tap) = (book.clone(), tap.cloned());
-    let plan = Arc::new(Plan { interface, isolation, template, book, tls, tap });
+    let plan = Arc::new(Plan {
+        variety: Variety::new(&super::session::DIALECT, connection.sql),
+        interface,
+        isolation,
+        template,
+        book,
+        tls,
+        tap,
+    });
     Ok(connection.clients(|| PostgresClient {
         plan: Arc::clone(&plan),
         options,
@@ -82,7 +92,9 @@ impl Client for PostgresClient {
             Err(why) => return Outcome::Fail(why.into()),
         };
         let mut progress = Progress::NothingToKeep;
-        let done = timeout_at(deadline, session.carry_out(&request, &mut progress)).await;
+        let done =
+            timeout_at(deadline, session.carry_out(&self.plan.variety, &request, &mut progress))
+                .await;
         let (answer, said) = match done {
             Ok(Ok(reply)) => {
                 let said = "committed".to_owned();
@@ -131,7 +143,9 @@ impl PostgresClient {
     async fn remove(&mut self, node: NodeId, key: Option<i64>) -> Result<Datum, String> {
         let deadline = Instant::now() + self.options.op_timeout;
         let session = self.connected(node, deadline, false).await?;
-        let removed = timeout_at(deadline, session.remove(key)).await.map_err(|_| "timeout")?;
+        let removed = timeout_at(deadline, session.remove(&self.plan.variety, key))
+            .await
+            .map_err(|_| "timeout")?;
         removed.map_err(|refusal| refusal.text().to_owned())?;
         self.sessions[usize::from(node.0)] = Some(session);
         Ok(Datum::Nil)
@@ -163,8 +177,11 @@ impl PostgresClient {
         let stream = connect(address.socket, until).await?;
         let stream = timeout_at(deadline, negotiate(stream, address.socket.ip(), tls.as_ref()));
         let stream = stream.await.map_err(|_| "login timed out")??;
-        let opened =
-            timeout_at(deadline, Session::open(stream, &address, *isolation, needs_tables)).await;
+        let opened = timeout_at(
+            deadline,
+            Session::open(stream, &address, *isolation, needs_tables.then_some(&self.plan.variety)),
+        )
+        .await;
         opened.map_err(|_| "login timed out".to_owned())?.map_err(|refusal| {
             if let Some(tap) = tap {
                 tap.note("login".to_owned(), refusal.text().to_owned());

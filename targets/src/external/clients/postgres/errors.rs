@@ -37,7 +37,8 @@ const LOGIN_IN_VAIN: [&str; 3] = ["28", "3D", "42"];
 const LOGIN_IN_VAIN_TEXTS: [&str; 3] = [NO_POSTGRES, "authentication failed", "no such database"];
 
 /// An error, as a server or the connection gave it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{text}")]
 pub(super) struct Refusal {
     code: Option<String>,
     text: String,

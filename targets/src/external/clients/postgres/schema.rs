@@ -8,7 +8,7 @@ use tokio_postgres::Client;
 pub(super) const NO_TABLE: &str = "42P01";
 
 /// What a client is told when another one creates the same table first.
-const CREATED_BY_OTHER: [&str; 3] = ["23505", "42710", "42P07"];
+pub(super) const CREATED_BY_OTHER: [&str; 3] = ["23505", "42710", "42P07"];
 
 const ACCOUNTS: &str = "CREATE TABLE IF NOT EXISTS tribunal_accounts \
                         (account bigint PRIMARY KEY, balance bigint NOT NULL)";

@@ -1,12 +1,13 @@
 //! A connection on which somebody has logged in, and what is said on it.
 //!
-//! All keys stand in one table, each as a register or as a list. Nothing but numbers is ever put
-//! into a statement.
+//! Each key is a row with a register or a list. Nothing but numbers is ever put into a statement.
 //!
 //! A pooler may run each transaction on another server connection. So nothing is kept in the
 //! server's session: every transaction names its isolation level and its settings, and no statement
 //! is prepared.
 
+use super::super::sql::statements::{Dialect, Row};
+use super::super::sql::transaction::{ErrorKind, Statements, Variety};
 use super::super::transport::Transport;
 use super::address::Address;
 use super::errors::Refusal;
@@ -32,19 +33,14 @@ const TRANSACTION_SETTINGS: [&str; 3] = [
     "SET LOCAL deadlock_timeout = '50ms'",
 ];
 
-fn statement(step: Micro) -> String {
-    match step {
-        Micro::Read(key) => format!("SELECT register, list FROM tribunal_keys WHERE key = {key}"),
-        Micro::Write(key, value) => format!(
-            "INSERT INTO tribunal_keys (key, register) VALUES ({key}, {value}) \
-             ON CONFLICT (key) DO UPDATE SET register = excluded.register"
-        ),
-        Micro::Append(key, value) => format!(
-            "INSERT INTO tribunal_keys (key, list) VALUES ({key}, ARRAY[{value}]::bigint[]) \
-             ON CONFLICT (key) DO UPDATE SET list = tribunal_keys.list || excluded.list"
-        ),
-    }
-}
+pub(super) const DIALECT: Dialect = Dialect {
+    key_column: "key",
+    list_type: "bigint[]",
+    list_of: |value| format!("ARRAY[{value}]::bigint[]"),
+    appended: |list, value| format!("{list} || ARRAY[{value}]::bigint[]"),
+    on_conflict: "ON CONFLICT (key) DO UPDATE SET",
+    ignoring_conflict: |insert| format!("{insert} ON CONFLICT DO NOTHING"),
+};
 
 /// How far an operation has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,7 +74,7 @@ impl Session {
         socket: Transport,
         address: &Address,
         isolation: Isolation,
-        needs_tables: bool,
+        tables: Option<&Variety>,
     ) -> Result<Self, Refusal> {
         let (stream, ration) = Stream::new(socket);
         let (client, connection) = address.config.connect_raw(stream, NoTls).await?;
@@ -94,9 +90,7 @@ impl Session {
         };
         let begin = format!("BEGIN ISOLATION LEVEL {level}");
         let mut session = Self { client, ration, begin, connection };
-        if !needs_tables {
-            return Ok(session);
-        }
+        let Some(variety) = tables else { return Ok(session) };
         for setting in TRANSACTION_SETTINGS {
             let tried = session.client.batch_execute(&format!("BEGIN; {setting}; ROLLBACK")).await;
             match tried {
@@ -108,6 +102,7 @@ impl Session {
             }
         }
         schema::create_if_missing(&session.client).await?;
+        variety.create_tables(&mut &session).await?;
         Ok(session)
     }
 
@@ -116,9 +111,9 @@ impl Session {
     }
 
     /// Deletes the row of a key; without one, the accounts.
-    pub(super) async fn remove(&self, key: Option<i64>) -> Result<(), Refusal> {
+    pub(super) async fn remove(&self, variety: &Variety, key: Option<i64>) -> Result<(), Refusal> {
         self.ration.renew();
-        let delete = |key| format!("DELETE FROM tribunal_keys WHERE key = {key}");
+        let delete = |key| variety.row(key).delete();
         self.query(&key.map_or("DROP TABLE IF EXISTS tribunal_accounts".to_owned(), delete))
             .await
             .map(drop)
@@ -140,12 +135,13 @@ impl Session {
     /// Does what is asked. `progress` says how far it has come, also if nobody waits to the end.
     pub(super) async fn carry_out(
         &self,
+        variety: &Variety,
         request: &Request,
         progress: &mut Progress,
     ) -> Result<Reply, Refusal> {
         self.ration.renew();
         match request {
-            Request::Txn(TxnRequest(steps)) => self.txn(steps, progress).await,
+            Request::Txn(TxnRequest(steps)) => self.txn(variety, steps, progress).await,
             Request::Kv(request) => self.kv(*request, progress).await,
             Request::Bank(request) => self.bank(*request, progress).await,
             _ => Ok(Reply::Refused("unsupported operation".into())),
@@ -161,17 +157,19 @@ impl Session {
         self.query(&format!("{}; {statement}; COMMIT", self.begin)).await
     }
 
-    async fn txn(&self, steps: &[Micro], progress: &mut Progress) -> Result<Reply, Refusal> {
+    async fn txn(
+        &self,
+        variety: &Variety,
+        steps: &[Micro],
+        progress: &mut Progress,
+    ) -> Result<Reply, Refusal> {
         self.client.batch_execute(&self.begin).await?;
-        let mut done = Vec::with_capacity(steps.len());
-        for step in steps {
-            let rows = self.query(&statement(*step)).await?;
-            let found =
-                if let Micro::Read(_) = step { rows.register_or_list()? } else { Value::Nil };
-            done.push(step.done(found));
+        let reply = variety.run(&mut &*self, steps).await?;
+        match reply {
+            Reply::Refused(_) => self.roll_back().await?,
+            _ => self.commit(progress).await?,
         }
-        self.commit(progress).await?;
-        Ok(Reply::Value(Value::List(done)))
+        Ok(reply)
     }
 
     async fn commit(&self, progress: &mut Progress) -> Result<(), Refusal> {
@@ -182,10 +180,14 @@ impl Session {
     async fn kv(&self, request: KvRequest, progress: &mut Progress) -> Result<Reply, Refusal> {
         let change = match request {
             KvRequest::Read { key } => {
-                let rows = self.query_and_commit(&statement(Micro::Read(key))).await?;
+                let row = Row::plain(&DIALECT, key);
+                let rows = self.query_and_commit(&row.select(&row.by_key())).await?;
                 return Ok(Reply::Value(rows.register()?));
             }
-            KvRequest::Write { key, value } => statement(Micro::Write(key, value)),
+            KvRequest::Write { key, value } => {
+                let row = Row::plain(&DIALECT, key);
+                row.upsert(&row.change(false, value))
+            }
             KvRequest::Cas { key, from, to } => format!(
                 "UPDATE tribunal_keys SET register = {to} WHERE key = {key} AND register = {from}"
             ),
@@ -221,6 +223,27 @@ impl Session {
         }
         self.commit(progress).await?;
         Ok(Reply::Done)
+    }
+}
+
+impl Statements for &Session {
+    type Error = Refusal;
+
+    async fn execute(&mut self, statement: &str) -> Result<u64, Refusal> {
+        Ok(self.query(statement).await?.affected())
+    }
+
+    async fn select(&mut self, query: &str) -> Result<Value, Refusal> {
+        self.query(query).await?.register_or_list()
+    }
+
+    fn kind_of(error: &Refusal) -> ErrorKind {
+        let kinds = [
+            (&["42601", "0A"][..], ErrorKind::Unsupported),
+            (&[schema::NO_TABLE], ErrorKind::MissingTable),
+            (&schema::CREATED_BY_OTHER, ErrorKind::AlreadyExists),
+        ];
+        kinds.iter().find(|(codes, _)| error.has_code(codes)).map_or(ErrorKind::Other, |it| it.1)
     }
 }
 

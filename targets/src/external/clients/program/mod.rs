@@ -25,7 +25,8 @@ use crate::interfaces::Interface;
 use crate::links::NodeId;
 use crate::remote_client::ClientOptions;
 use crate::tap::Tap;
-use checkers::history::{Op, Outcome};
+use checkers::history::{Datum, Op, Outcome};
+use checkers::watch::{GET, PUT, WATCH};
 use process::Process;
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -69,13 +70,19 @@ impl ClientDriver for Driver {
 
     fn has(&self, client: &ClientConfig, function: &str) -> bool {
         match client.get::<Vec<String>>("functions").filter(|known| !known.is_empty()) {
-            Some(known) => known.iter().any(|known| known == function),
+            Some(known) => {
+                known.iter().any(|it| it == function) || substitute(&known, function).is_some()
+            }
             None => ["read", "write"].contains(&function),
         }
     }
 
     fn addresses(&self, client: &ClientConfig) -> Vec<String> {
         words(client).unwrap_or_default()
+    }
+
+    fn supports_watches(&self) -> bool {
+        true
     }
 
     fn starts_processes(&self) -> bool {
@@ -88,6 +95,7 @@ impl ClientDriver for Driver {
             interface,
             encoding: Encoding::of_run(connection),
             words: words(client)?,
+            functions: client.get("functions").unwrap_or_default(),
             folder: folder.to_owned(),
             book: book.clone(),
             log: log.to_owned(),
@@ -103,6 +111,13 @@ impl ClientDriver for Driver {
     }
 }
 
+/// A program with watches need not have `read` and `write` as well.
+fn substitute(known: &[String], function: &str) -> Option<&'static str> {
+    let has = |f: &str| known.iter().any(|it| it == f);
+    let (_, other) = [("read", GET), ("write", PUT)].into_iter().find(|it| it.0 == function)?;
+    (!has(function) && has(other) && has(WATCH)).then_some(other)
+}
+
 /// The program and its arguments.
 fn words(client: &ClientConfig) -> Result<Vec<String>, String> {
     client.get::<description::Command>("program").unwrap_or_default().words()
@@ -115,6 +130,7 @@ struct Plan {
     encoding: Encoding,
     /// The program and its arguments, places not filled in.
     words: Vec<String>,
+    functions: Vec<String>,
     /// The folder of the description.
     folder: PathBuf,
     book: AddressBook,
@@ -148,6 +164,23 @@ impl ProgramClient {
 
 impl Client for ProgramClient {
     async fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
+        let Some(f) =
+            substitute(&self.plan.functions, op.f).filter(|_| self.plan.interface == Interface::Kv)
+        else {
+            return self.perform(node, op).await;
+        };
+        match self.perform(node, &Op { f, ..op.clone() }).await {
+            Outcome::Ok(version) if f == GET => {
+                Outcome::Ok(Datum::from_json(version.to_json()[1].take()))
+            }
+            Outcome::Ok(_) => Outcome::Ok(op.value.clone()),
+            other => other,
+        }
+    }
+}
+
+impl ProgramClient {
+    async fn perform(&self, node: NodeId, op: &Op) -> Outcome {
         let (interface, encoding) = (self.plan.interface, &self.plan.encoding);
         let process = match self.process(usize::from(node.0)) {
             Ok(process) => process,

@@ -30,6 +30,8 @@ const LINE_BYTES_MAX: u64 = 1 << 20;
 /// needs a moment, and on a busy machine a long one.
 const STARTS_WITHIN: Duration = Duration::from_secs(10);
 
+/// A restart would end a program's subscription, so its watches may time out so often in a row.
+const WATCH_TIMEOUTS_MAX: u32 = 5;
 const NO_JSON: &str = "the client program wrote invalid JSON";
 
 /// A line for the program.
@@ -61,6 +63,8 @@ struct Talk {
 struct State {
     asked: u64,
     answered: u64,
+    /// Since the last answer.
+    timeouts: u32,
     waiting: VecMap<u64, oneshot::Sender<Heard>>,
     to_send: Vec<u8>,
     /// Why nothing can be asked any more.
@@ -134,7 +138,10 @@ impl Process {
                 let mut state = self.talk.state();
                 state.waiting.remove(&id);
                 // One that has answered others meanwhile is well: only this answer is missing.
-                let is_stuck = state.answered == answered_before;
+                state.timeouts += 1;
+                let is_subscribed =
+                    op.f == checkers::watch::WATCH && state.timeouts <= WATCH_TIMEOUTS_MAX;
+                let is_stuck = state.answered == answered_before && !is_subscribed;
                 drop(state);
                 if is_stuck {
                     self.talk.end("the client program was stuck");
@@ -196,6 +203,7 @@ impl Talk {
             let id = said["id"].as_u64().filter(|id| (1..=state.asked).contains(id));
             let Some(id) = id else { return "the client program responded with the wrong id" };
             state.answered += 1;
+            state.timeouts = 0;
             // Nobody waits any more for an answer that comes too late.
             let answer = state.waiting.remove(&id);
             drop(state);

@@ -1,0 +1,45 @@
+//! The table of features by mode in the manual, from what `run --dry-run` accepts.
+
+use super::tribunal;
+
+const OWN_SYSTEM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../suites/crashes/tribunal.toml");
+const USAGE_ERROR: i32 = 64;
+
+/// Each feature, with a flag that needs it.
+const FEATURES: [(&str, &str, &str); 11] = [
+    ("power failures", "--faults", "power"),
+    ("file damage", "--scenario", "flip-bit n1"),
+    ("faults at file events", "--scenario", "before fsync *: kill"),
+    ("crash states of one run", "--crash-states", "100"),
+    ("log patterns", "--check", "log-pattern=panic"),
+    ("lost replies", "--faults", "lost-replies"),
+    ("thread stalls", "--faults", "stall-threads"),
+    ("CPU limits", "--faults", "slow-cpu"),
+    ("large values", "--value-size", "4096"),
+    ("link latency", "--link-delay", "1ms..2ms"),
+    ("branches and exact replay", "--branch", "1s:7"),
+];
+
+pub(crate) fn render() -> String {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let mut table =
+        "| feature | bundled, `local` | bundled, `sim` | your own, `local` | your own, `sim` |\n"
+            .to_owned()
+            + "|---|---|---|---|---|\n";
+    for (feature, flag, value) in FEATURES {
+        let cell = |(system, on)| match tribunal(
+            directory.path(),
+            &["run", system, "--on", on, "--dry-run", flag, value],
+        ) {
+            (0, _) => "yes",
+            (USAGE_ERROR, _) => "no",
+            (_, said) => panic!("{said}"),
+        };
+        let cells =
+            [("raft", "local"), ("raft", "sim"), (OWN_SYSTEM, "local"), (OWN_SYSTEM, "sim")]
+                .map(cell);
+        assert!(cells.contains(&"yes"), "no mode accepts {flag} {value}");
+        table += &format!("| {feature} | {} |\n", cells.join(" | "));
+    }
+    table
+}
