@@ -83,6 +83,8 @@ impl WorkloadOption {
         about: "Keys in use at once.",
     };
 
+    /// What an option takes that says how often something happens. Hunts draw such options.
+    pub const FREQUENCIES: &str = "few, some or many";
     /// How operations are spread over the keys in use.
     pub const DISTRIBUTION: Self = Self {
         name: "distribution",

@@ -55,7 +55,7 @@ pub(super) fn check<'a>(
             );
             match compactions.get(&revision).filter(|it| it.invoked < watch.completed) {
                 Some(it) => {
-                    found.add("event lost by a compaction", &[change.witness, it, watch], details)
+                    found.add("event lost by a compaction", &[change.witness, it, watch], details);
                 }
                 None => found.add("missing event", &[change.witness, watch], details),
             }

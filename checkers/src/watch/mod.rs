@@ -53,7 +53,12 @@ pub const COMPACTED: &str = "compacted";
 struct Anomalies(BTreeMap<&'static str, (Vec<usize>, String)>);
 
 impl Anomalies {
-    fn add(&mut self, kind: &'static str, operations: &[&Operation<'_>], details: String) {
+    fn add(
+        &mut self,
+        kind: &'static str,
+        operations: &[&Operation<'_>],
+        details: impl std::fmt::Display,
+    ) {
         let invocations = operations.iter().map(|it| it.invoked).collect();
         self.0.entry(kind).or_insert((invocations, format!("{kind}: {details}")));
     }

@@ -12,7 +12,7 @@ use crate::terminal::suggest;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use targets::catalogue::{self, Interface, Target};
-use targets::external::clients::{ConfigError, SqlForms};
+use targets::external::clients::{ClientDriver, ConfigError, SqlForms};
 use targets::external::description::Start;
 use targets::external::{ExternalSystem, SystemConfig, SystemFile};
 
@@ -193,7 +193,7 @@ fn made_of(name: &str, configuration: SystemConfig) -> Result<SystemUnderTest, F
     let interface = description.interface().map_err(|error| refuse(error.to_string()))?;
     let promise = claim::known(interface, description.promise()).map_err(refuse)?;
     let varies_sql =
-        interface == Interface::Txn && description.driver().is_ok_and(|it| it.varies_sql());
+        interface == Interface::Txn && description.driver().is_ok_and(ClientDriver::varies_sql);
     let argument = String::leak(name.to_owned());
     let name: &'static str = String::leak(description.system.name.clone());
     let system: &'static ExternalSystem = Box::leak(Box::new(ExternalSystem::new(configuration)));

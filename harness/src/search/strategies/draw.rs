@@ -155,7 +155,7 @@ impl CaseTemplate {
     }
 
     /// A simulation skips only idle time, so it tries more faults under a lighter load.
-    fn scaled(&self, rate: u32) -> u32 {
+    pub(super) fn scaled(&self, rate: u32) -> u32 {
         if self.simulates_programs() { rate / SIMULATED_RATE_DIVISOR } else { rate }
     }
 

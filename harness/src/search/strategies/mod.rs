@@ -4,6 +4,7 @@ mod at_event;
 mod crash_states;
 pub(crate) mod draw;
 mod events;
+mod extremes;
 pub(crate) mod guided;
 pub(crate) mod swarm;
 mod sweeps;

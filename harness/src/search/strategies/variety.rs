@@ -25,6 +25,13 @@ pub(super) fn vary_requests(
     if case.workload.has(distribution) && stream.below(3) == 0 {
         set_unless_given(distribution, weighted(&mut stream, &[(2, "zipf"), (1, "hotspot")]));
     }
+    for option in case.workload.options.iter().filter(|it| it.takes == WorkloadOption::FREQUENCIES)
+    {
+        set_unless_given(
+            option.name,
+            weighted(&mut stream, &[(1, "few"), (1, "some"), (1, "many")]),
+        );
+    }
     // Some forms create tables, which an existing service gets only on request.
     let sql = SqlForms::OPTION.name;
     if case.target.options.iter().any(|it| it.name == sql) && !config.description.runs_already() {

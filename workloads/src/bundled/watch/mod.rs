@@ -13,6 +13,11 @@ use checkers::watch::{CHECKER, FUNCTIONS, READS, check};
 use targets::catalogue::Interface;
 use targets::seed::Seed;
 
+const DELETES: WorkloadOption = frequency("deletes", "How often keys are deleted.");
+const COMPACTIONS: WorkloadOption = frequency("compactions", "How often history is discarded.");
+const RESTARTS: WorkloadOption =
+    frequency("restarts", "How often a watch jumps to another revision.");
+
 /// Its description and its checker.
 pub const WORKLOAD: Workload = Workload {
     name: "watch",
@@ -21,10 +26,14 @@ pub const WORKLOAD: Workload = Workload {
     functions: FUNCTIONS,
     looks: READS,
     checkers: &[CHECKER],
-    options: &[WorkloadOption::KEYS, WorkloadOption::DISTRIBUTION],
+    options: &[WorkloadOption::KEYS, WorkloadOption::DISTRIBUTION, DELETES, COMPACTIONS, RESTARTS],
     build,
     questions: |_| vec![Question::OfClaim(question)],
 };
+
+const fn frequency(name: &'static str, about: &'static str) -> WorkloadOption {
+    WorkloadOption { name, takes: WorkloadOption::FREQUENCIES, default: "some", about }
+}
 
 fn question(model: &str) -> Question {
     match model {

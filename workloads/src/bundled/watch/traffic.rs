@@ -1,11 +1,12 @@
-//! The main phase. The mix of operations is drawn for each run, since frequent compactions or
+//! The main phase. The mix of operations has options, since frequent compactions or
 //! restarted watches hide what happens to an old watch.
 
 use super::cursors::{Cursor, Cursors};
+use super::{COMPACTIONS, DELETES, RESTARTS};
 use crate::distribution::KeyDistribution;
 use crate::generator::{Context, Generator, Next, Rotation, ThreadId, Update};
 use crate::keys::KeyUse;
-use crate::workload::{Settings, SettingsError};
+use crate::workload::{Settings, SettingsError, WorkloadOption};
 use checkers::history::{Datum, Op, Outcome};
 use checkers::watch::{COMPACT, DELETE, GET, GRANT, KEEP_ALIVE, PUT, REVISION};
 use std::collections::{BTreeSet, VecDeque};
@@ -13,6 +14,8 @@ use targets::seed::Stream;
 
 /// Watches restart, and compactions happen, at one of so many recent changes.
 const RECENT_MAX: usize = 32;
+/// A watch may begin so many revisions in the future.
+const AHEAD_MAX: u64 = 512;
 /// Longer than a usual election, and shorter than a long fault.
 const LEASE_SECONDS: i64 = 3;
 /// Watchers get a quarter of the operations, since each returns many events.
@@ -36,15 +39,23 @@ pub(super) struct Traffic {
 }
 
 impl Traffic {
-    pub(super) fn new(settings: &Settings, mut stream: Stream) -> Result<Self, SettingsError> {
-        let mut one_of = |choices: [usize; 3]| choices[stream.below(3) as usize];
+    pub(super) fn new(settings: &Settings, stream: Stream) -> Result<Self, SettingsError> {
+        let level = |option: WorkloadOption, [few, some, many]: [usize; 3]| match settings
+            .option(option.name)
+            .unwrap_or(option.default)
+        {
+            "few" => Ok(few),
+            "some" => Ok(some),
+            "many" => Ok(many),
+            _ => Err(SettingsError::Option { name: option.name, expected: option.takes }),
+        };
         let mut weights = vec![
             (PUT, 100),
             (GET, 25),
             (REVISION, 10),
-            (DELETE, one_of([5, 30, 80])),
-            (COMPACT, one_of([0, 1, 15])),
-            (GRANT, one_of([0, 0, 1])),
+            (DELETE, level(DELETES, [5, 30, 80])?),
+            (COMPACT, level(COMPACTIONS, [0, 2, 15])?),
+            (GRANT, 0),
             (KEEP_ALIVE, 25),
         ];
         weights.retain(|(f, _)| !settings.unserved.contains(f));
@@ -52,7 +63,7 @@ impl Traffic {
             keys: KeyDistribution::of(settings, KeyUse::of(settings).active)?,
             functions: weights.iter().flat_map(|(f, weight)| vec![*f; *weight]).collect(),
             untested: weights.iter().map(|(f, _)| *f).collect(),
-            restart_ppm: one_of([0, 20_000, 200_000]) as u32,
+            restart_ppm: level(RESTARTS, [0, 20_000, 200_000])? as u32,
             // By default every other thread stays with one node, so this covers each node.
             watchers: settings.threads.div_ceil(2).min(2 * u32::from(settings.nodes)),
             stream,
@@ -74,7 +85,7 @@ impl Traffic {
         let cursor = current.filter(|_| !self.stream.chance_ppm(self.restart_ppm)).or_else(|| {
             let Cursor { key, from } = self.recent_change()?;
             let is_ahead = current.is_some() && self.stream.below(4) == 0;
-            let ahead = if is_ahead { self.stream.between(1, RECENT_MAX as u64) } else { 0 };
+            let ahead = if is_ahead { self.stream.spread(1, AHEAD_MAX) } else { 0 };
             Some(Cursor { key, from: from.saturating_add_unsigned(ahead) })
         });
         cursor.map(Cursor::watch)

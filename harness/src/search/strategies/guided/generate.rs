@@ -247,8 +247,11 @@ impl Generator<'_> {
 
     /// A node catches up, and may then be needed for a quorum. Nothing if no node may crash.
     pub(super) fn catch_up_chains(&mut self) -> Option<Vec<Chain>> {
-        let outages = self.verbs();
+        let mut outages = self.verbs();
         let crashes = vec![outages.iter().find(|it| stops_node(it))?.clone()];
+        if outages.iter().any(|it| !stops_node(it)) {
+            outages.retain(|it| !stops_node(it));
+        }
         let palette = &Palette { outages, crashes, others: Vec::new() };
         Some(vec![
             self.follow_one_of(CATCH_UPS, palette),

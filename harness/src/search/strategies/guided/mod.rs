@@ -39,7 +39,7 @@ use steps::Writer;
 use targets::seed::Seed;
 
 /// The share of a cluster's cases in which a node has much to catch up on.
-const CATCH_UP_PERCENT: u64 = 15;
+const CATCH_UP_PERCENT: u64 = 22;
 
 /// The share of the rest that aim at rare events, and of the others, that of mutations.
 const AIMED_PERCENT: u64 = 25;
@@ -220,6 +220,12 @@ impl Strategy for Guided {
             || turn % 3 == 0 && profile.faults.iter().any(|name| name.contains('@'));
         if turn == 1 && coverage.cases >= HEAVY_EVERY && !needs_plain_case {
             return self.events.template.draw(seed, profile, coverage, known, Focus::LongOutages);
+        }
+        if !needs_plain_case
+            && let Some(case) =
+                super::extremes::propose(&self.events.template, seed, knowledge, known)
+        {
+            return Ok(case);
         }
         let guided = if needs_plain_case { None } else { self.case(seed, knowledge, known)? };
         guided.map_or_else(|| self.events.propose(seed, knowledge, known), Ok)

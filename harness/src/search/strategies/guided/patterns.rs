@@ -35,6 +35,8 @@ pub(super) const FAILING_LEADER: Pattern = &[(Overlap, AT_ONCE, Outage, Leader, 
 pub(super) const CATCH_UPS: &[Pattern] = &[
     &[(Overlap, AT_ONCE, Crash, Target::Any, LONG)],
     &[(Overlap, AT_ONCE, Crash, Follower, LONG), (Overlap, (120, 190), Crash, Others, BRIEF)],
+    // The same for a node that keeps its memory and its clients.
+    &[(Overlap, AT_ONCE, Outage, Follower, LONG), (Overlap, (120, 190), Crash, Others, BRIEF)],
 ];
 
 #[rustfmt::skip]
