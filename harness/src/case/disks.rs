@@ -18,6 +18,7 @@ impl TestCase {
             (!self.target.system.is_a_program(), "it needs a system file"),
             (!self.roster().spared.is_empty(), "it kills every node, and some are spared"),
             (self.spec.compose.is_some(), "Compose projects are not supported"),
+            (self.workload.uses_revisions(), "revisions and leases differ after a rewind"),
             (!is_readable, "it needs a kv, txn, set, counter or bank workload"),
         ];
         reasons.into_iter().find_map(|(applies, why)| applies.then_some(why))

@@ -58,5 +58,6 @@ fn the_watches_of_etcd_resume_after_compactions_and_partitions() {
     etcd.expect(0, "watch.toml", "--seed 1 --faults partition --time 8s --rate 200");
     etcd.edit("watch.toml", "\"compact\"", "\"delete\"");
     etcd.expect(0, "watch.toml", "--faults none --time 3s --rate 200 --value-size 100..9000");
+    assert!(etcd.expect(64, "watch.toml", "--nodes 1 --crash-states 5").contains("rewind"));
     etcd.expect(64, "kv.toml", "--workload watch");
 }

@@ -6,6 +6,7 @@
 //! one node under heavy load, which provokes the events of catching up.
 
 use super::at_event::{EventStep, cause, least_tried_pair};
+use super::variety::{vary_sql, vary_workload};
 use crate::case::{CaseDraft, TestCase};
 use crate::config::PartialSpec;
 use crate::exit::Failure;
@@ -197,11 +198,13 @@ impl CaseTemplate {
         let has_many_keys = is_free("keys") && (needs_many || stream.below(2) == 0);
         let options =
             if has_many_keys && spread.clone().resolve().is_ok() { spread } else { options };
-        if needs_many {
-            options
+        // Crash states need long-lived keys, each of which is seldom overwritten.
+        let options = if focus == Focus::AllFaults {
+            vary_workload(options, seed, &self.pinned)
         } else {
-            super::variety::vary_requests(options, seed, &self.pinned)
-        }
+            options
+        };
+        vary_sql(options, seed)
     }
 
     fn raise_load(&self, options: &mut CaseDraft) {
