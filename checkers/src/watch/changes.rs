@@ -83,6 +83,41 @@ impl<'a> Changes<'a> {
         range.map(|((_, revision), change)| (*revision, change))
     }
 
+    /// A delete that found nothing needs another delete after the last put before it.
+    pub(super) fn check_empty_deletes(
+        &self,
+        operations: &'a [Operation<'a>],
+        found: &mut Anomalies,
+    ) {
+        let writes =
+            operations.iter().filter(|it| matches!(it.action, Action::Write(_)) && it.is_ok());
+        let (empty, effective): (Vec<_>, Vec<_>) = writes.partition(|it| it.changes.is_empty());
+        let by_completion =
+            BTreeMap::from_iter(effective.iter().map(|it| ((it.key, it.completed), *it)));
+        let deletes = self.known.iter().filter(|(_, it)| it.value.is_none());
+        let deletes = BTreeMap::from_iter(deletes.map(|(at, it)| (*at, it.witness)));
+        for delete in empty {
+            let key = delete.key;
+            let Some((_, put)) = by_completion.range((key, 0)..(key, delete.invoked)).next_back()
+            else {
+                continue;
+            };
+            let [(revision, Some(value))] = put.changes[..] else { continue };
+            let next = deletes.range((key, revision)..=(key, i64::MAX)).next().map(|(_, it)| it);
+            let unseen = self.unseen.get(&(key, None)).and_then(|all| all.last());
+            let may_precede = |it: &&Operation<'_>| {
+                it.invoked < delete.completed || matches!(it.action, Action::Watch { .. })
+            };
+            if !next.into_iter().chain(unseen).any(may_precede) {
+                found.add(
+                    "wrong value",
+                    &[put, delete],
+                    format!("a delete found key {key} absent after the put of {value}"),
+                );
+            }
+        }
+    }
+
     /// A read returns the last change up to its revision.
     pub(super) fn check_reads(&self, operations: &'a [Operation<'a>], found: &mut Anomalies) {
         check_values_do_not_return(operations, found);

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 /// A watch that gets no further for so long, on a node that has the change, has stalled.
 const STALLED_NS: u64 = 5_000_000_000;
+const DELIVERIES_PER_DISCARD_MIN: usize = 4;
 
 pub(super) fn check<'a>(
     operations: &'a [Operation<'a>],
@@ -133,6 +134,23 @@ pub(super) fn why_incomplete(
     {
         return Some((Reason::FinalReadsMissing, format!("key {key} has no final read")));
     }
-    let has_events = operations.iter().any(|it| position(it).is_some() && !it.changes.is_empty());
-    (!has_events).then(|| (Reason::TooFewOperations, "no watch delivered an event".to_owned()))
+    why_too_few_events(operations).map(|why| (Reason::TooFewOperations, why))
+}
+
+/// A store may compact by itself, but one that does so all the time could hide any loss.
+fn why_too_few_events(operations: &[Operation<'_>]) -> Option<String> {
+    let compactions = operations.iter().filter_map(|it| match it.action {
+        Action::Compact(revision) => Some(revision),
+        _ => None,
+    });
+    let requested = compactions.max();
+    let watches = || operations.iter().filter(|it| position(it).is_some());
+    let deliveries = watches().filter(|it| !it.changes.is_empty()).count();
+    let discarded = watches().filter(|it| it.is_compacted() && position(it) >= requested).count();
+    if deliveries == 0 {
+        return Some("no watch delivered an event".to_owned());
+    }
+    (DELIVERIES_PER_DISCARD_MIN * discarded > deliveries).then(|| {
+        format!("the store discarded the events of {discarded} watches unasked; keep more history")
+    })
 }

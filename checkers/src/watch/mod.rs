@@ -21,7 +21,7 @@ use crate::invariants::evidence_at;
 use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use changes::Changes;
 use operations::{Action, Operation};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The name of this check.
 pub const CHECKER: &str = "watch";
@@ -87,6 +87,7 @@ pub fn check(claim: &str, history: &History, reads_are_current: bool) -> Judgeme
     let compacted = watches().filter(|it| it.is_compacted()).count();
     let figures = [
         ("events", watches().map(|it| it.changes.len()).sum()),
+        ("keys watched", BTreeSet::from_iter(watches().map(|it| it.key)).len()),
         ("compacted watches", compacted),
         ("cancelled or broken watches", watches().filter(|it| !it.is_ok()).count() - compacted),
     ];
@@ -119,6 +120,7 @@ fn find(
         return found.into_evidence(history).into_iter().take(1).collect();
     }
     changes.check_reads(operations, &mut found);
+    changes.check_empty_deletes(operations, &mut found);
     events::check(operations, &changes, &mut found);
     leases::check(history, operations, &mut found);
     found.into_evidence(history)

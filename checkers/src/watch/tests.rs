@@ -60,6 +60,13 @@ fn each_anomaly_is_named_and_its_legal_twin_passes() {
         ("put 2 3", "get null [3,2]", "get null [2,1]", "stale read"),
         ("put 2 info; get null [3,2]", "get null [4,2]", "get null [2,1]", "stale read"),
         ("put 2 info; get null [3,2]", "get null [4,2]", "get null [4,1]", "wrong value"),
+        ("put 2 3", "delete null info; delete null null", "delete null null", "wrong value"),
+        (
+            "put 2 3",
+            "delete null 4; delete null null",
+            "delete null null; delete null 4",
+            "wrong value",
+        ),
         ("put 2 5", "put 3 4 elsewhere", "put 3 4", "revision went back"),
         ("revision null 5", "put 3 6 elsewhere", "put 3 5 elsewhere", "revision went back"),
         (

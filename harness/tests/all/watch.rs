@@ -25,23 +25,26 @@ fn expect(flags: &str, code: i32, text: &str) -> Option<Descriptions> {
 
 #[test]
 fn planted_bugs_of_watches_do_not_pass() {
-    for (bug, code, text) in
-        [("skips", 1, "missing event"), ("repeats", 1, "delivered"), ("stalls", 2, "never reached")]
-    {
-        expect(&format!("--workload watch --set vary.bug={bug}"), code, text);
+    for (bug, code, text) in [
+        ("skips", 1, "missing event"),
+        ("repeats", 1, "delivered"),
+        ("forgets", 2, "UNKNOWN"),
+        ("stalls", 2, "never reached"),
+    ] {
+        expect(&format!("--set vary.bug={bug}"), code, text);
     }
 }
 
 #[test]
 fn a_program_keeps_its_subscription_after_a_timeout() {
-    let Some(store) = expect("--workload watch --set vary.bug=slow", 0, "VALID") else { return };
+    let Some(store) = expect("--set vary.bug=slow", 0, "VALID") else { return };
     let log = std::fs::read_to_string(store.0.path().join("store/latest/clients.log")).unwrap();
     assert!(log.contains("still subscribed"), "{log}");
 }
 
 #[test]
 fn only_skewed_keys_expose_a_cache_for_hot_keys() {
-    let flags = "--keys 16 --set vary.bug=hot-key --set distribution";
+    let flags = "--workload register --keys 16 --set vary.bug=hot-key --set distribution";
     expect(&format!("{flags}=uniform"), 0, "VALID");
     expect(&format!("{flags}=hotspot --check converge-within=1s"), 1, "INVALID");
     expect(&format!("{flags}=normal"), 64, "uniform, zipf or hotspot");

@@ -34,6 +34,8 @@ class Handler(socketserver.StreamRequestHandler):
             with lock:
                 value = perform(op["f"], op["key"], op["value"])
             answer = {"id": op["id"], "type": "ok", "value": value}
+            if BUG == "forgets" and op["f"] == "watch" and len(value) > 1:
+                answer |= {"type": "fail", "error": "compacted"}
             self.wfile.write(json.dumps(answer).encode() + b"\n")
 
 

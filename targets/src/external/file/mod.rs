@@ -319,6 +319,14 @@ impl SystemFile {
     pub fn flags(&self) -> Vec<(&'static str, &'static str)> {
         let flags = self.driver().map(|driver| driver.flags(&self.system, &self.client));
         let mut flags = flags.unwrap_or_default();
+        let listed: Vec<String> = self.client.get("functions").unwrap_or_default();
+        if self.workload.is_none()
+            && self.has(watch::WATCH)
+            && !listed.is_empty()
+            && listed.iter().all(|f| watch::FUNCTIONS.contains(&f.as_str()))
+        {
+            flags.push(("workload", watch::WATCH));
+        }
         if self.promise() == Some("eventual") {
             // Many tell each other only every few seconds. Maelstrom waits as long.
             flags.push(("settle", "10s"));

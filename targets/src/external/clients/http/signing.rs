@@ -18,7 +18,8 @@ use tokio::time::Instant;
 pub(super) const KEY: Key = Key::secret::<Settings>("sigv4");
 pub(super) const CREATE_BUCKET: Key = Key::new::<bool>("create-bucket");
 
-const REJECTED_CREDENTIALS: [&str; 6] = [
+const REJECTED_CREDENTIALS: [&str; 7] = [
+    "InvalidTokenId",
     "SignatureDoesNotMatch",
     "InvalidAccessKeyId",
     "AuthorizationHeaderMalformed",
@@ -105,7 +106,7 @@ impl HttpClient {
         match code {
             "NoSuchBucket" if signer.creates_bucket => {
                 self.send_without_body("PUT", String::new(), (node, deadline)).await;
-                Some(code.to_owned())
+                Some(format!("{code}: to be created, it must be the whole path of the address"))
             }
             "NoSuchBucket" => {
                 Some(format!("{code}: create it, or set create-bucket = true in [client]"))
