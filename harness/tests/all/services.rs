@@ -56,7 +56,7 @@ fn each_fault_of_connections_finds_its_bug_in_simulation() {
         + &"; wait 1300ms; reset-connections on db for 200ms".repeat(3);
     for (fault, bug, message) in [
         ("lost-replies on db; wait 4s", "claim-then-charge", "effect is missing"),
-        ("late-replies on db; wait 4s", "check-then-charge", "took effect 2 times"),
+        ("late-replies on db; wait 4s", "check-then-charge", "times (duplicated values"),
         (&resets, "claim-then-charge", "effect is missing"),
     ] {
         let steps = format!("--scenario=wait 1s; {fault}; wait 200ms; heal; wait 2s; end");

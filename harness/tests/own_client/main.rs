@@ -125,7 +125,10 @@ fn the_driver_classifies_a_refused_login() {
 
 fn mistakes_are_reported_from_the_table() {
     for (client, message) in [
-        ("", "needs one of: commands, etcd, http, mysql, postgres, program, redis, zookeeper, toy"),
+        (
+            "",
+            "needs one of: commands, etcd, http, mysql, postgres, program, redis, s3, zookeeper, toy",
+        ),
         ("toy = '{ip}'\nredis = 'redis://{ip}'", "has redis and toy"),
         ("redis = 'redis://{ip}'\npassword = 'x'", "password is for toy"),
         ("toy = '{ip}'\npasword = 'x'", "unknown field `pasword`"),
