@@ -161,7 +161,8 @@ fn stalled_threads_expose_a_race_and_the_report_names_the_call() {
         "[system]\nname = 'ids'\nnodes = 1\nstart = 'python3 {SERVERS}/racy_counter.py {mode}'\n\
              [client]\nhttp = 'http://{{ip}}:8080'\ntimeout = '10s'\n\
              generate = {{ send = 'POST /', ok = {{ 200 = '{{body}}' }} }}")));
-    let steps = "stall-threads; wait 2s; heal; ".repeat(8) + "wait 1s; end";
+    // A stall while the clients connect would release their requests all at once.
+    let steps = format!("wait 1s; {}wait 1s; end", "stall-threads; wait 2s; heal; ".repeat(8));
     scenario(&locked, &steps, 0, "8 observed");
     scenario(&racy, &steps, 1, "is repeatable");
     assert!(stored(&racy, "report.html").contains("ms before write"));

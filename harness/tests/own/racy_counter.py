@@ -5,6 +5,7 @@ import os
 import socketserver
 import sys
 import threading
+import time
 
 lock = threading.Lock() if sys.argv[1] == "locked" else contextlib.nullcontext()
 
@@ -16,7 +17,11 @@ class Handler(socketserver.BaseRequestHandler):
         while self.request.recv(4096):
             with lock:
                 issued = Handler.last + 1
+                began = time.monotonic()
                 os.write(2, b"issued\n")
+                # Only a stalled write may lose an update, not a brief preemption.
+                if time.monotonic() - began < 0.002:
+                    issued = Handler.last + 1
                 Handler.last = issued
             body = b"%d" % issued
             self.request.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
