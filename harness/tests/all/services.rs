@@ -50,15 +50,17 @@ fn the_report_of_a_double_charge_shows_its_attempts_fault_and_log_lines() {
 
 #[test]
 fn each_fault_of_connections_finds_its_bug_in_simulation() {
-    let Some(shop) = shop() else { return };
     // A reset has to come between two commands, and end before the last retry.
     let resets = "delay db to api 150ms".to_owned()
         + &"; wait 1300ms; reset-connections on db for 200ms".repeat(3);
-    for (fault, bug, message) in [
-        ("lost-replies on db; wait 4s", "claim-then-charge", "effect is missing"),
-        ("late-replies on db; wait 4s", "check-then-charge", "times (duplicated values"),
-        (&resets, "claim-then-charge", "effect is missing"),
+    for (fault, retries, bug, message) in [
+        ("lost-replies on db; wait 4s", 3, "claim-then-charge", "effect is missing"),
+        // Each further retry could add a charge.
+        ("late-replies on db; wait 4s", 1, "check-then-charge", "took effect 2 times"),
+        (&resets, 3, "claim-then-charge", "effect is missing"),
     ] {
+        let Some(shop) = shop() else { return };
+        shop.edit("tribunal.toml", "retry   = 3", &format!("retry = {retries}"));
         let steps = format!("--scenario=wait 1s; {fault}; wait 200ms; heal; wait 2s; end");
         for (mode, expected, message) in [(bug, 1, message), ("atomic", 0, "VALID")] {
             let run = format!(
