@@ -59,8 +59,8 @@ impl Anomalies {
         operations: &[&Operation<'_>],
         details: impl std::fmt::Display,
     ) {
-        let invocations = operations.iter().map(|it| it.invoked).collect();
-        self.0.entry(kind).or_insert((invocations, format!("{kind}: {details}")));
+        let invocations = operations.iter().map(|it| it.invoked);
+        self.0.entry(kind).or_insert_with(|| (invocations.collect(), format!("{kind}: {details}")));
     }
 
     /// The earliest comes first, since it may have caused the others.

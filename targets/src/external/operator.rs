@@ -262,9 +262,10 @@ impl Operator {
 
     /// The `contains` of a step as its output would show it: expanded, and with secrets masked.
     pub(super) fn expected_text(&self, step: &Step, node: NodeId) -> Option<String> {
+        let wanted = step.contains.as_ref()?;
         let (nodes, data) = self.addresses_and_data(step, node);
         let seat = Seat { data: &data, ..Seat::new(node.0.into(), &nodes) };
-        Some(mask(&seat.fill(step.contains.as_ref()?).ok()?).into_owned())
+        Some(mask(&seat.fill(wanted).ok()?).into_owned())
     }
 
     fn addresses_and_data(&self, step: &Step, node: NodeId) -> (Vec<SocketAddr>, String) {

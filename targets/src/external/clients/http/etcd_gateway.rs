@@ -158,6 +158,10 @@ impl HttpClient {
         op: &Op,
         deadline: Instant,
     ) -> Outcome {
+        // `UNUSED_KEY` would stand in for it, and is not ours to delete.
+        if op.key.is_none() {
+            return Outcome::Fail("no such request is configured".into());
+        }
         self.invoke_with_revisions(node, &Op { f: DELETE, ..op.clone() }, deadline).await
     }
 

@@ -137,10 +137,10 @@ impl Process {
             Err(_) => {
                 let mut state = self.talk.state();
                 state.waiting.remove(&id);
-                // One that has answered others meanwhile is well: only this answer is missing.
                 state.timeouts += 1;
                 let is_subscribed =
                     op.f == checkers::watch::WATCH && state.timeouts <= WATCH_TIMEOUTS_MAX;
+                // One that has answered others meanwhile is well: only this answer is missing.
                 let is_stuck = state.answered == answered_before && !is_subscribed;
                 drop(state);
                 if is_stuck {
