@@ -23,11 +23,14 @@ use tokio::task::JoinHandle;
 use tokio_postgres::{Client, NoTls};
 
 /// Set in every transaction, unless the server lacks a setting or the user may not change it.
-const TRANSACTION_SETTINGS: [&str; 3] = [
+const TRANSACTION_SETTINGS: [&str; 4] = [
     // A small table is read from its beginning to its end unless that is forbidden. A serializable
     // transaction has then read every row, and is refused for whatever anybody writes.
     "SET LOCAL enable_seqscan = off",
     "SET LOCAL enable_bitmapscan = off",
+    // A scan that cannot be avoided then looks so costly that the server compiles its plan, which
+    // takes far longer than the statement.
+    "SET LOCAL jit = off",
     // Transactions on few keys often deadlock, and all clients then queue behind them. With the
     // default of one second, a few deadlocks in a row look like an outage.
     "SET LOCAL deadlock_timeout = '50ms'",
