@@ -31,10 +31,12 @@ pub(crate) fn what_a_node_starts_has_its_clocks_from_the_start(enclosed: Enclose
         local.set_wall_clock(FIRST, clock).unwrap();
         local.start(FIRST).unwrap();
         assert_eq!(await_news(&mut local, FIRST).what, NodeEvent::Serving);
-        // It cannot be seen while the node becomes another program.
+        // Neither clock can be read during the node's exec, which may fall between the two reads.
         let ahead_ns = Some(clock.offset_ms * 1_000_000);
-        await_true("the clock is seen", || local.wall_clock_ahead_ns(FIRST) == ahead_ns);
-        assert_eq!((local.clock_ahead_ns(FIRST), local.clock_remark(FIRST)), (Some(0), None));
+        await_true("both clocks are seen", || {
+            (local.wall_clock_ahead_ns(FIRST), local.clock_ahead_ns(FIRST)) == (ahead_ns, Some(0))
+        });
+        assert_eq!(local.clock_remark(FIRST), None);
         local.kill(FIRST).unwrap();
         let seen = fs::read_to_string(folder.join("nodes/n1/seen")).unwrap();
         seen.trim().parse::<u64>().unwrap()
