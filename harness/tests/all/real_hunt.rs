@@ -78,6 +78,22 @@ fn a_real_run_shrinks_to_a_scenario_that_fails_again() {
 }
 
 #[test]
+fn a_bug_that_only_needs_time_is_not_attributed_to_a_fault() {
+    let Some(directory) = crash_store("none") else { return };
+    let file = directory.path().join("store.py");
+    let server = fs::read_to_string(&file).unwrap().replace(
+        "OK\", store.values[key])",
+        "OK\", '999999' if time.monotonic() > BREAKS_AT else store.values[key])",
+    );
+    fs::write(file, format!("import time\nBREAKS_AT = time.monotonic() + 7\n{server}")).unwrap();
+    let flags = words("run --rate 50 --clients 2 --settle 100ms --stop-on violation --scenario");
+    let steps = "wait 1s; pause n1 for 2s; wait 20s; end";
+    assert_eq!(tribunal(directory.path(), &[&flags[..], &[steps]].concat()).0, 1);
+    let (code, text) = tribunal(directory.path(), &["shrink", "--runs", "4"]);
+    assert!(code == 1 && text.contains("wait") && !text.contains("pause"), "{text}");
+}
+
+#[test]
 fn kill_9_leaves_no_process_and_the_resumed_hunt_of_a_correct_store_keeps_no_valid_run() {
     let Some(directory) = crash_store("none") else { return };
     let (path, flags) = (directory.path(), "hunt --seeds 4 --threads 2 --run-time 3s --rate 200");

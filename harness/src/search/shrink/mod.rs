@@ -9,6 +9,7 @@
 //! [`Shrinker`] keeps the best of the candidates that passes propose. [`steps`] edits the faults
 //! of processes as a scenario. Where runs repeat exactly, [`passes`] removes single operations.
 
+mod control;
 mod ddmin;
 mod done;
 mod edit;

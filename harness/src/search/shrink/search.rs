@@ -129,6 +129,8 @@ pub(crate) struct Shrinker<'a> {
     pub(super) rate: Rate,
     /// How often the best case takes its steps, which it may need in order to fail.
     pub(super) best_rounds: usize,
+    /// The length of the main phase of its failing run.
+    pub(super) best_main_ms: u64,
     /// Whether time ran out before its faults were minimal and had a rate.
     pub(crate) needs_more_time: bool,
     /// Hears of each symptom of a candidate that the original is not minimized for.
@@ -171,6 +173,7 @@ impl<'a> Shrinker<'a> {
             rate: Rate::default(),
             needs_more_time: false,
             best_rounds: 1,
+            best_main_ms: original.main_ms,
             on_other_symptom: &|_, _| {},
             profile: None,
             reserve_percent: if is_in_memory { RESERVE_PERCENT } else { 0 },
@@ -284,6 +287,7 @@ impl<'a> Shrinker<'a> {
     pub(super) fn adopt(&mut self, recipe: &Recipe, failing: Option<Failing>, rate: Rate) {
         let (found, mut observed) = failing.unzip();
         (self.rate, self.best_rounds) = (rate, recipe.rounds);
+        self.best_main_ms = observed.as_ref().map_or(self.best_main_ms, |it| it.main_ms);
         (self.listener.improved)(recipe, observed.as_mut(), rate);
         found.into_iter().for_each(|found| self.best = found);
     }

@@ -87,12 +87,13 @@ impl Shrinker<'_> {
         self.extend_interrupted_faults();
         let is_reproduced =
             self.replace_chain() || self.guess() || self.adopt_first(&whole, WHOLE_TRIES);
-        if is_reproduced {
+        let needs_faults = is_reproduced && !self.remove_all_faults();
+        if needs_faults {
             self.stabilize();
             self.remove_faults();
         }
         self.needs_more_time = self.out_of_time()();
-        if is_reproduced {
+        if needs_faults {
             if !self.recipe.is_compact {
                 self.adopt_first(&[Recipe { is_compact: true, ..self.recipe.clone() }], 2);
             }
