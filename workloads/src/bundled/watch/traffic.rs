@@ -80,6 +80,15 @@ impl Traffic {
         self.recent.get(age as usize).copied()
     }
 
+    /// The first compaction discards little, so that with few of them a watch can grow old.
+    fn compaction_point(&mut self) -> Option<i64> {
+        let change = match self.cursors.compacted {
+            0 => self.recent.back().copied(),
+            _ => self.recent_change(),
+        };
+        change.map(|it| it.from).filter(|revision| *revision > self.cursors.compacted)
+    }
+
     fn watch(&mut self, thread: ThreadId) -> Option<Op> {
         let current = self.cursors.by_thread.get(&thread).copied();
         let cursor = current.filter(|_| !self.stream.chance_ppm(self.restart_ppm)).or_else(|| {
@@ -102,11 +111,8 @@ impl Traffic {
         match f {
             GET | DELETE => Op { f, key, value: Datum::Nil },
             REVISION => Op { f, key: None, value: Datum::Nil },
-            COMPACT
-                if let Some(change) =
-                    self.recent_change().filter(|it| it.from > self.cursors.compacted) =>
-            {
-                Op { f, key: None, value: Datum::Int(change.from) }
+            COMPACT if let Some(revision) = self.compaction_point() => {
+                Op { f, key: None, value: Datum::Int(revision) }
             }
             KEEP_ALIVE if let Some(id) = self.lease => Op { f, key: None, value: Datum::Int(id) },
             GRANT | KEEP_ALIVE => Op { f: GRANT, key: None, value: Datum::Int(LEASE_SECONDS) },

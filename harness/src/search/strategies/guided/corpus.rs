@@ -25,11 +25,14 @@ pub(super) struct Input {
     /// Whether its first victim falls behind under steady writes, and crashes as it catches up.
     #[serde(default)]
     pub(super) is_catch_up: bool,
+    /// Whether that node is spared those crashes, and whatever else would end its subscriptions.
+    #[serde(default)]
+    pub(super) keeps_subscriptions: bool,
 }
 
 impl Input {
     pub(super) fn new(load: Load, chains: Vec<Chain>) -> Self {
-        Self { load, chains, is_catch_up: false }
+        Self { load, chains, is_catch_up: false, keeps_subscriptions: false }
     }
 
     pub(super) fn prepend(&mut self, chain: Chain) {

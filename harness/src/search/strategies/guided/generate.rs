@@ -4,7 +4,7 @@ use super::corpus::Input;
 use super::ideas::{Idea, Ideas};
 use super::link::{CHAINS_MAX, Chain, LINKS_MAX, Link, PERCENT_MAX, Start, Target, span};
 use super::patterns::{
-    AT_ONCE, BRIEF, CATCH_UPS, Effect, FAILING_LEADER, FAILOVER, PARTIAL, PATTERNS, Pattern, Range,
+    AT_ONCE, BRIEF, Effect, FAILING_LEADER, FAILOVER, PARTIAL, PATTERNS, Pattern, Range,
 };
 use super::steps::CUT;
 use crate::search::coverage::{Coverage, EventStats};
@@ -246,7 +246,7 @@ impl Generator<'_> {
     }
 
     /// A node catches up, and may then be needed for a quorum. Nothing if no node may crash.
-    pub(super) fn catch_up_chains(&mut self) -> Option<Vec<Chain>> {
+    pub(super) fn catch_up_chains(&mut self, patterns: &[Pattern]) -> Option<Vec<Chain>> {
         let mut outages = self.verbs();
         let crashes = vec![outages.iter().find(|it| stops_node(it))?.clone()];
         if outages.iter().any(|it| !stops_node(it)) {
@@ -254,7 +254,7 @@ impl Generator<'_> {
         }
         let palette = &Palette { outages, crashes, others: Vec::new() };
         Some(vec![
-            self.follow_one_of(CATCH_UPS, palette),
+            self.follow_one_of(patterns, palette),
             self.follow_one_of(&[FAILING_LEADER, &[]], palette),
         ])
     }

@@ -58,6 +58,14 @@ pub(super) fn apply(
         let mixes = [(2, spec.mix), (2, (6, 1, 1)), (1, mostly_writes)];
         spec.mix = if input.is_catch_up { mostly_writes } else { weighted(&mut stream, &mixes) };
     }
+    // A compaction cancels the watches of a node that has fallen behind.
+    let is_drawn = |option: &String| !template.options.spec.options.contains(option);
+    if input.keeps_subscriptions
+        && let Some(option) = spec.options.iter_mut().find(|it| it.starts_with("compactions="))
+        && is_drawn(option)
+    {
+        "compactions=few".clone_into(option);
+    }
     let mut stream = values.stream("values");
     if stream.below(4) == 0 && usual.supports_value_size() {
         spec.value_size = profile.draw_value_sizes(&mut stream).or(spec.value_size);

@@ -32,6 +32,7 @@ use corpus::{Corpus, EVENTS_MAX, Input, Load};
 use generate::Generator;
 use ideas::{Idea, Ideas};
 use link::Chain;
+use patterns::{CATCH_UPS, LIVE_CATCH_UP};
 use rare_states::RareStates;
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -40,6 +41,9 @@ use targets::seed::Seed;
 
 /// The share of a cluster's cases in which a node has much to catch up on.
 const CATCH_UP_PERCENT: u64 = 22;
+
+/// If clients hold subscriptions, the share of those cases in which they outlast the catch-up.
+const SUBSCRIBED_PERCENT: u64 = 75;
 
 /// The share of the rest that aim at rare events, and of the others, that of mutations.
 const AIMED_PERCENT: u64 = 25;
@@ -63,6 +67,7 @@ const SPARE_MS: u64 = 10_000;
 pub(super) struct Guided {
     pub(super) events: Events,
     ideas: Ideas,
+    has_subscriptions: bool,
     /// The inputs of the cases that are under way.
     pending: Mutex<VecDeque<(Seed, Input)>>,
     rare_states: Mutex<RareStates>,
@@ -85,6 +90,7 @@ impl Guided {
         Ok(Self {
             events: Events::new(base, case, given)?,
             ideas: Ideas::default(),
+            has_subscriptions: case.workload.functions.contains(&checkers::watch::WATCH),
             pending: Mutex::default(),
             rare_states: Mutex::default(),
         })
@@ -104,6 +110,9 @@ impl Guided {
         if self.ideas.has(Idea::Events)
             && let Some(input) = self.aimed_input(generator, corpus, load)
         {
+            if input.keeps_subscriptions {
+                return (input, Chain::new());
+            }
             let crashes = generator.recovery_crashes(input.is_catch_up);
             return (input, crashes);
         }
@@ -143,7 +152,11 @@ impl Guided {
         // Its length follows from the events of the recovery, not from `--run-time`.
         let may_lag = generator.profile.victims > 1 && self.events.template.run_time.is_none();
         if has_files && may_lag && generator.chance(CATCH_UP_PERCENT) {
-            return Some(Input { load, chains: generator.catch_up_chains()?, is_catch_up: true });
+            let keeps_subscriptions =
+                self.has_subscriptions && generator.chance(SUBSCRIBED_PERCENT);
+            let patterns = if keeps_subscriptions { &[LIVE_CATCH_UP] } else { CATCH_UPS };
+            let chains = generator.catch_up_chains(patterns)?;
+            return Some(Input { load, chains, is_catch_up: true, keeps_subscriptions });
         }
         generator.chance(AIMED_PERCENT).then(|| generator.aim_at_rare_events(corpus))?
     }

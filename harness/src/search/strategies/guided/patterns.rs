@@ -35,9 +35,12 @@ pub(super) const FAILING_LEADER: Pattern = &[(Overlap, AT_ONCE, Outage, Leader, 
 pub(super) const CATCH_UPS: &[Pattern] = &[
     &[(Overlap, AT_ONCE, Crash, Target::Any, LONG)],
     &[(Overlap, AT_ONCE, Crash, Follower, LONG), (Overlap, (120, 190), Crash, Others, BRIEF)],
-    // The same for a node that keeps its memory and its clients.
-    &[(Overlap, AT_ONCE, Outage, Follower, LONG), (Overlap, (120, 190), Crash, Others, BRIEF)],
+    LIVE_CATCH_UP,
 ];
+
+/// The node keeps its memory and its clients.
+pub(super) const LIVE_CATCH_UP: Pattern =
+    &[(Overlap, AT_ONCE, Outage, Follower, LONG), (Overlap, (120, 190), Crash, Others, BRIEF)];
 
 #[rustfmt::skip]
 pub(super) const PATTERNS: &[Pattern] = &[

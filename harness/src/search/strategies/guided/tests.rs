@@ -148,3 +148,22 @@ fn a_rare_state_is_reached_again_and_gets_other_faults() {
     }
     assert!(continuations >= 3, "{continuations}");
 }
+
+#[test]
+fn a_node_with_subscribers_catches_up_without_a_crash() {
+    let (mut guided, mut knowledge) = calibrated("raft", "--nodes 3");
+    let event = json!({"kind": "file", "is_after": false, "operation": "rename", "path": "a"});
+    let rename = json!({"event": event, "while_starting": true, "times": 1});
+    knowledge.coverage.add(&[serde_json::from_value(rename).unwrap()], &[], 0);
+    guided.has_subscriptions = true;
+    let mut count = 0;
+    for seed in 0..100 {
+        let Some(case) = guided.case(Seed(seed), &mut knowledge, &[]).unwrap() else { continue };
+        if guided.pending()[0].1.keeps_subscriptions {
+            let steps = case.spec.scenario.unwrap();
+            assert!(!steps.contains("rename"), "{steps}");
+            count += 1;
+        }
+    }
+    assert!(count >= 5, "{count}");
+}
