@@ -115,6 +115,26 @@ fn a_hunt_finds_an_early_acknowledgement_at_a_file_event_and_minimizes_it() {
 }
 
 #[test]
+fn every_kind_of_stat_gives_the_disk_a_fixed_device_number() {
+    if !require_python_servers() {
+        return;
+    }
+    let directory = describe(
+        "[system]\nname = 'device'\nnodes = 1\nstart = 'python3 device.py {data}'\n\
+         [client]\nredis = 'redis://{ip}:8080'",
+    );
+    let program = r#"
+import ctypes, os, subprocess, sys
+data, legacy = sys.argv[1], (ctypes.c_uint64 * 18)()
+ctypes.CDLL(None).syscall(4, data.encode(), legacy)
+statx = int(subprocess.check_output(["stat", "-c%d", data]))
+devices = {os.stat(data).st_dev, os.fstat(os.open(data, 0)).st_dev, legacy[0], statx}
+sys.exit(f"devices: {[os.minor(it) for it in devices]}")"#;
+    fs::write(directory.path().join("device.py"), program).unwrap();
+    expect(&directory, "run --on sim --faults none", 10, "devices: [1048575]");
+}
+
+#[test]
 fn sockets_files_and_signals_behave_as_on_real_nodes() {
     if !require_python_servers() {
         return;

@@ -1,6 +1,7 @@
 //! The system calls that stop a thread, and who handles each.
 
 use super::descriptors::is_writable;
+use super::file_status::StatusBuffer;
 use super::memory::{Memory, SECOND_NS};
 use super::signals::Signals;
 use super::state::{
@@ -257,9 +258,10 @@ impl Program {
                 self.truncate(call, &File::open(directory.join(path(a)?))?, b)
             }
             Sysno::flock | Sysno::fcntl => self.lock(call, name),
-            Sysno::fstat => self.tell_status(call, 0, b),
-            Sysno::newfstatat => self.tell_status(call, b, c),
-            Sysno::statx => self.tell_status(call, b, e),
+            Sysno::fstat => self.tell_status(call, 0, StatusBuffer::Stat(b)),
+            Sysno::stat | Sysno::lstat => self.tell_status(call, a, StatusBuffer::Stat(b)),
+            Sysno::newfstatat => self.tell_status(call, b, StatusBuffer::Stat(c)),
+            Sysno::statx => self.tell_status(call, b, StatusBuffer::Statx(e)),
             Sysno::mmap => self.map_shared(call),
             Sysno::fallocate => self.allocate(call),
             Sysno::fsync | Sysno::fdatasync => self.sync_file(call),

@@ -30,9 +30,6 @@ const OPEN_FILES_MAX: usize = 64;
 /// The kernel follows at most so many symbolic links.
 const LINKS_MAX: usize = 40;
 
-/// Of the link count, in both `stat` and `statx`.
-const LINK_COUNT_OFFSET: u64 = 16;
-
 /// A name in a directory of the disk.
 struct Entry {
     directory: Arc<File>,
@@ -89,19 +86,6 @@ impl Program {
             true => Err(Errno::ENOENT.into()),
             false => Ok(()),
         }
-    }
-
-    /// The status of a descriptor, without the link that keeps a removed file.
-    pub(super) fn tell_status(&mut self, call: &Call, path: u64, buffer: u64) -> CallResult {
-        if let Ok(copy) = self.copy(call, call.arguments[0])
-            && fstat(&copy)
-                .is_ok_and(|it| it.st_dev == self.device && self.disk.log.is_removed(it.st_ino))
-            && (path == 0 || call.memory.read(path, 1)? == [0])
-            && self.execute_call(call.thread)? == Some(0)
-        {
-            call.memory.write(buffer + LINK_COUNT_OFFSET, &[0; 4])?;
-        }
-        Ok(Handled::NATIVELY)
     }
 
     /// A handle that can read and write, whatever the program's can; nothing if the file is not a

@@ -14,7 +14,7 @@
 //!   async_io    `io_submit` and its like       proc_files    virtual files under `/proc`
 //!   identity    host name and interface        stalls        when a thread is held back
 //!   futexes     waits and wake-ups             cpu_time      clocks of CPU time
-//!   keepalive   when a silent peer is probed
+//!   keepalive   when a silent peer is probed   file_status   `stat` of files on the disk
 //!   in_process, granted_calls                  frequent calls, without a stop
 //!   signal_descriptors                         signals that are read
 //!   socket_options, socket_table, timer_table  what the kernel does not keep for a program
@@ -27,6 +27,7 @@ mod connections;
 mod cpu_time;
 mod datagrams;
 mod descriptors;
+mod file_status;
 mod files;
 mod futexes;
 mod granted_calls;

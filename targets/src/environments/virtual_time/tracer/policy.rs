@@ -14,15 +14,14 @@ const NATIVE: &str = "
     get_mempolicy get_robust_list get_thread_area getcwd getdents getdents64 getegid geteuid
     getgid getgroups getpgid getpgrp getpid getppid getpriority getresgid getresuid getrlimit
     getsid gettid getuid getxattr inotify_init inotify_init1 inotify_rm_watch lchown lgetxattr
-    listen listxattr llistxattr lseek lstat madvise mbind membarrier memfd_create mincore mlock
+    listen listxattr llistxattr lseek madvise mbind membarrier memfd_create mincore mlock
     mlock2 mlockall mprotect mremap munlock munlockall munmap personality pipe pipe2 pkey_alloc
     pkey_free pkey_mprotect prctl prlimit64 readahead readlink readlinkat restart_syscall
     rt_sigaction rt_sigpending rt_sigprocmask rt_sigreturn sched_get_priority_max
     sched_get_priority_min sched_getparam sched_getscheduler semctl semget set_mempolicy
     set_robust_list set_thread_area set_tid_address setfsgid setfsuid setgid setgroups setpgid
     setpriority setregid setresgid setresuid setreuid setrlimit setsid setuid shmat shmctl shmdt
-    shmget shutdown sigaltstack socketpair stat statfs umask uname utime
-    utimensat utimes vfork";
+    shmget shutdown sigaltstack socketpair statfs umask uname utime utimensat utimes vfork";
 
 /// Calls that fail as they may on Linux, so that programs use their fallbacks.
 const REFUSED: [(Errno, &str); 3] = [
@@ -68,9 +67,10 @@ fn numbers(names: &str) -> impl Iterator<Item = u32> {
 }
 
 /// Files under `/proc` with figures of the real machine.
-const VOLATILE_FILES: [&str; 14] = [
+const VOLATILE_FILES: [&str; 16] = [
     "cgroup",
     "cpuinfo",
+    "diskstats",
     "io",
     "loadavg",
     "meminfo",
@@ -83,6 +83,7 @@ const VOLATILE_FILES: [&str; 14] = [
     "udp",
     "uptime",
     "uuid",
+    "vmstat",
 ];
 
 pub(super) fn native_calls() -> &'static [u32] {

@@ -16,6 +16,7 @@ const MEMORY: &str = "MemTotal: 8388608 kB\nMemFree: 4194304 kB\nMemAvailable: 4
 const PROCESSOR: &str = "processor\t: 0\nmodel name\t: simulated\ncpu MHz\t\t: 1000.000\n\
     physical id\t: 0\nsiblings\t: 1\ncore id\t\t: 0\ncpu cores\t: 1\nflags\t\t: fpu sse sse2\n\n";
 
+const PAGING: &str = "pgpgin 0\npgpgout 0\npswpin 0\npswpout 0\npgfault 0\npgmajfault 0\n";
 const MOUNTS: &str = "1 0 8:1 / / rw - ext4 /dev/root rw\n2 1 0:1 / /proc rw - proc proc rw\n";
 const IO: &str = "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\n\
     cancelled_write_bytes: 0\n";
@@ -61,6 +62,8 @@ impl Program {
         Some(match path {
             "cpuinfo" => Ok(PROCESSOR.to_owned()),
             "meminfo" => Ok(MEMORY.to_owned()),
+            "vmstat" => Ok(PAGING.to_owned()),
+            "diskstats" => Ok("8 1 sda1 0 0 0 0 0 0 0 0 0 0 0\n".to_owned()),
             "loadavg" => Ok("0.00 0.00 0.00 1/1 1\n".to_owned()),
             "uptime" => Ok(format!("{uptime}.00 {uptime}.00\n")),
             "stat" => {
