@@ -96,7 +96,10 @@ fn read_tail(log: &Path, position: &mut u64) -> io::Result<String> {
 /// With `is_thorough`, a message may also end in a parenthesis, or continue on the next line.
 fn excerpt(tail: &str, is_thorough: bool) -> Vec<String> {
     let lines = tail.lines().map(|line| &line[line.len() - without_stamp(line.as_bytes()).len()..]);
-    let lines: Vec<&str> = lines.filter(|line| !line.trim().is_empty()).collect();
+    let mut lines: Vec<&str> = lines.filter(|line| !line.trim().is_empty()).collect();
+    if is_thorough && let Some(start) = start_of_final_usage(&lines) {
+        lines.truncate(start);
+    }
     let (earlier, last) = lines.split_at(lines.len().saturating_sub(TAIL_LINES));
     // Frames of a stack trace are indented or end in an argument list, and may say `panic` too.
     let is_fatal = |line: &&str| {
@@ -106,10 +109,24 @@ fn excerpt(tail: &str, is_thorough: bool) -> Vec<String> {
         !is_frame && FATAL_WORDS.iter().any(|word| lower.contains(word))
     };
     let start = earlier.iter().rposition(is_fatal).filter(|_| !last.iter().any(is_fatal));
+    let start = start.or_else(|| start_of_final_exception(earlier, last).filter(|_| is_thorough));
     let cause = start.into_iter().flat_map(|at| {
         earlier[at..].iter().take(1 + usize::from(is_thorough && earlier[at].ends_with(':')))
     });
     cause.chain(last).map(|line| shorten(line)).collect()
+}
+
+/// The message of the Java stack trace that reaches into the last lines.
+fn start_of_final_exception(earlier: &[&str], last: &[&str]) -> Option<usize> {
+    let is_frame = |line: &&str| line.starts_with("\tat ") || line.starts_with("\t... ");
+    earlier.iter().rposition(|line| !is_frame(line)).filter(|_| last.first().is_some_and(is_frame))
+}
+
+/// Programs that use Go's Cobra follow any error with their usage: headings and indented lines.
+fn start_of_final_usage(lines: &[&str]) -> Option<usize> {
+    let is_usage = |line: &&str| line.starts_with(' ') || line.ends_with(':');
+    let start = lines.iter().rposition(|line| *line == "Usage:")?;
+    (start > 0 && lines[start..].iter().all(is_usage)).then_some(start)
 }
 
 fn shorten(line: &str) -> String {
@@ -208,6 +225,20 @@ mod tests {
         let trace = "runtime.gopanic(0x1)\n\t/go/panic.go:9\n".repeat(50);
         let lines = excerpt(&format!("serving\npanic: nil map\n\n{trace}"), true);
         assert_eq!((lines.len(), lines[0].as_str()), (4, "panic: nil map"));
+    }
+
+    #[test]
+    fn a_usage_text_does_not_hide_the_error_before_it() {
+        let log = "Error: no log\nUsage:\n  db [flags]\n\nFlags:\n  -a\n  -b\n  -c\n";
+        assert_eq!(excerpt(log, true), ["Error: no log"]);
+        assert_eq!(excerpt(&format!("{log}disk full\n"), true)[2], "disk full");
+    }
+
+    #[test]
+    fn a_java_exception_is_quoted_only_if_the_log_ends_with_its_trace() {
+        let log = format!("Caused by: IOException\n{}exiting\n", "\tat A.b(A.java:1)\n".repeat(5));
+        assert_eq!(excerpt(&log, true)[0], "Caused by: IOException");
+        assert_eq!(excerpt(&format!("{log}one\ntwo\n"), true), ["exiting", "one", "two"]);
     }
 
     #[test]
