@@ -40,8 +40,14 @@ fn looks_random(word: &str) -> bool {
     let has_inner_capital = bytes.iter().skip(1).any(u8::is_ascii_uppercase);
     let has_inner_digit =
         bytes.windows(2).any(|it| it[0].is_ascii_digit() && !it[1].is_ascii_digit());
-    has_inner_capital && bytes.iter().any(u8::is_ascii_lowercase)
+    has_inner_capital && bytes.iter().any(u8::is_ascii_lowercase) && !is_camel_case(word)
         || has_inner_digit && bytes.len() >= 6
+}
+
+/// Whether it consists of words that are too long to be chance, as `currentEpoch` does.
+fn is_camel_case(word: &str) -> bool {
+    let mut parts = word.as_bytes()[1..].split(u8::is_ascii_uppercase);
+    parts.all(|it| it.len() >= 4 && it.iter().all(u8::is_ascii_lowercase))
 }
 
 /// Appends a wildcard, which swallows the punctuation between it and an earlier one.
@@ -131,6 +137,8 @@ mod tests {
             ("member/wal/0000000000000000-00000000000003e8.wal", "member/wal/*.wal"),
             ("version-2/log.100000001", "version-*/log.*"),
             ("raft/S-R3F-hJk2Lq9x/msgs/12.blk", "raft/S-R*F-*/msgs/*.blk"),
+            ("currentEpoch.tmp", "currentEpoch.tmp"),
+            (".tmpAbcdef", ".*"),
             ("S-R3F-yG5N7K21/a", "S-R*F-*/a"),
             ("S-R3F-whn4kdxa/a", "S-R*F-*/a"),
             ("index-0b9f3c1e-edab-4c1d-aeec-93d1f2a07b55.wt", "index-*.wt"),
