@@ -1,6 +1,6 @@
 //! The inputs that have shown something new, and how common each feature is. Pure.
 
-use super::link::{CHAINS_MAX, Chain, LINKS_MAX, PERCENT_MAX};
+use super::link::{CHAINS_MAX, Chain, LINKS_MAX, Link, PERCENT_MAX};
 use crate::search::features::Feature;
 use crate::search::strategies::swarm::weighted;
 use serde::{Deserialize, Serialize};
@@ -33,6 +33,10 @@ pub(super) struct Input {
 impl Input {
     pub(super) fn new(load: Load, chains: Vec<Chain>) -> Self {
         Self { load, chains, is_catch_up: false, keeps_subscriptions: false }
+    }
+
+    pub(super) fn swaps_quorum(&self) -> bool {
+        self.chains.iter().flatten().any(Link::waits_during_outage)
     }
 
     pub(super) fn prepend(&mut self, chain: Chain) {

@@ -24,6 +24,11 @@ pub(super) struct Link {
 }
 
 impl Link {
+    /// Whether it waits for its event while the previous fault lasts, however infrequent that is.
+    pub(super) fn waits_during_outage(&self) -> bool {
+        self.event().is_some() && self.target == Target::Another
+    }
+
     /// The name of the event that it waits for.
     pub(super) fn event(&self) -> Option<&String> {
         match &self.start {

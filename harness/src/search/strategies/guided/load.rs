@@ -27,7 +27,7 @@ pub(super) fn apply(
     let (spec, is_free) = (&mut draft.spec, |flag| !template.pinned.contains(flag));
 
     let mut stream = rates.stream("rates");
-    if is_free("rate") && input.is_catch_up {
+    if is_free("rate") && (input.is_catch_up || input.swaps_quorum()) {
         spec.rate = Some(stream.spread(120, 400) as u32);
     } else if is_free("rate") && ideas.has(Idea::Bursts) {
         // Operations take most of the CPU time of a cluster, so few cases get many.
@@ -51,12 +51,18 @@ pub(super) fn apply(
     }
     let mut stream = requests.stream("requests");
     if is_free("keys") && usual.workload.has("keys") {
-        spec.keys = Some(stream.spread(1, 24) as u32);
+        // Among few keys, a lost write is soon overwritten.
+        let fewest = if input.swaps_quorum() { 16 } else { 1 };
+        spec.keys = Some(stream.spread(fewest, 24) as u32);
     }
     if is_free("mix") && usual.workload.has("mix") {
         let mostly_writes = (1, 2, 1);
         let mixes = [(2, spec.mix), (2, (6, 1, 1)), (1, mostly_writes)];
-        spec.mix = if input.is_catch_up { mostly_writes } else { weighted(&mut stream, &mixes) };
+        if input.is_catch_up {
+            spec.mix = mostly_writes;
+        } else if !input.swaps_quorum() {
+            spec.mix = weighted(&mut stream, &mixes);
+        }
     }
     // A compaction cancels the watches of a node that has fallen behind.
     let is_drawn = |option: &String| !template.options.spec.options.contains(option);

@@ -13,6 +13,7 @@ mod ideas;
 mod link;
 mod load;
 mod patterns;
+mod quorum_swap;
 mod rare_states;
 mod steps;
 #[cfg(test)]
@@ -44,6 +45,9 @@ const CATCH_UP_PERCENT: u64 = 22;
 
 /// If clients hold subscriptions, the share of those cases in which they outlast the catch-up.
 const SUBSCRIBED_PERCENT: u64 = 75;
+
+/// The share of its other cases that swap the quorum at a file event.
+const QUORUM_SWAP_PERCENT: u64 = 15;
 
 /// The share of the rest that aim at rare events, and of the others, that of mutations.
 const AIMED_PERCENT: u64 = 25;
@@ -110,7 +114,7 @@ impl Guided {
         if self.ideas.has(Idea::Events)
             && let Some(input) = self.aimed_input(generator, corpus, load)
         {
-            if input.keeps_subscriptions {
+            if input.keeps_subscriptions || input.swaps_quorum() {
                 return (input, Chain::new());
             }
             let crashes = generator.recovery_crashes(input.is_catch_up);
@@ -157,6 +161,10 @@ impl Guided {
             let patterns = if keeps_subscriptions { &[LIVE_CATCH_UP] } else { CATCH_UPS };
             let chains = generator.catch_up_chains(patterns)?;
             return Some(Input { load, chains, is_catch_up: true, keeps_subscriptions });
+        }
+        let has_minority = generator.profile.victims > 2;
+        if has_files && may_lag && has_minority && generator.chance(QUORUM_SWAP_PERCENT) {
+            return generator.quorum_swap(corpus, load);
         }
         generator.chance(AIMED_PERCENT).then(|| generator.aim_at_rare_events(corpus))?
     }

@@ -4,7 +4,7 @@
 //! allows. No text of a chain reaches a step unless the profile or the coverage has it too.
 
 use super::link::{Chain, Link, Start, Target};
-use crate::search::coverage::Coverage;
+use crate::search::coverage::{Coverage, EventStats};
 use crate::search::profile::Profile;
 use crate::search::strategies::at_event::{EventStep, cause};
 use crate::search::symptom::Cause;
@@ -18,7 +18,12 @@ use targets::seed::Stream;
 pub(super) const CUT: &str = "cut";
 
 const HOLD_MS_MAX: u64 = 150;
+/// Enough for a few commits with a bare quorum.
+const OUTAGE_HOLD_MS_MAX: u64 = 400;
 const LENGTH_MS_MIN: u64 = 20;
+
+/// Events count only after the first of so many parts of an outage, in which its nodes miss writes.
+const OUTAGE_PARTS: u64 = 4;
 
 pub(super) struct Writer<'a> {
     pub(super) stream: Stream,
@@ -77,7 +82,7 @@ impl Writer<'_> {
                 Target::Same => (&mut steps.after_first_fault, link.target.words()),
                 _ => (&mut steps.lines, ""),
             };
-            lines.extend(self.step_at_event(link, nodes, LENGTH_MS_MIN));
+            lines.extend(self.step_at_event(link, nodes, LENGTH_MS_MIN, 0));
             steps.expected_ms += self.profile.startup_ms;
         }
         let mut rest_ms = self.profile.first_write_ms() + self.stream.spread(150, 600);
@@ -119,10 +124,15 @@ impl Writer<'_> {
 
     fn is_in_background(&self, link: &Link) -> bool {
         let Start::Event { name, .. } = &link.start else { return false };
-        self.coverage
-            .events
-            .get(name)
-            .is_some_and(|it| self.coverage.short_interval_ms(it).is_none())
+        self.coverage.events.get(name).is_some_and(|it| self.patience_ms(link, it, 0).is_none())
+    }
+
+    /// How long the scenario waits for an event; nothing if it goes on meanwhile.
+    fn patience_ms(&self, link: &Link, stats: &EventStats, outage_ms: u64) -> Option<u64> {
+        if link.waits_during_outage() && !stats.while_starting {
+            return Some((outage_ms - outage_ms / OUTAGE_PARTS).max(self.failover_ms / 2));
+        }
+        self.coverage.short_interval_ms(stats).map(|ms| self.failover_ms / 2 + 2 * ms)
     }
 
     fn may_hit_most(&self, fault: &str) -> bool {
@@ -165,7 +175,7 @@ impl Writer<'_> {
     fn write_link(&mut self, link: &Link, steps: &mut Steps) -> Option<()> {
         let length_ms = self.ms(link.length).max(LENGTH_MS_MIN);
         let step = match &link.start {
-            Start::Event { .. } => self.step_at_event(link, "", length_ms)?,
+            Start::Event { .. } => self.step_at_event(link, "", length_ms, steps.previous_ms)?,
             _ => self.plain_step(link, length_ms, steps)?,
         };
         if self.is_in_background(link) {
@@ -188,6 +198,7 @@ impl Writer<'_> {
         steps.active_classes.extend(class.map(String::from));
         match link.start {
             Start::Event { .. } if link.target == Target::Same => steps.wait(steps.previous_ms),
+            _ if link.waits_during_outage() => steps.wait(steps.previous_ms / OUTAGE_PARTS),
             Start::Event { .. } => {}
             _ if steps.remaining_ms == 0 => {}
             Start::NewLeader if self.profile.has_leader => {
@@ -250,7 +261,13 @@ impl Writer<'_> {
     }
 
     /// In the background it waits on `watched`, or if that is empty, on any node.
-    fn step_at_event(&mut self, link: &Link, watched: &str, length_ms: u64) -> Option<String> {
+    fn step_at_event(
+        &mut self,
+        link: &Link,
+        watched: &str,
+        length_ms: u64,
+        outage_ms: u64,
+    ) -> Option<String> {
         let Start::Event { ref name, skipped } = link.start else { return None };
         let stats = self.coverage.events.get(name)?;
         let action =
@@ -262,8 +279,7 @@ impl Writer<'_> {
         }
         // The second occurrence of a rare event may never come.
         let skipped = if stats.times > 3 * stats.cases { skipped } else { 0 };
-        let within_ms =
-            self.coverage.short_interval_ms(stats).map(|ms| self.failover_ms / 2 + 2 * ms);
+        let within_ms = self.patience_ms(link, stats, outage_ms);
         let nodes = if within_ms.is_some() { self.target(link, false).words() } else { watched };
         // It could fire while another node is down.
         if within_ms.is_none()
@@ -273,8 +289,9 @@ impl Writer<'_> {
         {
             return None;
         }
+        let longest_ms = if link.waits_during_outage() { OUTAGE_HOLD_MS_MAX } else { HOLD_MS_MAX };
         let (survivors, hold_ms) =
-            (&self.survivors(&link.fault), self.ms(link.delay).clamp(5, HOLD_MS_MAX));
+            (&self.survivors(&link.fault), self.ms(link.delay).clamp(5, longest_ms));
         Some(
             EventStep {
                 stats,

@@ -167,3 +167,16 @@ fn a_node_with_subscribers_catches_up_without_a_crash() {
     }
     assert!(count >= 5, "{count}");
 }
+
+#[test]
+fn the_quorum_is_swapped_at_a_file_event_only_if_a_majority_may_crash() {
+    let swap = "kill a minority for [^;]+; wait [^;]+; [^;]+ on another node within [^;]+ then \
+                kill for 20ms; kill the others";
+    let swap = regex::Regex::new(swap).unwrap();
+    let [allowed, forbidden] = ["--faults kill", "--faults kill-one"].map(|flags| {
+        let (guided, mut knowledge) = calibrated("raft", flags);
+        scenarios(&guided, &mut knowledge, &[])
+    });
+    assert!(allowed.iter().filter(|it| swap.is_match(it)).count() >= 3, "{allowed:#?}");
+    assert!(forbidden.iter().all(|it| !it.contains("the others") && !it.contains("minority")));
+}
