@@ -11,6 +11,7 @@ import socket
 import sys
 import threading
 from collections.abc import Callable
+from typing import Any
 
 Engine = tuple[Callable[[bytes], bytes | None], Callable[[bytes, bytes], object]]
 
@@ -20,13 +21,28 @@ def open_sqlite(journal_mode: str, syncs: bool) -> Engine:
     database.execute(f"pragma synchronous = {'extra' if syncs else 'off'}")
     database.execute(f"pragma journal_mode = {journal_mode}")
     database.execute("pragma wal_autocheckpoint = 50")
+    return table_of(database)
+
+
+def open_turso(syncs: bool) -> Engine:
+    database = importlib.import_module("turso").connect("kv.db", isolation_level=None)
+    database.execute(f"pragma synchronous = {'full' if syncs else 'off'}")
+    return table_of(database)
+
+
+def open_duckdb(_syncs: bool) -> Engine:
+    settings = {"checkpoint_threshold": "64KiB"}
+    return table_of(importlib.import_module("duckdb").connect("duck.db", config=settings))
+
+
+def table_of(database: Any) -> Engine:
     database.execute("create table if not exists kv (key blob primary key, value blob)")
 
     def get(key: bytes) -> bytes | None:
         rows = database.execute("select value from kv where key = ?", (key,)).fetchall()
         return rows[0][0] if rows else None
 
-    return get, lambda key, value: database.execute("replace into kv values (?, ?)", (key, value))
+    return get, lambda key, value: database.execute("insert or replace into kv values (?, ?)", (key, value))
 
 
 def open_lmdb(syncs: bool) -> Engine:
@@ -83,6 +99,8 @@ def main() -> None:
         "sqlite-wal": lambda syncs: open_sqlite("wal", syncs),
         "lmdb": open_lmdb,
         "rocksdb": open_rocksdb,
+        "turso": open_turso,
+        "duckdb": open_duckdb,
     }
     engine, lock = engines[name.removesuffix("-nosync")](not name.endswith("-nosync")), threading.Lock()
     listener = socket.create_server((address, 8080))
