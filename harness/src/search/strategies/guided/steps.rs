@@ -281,9 +281,10 @@ impl Writer<'_> {
         let skipped = if stats.times > 3 * stats.cases { skipped } else { 0 };
         let within_ms = self.patience_ms(link, stats, outage_ms);
         let nodes = if within_ms.is_some() { self.target(link, false).words() } else { watched };
-        // It could fire while another node is down.
+        // It could fire while another node is down, or on several that start together.
+        let starts_alone = stats.while_starting && !self.may_hit_most(Verb::KILL.word);
         if within_ms.is_none()
-            && !stats.while_starting
+            && !starts_alone
             && !self.may_hit_most(&link.fault)
             && self.nodes() > 1
         {

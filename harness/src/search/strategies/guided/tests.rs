@@ -27,6 +27,12 @@ fn scenarios(guided: &Guided, knowledge: &mut Knowledge, known: &[Cause]) -> Vec
     (0..100).filter_map(case).collect()
 }
 
+fn add_rename_at_startup(knowledge: &mut Knowledge) {
+    let event = json!({"kind": "file", "is_after": false, "operation": "rename", "path": "a"});
+    let rename = json!({"event": event, "while_starting": true, "times": 1});
+    knowledge.coverage.add(&[serde_json::from_value(rename).unwrap()], &[], 0);
+}
+
 #[test]
 fn every_cluster_size_gets_valid_scenarios_and_known_causes_are_mostly_avoided() {
     for nodes in [1, 2, 3, 5] {
@@ -152,9 +158,7 @@ fn a_rare_state_is_reached_again_and_gets_other_faults() {
 #[test]
 fn a_node_with_subscribers_catches_up_without_a_crash() {
     let (mut guided, mut knowledge) = calibrated("raft", "--nodes 3");
-    let event = json!({"kind": "file", "is_after": false, "operation": "rename", "path": "a"});
-    let rename = json!({"event": event, "while_starting": true, "times": 1});
-    knowledge.coverage.add(&[serde_json::from_value(rename).unwrap()], &[], 0);
+    add_rename_at_startup(&mut knowledge);
     guided.has_subscriptions = true;
     let mut count = 0;
     for seed in 0..100 {
@@ -179,4 +183,15 @@ fn the_quorum_is_swapped_at_a_file_event_only_if_a_majority_may_crash() {
     });
     assert!(allowed.iter().filter(|it| swap.is_match(it)).count() >= 3, "{allowed:#?}");
     assert!(forbidden.iter().all(|it| !it.contains("the others") && !it.contains("minority")));
+}
+
+#[test]
+fn nodes_that_start_together_lose_power_only_if_all_may() {
+    for (faults, is_allowed) in [("kill,power", true), ("kill,power,-power-all", false)] {
+        let (guided, mut knowledge) = calibrated("raft", &format!("--faults {faults}"));
+        add_rename_at_startup(&mut knowledge);
+        let cases = scenarios(&guided, &mut knowledge, &[]).join(";");
+        let is_at_startup = |step: &str| step.contains("starting") && step.contains("power-off");
+        assert_eq!(cases.split(';').any(is_at_startup), is_allowed, "{faults}");
+    }
 }
