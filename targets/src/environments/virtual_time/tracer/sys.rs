@@ -207,15 +207,12 @@ pub(super) fn trap_calls_except(allowed: &[u32]) -> Result<(), Errno> {
     let queries: [_; 4] = std::array::from_fn(|at| {
         equals(INTERFACE_QUERIES[at] as u32, 3 - at as u8, (at == 3).into())
     });
-    let conditional: [(_, u32, &[_]); 6] = [
+    let conditional: [(_, u32, &[_]); 4] = [
         (libc::SYS_ioctl, 1, &queries),
         // Only a shared mapping can change a file.
         (libc::SYS_mmap, 3, &[has_bits(libc::MAP_SHARED, 0, 1)]),
         (libc::SYS_flock, 1, &[has_bits(libc::LOCK_NB | libc::LOCK_UN, 1, 0)]),
         (libc::SYS_fcntl, 1, &waits),
-        // Only a descriptor can lead to a removed file.
-        (libc::SYS_newfstatat, 3, &[has_bits(libc::AT_EMPTY_PATH, 0, 1)]),
-        (libc::SYS_statx, 2, &[has_bits(libc::AT_EMPTY_PATH, 0, 1)]),
     ];
     for (call, argument, tests) in conditional {
         filter.extend([equals(call as u32, 0, tests.len() as u8 + 3), load(16 + 8 * argument)]);
