@@ -192,14 +192,18 @@ fn log_of_failed_starts(history: &History, op: &EvidenceOp) -> Option<String> {
 mod tests {
     use super::ends_in_crash_loop;
     use checkers::history::jsonl;
+    use serde_json::json;
 
     #[test]
     fn only_a_response_of_the_same_node_ends_its_crash_loop() {
-        let exit = r#"{"process":"nemesis","type":"info","f":"died","value":"exit","node":"n1"}"#;
+        let exit = json!({"process": "nemesis", "type": "info", "f": "died", "node": "n1"});
         for (exits, node, expected) in [(3, "n2", true), (3, "n1", false), (2, "n2", false)] {
-            let read = ["invoke", "ok"]
-                .map(|it| format!(r#"{{"process":0,"type":"{it}","f":"read","node":"{node}"}}"#));
-            let text = format!("{}{}\n", format!("{exit}\n").repeat(exits), read.join("\n"));
+            let write = |kind| json!({"process": 0, "type": kind, "f": "write", "node": node});
+            let events = [vec![exit.clone(); exits], vec![write("invoke"), write("ok")]].concat();
+            let text = String::from_iter(events.into_iter().enumerate().map(|(index, mut it)| {
+                (it["index"], it["time"], it["value"]) = (json!(index), json!(index), json!("x"));
+                it.to_string() + "\n"
+            }));
             let history = jsonl::read(text.as_bytes(), "test").unwrap().history;
             assert_eq!(ends_in_crash_loop(&history), expected, "{text}");
         }
