@@ -2,6 +2,7 @@
 //! everything linked to it once again. A new file is named here and not in `Cargo.toml`.
 
 mod adapt;
+mod crashed;
 mod engine;
 mod plans;
 mod registry;

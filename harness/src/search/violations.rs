@@ -10,13 +10,10 @@ use checkers::reason::Reason;
 use checkers::verdict::{EvidenceOp, Verdict};
 use checkers::watch;
 use nemesis::engine::NOT_RESTARTED;
-use std::collections::BTreeMap;
 use targets::events::mask_line;
 
 /// A system whose messages are random would otherwise have a symptom for each crash.
 const CRASHES_MAX: usize = 8;
-
-const CRASH_LOOP_EXITS: usize = 3;
 
 /// The first occurrence of a symptom in a run.
 pub(super) struct Violation {
@@ -111,9 +108,6 @@ impl Observation {
     }
 
     fn has_lost_a_node(&self) -> bool {
-        if self.history.as_ref().is_some_and(ends_in_crash_loop) {
-            return true;
-        }
         self.history.iter().flat_map(notes).any(|(_, note)| match note {
             Note::Died { how, .. } => {
                 !self.case.spec.restart_crashed || how.starts_with(NOT_RESTARTED)
@@ -156,21 +150,6 @@ fn notes(history: &History) -> impl Iterator<Item = (usize, Note)> {
     events.filter_map(|(index, event)| Some((index, Note::from_event(history, event)?)))
 }
 
-/// Whether a node has kept exiting since the last fault and its last response. If it opens its port
-/// each time, every restart seems to succeed.
-fn ends_in_crash_loop(history: &History) -> bool {
-    let mut exits = BTreeMap::<_, usize>::new();
-    for event in history.events() {
-        match Note::from_event(history, event) {
-            Some(Note::Died { .. }) => *exits.entry(event.node).or_default() += 1,
-            Some(Note::Fault(note)) if note.step == FaultStep::Healed => exits.clear(),
-            None if event.kind == EventType::Ok => _ = exits.remove(&event.node),
-            _ => {}
-        }
-    }
-    exits.values().any(|count| *count >= CRASH_LOOP_EXITS)
-}
-
 /// Why a node has not become ready, if a disk fault has excused the exits that say so.
 fn log_of_failed_starts(history: &History, op: &EvidenceOp) -> Option<String> {
     let name = op.node.as_deref().filter(|_| op.f == "fault")?;
@@ -186,26 +165,4 @@ fn log_of_failed_starts(history: &History, op: &EvidenceOp) -> Option<String> {
     // The first exit is the reaction to the fault itself.
     let last = exits.next().filter(|_| exits.next().is_some())?;
     Some(last.split_once('\n')?.1.replace('\n', " | "))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::ends_in_crash_loop;
-    use checkers::history::jsonl;
-    use serde_json::json;
-
-    #[test]
-    fn only_a_response_of_the_same_node_ends_its_crash_loop() {
-        let exit = json!({"process": "nemesis", "type": "info", "f": "died", "node": "n1"});
-        for (exits, node, expected) in [(3, "n2", true), (3, "n1", false), (2, "n2", false)] {
-            let write = |kind| json!({"process": 0, "type": kind, "f": "write", "node": node});
-            let events = [vec![exit.clone(); exits], vec![write("invoke"), write("ok")]].concat();
-            let text = String::from_iter(events.into_iter().enumerate().map(|(index, mut it)| {
-                (it["index"], it["time"], it["value"]) = (json!(index), json!(index), json!("x"));
-                it.to_string() + "\n"
-            }));
-            let history = jsonl::read(text.as_bytes(), "test").unwrap().history;
-            assert_eq!(ends_in_crash_loop(&history), expected, "{text}");
-        }
-    }
 }

@@ -1,7 +1,7 @@
 //! Restarts nodes that crash, if the roster says so, and gives up on those that keep crashing.
 
 use super::nodes::NodeState;
-use super::{Active, Engine, Stage};
+use super::{Active, Engine, Happened, Stage};
 use crate::fault::Fault;
 use targets::environment::Environment;
 use targets::links::NodeId;
@@ -28,6 +28,8 @@ pub(super) struct Exits {
     /// Those before it last served. They count again only if it soon exits without a fault.
     before_serving: u8,
     is_given_up: bool,
+    /// It was given up after the heal, which reports the other nodes that stay down.
+    needs_report: bool,
     state_since_ms: u64,
     restart_ms: u64,
 }
@@ -75,8 +77,10 @@ impl<E: Environment> Engine<E> {
             return;
         }
         let follows_disk_error = self.deadly_disk(node).is_some();
+        let is_healed = self.is_healed();
         let exits = &mut self.exits[index];
         exits.count(follows_disk_error);
+        exits.needs_report = is_healed && exits.is_given_up;
         exits.restart_ms = self.now_ms + RESTART_DELAY_MS;
         // The next steps would only wait for it.
         self.is_ended |= exits.is_given_up;
@@ -111,6 +115,9 @@ impl<E: Environment> Engine<E> {
             let is_due = self.restart_ms(node).is_some_and(|ms| ms <= self.now_ms);
             if is_due && !self.start(&[node]).is_empty() {
                 self.count_exit(node);
+            }
+            if std::mem::take(&mut self.exits[usize::from(node.0)].needs_report) {
+                self.report(Happened::Died { node, how: NOT_RESTARTED.to_owned() });
             }
         }
     }

@@ -1,0 +1,42 @@
+//! Nodes that exit by themselves, against a cluster in memory.
+
+use crate::support::{Cluster, Process};
+use nemesis::engine::{Engine, EngineOptions, Happened, NOT_RESTARTED};
+use nemesis::ledger::Ledger;
+use nemesis::scenario::Roster;
+use std::time::Duration;
+use targets::environment::NodeEvent;
+use targets::links::NodeId;
+use targets::node_names::NodeLabel;
+use targets::seed::Seed;
+
+#[test]
+fn a_node_is_reported_as_lost_once_and_only_if_it_stays_down() {
+    const HEAL_MS: u64 = 5000;
+    for (exits_ms, expected) in [
+        (&[1000, 1500, 2000][..], 1),
+        (&[6000, 6500, 7000], 1),
+        (&[6000, 6500], 0),
+        (&[6000, 9000, 12_000], 0),
+    ] {
+        let (cluster, stream) = (Cluster::new(3), Seed(1).stream("engine"));
+        let mut roster = Roster::new((0..3).map(NodeLabel::numbered).collect());
+        roster.restarts_crashed = true;
+        let (ledger, options) = (Ledger::in_memory(), EngineOptions::default());
+        let mut engine = Engine::new(cluster.clone(), Vec::new(), ledger, stream, options).unwrap();
+        engine.follow(Vec::new(), roster, None);
+        let mut reports = Vec::new();
+        for now_ms in (0..15_000).step_by(10) {
+            cluster.with(|state| state.now_ns = now_ms * 1_000_000);
+            if exits_ms.contains(&now_ms) {
+                cluster.with(|state| state.processes[0] = Process::Dead);
+                cluster.say(NodeId(0), NodeEvent::Died { how: "exit code 1".to_owned() });
+            } else if now_ms == HEAL_MS {
+                engine.begin_heal();
+            }
+            reports.extend(engine.poll(Duration::from_millis(now_ms)));
+        }
+        reports.retain(|it| matches!(it, Happened::Died { how, .. } if how == NOT_RESTARTED));
+        assert_eq!(reports.len(), expected, "{exits_ms:?}");
+    }
+}
