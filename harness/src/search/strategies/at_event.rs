@@ -70,9 +70,9 @@ impl EventStep<'_> {
         let event = stats.event.to_string().replacen(' ', ordinal, 1);
         let event =
             if self.nodes.is_empty() { event } else { format!("{event} on {}", self.nodes) };
+        let event = if stats.while_starting { format!("{event} while starting") } else { event };
         let when = match self.within_ms {
             Some(ms) => format!("{event} within {ms}ms or skip"),
-            None if stats.while_starting => format!("meanwhile {event} while starting"),
             None => format!("meanwhile {event}"),
         };
         let fault = format!("{action}{survivors} for {length_ms}ms");

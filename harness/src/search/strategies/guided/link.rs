@@ -2,6 +2,7 @@
 //!
 //! Times are percentages of the failover time, so a stored chain fits another machine or build.
 
+use nemesis::scenario::Roster;
 use serde::{Deserialize, Serialize};
 
 pub(super) const LINKS_MAX: usize = 10;
@@ -26,7 +27,7 @@ pub(super) struct Link {
 impl Link {
     /// Whether it waits for its event while the previous fault lasts, however infrequent that is.
     pub(super) fn waits_during_outage(&self) -> bool {
-        self.event().is_some() && self.target == Target::Another
+        self.event().is_some() && matches!(self.target, Target::Another | Target::LastCandidate)
     }
 
     /// The name of the event that it waits for.
@@ -68,10 +69,12 @@ pub(super) enum Target {
     Followers,
     Others,
     All,
+    /// One fixed node, so that a link can refer to it after faults on other nodes.
+    LastCandidate,
 }
 
 impl Target {
-    pub(super) fn words(self) -> &'static str {
+    pub(super) fn words(self, roster: &Roster) -> &str {
         match self {
             Self::Any => "any",
             Self::Leader => "the leader",
@@ -84,6 +87,10 @@ impl Target {
             Self::Followers => "the followers",
             Self::Others => "the others",
             Self::All => "all",
+            Self::LastCandidate => {
+                let node = roster.victims().into_iter().rfind(|it| roster.candidates.contains(it));
+                node.map_or("any", |it| &roster.labels[usize::from(it.0)].name)
+            }
         }
     }
 

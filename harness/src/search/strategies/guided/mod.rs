@@ -47,7 +47,7 @@ const CATCH_UP_PERCENT: u64 = 22;
 const SUBSCRIBED_PERCENT: u64 = 75;
 
 /// The share of its other cases that swap the quorum at a file event.
-const QUORUM_SWAP_PERCENT: u64 = 15;
+const QUORUM_SWAP_PERCENT: u64 = 21;
 
 /// The share of the rest that aim at rare events, and of the others, that of mutations.
 const AIMED_PERCENT: u64 = 25;

@@ -79,7 +79,7 @@ impl Writer<'_> {
         let mut steps = Steps::default();
         for link in crashes {
             let (lines, nodes) = match link.target {
-                Target::Same => (&mut steps.after_first_fault, link.target.words()),
+                Target::Same => (&mut steps.after_first_fault, link.target.words(self.roster)),
                 _ => (&mut steps.lines, ""),
             };
             lines.extend(self.step_at_event(link, nodes, LENGTH_MS_MIN, 0));
@@ -129,6 +129,9 @@ impl Writer<'_> {
 
     /// How long the scenario waits for an event; nothing if it goes on meanwhile.
     fn patience_ms(&self, link: &Link, stats: &EventStats, outage_ms: u64) -> Option<u64> {
+        if link.target == Target::LastCandidate {
+            return Some(outage_ms.max(self.failover_ms));
+        }
         if link.waits_during_outage() && !stats.while_starting {
             return Some((outage_ms - outage_ms / OUTAGE_PARTS).max(self.failover_ms / 2));
         }
@@ -198,7 +201,9 @@ impl Writer<'_> {
         steps.active_classes.extend(class.map(String::from));
         match link.start {
             Start::Event { .. } if link.target == Target::Same => steps.wait(steps.previous_ms),
-            _ if link.waits_during_outage() => steps.wait(steps.previous_ms / OUTAGE_PARTS),
+            Start::Event { .. } if link.target == Target::Another => {
+                steps.wait(steps.previous_ms / OUTAGE_PARTS);
+            }
             Start::Event { .. } => {}
             _ if steps.remaining_ms == 0 => {}
             Start::NewLeader if self.profile.has_leader => {
@@ -228,8 +233,10 @@ impl Writer<'_> {
             let target = self.target(link, name == CUT);
             let step = match (name == CUT, target) {
                 (true, Target::Leader) => format!("cut the leader from a follower {length}"),
-                (true, _) => format!("cut {} from any {length}", target.words()),
-                _ => format!("{word} {}{} {length}", target.words(), self.survivors(word)),
+                (true, _) => format!("cut {} from any {length}", target.words(self.roster)),
+                _ => {
+                    format!("{word} {}{} {length}", target.words(self.roster), self.survivors(word))
+                }
             };
             let is_avoided = Cause::new(word, target.is_majority()).includes_any(self.avoided);
             return (self.profile.allows_step(verb.on_one) && !is_avoided).then_some(step);
@@ -254,7 +261,7 @@ impl Writer<'_> {
             && (fault.feature != Some(Feature::Membership)
                 || self.roster.members == self.roster.victims())
         {
-            format!("{name} on {} {length}", self.target(link, true).words())
+            format!("{name} on {} {length}", self.target(link, true).words(self.roster))
         } else {
             format!("{name} {length}")
         })
@@ -280,7 +287,8 @@ impl Writer<'_> {
         // The second occurrence of a rare event may never come.
         let skipped = if stats.times > 3 * stats.cases { skipped } else { 0 };
         let within_ms = self.patience_ms(link, stats, outage_ms);
-        let nodes = if within_ms.is_some() { self.target(link, false).words() } else { watched };
+        let nodes =
+            if within_ms.is_some() { self.target(link, false).words(self.roster) } else { watched };
         // It could fire while another node is down, or on several that start together.
         let starts_alone = stats.while_starting && !self.may_hit_most(Verb::KILL.word);
         if within_ms.is_none()

@@ -186,6 +186,17 @@ fn the_quorum_is_swapped_at_a_file_event_only_if_a_majority_may_crash() {
 }
 
 #[test]
+fn the_quorum_is_swapped_while_a_node_catches_up() {
+    let swap = "kill n3 for [^;]+; wait [^;]+; kill a minority for [^;]+; before rename a on n3 \
+                while starting within [^;]+ then kill for 20ms; kill the others";
+    let (guided, mut knowledge) = calibrated("raft", "--faults kill");
+    (0..10).for_each(|_| add_rename_at_startup(&mut knowledge));
+    knowledge.coverage.events.retain(|_, stats| stats.while_starting);
+    let cases = scenarios(&guided, &mut knowledge, &[]).join("\n");
+    assert!(regex::Regex::new(swap).unwrap().is_match(&cases), "{cases}");
+}
+
+#[test]
 fn nodes_that_start_together_lose_power_only_if_all_may() {
     for (faults, is_allowed) in [("kill,power", true), ("kill,power,-power-all", false)] {
         let (guided, mut knowledge) = calibrated("raft", &format!("--faults {faults}"));
