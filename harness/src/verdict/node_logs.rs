@@ -67,7 +67,7 @@ impl CrashLogs {
         logs_of(nodes, node)
             .into_iter()
             .filter_map(read)
-            .flat_map(|tail| excerpt(&tail, true))
+            .flat_map(|tail| excerpt(&abbreviate_directory(&tail, nodes), true))
             .collect()
     }
 
@@ -75,6 +75,17 @@ impl CrashLogs {
         let start = self.text_ends.insert(node, log.len()).filter(|end| *end <= log.len());
         excerpt(tail_of(log, start.unwrap_or(0)), true)
     }
+}
+
+/// The length of a run's directory varies. If it decided where a long line is cut, one crash would
+/// have several messages.
+fn abbreviate_directory(log: &str, directory: &Path) -> String {
+    let paths = [fs::canonicalize(directory), std::path::absolute(directory)];
+    let abbreviate = |line: &str| {
+        let paths = paths.iter().flatten().filter(|_| line.len() > LINE_CHARS_MAX);
+        paths.fold(line.to_owned(), |line, path| line.replace(&*path.to_string_lossy(), "/..."))
+    };
+    log.split_inclusive('\n').map(abbreviate).collect()
 }
 
 fn tail_of(log: &str, start: usize) -> &str {
@@ -249,6 +260,19 @@ mod tests {
         log += &format!("panic: no snapshot (not found)\n{trace}");
         assert_eq!(logs.read_text(&log, NodeId(0))[0], "panic: no snapshot (not found)");
         assert_eq!(logs.read_text(&(log + "serving\n"), NodeId(0)), ["serving"]);
+    }
+
+    #[test]
+    fn the_directory_of_a_run_does_not_change_the_message_of_a_crash() {
+        let store = tempfile::tempdir().unwrap();
+        for length in [1, 150, 160, 200] {
+            let nodes = store.path().join("x".repeat(length));
+            let log = format!("cannot read {}/n1/data/db because it is short", nodes.display());
+            std::fs::create_dir_all(nodes.join("n1")).unwrap();
+            std::fs::write(nodes.join("n1/stderr.log"), log).unwrap();
+            let line = &CrashLogs::default().read(&nodes, NodeId(0))[0];
+            assert_eq!(targets::events::mask_line(line), "cannot read * because it is short");
+        }
     }
 
     #[test]
