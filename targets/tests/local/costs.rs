@@ -55,7 +55,11 @@ pub(crate) fn measure(enclosed: Enclosed, folder: &Path) {
         let mut local = Local::build(spec).unwrap();
         if has_faults {
             local.follow_clocks();
-            local.add_disks().unwrap();
+            // An ordinary user may be denied /dev/fuse.
+            if let Err(error) = local.add_disks() {
+                println!("disk {what}: not measured: {error}");
+                continue;
+            }
         }
         local.start(FIRST).unwrap();
         let print = |local: &mut Local, clock: &str| {
