@@ -14,12 +14,10 @@
 //! wrong answer of some reads, and counts who decided, legal or not, and what the slowest took.
 
 use checkers::budget::Budget;
-use checkers::history::import::{self, Format, ImportOptions};
 use checkers::history::{Event, EventType, History, Process, Value};
 use checkers::linearizable::{self, Live, Object, Semantics};
 use checkers::verdict::{Judgement, Verdict};
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 const ROUNDS: usize = 3;
@@ -62,9 +60,6 @@ fn main() {
         survey(&Shape { infos: 10, ..cas }, 50, true);
         survey(&Shape { operations: 100_000, ..cas }, 25, true);
         survey(&Shape { clients: 50, ..cas }, 6, true);
-    }
-    if wanted.iter().all(|word| "porcupine".contains(word.as_str())) {
-        porcupine();
     }
     if wanted.iter().all(|word| "stream".contains(word.as_str())) {
         stream(false);
@@ -141,42 +136,6 @@ fn with_answer(calls: &[Call], at: usize, value: Value, short: bool) -> Vec<Call
         calls[invoke.expect("it was invoked")..at].rotate_left(1);
     }
     calls
-}
-
-/// The etcd logs of the corpus, where they are: all of them, and the slowest.
-fn porcupine() {
-    let beside = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/corpus");
-    let corpus = std::env::var_os("TRIBUNAL_CORPUS").map_or_else(beside, PathBuf::from);
-    let Ok(folder) = std::fs::read_dir(corpus.join("porcupine/jepsen")) else { return };
-    let mut logs: Vec<PathBuf> = folder.flatten().map(|entry| entry.path()).collect();
-    logs.sort();
-    let mut costs: Vec<(f64, PathBuf)> = Vec::new();
-    for log in logs {
-        let bytes = std::fs::read(&log).expect("a file of the corpus");
-        let name = log.display().to_string();
-        let options = ImportOptions::default();
-        let history = import::read(&*bytes, &name, Format::JepsenLog, options)
-            .expect("a history of the corpus")
-            .history;
-        let (seconds, _) = median(|| judge(&history, &Semantics::PORCUPINE));
-        costs.push((seconds, log));
-    }
-    costs.sort_by(|a, b| b.0.total_cmp(&a.0));
-    let sum: f64 = costs.iter().map(|cost| cost.0).sum();
-    println!("{} etcd logs: {sum:.3} s in sum; the slowest:", costs.len());
-    for (seconds, log) in costs.iter().take(5) {
-        println!("{seconds:.3} s {}", log.file_name().unwrap_or_default().display());
-    }
-    let bad = corpus.join("porcupine/kv/c50-bad.txt");
-    let bytes = std::fs::read(&bad).expect("a file of the corpus");
-    let name = bad.display().to_string();
-    let history = import::read(&*bytes, &name, Format::Edn, ImportOptions::default())
-        .expect("a history of the corpus")
-        .history;
-    let semantics = Semantics::PORCUPINE;
-    let (seconds, judgement) =
-        median(|| linearizable::check("", &history, Object::Kv, &semantics, &Budget::default()));
-    println!("c50-bad: {} in {seconds:.3} s, with evidence", judgement.verdict.word());
 }
 
 /// The rows of the table.

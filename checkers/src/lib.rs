@@ -9,38 +9,37 @@
 //!   history.jsonl --> history::jsonl --> History --> pairing --> checker --> Verdict + Evidence
 //! ```
 
-pub mod assertions;
-pub mod budget;
-mod compat;
+#[doc(hidden)]
+pub mod audit;
 pub mod consistency;
-pub mod crashes;
 pub mod elections;
 pub mod final_state;
-pub mod history;
-pub mod integrity;
 pub mod invariants;
-pub mod linearizable;
 pub mod liveness;
-mod nearly_sorted;
+#[doc(hidden)]
+pub mod majority;
 pub mod progress;
-pub mod provenance;
-pub mod reason;
 pub mod recovery;
-pub mod service;
-pub mod stats;
-pub mod still_answering;
-#[cfg(test)]
-mod test_history;
-pub mod transactions;
+mod roll_call;
+#[doc(hidden)]
+pub mod signature;
 pub mod user_checker;
-pub mod vacuity;
-pub mod verdict;
-pub mod watch;
-mod words;
 
 #[doc(hidden)]
-pub use compat::sorting;
+pub use checkers_core::sorting;
+#[doc(inline)]
+pub use checkers_core::{
+    assertions, budget, crashes, history, integrity, provenance, reason, service, stats,
+    still_answering, vacuity, verdict, watch,
+};
+#[doc(inline)]
+pub use checkers_linearizable as linearizable;
+#[doc(inline)]
+pub use checkers_transactions as transactions;
+
+use checkers_core::{evidence_ops, nearly_sorted, timeline, words};
 
 #[cfg(test)]
-#[path = "../tests/support/prerequisite.rs"]
-mod prerequisite;
+#[allow(dead_code, reason = "the tests of two crates share it")]
+#[path = "../tests/support/test_history.rs"]
+mod test_history;

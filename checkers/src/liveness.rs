@@ -22,6 +22,7 @@
 use crate::history::notes::{FaultNote, FaultStep, Note, Phase};
 use crate::history::pairing::{self, Operation};
 use crate::history::{Event, EventType, History, Symbol};
+use crate::sorting::SharedSort;
 use crate::stats;
 use crate::verdict::{Evidence, EvidenceOp, Judgement, LeadersSeen, SilenceEvidence, Verdict};
 use crate::words::{quoted, seconds};
@@ -329,7 +330,7 @@ impl Silence<'_> {
             *counts.entry(self.error(attempt.at).unwrap_or("no answer")).or_default() += 1;
         }
         let mut errors: Vec<(&str, u64)> = counts.into_iter().collect();
-        errors.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+        errors.shared_sort_by_key(|(_, count)| std::cmp::Reverse(*count));
         errors.truncate(ERRORS_MAX);
         errors.into_iter().map(|(e, count)| (quoted(e, TEXT_CHARS_MAX), count)).collect()
     }

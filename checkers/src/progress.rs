@@ -11,13 +11,12 @@
 //! mostly an outage is `unknown`. Only a deadline from the user makes an outage a violation: a
 //! slow machine can cause one too.
 
-use crate::history::notes::{FaultStep, Note, Phase};
+use crate::evidence_ops::evidence_at;
 use crate::history::{Event, EventType, History, Value};
-use crate::invariants::evidence_at;
 use crate::reason::Reason;
+use crate::timeline::{Span, Timeline, length, overlap};
 use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
-use std::collections::BTreeSet;
 
 const SECOND_NS: u64 = 1_000_000_000;
 
@@ -45,9 +44,6 @@ const ERROR_CHARS_MAX: usize = 80;
 const LOCK_HELD: &str = "held";
 
 const ADVICE: &str = "see the logs of the nodes, or use a longer --fault-interval or --op-timeout";
-
-/// From and until, in nanoseconds since the run began.
-type Span = (u64, u64);
 
 /// Judges progress. `reads` are the functions that change nothing, and `planned` is how many
 /// operations the main phase was to have. With `recovery_ms`, an outage that goes on for longer
@@ -134,69 +130,6 @@ pub(crate) fn has_write_step(history: &History, argument: Value) -> bool {
     let Value::Interned(steps) = argument else { return false };
     let steps = history.text(steps);
     steps.contains("\"append\"") || steps.contains("\"w\"")
-}
-
-fn length((from_ns, until_ns): Span) -> u64 {
-    until_ns.saturating_sub(from_ns)
-}
-
-fn overlap(one: Span, other: Span) -> Span {
-    (one.0.max(other.0), one.1.min(other.1))
-}
-
-pub(crate) struct Timeline {
-    main: Span,
-    /// The periods without any fault in force, in order; the last one outlasts the main phase.
-    fault_free: Vec<Span>,
-    pub(crate) first_fault_ns: u64,
-    /// When the last fault was healed; nothing if one is in force.
-    pub(crate) healed_ns: Option<u64>,
-}
-
-impl Timeline {
-    pub(crate) fn of(history: &History) -> Self {
-        let end_ns = history.events().last().map_or(0, |event| event.time_ns);
-        let (mut main, mut fault_free) = ((0, end_ns), Vec::new());
-        let (mut in_force, mut free_since_ns) = (BTreeSet::new(), 0);
-        let mut first_fault_ns = u64::MAX;
-        for event in history.notes().iter().map(|index| &history.events()[*index as usize]) {
-            match Note::from_event(history, event) {
-                Some(Note::Phase(Phase::Main)) => main.0 = event.time_ns,
-                Some(Note::Phase(Phase::Heal)) => main.1 = event.time_ns,
-                Some(Note::Fault(note)) => match note.step {
-                    FaultStep::Asked => {
-                        if in_force.is_empty() {
-                            fault_free.push((free_since_ns, event.time_ns));
-                        }
-                        first_fault_ns = first_fault_ns.min(event.time_ns);
-                        in_force.insert(note.id);
-                    }
-                    FaultStep::Healed | FaultStep::Skipped if in_force.remove(&note.id) => {
-                        free_since_ns = event.time_ns;
-                    }
-                    _ => {}
-                },
-                _ => {}
-            }
-        }
-        fault_free.extend(in_force.is_empty().then_some((free_since_ns, end_ns)));
-        Self {
-            main,
-            fault_free,
-            first_fault_ns,
-            healed_ns: in_force.is_empty().then_some(free_since_ns),
-        }
-    }
-
-    fn fault_free_within(&self, span: Span) -> impl Iterator<Item = Span> {
-        let first = self.fault_free.partition_point(|free| free.1 < span.0);
-        let periods = self.fault_free[first..].iter().take_while(move |free| free.0 <= span.1);
-        periods.map(move |free| overlap(*free, span))
-    }
-
-    pub(crate) fn fault_free_ns(&self, span: Span) -> u64 {
-        self.fault_free_within(span).map(length).sum()
-    }
 }
 
 /// A time in which every attempt failed.

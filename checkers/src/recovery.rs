@@ -9,13 +9,15 @@
 //! Reads and writes are judged separately, since a system may stay read-only. A single node that
 //! does not rejoin shows in the final reads.
 
+use crate::evidence_ops::evidence_at;
 use crate::final_state::FinalState;
 use crate::history::notes::{Note, Phase};
-use crate::history::{EventType, History, Process, Symbol};
-use crate::invariants::evidence_at;
-use crate::progress::{Timeline, has_write_step};
+use crate::history::{Event, EventType, History, Process, Symbol};
+use crate::progress::has_write_step;
 use crate::reason::Reason;
-use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
+use crate::roll_call::RollCall;
+use crate::timeline::Timeline;
+use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,7 +26,7 @@ use std::time::Duration;
 pub const CHECKER: &str = "recovery";
 
 /// So many failures in a row are no coincidence, even where most nodes refuse by design.
-const FAILURES_MIN: u64 = 20;
+pub(crate) const FAILURES_MIN: u64 = 20;
 
 const ERROR_CHARS_MAX: usize = 80;
 
@@ -119,25 +121,33 @@ impl Expectation {
         outages
     }
 
+    /// Whether the operation of this event changes nothing.
+    #[doc(hidden)]
+    pub fn is_read(&self, history: &History, event: &Event) -> bool {
+        let f = history.text(event.f);
+        self.reads.contains(&f) && !(f == "txn" && has_write_step(history, event.value))
+    }
+
+    /// Whether this event shows that the system serves.
+    #[doc(hidden)]
+    pub fn is_answer(&self, event: &Event) -> bool {
+        event.kind == EventType::Ok || event.kind == EventType::Fail && self.accepts_refusals
+    }
+
     /// Goes back to the last success of reads, or of writes.
     fn trailing_failures(&self, history: &History, is_of_reads: bool) -> Option<Outage> {
-        let reads: Vec<Symbol> = self.reads.iter().filter_map(|f| history.symbols.get(f)).collect();
-        let txn = history.symbols.get("txn");
         let settled = history.notes().iter().map(|index| *index as usize).find(|index| {
             let note = Note::from_event_unless_fault(history, &history.events()[*index]);
             note == Some(Note::Phase(Phase::Settle))
         });
         let mut outage = Outage { is_of_reads, ..Outage::default() };
         for (index, event) in history.events().iter().enumerate().rev() {
-            let is_read = reads.contains(&event.f)
-                && !(Some(event.f) == txn && has_write_step(history, event.value));
-            if event.process == Process::NEMESIS || is_read != is_of_reads {
+            if event.process == Process::NEMESIS || self.is_read(history, event) != is_of_reads {
                 continue;
             }
-            let is_refusal = event.kind == EventType::Fail && self.accepts_refusals;
             if event.kind == EventType::Invoke {
                 outage.attempts.get_or_insert([index; 2])[0] = index;
-            } else if event.kind == EventType::Ok || is_refusal {
+            } else if self.is_answer(event) {
                 // Final reads are repeated only where they fail, which is no outage.
                 let is_final = settled.is_some_and(|settled| index > settled);
                 return (outage.failures > 0 && !is_final).then_some(outage);
@@ -147,7 +157,8 @@ impl Expectation {
                 outage.nodes.extend(event.node);
             }
         }
-        None
+        let has_served = || RollCall::baseline(history).is_some_and(|it| !it.serving.is_empty());
+        (is_of_reads && outage.failures > 0 && has_served()).then_some(outage)
     }
 
     /// Judges whether the system served again in time; with a final state, also each node.
@@ -156,15 +167,21 @@ impl Expectation {
         let missed = outages.filter(|outage| outage.exceeds(self.deadline));
         let of_system = missed.map(|outage| self.judge_outage(target, history, &outage));
         let of_node = state.and_then(|state| self.judge_absent_node(history, state));
-        let reason =
-            if self.may_have_lost_setup { Reason::SetupMayBeLost } else { Reason::NotRecovered };
         let judgement = Judgement {
             checker: CHECKER.to_owned(),
             claim: format!("{target} serves again after its faults are healed"),
             verdict: of_system.chain(of_node).fold(Verdict::Valid, Verdict::merge),
             figures: vec![("s allowed".to_owned(), self.deadline.as_secs().to_string())],
         };
-        judgement.with_reason(reason)
+        let healed_ns = Timeline::of(history).last_heal_ns();
+        let last_success = history.events().iter().rfind(|event| event.kind == EventType::Ok);
+        judgement
+            .with_reason(self.reason())
+            .skipped_if(healed_ns.is_none(), "the run has no faults, or did not heal them all")
+            .skipped_if(
+                last_success.map(|event| event.time_ns) < healed_ns,
+                "no operation succeeded after the last fault",
+            )
     }
 
     fn judge_outage(&self, target: &str, history: &History, outage: &Outage) -> Verdict {
@@ -176,7 +193,11 @@ impl Expectation {
         );
         let doubt = (outage.nodes.len() < self.nodes)
             .then_some("the clients did not try every node: use --ask random");
-        self.verdict(history, sentence, outage.attempts.into_iter().flatten().collect(), doubt)
+        self.verdict(
+            sentence,
+            evidence_at(history, outage.attempts.into_iter().flatten().collect()),
+            doubt,
+        )
     }
 
     fn judge_absent_node(&self, history: &History, state: &FinalState) -> Option<Verdict> {
@@ -191,26 +212,31 @@ impl Expectation {
             true => (Duration::from_nanos(node.silent_ns) < self.deadline).then_some(MAY_BE_SLOW),
             false => Some("if it is a standby that blocks reads, use --check convergence=false"),
         };
-        Some(self.verdict(history, sentence, node.attempts.into(), doubt))
+        Some(self.verdict(sentence, evidence_at(history, node.attempts.into()), doubt))
     }
 
-    fn verdict(
+    /// Why a missed deadline is only unknown.
+    pub(crate) fn reason(&self) -> Reason {
+        if self.may_have_lost_setup { Reason::SetupMayBeLost } else { Reason::NotRecovered }
+    }
+
+    /// The verdict on a missed deadline.
+    pub(crate) fn verdict(
         &self,
-        history: &History,
         sentence: String,
-        attempts: Vec<usize>,
+        attempts: Vec<EvidenceOp>,
         doubt: Option<&str>,
     ) -> Verdict {
         let doubt = self.may_have_lost_setup.then_some(MAY_HAVE_LOST_SETUP).or(doubt);
         if let Some(advice) = doubt.or((!self.is_binding).then_some(MAY_BE_SLOW)) {
             return Verdict::Unknown { why: format!("{sentence} ({advice})") };
         }
-        let evidence = OrderEvidence::of(None, evidence_at(history, attempts), sentence);
+        let evidence = OrderEvidence::of(None, attempts, sentence);
         Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
     }
 }
 
-fn describe_error(history: &History, error: Option<Symbol>) -> String {
+pub(crate) fn describe_error(history: &History, error: Option<Symbol>) -> String {
     let error = error.map_or("no response", |error| history.text(error));
     format!("the last error is \"{}\"", quoted(error, ERROR_CHARS_MAX))
 }

@@ -2,8 +2,8 @@
 //! result becomes the last note of the history: checking a stored run never executes anything.
 
 use crate::budget::Budget;
+use crate::evidence_ops::evidence_at;
 use crate::history::{Datum, Event, EventType, History, Process, Symbols};
-use crate::invariants::evidence_at;
 use crate::service::Attempt;
 use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use crate::words::quoted;

@@ -11,20 +11,29 @@
 
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
-mod backends;
-pub mod case;
-pub mod cli;
-pub mod commands;
 mod compat;
-mod config;
-mod control;
-pub mod exit;
-mod run;
-mod search;
-pub mod store;
-pub mod suite;
-mod terminal;
-mod verdict;
+
+pub mod case {
+    //! A case: everything that decides a run.
+
+    pub use crate::compat::case::{Case, from_words, of_record};
+    pub(crate) use harness_case::case::{CaseDraft, TestCase};
+    pub use harness_case::case::{Part, RunPart, ScriptedOp};
+}
+
+pub mod commands {
+    //! The commands of the program.
+
+    pub use crate::compat::commands::execute;
+    pub(crate) use harness_commands::{dispatch, run_with};
+}
+
+#[doc(inline)]
+pub use {
+    harness_case::{cli, suite},
+    harness_config::exit,
+    harness_store as store,
+};
 
 pub use backends::ssh::inventory;
 #[doc(hidden)]
@@ -41,9 +50,15 @@ pub use terminal::{colour, output, progress, screen, shell, suggest};
 pub use verdict::watch;
 
 use cli::invocation::Invocation;
+use harness_case::backends;
+use harness_config::{config, control, terminal};
+use harness_run::{run, verdict};
+use harness_search as search;
 use std::process::ExitCode;
 use targets::catalogue::{self, Target};
 use targets::environments::docker::gate;
+
+harness_config::define_version!(env!("TRIBUNAL_BUILD_COMMIT"));
 
 /// What a shell expects of wrong usage; clap's own 2 means "unknown" here.
 const USAGE: u8 = 64;

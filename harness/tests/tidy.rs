@@ -10,6 +10,8 @@
 mod backends;
 #[path = "tidy/circles.rs"]
 mod circles;
+#[path = "tidy/crates.rs"]
+mod crates;
 #[path = "tidy/pages.rs"]
 mod pages;
 #[path = "tidy/seam.rs"]
@@ -18,39 +20,33 @@ mod seam;
 mod skips;
 
 use circles::circles;
+use crates::{ARROWS, crate_directories};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 const COLUMNS_MAX: usize = 100;
 
-/// The only arrows that are allowed.
-const ARROWS: &[(&str, &[&str])] = &[
-    ("checkers", &[]),
-    ("reports", &["checkers"]),
-    ("targets", &["checkers"]),
-    ("nemesis", &["targets"]),
-    ("workloads", &["checkers", "targets"]),
-    ("harness", &["checkers", "reports", "targets", "nemesis", "workloads"]),
-];
-
 /// Crates, and folders of other crates, whose code sees neither clock nor random state.
 const PURE: &[&str] = &[
     "checkers/src",
+    "checkers/core/src",
+    "checkers/linearizable/src",
+    "checkers/transactions/src",
     "reports/src",
     "workloads/src",
     "nemesis/src/plan.rs",
-    "targets/src/core/interfaces",
-    "targets/src/core/parts",
-    "targets/src/systems",
-    "targets/src/core/links",
-    "targets/src/environments/sim",
-    "targets/src/core/node_clock.rs",
-    "targets/src/core/protocol.rs",
-    "targets/src/core/seed.rs",
-    "harness/src/run/runner/scheduler.rs",
-    "harness/src/run/runner/script.rs",
-    "harness/src/search/shrink/ddmin.rs",
+    "targets/core/src/interfaces",
+    "targets/core/src/replica_history.rs",
+    "targets/systems/src",
+    "targets/core/src/links",
+    "targets/core/src/sim",
+    "targets/core/src/node_clock.rs",
+    "targets/core/src/protocol.rs",
+    "targets/core/src/seed.rs",
+    "harness/run/src/run/runner/scheduler.rs",
+    "harness/run/src/run/runner/script.rs",
+    "harness/search/src/shrink/ddmin.rs",
 ];
 
 /// What pure code must not say, and what to say instead.
@@ -105,33 +101,9 @@ fn assert_none(complaints: &[String]) {
 }
 
 #[test]
-fn rooms_depend_on_one_another_only_along_the_arrows() {
-    let mut complaints = Vec::new();
-    let mut rooms: Vec<&str> = ARROWS.iter().map(|(room, _)| *room).collect();
-    rooms.push("tribunal"); // the package in harness/
-    for (room, allowed) in ARROWS {
-        let text = fs::read_to_string(root().join(room).join("Cargo.toml")).unwrap();
-        let manifest: toml::Table = text.parse().unwrap();
-        for table in ["dependencies", "dev-dependencies", "build-dependencies"] {
-            let Some(table) = manifest.get(table).and_then(toml::Value::as_table) else { continue };
-            for name in table.keys().filter(|name| rooms.contains(&name.as_str())) {
-                if !allowed.contains(&name.as_str()) {
-                    complaints.push(format!("{room} must not depend on {name}"));
-                }
-            }
-            let pure = ["checkers", "reports", "workloads"].contains(room);
-            if pure && table.contains_key("tokio") {
-                complaints.push(format!("{room} is pure and must not see tokio"));
-            }
-        }
-    }
-    assert_none(&complaints);
-}
-
-#[test]
 fn every_dependency_says_why_it_is_there() {
     let mut complaints = Vec::new();
-    for (room, _) in ARROWS {
+    for room in &crate_directories() {
         let text = fs::read_to_string(root().join(room).join("Cargo.toml")).unwrap();
         let mut reasons: BTreeMap<&str, bool> = BTreeMap::new();
         let section = text.split("[dependencies]").nth(1).unwrap_or_default();
@@ -145,7 +117,7 @@ fn every_dependency_says_why_it_is_there() {
             before = line;
         }
         for (name, reason) in reasons {
-            let own = ARROWS.iter().any(|(room, _)| *room == name);
+            let own = ARROWS.iter().any(|(room, _)| name.split('-').next() == Some(room));
             let plain = ["rand_core", "serde", "thiserror"].contains(&name);
             if !reason && !own && !plain {
                 complaints.push(format!("{room}/Cargo.toml: {name} has no reason beside it"));
@@ -230,21 +202,6 @@ fn pure_code_sees_no_clock_no_files_and_no_random_state() {
     assert_none(&complaints);
 }
 
-/// An unoptimised crate also slows the crates that reuse its copies of generic code.
-#[test]
-fn installed_builds_optimise_every_crate_for_speed() {
-    let manifest = fs::read_to_string(root().join("Cargo.toml")).expect("the workspace has one");
-    let manifest: toml::Table = manifest.parse().expect("cargo reads it");
-    let profiles = &manifest["profile"];
-    assert_eq!(profiles["release"]["opt-level"].as_integer(), Some(3));
-    assert_eq!(profiles["dist"]["inherits"].as_str(), Some("release"));
-    assert!(profiles["dist"].get("opt-level").is_none());
-    assert!(profiles.get("bench").is_none(), "benchmarks measure the release profile");
-    for profile in ["release", "dist"] {
-        assert!(profiles[profile].get("package").is_none(), "{profile} has per-crate overrides");
-    }
-}
-
 #[test]
 fn unsafe_and_unwrap_keep_to_their_places() {
     let mut complaints = Vec::new();
@@ -277,13 +234,14 @@ fn product_code_is_what_stands_before_the_tests() {
 fn the_parts_of_a_module_use_each_other_in_one_direction() {
     let files = files();
     let mut complaints = Vec::new();
-    for (room, _) in ARROWS {
+    for room in crate_directories() {
         let sources = format!("{room}/src/");
         let of_room = files
             .iter()
             .filter_map(|(name, text)| Some((name.strip_prefix(&sources)?, text.as_str())));
         // In the harness, adapters use every module, so that importing one makes a cycle.
-        let of_room = of_room.filter(|it| *room == "harness" || !it.0.starts_with("compat/"));
+        let of_room =
+            of_room.filter(|it| room.starts_with("harness") || !it.0.starts_with("compat/"));
         complaints.extend(circles(of_room).into_iter().map(|circle| format!("{room}: {circle}")));
     }
     assert_none(&complaints);

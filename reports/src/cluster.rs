@@ -5,6 +5,7 @@ use crate::happenings::{Fault, Happenings};
 use crate::operations::{Operations, Outcome};
 use crate::{RunContext, RunFacts, text};
 use checkers::history::notes::Phase;
+use checkers::sorting::SharedSort;
 
 /// A history from another tool may name any number of nodes.
 const NODES_MAX: usize = 32;
@@ -191,7 +192,7 @@ fn node_names(
         if names.iter().all(|name| numbered.contains(name)) {
             names = numbered;
         }
-        names.sort_by(|a, b| (a.len(), a).cmp(&(b.len(), b)));
+        names.shared_sort_by(|a, b| (a.len(), a).cmp(&(b.len(), b)));
         names.dedup();
     }
     names.truncate(NODES_MAX);

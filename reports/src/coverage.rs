@@ -7,6 +7,7 @@ use crate::recovery::Clockwork;
 use crate::series::Quantiles;
 use crate::text;
 use checkers::history::Symbol;
+use checkers::sorting::SharedSort;
 use checkers::verdict::{Judgement, Verdict};
 use rustc_hash::FxHashMap;
 
@@ -146,7 +147,7 @@ fn group_rows(
             }
         })
         .collect();
-    rows.sort_by(|a, b| a.name.cmp(&b.name));
+    rows.shared_sort_by(|a, b| a.name.cmp(&b.name));
     rows
 }
 
@@ -164,7 +165,7 @@ fn node_rows(operations: &Operations<'_>, nodes: FxHashMap<Symbol, Group>) -> Ta
 fn error_rows(operations: &Operations<'_>, errors: FxHashMap<Symbol, (Tally, u64)>) -> Table<Fact> {
     let mut errors: Vec<(u64, Symbol, Tally)> =
         errors.into_iter().map(|(symbol, (tally, count))| (count, symbol, tally)).collect();
-    errors.sort_by_key(|(count, symbol, _)| (std::cmp::Reverse(*count), *symbol));
+    errors.shared_sort_by_key(|(count, symbol, _)| (std::cmp::Reverse(*count), *symbol));
     let facts = errors.into_iter().map(|(count, symbol, tally)| {
         let outcome = match (tally.fail, tally.info) {
             (_, 0) => "fail",

@@ -4,6 +4,7 @@
 //! power failure, and a final read shows it. So the focus is the fault, where there is one.
 
 use crate::cluster::{Cluster, Injected};
+use checkers::sorting::SharedSort;
 use checkers::verdict::{Evidence, EvidenceOp};
 
 /// Faults that are listed beside the active ones.
@@ -52,7 +53,10 @@ impl<'a> Focus<'a> {
         let faults = cluster.faults.iter();
         let mut active: Vec<_> =
             faults.clone().filter(|it| it.overlaps(start_ns, end_ns)).collect();
-        active.sort_by_key(|fault| spares_node(fault));
+        // Of several crashes of a node, the last one has left the state that it starts from.
+        active.shared_sort_by_key(|fault| {
+            (spares_node(fault), is_note(anchor).then_some(std::cmp::Reverse(fault.fault.id)))
+        });
         let first_ns = ops.iter().map(|op| op.invoke_ns).min().unwrap_or(start_ns);
         let last_ns = end_of(offending).max(end_ns);
         let mut between: Vec<_> = faults
@@ -60,8 +64,9 @@ impl<'a> Focus<'a> {
             .filter(|it| it.overlaps(first_ns, last_ns) && !it.overlaps(start_ns, end_ns))
             .collect();
         // The fault that lost a write follows it closely; other faults are nearest to the anchor.
-        between
-            .sort_by_key(|it| (it.start_ns.abs_diff(start_ns)).min(it.end_ns.abs_diff(start_ns)));
+        between.shared_sort_by_key(|it| {
+            (it.start_ns.abs_diff(start_ns)).min(it.end_ns.abs_diff(start_ns))
+        });
         between.truncate(RELATED_MAX);
 
         let moment_ns = match (active.first(), between.first()) {
@@ -108,6 +113,10 @@ pub(crate) fn operations(evidence: &Evidence) -> Option<(Vec<&EvidenceOp>, &Evid
             (first.filter_map(|at| all.get(*at)).collect(), None)
         }
     };
-    let offending = marked.or_else(|| ops.iter().copied().max_by_key(|op| op.invoke_index))?;
+    // An operation without a result has exposed nothing, unless the violation is an outage.
+    let is_outage = matches!(evidence, Evidence::Silence(_));
+    let marked = marked.filter(|op| is_outage || op.outcome != "info");
+    let last = || ops.iter().copied().max_by_key(|op| (op.outcome != "info", op.invoke_index));
+    let offending = marked.or_else(last)?;
     Some((ops, offending))
 }

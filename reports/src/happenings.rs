@@ -14,6 +14,7 @@ use checkers::history::fault_action::FaultAction;
 use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
 use checkers::service::Record;
 use checkers::service::test_command::{NamedTest, TestRun};
+use checkers::sorting::SharedSort;
 use std::collections::BTreeMap;
 
 /// Whether a fault took effect.
@@ -217,7 +218,7 @@ impl Happenings {
         }
         all.tests.extend(TestRun::all_in(history).flat_map(|(_, run)| run.tests));
         all.faults = faults.into_values().collect();
-        all.faults.sort_by_key(|fault| (fault.start_ns, fault.id));
+        all.faults.shared_sort_by_key(|fault| (fault.start_ns, fault.id));
         all
     }
 

@@ -19,6 +19,14 @@ pub struct HuntPage {
     pub headline: String,
     /// Whether enough was tested and nothing was found.
     pub passed: bool,
+    /// The date, the commit, the build under test and the like, a phrase each.
+    pub origin: Vec<String>,
+    /// What was and was not tested: headings, each with its lines.
+    pub scope: Vec<(String, Vec<String>)>,
+    /// Whether the findings were compared with those of earlier hunts.
+    pub has_earlier_hunts: bool,
+    /// Whether findings of this hunt can be accepted.
+    pub supports_known: bool,
     /// How much was tried, a sentence each.
     pub effort: Vec<String>,
     /// Where the hunt tested less than was requested.
@@ -57,6 +65,12 @@ pub struct ReasonRow {
 pub struct FindingRow {
     /// Its number in the hunt.
     pub number: usize,
+    /// What broke, and after which faults. Without it, the check is shown.
+    pub title: String,
+    /// `new`, `ongoing` or `returned`.
+    pub state: String,
+    /// Sentences about earlier hunts, and about its other scenarios.
+    pub remarks: Vec<String>,
     /// The check that failed.
     pub check: String,
     /// What is wrong.
@@ -97,6 +111,12 @@ pub struct EventRow {
     pub untried: Vec<String>,
 }
 
+impl FindingRow {
+    fn heading(&self) -> &str {
+        if self.title.is_empty() { &self.check } else { &self.title }
+    }
+}
+
 impl HuntPage {
     /// The page as one file, without scripts.
     ///
@@ -134,6 +154,8 @@ mod tests {
     fn text_of_the_system_stays_text_and_untried_events_are_listed() {
         let hostile = || "<script>\"".to_owned();
         let finding = FindingRow {
+            title: hostile(),
+            remarks: vec![hostile()],
             sentence: hostile(),
             steps: vec![hostile()],
             crash_states: vec![hostile()],

@@ -4,6 +4,7 @@ use crate::cluster::{CONFIRMATION_NS, Cluster, Injected, State};
 use crate::effects::Kind;
 use crate::text;
 use checkers::history::History;
+use checkers::sorting::SharedSort;
 use std::collections::BTreeMap;
 
 const GROUPS_MAX: usize = 6;
@@ -44,7 +45,7 @@ pub(crate) fn summarise(history: &History, lost: &[usize], cluster: &Cluster<'_>
         *group = (group.0 + 1, group.1.min(time_ns), group.2.max(time_ns));
     }
     let mut groups = Vec::from_iter(groups);
-    groups.sort_by_key(|(_, (count, first_ns, _))| (std::cmp::Reverse(*count), *first_ns));
+    groups.shared_sort_by_key(|(_, (count, first_ns, _))| (std::cmp::Reverse(*count), *first_ns));
     let rest: u64 = groups.iter().skip(GROUPS_MAX).map(|(_, (count, ..))| count).sum();
     let sentences = groups.into_iter().take(GROUPS_MAX).map(|((name, circumstance), group)| {
         let (count, first_ns, last_ns) = group;

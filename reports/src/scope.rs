@@ -45,6 +45,9 @@ impl Scope {
                         .untested
                         .push(format!("{check} (not enforced): {}", text::plain(finding)));
                 }
+                (_, None) if let Some(why) = judgement.why_skipped() => {
+                    scope.untested.push(format!("{check} (skipped): {}", text::plain(why)));
+                }
                 (Verdict::Valid, None) => scope.tested.push(format!("{check}: {claim}")),
                 (Verdict::Unknown { why }, None) => {
                     scope.untested.push(format!("{check} (undecided): {}", text::plain(why)));

@@ -340,11 +340,15 @@ fn judged(judgement: &Judgement) -> Judged {
         Verdict::Unknown { why } => text::plain(why),
         Verdict::Invalid { evidence } => text::plain_long(evidence.sentence()),
     };
-    let figures = judgement.figures.iter().take(FIGURES_MAX);
+    let figures = judgement
+        .figures
+        .iter()
+        .filter(|it| it.0 != checkers::verdict::VIOLATED_FIGURE)
+        .take(FIGURES_MAX);
     Judged {
         checker: text::plain(&judgement.checker),
         claim: text::plain(&judgement.claim),
-        word: judgement.verdict.word(),
+        word: judgement.word(),
         why,
         figures: figures
             .map(|(label, figure)| Fact::new(&text::plain(label), text::plain(figure)))

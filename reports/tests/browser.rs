@@ -53,34 +53,43 @@ fn dump(browser: &str, directory: &Path, address: &str) -> std::io::Result<(Stri
     Ok((dom, log))
 }
 
-#[test]
-fn the_page_opens_from_a_disk_draws_its_timeline_and_complains_of_nothing() {
-    let Some(browser) = require_browser() else { return };
-    let directory = tempfile::tempdir().unwrap();
-    let history = synthetic::history(20_000);
-    let judgements = synthetic::judgements(&history, true);
-    let facts = synthetic::facts(20_000);
-    let page =
-        reports::html(&facts, &history, &judgements, None, &reports::Limits::default()).unwrap();
-    let file = directory.path().join("report.html");
-    std::fs::write(&file, page).unwrap();
-    // The contradiction's last operation: what the page says of it was packed here and read there.
-    let Verdict::Invalid { evidence } = &judgements[0].verdict else { panic!("it is invalid") };
-    let last = evidence.ops().last().unwrap();
-    let op = last.invoke_index;
-    let address = format!("file://{}#op={op}&theme=dark&find=key%2099,%20read", file.display());
-    let (dom, log) = dump(browser, directory.path(), &address).unwrap();
-    assert!(dom.contains("data-timeline=\"ready\""), "the canvas is empty:\n{log}");
-    assert!(dom.contains("data-theme=\"dark\""), "the address chooses the theme");
-    let found = dom.split(" found</output>").next().and_then(|text| text.rsplit('>').next());
-    let found: usize = found.unwrap().replace(',', "").parse().expect("a number was found");
-    assert!((1..20_000).contains(&found), "only reads of key 99 are shown: {found}");
-    assert!(dom.contains(&format!("Link to this operation: #op={op}")), "the link was followed");
-    let when = "at 17.931200 s, took 1.7 ms";
-    for said in ["read → 3</strong>", "process 50006 on n4, key 99", when] {
-        assert!(dom.contains(said), "{said}");
+/// Only `scripts/test --slow` installs a browser.
+mod slow {
+    use super::*;
+
+    #[test]
+    fn the_page_opens_from_a_disk_draws_its_timeline_and_complains_of_nothing() {
+        let Some(browser) = require_browser() else { return };
+        let directory = tempfile::tempdir().unwrap();
+        let history = synthetic::history(20_000);
+        let judgements = synthetic::judgements(&history, true);
+        let facts = synthetic::facts(20_000);
+        let page = reports::html(&facts, &history, &judgements, None, &reports::Limits::default())
+            .unwrap();
+        let file = directory.path().join("report.html");
+        std::fs::write(&file, page).unwrap();
+        // The contradiction's last operation: what the page says of it was packed here and read
+        // there.
+        let Verdict::Invalid { evidence } = &judgements[0].verdict else { panic!("it is invalid") };
+        let last = evidence.ops().last().unwrap();
+        let op = last.invoke_index;
+        let address = format!("file://{}#op={op}&theme=dark&find=key%2099,%20read", file.display());
+        let (dom, log) = dump(browser, directory.path(), &address).unwrap();
+        assert!(dom.contains("data-timeline=\"ready\""), "the canvas is empty:\n{log}");
+        assert!(dom.contains("data-theme=\"dark\""), "the address chooses the theme");
+        let found = dom.split(" found</output>").next().and_then(|text| text.rsplit('>').next());
+        let found: usize = found.unwrap().replace(',', "").parse().expect("a number was found");
+        assert!((1..20_000).contains(&found), "only reads of key 99 are shown: {found}");
+        assert!(
+            dom.contains(&format!("Link to this operation: #op={op}")),
+            "the link was followed"
+        );
+        let when = "at 17.931200 s, took 1.7 ms";
+        for said in ["read → 3</strong>", "process 50006 on n4, key 99", when] {
+            assert!(dom.contains(said), "{said}");
+        }
+        assert!(!dom.contains("id=\"payload\""), "the payload is dropped after reading");
+        let complaints: Vec<&str> = log.lines().filter(|line| line.contains("CONSOLE")).collect();
+        assert!(complaints.is_empty(), "{complaints:#?}");
     }
-    assert!(!dom.contains("id=\"payload\""), "the payload is dropped after reading");
-    let complaints: Vec<&str> = log.lines().filter(|line| line.contains("CONSOLE")).collect();
-    assert!(complaints.is_empty(), "{complaints:#?}");
 }

@@ -14,7 +14,7 @@ HERE = Path(__file__).resolve().parent
 
 def document(checkout: Path, target: Path) -> Path:
     """Runs rustdoc on a release, and returns the directory with its JSON."""
-    flags = "-Z unstable-options --output-format json --document-hidden-items --cap-lints allow"
+    flags = "-Z unstable-options --output-format json --cap-lints allow"
     settings = {"RUSTC_BOOTSTRAP": "1", "RUSTDOCFLAGS": flags, "CARGO_TARGET_DIR": str(target)}
     command = ["cargo", "doc", "--locked", "--workspace", "--lib", "--no-deps"]
     subprocess.run(command, cwd=checkout, env=os.environ | settings, check=True)

@@ -1,7 +1,8 @@
 """Requires #[non_exhaustive] on new public enums, and on new structs with only public fields.
 
 The sources are formatted and `unreachable_pub` is denied, so a line that starts with `pub enum` or
-`pub struct` declares a public type. Types are counted by crate and name, which lets them move.
+`pub struct` declares a public type, unless `#[doc(hidden)]` reserves it for the other crates of the
+workspace. Types are counted by top-level crate and name, which lets them move.
 """
 
 import re
@@ -35,13 +36,13 @@ def open_types(root: Path) -> dict[str, list[str]]:
     """Where the types that cannot grow are declared, by `crate Name`."""
     found: dict[str, list[str]] = defaultdict(list)
     for crate in CRATES:
-        for file in sorted((root / crate / "src").rglob("*.rs")):
+        for file in sorted((root / crate).glob("**/src/**/*.rs")):
             text = file.read_text()
             for match in DECLARATION.finditer(text):
                 indent, kind, name = match.groups()
                 before = text[: match.start()]
                 attributes = re.split(r"\n\n|^[^/\n]*[;{}]\n", before, flags=re.MULTILINE)[-1]
-                if re.search(r"^ *#\[non_exhaustive]", attributes, re.MULTILINE):
+                if re.search(r"^ *#\[(non_exhaustive|doc\(hidden\))]", attributes, re.MULTILINE):
                     continue
                 if kind == "enum" or not has_private_field(text[match.end() :], indent):
                     line = before.count("\n") + 1

@@ -61,7 +61,8 @@ class Release:
     def __init__(self, directory: Path) -> None:
         self.crates: dict[str, Json] = {}
         self.definitions: dict[Identity, tuple[str, Json]] = {}
-        for name in CRATES:
+        inner = [file.stem for name in CRATES for file in directory.glob(f"{name}_*.json")]
+        for name in (*CRATES, *inner):
             crate = self.crates[name] = json.loads((directory / f"{name}.json").read_text())
             if crate["format_version"] != FORMAT_VERSION:
                 raise SystemExit(f"expected rustdoc JSON {FORMAT_VERSION}, as of Rust 1.95")
@@ -71,14 +72,15 @@ class Release:
                     self.definitions[identity] = (name, crate["index"][key])
         exports = (
             export
-            for name, crate in self.crates.items()
-            for export in self._walk(name, self.item(name, crate["root"]), name)
+            for name in CRATES
+            for export in self._walk(name, self.item(name, self.crates[name]["root"]), name)
         )
         self.exports = sorted(exports, key=lambda export: export.path)
         # The shortest path in the defining crate stands for an item.
         self.names: dict[tuple[str, int], str] = {}
         for export in sorted(
-            self.exports, key=lambda e: (not e.path.startswith(e.crate), e.path.count("::"))
+            self.exports,
+            key=lambda e: (not e.path.startswith(e.crate.partition("_")[0]), e.path.count("::")),
         ):
             if export.item:
                 self.names.setdefault((export.crate, export.item["id"]), export.path)
@@ -127,7 +129,7 @@ class Release:
                 return name
             raise Inexpressible(f"{reference['path']} has no public path")
         summary = self.crates[crate]["paths"].get(str(reference["id"]))
-        if not summary or summary["path"][0] in CRATES:
+        if not summary or summary["path"][0] in self.crates:
             raise Inexpressible(f"{reference['path']} has no public path")
         parts: list[str] = summary["path"]
         for start, public in FOREIGN_MODULES.items():

@@ -91,7 +91,7 @@ def check(copy: Path) -> subprocess.CompletedProcess[str]:
 
 def check_broken(copy: Path, one: Break) -> subprocess.CompletedProcess[str]:
     """Runs the check with one edit, which is undone afterwards."""
-    sources = (copy / "harness" / "src").rglob("*.rs")
+    sources = (copy / "harness").glob("**/src/**/*.rs")
     files = [file for file in sources if one.old in file.read_text()]
     if len(files) != 1:
         raise SystemExit(f"{one.name}: expected `{one.old}` in one file, found {len(files)}")

@@ -8,32 +8,21 @@
 //!   compat         paths and types of earlier releases
 //! ```
 
-pub mod catalogue;
 mod compat;
-mod core;
 pub mod environments;
 pub mod external;
-pub mod systems;
 
 #[doc(hidden)]
 pub use self::core::threads;
+#[doc(inline)]
 pub use self::core::{
     address_book, client, connections, environment, events, fresh_keys, inspection, interfaces,
-    kv_client, links, machine, node, node_names, parts, persistence, protocol, remote_client,
-    secrets, seed, service, sys, tap, user_input, vec_map,
+    kv_client, links, node, node_names, persistence, protocol, remote_client, secrets, seed,
+    service, sys, tap, user_input, vec_map,
 };
-use self::core::{named, timers, unconnected};
-
-pub mod system {
-    //! A system under test as the harness sees it: what it is, and how it is set up, run and
-    //! simulated. [`Of`] makes one of a protocol.
-
-    pub use crate::core::system::{
-        Breaks, Bundled, ClientSeat, Draw, PlantedBug, Setup, SetupError, SimulationSpec, System,
-        Target, TargetOption,
-    };
-    pub use crate::systems::of::Of;
-}
+use targets_core as core;
+#[doc(inline)]
+pub use targets_systems::{catalogue, machine, parts, system, systems};
 
 // Paths of earlier releases.
 pub use compat::{local, own};
@@ -43,7 +32,3 @@ pub use environments::{docker, sim, ssh as hosts};
 pub use interfaces::kv;
 #[doc(no_inline)]
 pub use systems::*;
-
-#[cfg(test)]
-#[path = "../../checkers/tests/support/prerequisite.rs"]
-mod prerequisite;

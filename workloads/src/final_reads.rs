@@ -117,6 +117,10 @@ impl FinalReads {
         Self { used, ..self }
     }
 
+    pub(crate) fn unread_keys(&self) -> i64 {
+        self.unasked
+    }
+
     fn first(&self, op: Op) -> Attempt {
         Attempt { op, tries_left: self.options.tries_per_key_max }
     }

@@ -41,6 +41,11 @@ impl FinalRounds {
         }
     }
 
+    /// The same, for operations whose arguments name their keys.
+    pub(crate) fn of_transactions(self) -> Self {
+        Self { first: crate::txns::final_reads(self.look), ..self }
+    }
+
     /// The same, for operations without keys: there is one thing to look at.
     #[must_use]
     pub fn of_one_thing(self) -> Self {
@@ -71,9 +76,7 @@ impl Generator for FinalRounds {
     }
 
     fn update(&mut self, context: &Context<'_>, update: &Update<'_>) {
-        if let Update::Invoked { op, .. } = update {
-            self.keys = self.keys.max(op.key.map_or(0, |key| key.saturating_add(1)));
-        }
         self.first.update(context, update);
+        self.keys = self.keys.max(self.first.unread_keys());
     }
 }

@@ -39,6 +39,11 @@ impl<T: Default, S> Keyed<T, S> {
         Ok(Self { keys: self.keys.with_distribution(settings)?, ..self })
     }
 
+    /// Only for registers.
+    pub(crate) fn with_write_once_keys(self, settings: &Settings) -> Self {
+        Self { keys: self.keys.with_write_once_keys(settings), ..self }
+    }
+
     /// The same, which learns from what was answered: the operation and its result.
     #[must_use]
     pub fn learning(self, learn: fn(&mut T, &Op, &Datum)) -> Self {
@@ -51,6 +56,9 @@ impl<T: Default + Send, S: Send> Generator for Keyed<T, S> {
         let Some(thread) = self.turn.take(context.free) else {
             return Next::Pending;
         };
+        if let key @ Some(_) = self.keys.next_write_once_key() {
+            return Next::Op { thread, op: Op { f: "write", key, value: Datum::Int(1) } };
+        }
         let (act, setup) = (self.act, &self.setup);
         let act = |key, memory: &mut T, stream: &mut Stream| act(setup, key, memory, stream);
         Next::Op { thread, op: self.keys.with_any(&mut self.stream, act) }

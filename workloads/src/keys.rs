@@ -11,11 +11,17 @@
 //! * **A bounded number of operations per key.** Most histories are decided key by key, at a cost
 //!   that grows fast with the operations on a key. A key is used up and a fresh one takes its
 //!   place; keys count up from zero and none is used again.
+//! * **Keys that are written once.** A register forgets a lost write at its next one, so some keys
+//!   get no other.
 
 use crate::distribution::KeyDistribution;
 use crate::workload::{Settings, SettingsError};
 use rustc_hash::FxHashMap;
 use targets::seed::Stream;
+
+/// The operations between the first keys that are written once. The gap grows by one for each key,
+/// so their number and the time to read them grow with the square root of a run's length.
+const WRITE_ONCE_GAP: u32 = 6;
 
 /// How keys are used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +54,8 @@ pub struct Keys<T> {
     /// Where a key is in use. Looked up, never iterated.
     slot_of: FxHashMap<i64, usize>,
     key_next: i64,
+    /// The operations until the next key that is written once, and the current gap.
+    write_once: Option<(u32, u32)>,
 }
 
 /// A key in use.
@@ -73,6 +81,7 @@ impl<T: Default> Keys<T> {
             slots: Vec::new(),
             slot_of: FxHashMap::default(),
             key_next: 0,
+            write_once: None,
         };
         for index in 0..usage.active as usize {
             let slot = keys.fresh(index, stream);
@@ -83,6 +92,25 @@ impl<T: Default> Keys<T> {
 
     pub(crate) fn with_distribution(self, settings: &Settings) -> Result<Self, SettingsError> {
         Ok(Self { distribution: KeyDistribution::of(settings, self.usage.active)?, ..self })
+    }
+
+    /// A user who makes keys last longer than by default may have a system with only those keys.
+    pub(crate) fn with_write_once_keys(self, settings: &Settings) -> Self {
+        let has_many_keys = self.usage.ops_min <= Settings::default().ops_per_key_max;
+        let is_wanted = settings.keeps_evidence() && has_many_keys;
+        Self { write_once: is_wanted.then_some((0, WRITE_ONCE_GAP)), ..self }
+    }
+
+    /// To be called for each operation. If it returns a key, the operation is its only write.
+    pub(crate) fn next_write_once_key(&mut self) -> Option<i64> {
+        let (remaining, gap) = self.write_once.as_mut()?;
+        if *remaining > 0 {
+            *remaining -= 1;
+            return None;
+        }
+        (*remaining, *gap) = (*gap, *gap + 1);
+        self.key_next += 1;
+        Some(self.key_next - 1)
     }
 
     /// A fresh key for this slot.

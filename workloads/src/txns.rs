@@ -24,6 +24,9 @@ pub fn phases(
     settings.validate()?;
     let mut stream = seed.stream("workload txns");
     let keys = Keys::new(KeyUse::of(settings), &mut stream).with_distribution(settings)?;
+    // A list keeps every element by itself.
+    let overwrites = matches!(write(0, 0), Micro::Write(..));
+    let keys = if overwrites { keys.with_write_once_keys(settings) } else { keys };
     let txns = Txns { stream, keys, turn: Rotation::default(), write };
     let reads = final_reads(|key| txn::op([Micro::Read(key)]));
     Ok(settings.phases(txns, reads, seed))
@@ -53,6 +56,9 @@ impl Generator for Txns {
         let Some(thread) = self.turn.take(context.free) else {
             return Next::Pending;
         };
+        if let Some(key) = self.keys.next_write_once_key() {
+            return Next::Op { thread, op: txn::op([(self.write)(key, 1)]) };
+        }
         let (write, steps) = (self.write, self.stream.between(1, STEPS_MAX));
         let step = |key, last: &mut i64, stream: &mut Stream| {
             if stream.below(2) == 0 {

@@ -3,6 +3,7 @@
 
 use crate::workload::{Settings, SettingsError, Workload};
 use checkers::history::{Datum, Op};
+use checkers::sorting::SharedSort;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use targets::external::user_workload::{OPERATIONS_OPTION, UserOperation};
@@ -56,7 +57,7 @@ impl UserOperations {
     /// One of each, those that change something first.
     pub fn one_of_each(&mut self, stream: &mut Stream) -> Vec<Op> {
         let mut positions: Vec<usize> = (0..self.all.len()).collect();
-        positions.sort_by_key(|at| self.all[*at].1.read_only);
+        positions.shared_sort_by_key(|at| self.all[*at].1.read_only);
         positions.into_iter().map(|at| self.operation(at, stream)).collect()
     }
 

@@ -207,6 +207,14 @@ impl Settings {
         set.map(|(_, value)| value.as_str())
     }
 
+    /// The option with which a run asks for requests that keep evidence from being erased.
+    #[doc(hidden)]
+    pub const AUDIT: &str = "audit";
+
+    pub(crate) fn keeps_evidence(&self) -> bool {
+        self.option(Self::AUDIT).is_some()
+    }
+
     /// A number from 1 to a million.
     ///
     /// # Errors

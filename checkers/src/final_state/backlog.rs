@@ -2,6 +2,7 @@
 
 use super::model::Contents;
 use super::{FinalState, Key};
+use crate::history::History;
 use crate::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use crate::words::seconds;
@@ -89,14 +90,28 @@ impl FinalState {
     /// Makes the violation of an eventual model `unknown` if a backlog may explain it. Writes that
     /// stay missing are still reported by [`Self::durability`] and [`Self::convergence`].
     pub fn excuse_backlog(&self, judgement: &mut Judgement) {
-        let is_lasting = |(name, _): &(String, String)| LASTING_VIOLATIONS.contains(&name.as_str());
-        if matches!(judgement.verdict, Verdict::Invalid { .. })
-            && FINAL_READ_CHECKERS.contains(&judgement.checker.as_str())
-            && !judgement.figures.iter().any(is_lasting)
-            && let Some(why) = self.describe_backlog()
-        {
-            *judgement = Judgement { verdict: Verdict::Unknown { why }, ..judgement.clone() }
-                .with_reason(Reason::ReplicationLag);
+        if let Some(why) = self.describe_backlog() {
+            excuse_lag(judgement, why, Reason::ReplicationLag);
         }
+    }
+}
+
+/// Makes the violation of an eventual model `unknown` if the run ended before its final reads: its
+/// last reads may have been stale, and no fault was healed before them.
+#[doc(hidden)]
+pub fn excuse_interruption(judgement: &mut Judgement, history: &History) {
+    if let Some(why) = crate::stats::interrupted(history) {
+        excuse_lag(judgement, why, Reason::IncompleteRun);
+    }
+}
+
+fn excuse_lag(judgement: &mut Judgement, why: String, reason: Reason) {
+    let is_lasting = |(name, _): &(String, String)| LASTING_VIOLATIONS.contains(&name.as_str());
+    if matches!(judgement.verdict, Verdict::Invalid { .. })
+        && FINAL_READ_CHECKERS.contains(&judgement.checker.as_str())
+        && !judgement.figures.iter().any(is_lasting)
+    {
+        *judgement = Judgement { verdict: Verdict::Unknown { why }, ..judgement.clone() }
+            .with_reason(reason);
     }
 }

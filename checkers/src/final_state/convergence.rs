@@ -2,8 +2,8 @@
 
 use super::model::Contents;
 use super::{FinalState, KeyState, Observation, of_key};
+use crate::evidence_ops::evidence_at;
 use crate::history::History;
-use crate::invariants::evidence_at;
 use crate::reason::Reason;
 use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
@@ -53,7 +53,10 @@ impl FinalState {
             ("keys that differ".to_owned(), diverged.len().to_string()),
         ];
         let claim = format!("the nodes of {target} converge");
-        Judgement { checker: "convergence".to_owned(), claim, verdict, figures }.with_reason(reason)
+        let has_compared = self.written().any(|(_, key)| key.observations().nth(1).is_some());
+        Judgement { checker: "convergence".to_owned(), claim, verdict, figures }
+            .with_reason(reason)
+            .skipped_if(!has_compared, "no key was read from more than one node")
     }
 
     /// Two reads after the deadline that differ; the first is the one that fewest nodes share.

@@ -2,8 +2,8 @@
 
 use super::model::Loss;
 use super::{FinalState, Key, KeyState, of_key};
+use crate::evidence_ops::evidence_at;
 use crate::history::History;
-use crate::invariants::evidence_at;
 use crate::reason::Reason;
 use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
@@ -75,7 +75,9 @@ impl FinalState {
         let claim = format!("{target} keeps every acknowledged write");
         let reason =
             if lagging.is_empty() { Reason::FinalReadsMissing } else { Reason::ReplicationLag };
-        Judgement { checker: "durability".to_owned(), claim, verdict, figures }.with_reason(reason)
+        Judgement { checker: "durability".to_owned(), claim, verdict, figures }
+            .with_reason(reason)
+            .skipped_if(acknowledged == 0, "no write was acknowledged")
     }
 
     fn losses(&self) -> impl Iterator<Item = KeyLoss<'_>> {

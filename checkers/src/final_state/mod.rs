@@ -21,6 +21,8 @@ mod table;
 mod tests;
 mod transfers;
 
+#[doc(hidden)]
+pub use backlog::excuse_interruption;
 pub use model::{DataModel, WriteOrder};
 pub use table::count_lost_in_table;
 
@@ -99,6 +101,7 @@ pub struct FinalState {
     /// The first event that has not been looked at.
     cursor: usize,
     has_had_faults: bool,
+    has_baseline: bool,
     /// Reads that begin at this event or later show the final state.
     final_from: Option<usize>,
     first_read_ns: Option<u64>,
@@ -137,8 +140,7 @@ struct Observation {
 #[derive(Debug, Default)]
 struct NodeState {
     name: String,
-    /// When its first and last successful reads completed, before any fault.
-    served_ns: Option<(u64, u64)>,
+    has_served_at_start: bool,
     has_answered: bool,
     /// Whether its last final read timed out.
     times_out: bool,
@@ -163,7 +165,12 @@ impl KeyState {
 impl FinalState {
     /// The state of a history, which may go on.
     pub fn of(history: &History, requirements: Requirements) -> Self {
-        let named = |name: &String| NodeState { name: name.clone(), ..NodeState::default() };
+        let baseline = crate::roll_call::RollCall::baseline(history);
+        let named = |name: &String| NodeState {
+            name: name.clone(),
+            has_served_at_start: baseline.as_ref().is_some_and(|it| it.serving.contains(name)),
+            ..NodeState::default()
+        };
         let mut state = Self {
             nodes: requirements.nodes.iter().map(named).collect(),
             requirements,
@@ -172,6 +179,7 @@ impl FinalState {
             open: FxHashMap::default(),
             cursor: 0,
             has_had_faults: false,
+            has_baseline: baseline.is_some(),
             final_from: history.final_reads_from(),
             first_read_ns: None,
             final_phase_ns: None,
@@ -254,9 +262,7 @@ impl FinalState {
     }
 
     fn has_fewer_serving_nodes(&self) -> bool {
-        let spans = || self.nodes.iter().filter_map(|node| node.served_ns);
-        let at_once = |(at, _)| spans().filter(|(from, to)| (*from..=*to).contains(&at)).count();
-        let expected = spans().map(at_once).max().unwrap_or(0);
+        let expected = self.nodes.iter().filter(|node| node.has_served_at_start).count();
         self.nodes.iter().filter(|node| self.is_accounted_for(node)).count() < expected
     }
 

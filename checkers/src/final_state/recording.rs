@@ -139,9 +139,8 @@ impl FinalState {
         let node = &mut self.nodes[op.node];
         let now_ns = op.complete.time_ns;
         if !is_final {
-            if op.is_ok() && !self.has_had_faults {
-                node.served_ns.get_or_insert((now_ns, now_ns)).1 = now_ns;
-            }
+            // Runs of earlier releases have no baseline.
+            node.has_served_at_start |= op.is_ok() && !self.has_had_faults && !self.has_baseline;
         } else if !op.is_ok() {
             let waited_ms = now_ns.saturating_sub(op.invoke.time_ns) / 1_000_000;
             node.times_out = waited_ms >= self.requirements.timeout_ms;

@@ -29,7 +29,7 @@ impl FinalState {
                 last_error: node.last_error,
                 attempts: [first, last],
                 silent_ns: until_ns.saturating_sub(from_ns),
-                has_dropped_out: node.served_ns.is_some() && self.has_fewer_serving_nodes(),
+                has_dropped_out: node.has_served_at_start && self.has_fewer_serving_nodes(),
             })
         });
         absent.max_by_key(|node| node.has_dropped_out)

@@ -7,16 +7,14 @@
 
 use super::Invariant;
 use super::functions::Unsupported;
+use crate::evidence_ops::evidence_op;
+use crate::history::History;
 use crate::history::pairing::Operation;
-use crate::history::{History, Value};
-use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
-use crate::words::quoted;
+use crate::sorting::SharedSort;
+use crate::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
 
 /// So many complaints of a kind are kept with their operations.
 const SAMPLES_MAX: usize = 3;
-
-/// A longer value is cut, in characters.
-const CHARS_MAX: usize = 160;
 
 /// Complaints while they are collected.
 #[derive(Debug)]
@@ -84,6 +82,8 @@ impl<'a> Complaints<'a> {
         let first = self.kinds.iter().flat_map(|kind| &kind.samples).next();
         let verdict = match (self.evidence(&unsupported), first) {
             (Some(evidence), _) => {
+                figures
+                    .extend(self.kinds.iter().map(|it| (VIOLATED_FIGURE.into(), it.name.into())));
                 Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
             }
             (None, Some(Sample { sentence, .. })) => Verdict::Unknown {
@@ -109,53 +109,9 @@ impl<'a> Complaints<'a> {
             sentence.push_str(&format!(" ({} in all)", kinds.collect::<Vec<_>>().join(", ")));
         }
         let mut ops = sample.ops.clone();
-        ops.sort_by_key(|op| op.invoke_index());
+        ops.shared_sort_by_key(|op| op.invoke_index());
         ops.dedup();
         let ops = ops.into_iter().map(|op| evidence_op(self.history, op)).collect();
         Some(OrderEvidence::of(sample.key.clone(), ops, sentence))
     }
-}
-
-/// The operations that begin at these events, in order and each once.
-pub(crate) fn evidence_at(history: &History, mut invocations: Vec<usize>) -> Vec<EvidenceOp> {
-    invocations.sort_unstable();
-    invocations.dedup();
-    let all = history.operations();
-    let find = |index| all.binary_search_by_key(&index, |op| op.invoke_index()).ok();
-    invocations.into_iter().filter_map(find).map(|at| evidence_op(history, all[at])).collect()
-}
-
-/// An operation as a person reads it.
-fn evidence_op(history: &History, op: Operation) -> EvidenceOp {
-    let invoke = &history.events()[op.invoke_index()];
-    let complete = op.complete_index().map(|index| &history.events()[index]);
-    let node = invoke.node.or_else(|| complete.and_then(|event| event.node));
-    let error = complete.and_then(|event| event.error);
-    EvidenceOp {
-        invoke_index: op.invoke_index(),
-        complete_index: op.complete_index(),
-        process: invoke.process.to_string(),
-        node: node.map(|node| history.text(node).to_owned()),
-        f: history.text(invoke.f).to_owned(),
-        text: text(history, op),
-        outcome: complete.map_or("info", |event| event.kind.as_str()).to_owned(),
-        invoke_ns: invoke.time_ns,
-        complete_ns: complete.map(|event| event.time_ns),
-        note: error.map(|error| quoted(history.text(error), CHARS_MAX)),
-    }
-}
-
-/// `read -> [1, 2]`, `add 3`.
-fn text(history: &History, op: Operation) -> String {
-    let invoke = &history.events()[op.invoke_index()];
-    let show = |value| match value {
-        Value::Nil => String::new(),
-        value => format!(" {}", quoted(&history.datum(value).to_string(), CHARS_MAX)),
-    };
-    let result = op.complete_index().map_or(Value::Nil, |index| history.events()[index].value);
-    let mut text = format!("{}{}", quoted(history.text(invoke.f), CHARS_MAX), show(invoke.value));
-    if result != Value::Nil && result != invoke.value {
-        text.push_str(&format!(" ->{}", show(result)));
-    }
-    text
 }

@@ -36,7 +36,6 @@ mod total_queue;
 mod unique_ids;
 
 use complaint::Complaints;
-pub(crate) use complaint::evidence_at;
 
 use crate::history::History;
 use crate::verdict::Judgement;

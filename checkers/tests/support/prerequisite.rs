@@ -146,7 +146,9 @@ pub(crate) fn require_path(prerequisite: Prerequisite, path: impl AsRef<Path>) -
 /// the repository. A file that is missing inside it is a failure, not a skip.
 #[track_caller]
 pub(crate) fn require_corpus() -> Option<PathBuf> {
-    let beside = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/corpus");
+    let mut above = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    let workspace = above.find(|it| it.join("Cargo.lock").exists()).expect("there is a workspace");
+    let beside = || workspace.join("../shared/corpus");
     let corpus = std::env::var_os("TRIBUNAL_CORPUS").map_or_else(beside, PathBuf::from);
     require_path(Prerequisite::Corpus, &corpus).then_some(corpus)
 }

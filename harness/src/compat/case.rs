@@ -46,7 +46,7 @@ impl Case {
 
     /// The scheduler of its operations.
     pub fn scheduler(&self) -> Result<Scheduler, Failure> {
-        self.to_case().scheduler()
+        Scheduler::for_case(&self.to_case())
     }
 
     pub(super) fn from_case(mut case: TestCase) -> Self {

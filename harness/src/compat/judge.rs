@@ -16,10 +16,3 @@ pub fn judge_case(case: &Case, history: &History) -> HistoryVerdict {
 pub fn watch(request: &Request) -> Option<Watch> {
     Watch::of(request)
 }
-
-impl Watch {
-    /// Checks the run while it is recorded, if it is to end at the first violation.
-    pub fn of(request: &Request) -> Option<Self> {
-        Self::for_case(&request.to_case())
-    }
-}

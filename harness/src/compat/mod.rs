@@ -2,19 +2,17 @@
 //! `docs/compatibility.md`.
 
 pub(crate) mod case;
-pub(crate) mod cli;
 pub mod cluster;
 pub(crate) mod commands;
 pub mod hunt;
 pub mod judge;
-pub mod raft_options;
-pub mod request;
 pub mod runner;
-pub mod services;
 pub mod shrink;
-pub mod system_file;
 pub mod testing;
 pub mod trial;
+
+use harness_case::compat::cli;
+pub use harness_case::compat::{raft_options, request, services, system_file};
 
 pub mod antithesis {
     //! A test directory that was made for Antithesis.

@@ -5,8 +5,6 @@ pub use crate::run::runner::{
 };
 
 use super::case::Case;
-use super::request::Request;
-use crate::case::{ScriptedOp, TestCase};
 use crate::exit::Failure;
 use crate::run::runner::RealRun;
 use crate::terminal::progress::Progress;
@@ -57,13 +55,6 @@ impl<C: Client> Conductor<'_, C> {
             session: None,
         }
         .conduct_on(driver::RunClock::start())
-    }
-}
-
-impl Scheduler {
-    /// The scheduler of the script if there is one, or else of the workload's generator.
-    pub fn of(request: &Request, operations: Option<&[ScriptedOp]>) -> Result<Self, Failure> {
-        TestCase { operations: operations.map(<[_]>::to_vec), ..request.to_case() }.scheduler()
     }
 }
 

@@ -144,7 +144,8 @@ fn stop_on_violation_ends_a_run_at_a_crash_but_not_at_a_stop_under_a_disk_fault(
     assert!(code == 1 && text.contains("proved a violation: n1 died"), "{text}");
 
     let Some(directory) = crash_store("none") else { return };
-    let steps = "wait 1s; before fsync log: fail for 100ms; wait 100ms; heal; wait 1s; end";
+    // The heal restarts a node that still runs, so the fault has to outlast the node's own exit.
+    let steps = "wait 1s; before fsync log: fail for 5s; wait 5s; heal; wait 1s; end";
     let (code, text) = run_until_violation(&directory, steps);
     assert!(code == 0 && text.contains("1 stops under disk faults"), "{text}");
 }

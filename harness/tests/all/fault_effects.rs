@@ -75,7 +75,9 @@ fn a_real_hunt_confirms_that_a_system_stays_down_with_a_longer_wait() {
     let hunt = "hunt --faults kill-one --threads 1 --stop-on violation \
                 --set check.converge-within=1s";
     let text = expect(&down, hunt, 1, "repeating it with a longer wait");
-    assert!(text.contains("(recovery)") && text.contains("recover-within=90s"), "{text}");
+    let file = text.split_once("tribunal verify ").unwrap().1.lines().next().unwrap();
+    let finding = std::fs::read_to_string(down.path().join(file)).unwrap();
+    assert!(text.contains("(recovery)") && finding.contains("recover-within=90s"), "{text}");
 }
 
 #[test]

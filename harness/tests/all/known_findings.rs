@@ -8,7 +8,7 @@ use crate::your_system::SERVERS;
 use std::fs;
 use std::path::Path;
 
-fn expect(directory: &Path, command: &str, wanted: i32, phrase: &str) -> String {
+pub(super) fn expect(directory: &Path, command: &str, wanted: i32, phrase: &str) -> String {
     let (code, text) = tribunal(directory, &words(command));
     assert!(code == wanted && text.contains(phrase), "{command}: exit code {code}\n{text}");
     text
@@ -50,6 +50,10 @@ fn a_bad_file_of_known_findings_is_refused_with_its_cause() {
     let entry = "[[finding]]\nname = 'a'\ncheck = 'durability'\ncauses = []\n";
     for (text, cause) in [
         (entry.repeat(2), "used twice"),
+        (entry.replace("durability", "convergance"), "line 3: finding a: unknown check"),
+        (entry.replace("[]", "[\n{ fault = 'kil' }]"), "line 5: finding a: unknown fault"),
+        (format!("{entry}signature = {{ anomaly = 'lost', nme = 'x' }}"), "line 5"),
+        (format!("{entry}system = 'paxos'"), "a finding of paxos, not of raft"),
         (entry.replace("causes = []", ""), "missing field `causes`"),
         (entry.replace("durability", "crashes"), "needs its `message`"),
         (format!("{entry}flags = '--rat 5'"), "--rat"),

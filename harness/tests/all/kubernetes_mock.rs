@@ -74,6 +74,12 @@ fn a_refused_eviction_is_a_skipped_fault() {
 }
 
 #[test]
+fn an_eviction_that_a_webhook_denies_stops_the_run() {
+    let text = expect("webhook", SYSTEM, DELETE_TWO, 2, "db-0 may be restarted later");
+    assert_eq!(text.matches("mock: marked for a restart").count(), 1, "{text}");
+}
+
+#[test]
 fn a_role_without_eviction_is_warned_about_only_if_the_run_deletes() {
     let text = expect("old-role", SYSTEM, DELETE_TWO, 0, "WARNING: `delete` cannot respect");
     assert_eq!(text.matches("mock: deleted, leaving 2 Ready").count(), 2, "{text}");

@@ -31,13 +31,17 @@ fn mariadb_over_tls_trusts_only_the_named_authority_and_name() {
             "ca = '{ca}'\nserver-name = '{name}'\ncertificate = 'client.pem'\nkey = 'client.pem.key'\n"
         )
     };
-    for (keys, code, expected) in [
-        (keys("server.pem", "db.test"), 0, "VALID"),
-        (keys("client.pem", "db.test"), 10, "TLS handshake failed"),
-        (keys("server.pem", "other.test"), 10, "TLS handshake failed"),
-        (String::new(), 10, "no login"),
+    let address = plain.lines().find(|line| line.starts_with("mysql")).unwrap();
+    let any_name =
+        plain.replace(address, &format!("{}?sslmode=verify-ca\"", address.trim_end_matches('"')));
+    for (system, keys, code, expected) in [
+        (&any_name, keys("server.pem", "other.test"), 0, "VALID"),
+        (&plain, keys("server.pem", "db.test"), 0, "VALID"),
+        (&plain, keys("client.pem", "db.test"), 10, "TLS handshake failed"),
+        (&plain, keys("server.pem", "other.test"), 10, "TLS handshake failed"),
+        (&plain, String::new(), 10, "no login"),
     ] {
-        mariadb.write("tls.toml", &format!("{plain}{keys}"));
+        mariadb.write("tls.toml", &format!("{system}{keys}"));
         let flags = "--faults none --time 2s --settle 100ms --rate 50 --clients 1 --op-timeout 10s";
         let text = mariadb.expect(code, "tls.toml", flags);
         assert!(text.contains(expected), "{keys}{text}");

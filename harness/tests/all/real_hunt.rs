@@ -72,7 +72,7 @@ fn a_real_run_shrinks_to_a_scenario_that_fails_again() {
     // Timing decides the order of the minimizer's twelve guesses, so the budget covers them all.
     let (code, text) = tribunal(directory.path(), &["shrink", "--runs", "16"]);
     assert!(code == 1 && text.contains("while starting") && !text.contains("pause"), "{text}");
-    let command = text.split_once("run it  tribunal ").unwrap().1.lines().next().unwrap();
+    let command = text.split_once("verify  tribunal ").unwrap().1.lines().next().unwrap();
     let (code, text) = tribunal(directory.path(), &words(command));
     assert_eq!(code, 1, "{text}");
 }
@@ -113,8 +113,12 @@ fn kill_9_leaves_no_process_and_the_resumed_hunt_of_a_correct_store_keeps_no_val
         code == 0 && text.contains("nothing found") && text.contains("event-action pairs"),
         "{text}"
     );
-    let undecided = journal(&hunt)["examples"].as_object().unwrap().len();
-    assert_eq!(fs::read_dir(hunt.join("runs")).unwrap().count(), undecided);
+    // The exceptions are examples of inconclusive cases and of new traces.
+    let journal = journal(&hunt);
+    let traces = journal["suspicious_lines"]["new"].as_object().unwrap().values();
+    let kept = journal["examples"].as_object().unwrap().values().chain(traces.map(|it| &it["run"]));
+    let kept = std::collections::BTreeSet::from_iter(kept.map(|run| run.as_str().unwrap()));
+    assert_eq!(fs::read_dir(hunt.join("runs")).unwrap().count(), kept.len());
 }
 
 #[test]

@@ -113,6 +113,18 @@ fn etcd_is_linearizable_unless_reads_are_serializable() {
 }
 
 #[test]
+fn retries_do_not_make_etcd_invalid() {
+    if !require_etcd() {
+        return;
+    }
+    let etcd = Descriptions::of("etcd");
+    etcd.edit("kv.toml", "[client]\n", "[client]\nretry = 3\n");
+    let flags =
+        "--nodes 1 --rate 100 --time 8s --faults late-replies --fault-interval 1s --mix 2,1,4";
+    assert!(etcd.expect(0, "kv.toml", flags).contains("`write` is not retried"));
+}
+
+#[test]
 fn redis_loses_what_it_has_not_synced_when_the_power_fails() {
     if !require_redis() || !require_fuse() {
         return;
@@ -291,6 +303,21 @@ fn zookeeper_is_sequential_for_clients_that_change_servers() {
     let flags = "--ask random --clients 6 --rate 200 --scenario faults.txt --time 5m";
     let text = zookeeper.expect(0, "moving.toml", flags);
     assert!(text.contains("claims a sequential"), "{text}");
+}
+
+/// ZooKeeper refuses a client that has seen a later transaction than its disk holds.
+#[test]
+fn each_crash_state_of_zookeeper_gets_a_new_session() {
+    if !require_zookeeper() || !require_fuse() {
+        return;
+    }
+    let _ensemble = one_ensemble_at_a_time();
+    let files = Descriptions::of("zookeeper");
+    let run = "run sync.toml --nodes 1 --time 3s --rate 20 --crash-states 3 \
+               --check first-start=false";
+    let (code, text) = crate::support::tribunal(files.0.path(), &Vec::from_iter(run.split(' ')));
+    // ZooKeeper exits if a crash leaves its log without a header. It never stays up and refuses.
+    assert!(code == 0 || code == 1 && text.contains("Exiting JVM with code 1"), "{text}");
 }
 
 #[test]

@@ -218,7 +218,7 @@ fn add_sources(directory: &Path, sources: &mut Vec<String>) {
     for entry in fs::read_dir(directory).expect("the directory exists") {
         let path = entry.expect("the directory is readable").path();
         let is_test = path.file_stem().and_then(|stem| stem.to_str()?.strip_suffix("tests"));
-        if is_test.is_some() {
+        if is_test.is_some() || path.ends_with("benches") || path.ends_with("examples") {
             continue;
         }
         if path.is_dir() {
@@ -243,7 +243,7 @@ fn has_message(code: &str, message: &str) -> bool {
 fn every_message_in_the_troubleshooting_guide_is_in_the_source() {
     let mut sources = Vec::new();
     for name in CRATES {
-        add_sources(&root().join(name).join("src"), &mut sources);
+        add_sources(&root().join(name), &mut sources);
     }
     let page = page("troubleshooting.md");
     let table = rows_under(&page, "message");

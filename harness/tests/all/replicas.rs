@@ -12,7 +12,7 @@ const GIVEN: &[(&str, &[(&str, &str)])] = &[
             ("stale-fill", "--faults lossy,slow --fault-interval 300ms --keys 1"),
             (
                 "lease-from-the-answer",
-                "--faults slow --fault-interval 300ms --set lease=20 --keys 1",
+                "--faults slow --fault-interval 300ms --set lease=20 --keys 1 --check audit=false",
             ),
             (
                 "forgets-leases",

@@ -8,6 +8,12 @@ use crate::support::tribunal;
 use std::fs;
 use tempfile::TempDir;
 
+/// A decision or a message needs no cluster. In virtual time, a slow machine cannot change it.
+const ONE_NODE: &str = match cfg!(target_arch = "x86_64") {
+    true => "--nodes 1 --clients 2 --rate 30 --on sim",
+    false => "--nodes 1 --clients 2 --rate 30",
+};
+
 /// A short run of a mutant without faults; `more` is added to its file. Gives the exit code and
 /// the output, with lines and table borders joined.
 fn run(mutant: [&str; 4], more: &str, flags: &str) -> (TempDir, i32, String) {
@@ -30,8 +36,7 @@ fn lost_commits_fail_a_run_at_any_isolation_level_and_are_counted_in_its_bare_hi
         return;
     }
     let mutant = ["loses-late-writes", "program", "txn", "read-uncommitted"];
-    // Client programs start within the run's time, which takes seconds on a busy machine.
-    let (directory, code, text) = run(mutant, "[checks]\nconverge-within = '1s'\n", "--time 12s");
+    let (directory, code, text) = run(mutant, "[checks]\nconverge-within = '1s'\n", ONE_NODE);
     assert_eq!(code, 1, "{text}");
     assert!(text.contains("are missing from the final reads: "), "{text}");
     assert!(text.contains("acknowledged by n1 between"), "{text}");
@@ -57,13 +62,13 @@ fn a_crash_fails_the_run_with_its_status_and_log_unless_the_check_is_relaxed() {
     }
     let mutant = ["crashes", "http", "set", "-"];
     let relaxed = "[checks]\ncrashes = false\nprogress = false\n";
-    let (directory, code, text) = run(mutant, relaxed, "--check crashes=true");
+    let (directory, code, text) = run(mutant, relaxed, &format!("{ONE_NODE} --check crashes=true"));
     assert_eq!(code, 1, "{text}");
     assert!(text.contains("exit code 2") && text.contains("panic: index out of range"), "{text}");
     let report = fs::read_to_string(directory.path().join("store/latest/report.html")).unwrap();
     assert!(report.contains("panic: index out of range"));
 
-    let (_, code, text) = run(mutant, relaxed, "");
+    let (_, code, text) = run(mutant, relaxed, ONE_NODE);
     assert!(code == 0 && text.contains("not enforced"), "{text}");
 }
 
@@ -85,9 +90,7 @@ fn an_outage_is_unknown_and_with_a_recovery_deadline_a_violation() {
         return;
     }
     let mutant = ["turns-read-only", "http", "set", "-"];
-    // In virtual time, a slow machine cannot cause or hide an outage.
-    let on = if cfg!(target_arch = "x86_64") { "sim" } else { "local" };
-    let flags = format!("--on {on} --nodes 1 --clients 2 --rate 30 --time 6s");
+    let flags = format!("{ONE_NODE} --time 6s");
     let (_, code, text) = run(mutant, "", &flags);
     assert!(code == 2 && text.contains("longest outage"), "{text}");
     let (_, code, text) = run(mutant, "", &format!("{flags} --check recover-within=1s"));
@@ -113,7 +116,7 @@ fn a_matrix_does_not_pass_a_system_whose_runs_are_unknown() {
     if !require_python_servers() {
         return;
     }
-    let (directory, code, text) = run(["rejects-writes", "http", "set", "-"], "", "");
+    let (directory, code, text) = run(["rejects-writes", "http", "set", "-"], "", ONE_NODE);
     assert_eq!(code, 2, "{text}");
     let matrix = ["matrix", "tribunal.toml", "--on", "local", "--hunts", "1"];
     let (code, text) = tribunal(directory.path(), &matrix);
@@ -128,7 +131,7 @@ fn the_backups_of_a_semi_synchronous_primary_converge_after_several_failovers() 
         --faults partition-one-way,election-storm,deposed-leaders,sluggish-leader --clients 12 \
         --rate 56 --keys 2 --ops-per-key 212..250 --mix 2,6,8 --set snapshot-every=20 \
         --set replication=semi-sync --ask random --op-timeout 1696ms --link-delay 422us..629us \
-        --sync-delay 3399us..17512us";
+        --sync-delay 3399us..17512us --check audit=false";
     let (code, text) = tribunal(directory.path(), &Vec::from_iter(words.split_whitespace()));
     let verdict = fs::read(directory.path().join("store/latest/verdict.json")).unwrap();
     let verdict: serde_json::Value = serde_json::from_slice(&verdict).unwrap();

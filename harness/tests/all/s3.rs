@@ -12,6 +12,7 @@ start = "python3 objects.py {ip} correct"
 [client]
 s3 = "http://{ip}:8080/tribunal"
 sigv4 = { access-key = "tester", secret-key = "not-a-secret" }
+key-prefix = "test:"
 create-bucket = true"#;
 
 #[test]
@@ -24,8 +25,21 @@ fn an_ignored_condition_is_a_violation_and_a_rejected_signature_is_none() {
     store.expect(0, "s3.toml", "--faults none --time 3s --rate 200");
     let record = std::fs::read_to_string(store.0.path().join("store/latest/run.json")).unwrap();
     assert!(!record.contains("not-a-secret"));
-    store.edit("s3.toml", "correct", "unconditional");
-    store.expect(1, "s3.toml", &format!("--faults none {UNTIL_VIOLATION}"));
+    let history =
+        std::fs::read_to_string(store.0.path().join("store/latest/history.jsonl")).unwrap();
+    assert!(!history.contains("answered 409"), "a conflict is a definite failure");
+    // With a single client, no race tests a condition by accident.
+    for (mode, flags) in [
+        ("unconditional", UNTIL_VIOLATION),
+        ("overwriting", "--time 6s --mix 1,8,1"),
+        ("vanishing", UNTIL_VIOLATION),
+    ] {
+        store.write("s3.toml", &SYSTEM.replace("correct", mode));
+        store.expect(1, "s3.toml", &format!("--faults none --clients 1 --keys 4 {flags}"));
+    }
+    store.write("s3.toml", &SYSTEM.replace("correct", "ignoring"));
+    let said = store.expect(2, "s3.toml", "--faults none --time 2s --rate 100 --deny-warnings");
+    assert!(said.contains("ignores If-None-Match"), "{said}");
     store.edit("s3.toml", "not-a-secret", "{env:PASSWORD}");
     assert!(store.expect(10, "s3.toml", "--faults none").contains("SignatureDoesNotMatch"));
 }

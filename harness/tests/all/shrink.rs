@@ -93,7 +93,14 @@ fn a_run_that_is_written_down_as_a_script_is_the_same_run() {
     assert!(script.iter().any(|op| op.part == Part::FinalReads));
     let written = Case { operations: Some(script.clone()), ..drawn };
     let again = played(&written).recorded.history;
-    assert_eq!(script_of(&again, written.request.args.clients), script);
+    // A script ends its main phase earlier, which changes when each thread's final reads begin.
+    let repeated = script_of(&again, written.request.args.clients);
+    let [repeated, script] = [repeated, script].map(|mut ops| {
+        ops.iter_mut().filter(|op| op.part == Part::FinalReads).for_each(|op| op.at_ns = 0);
+        ops.sort_by_key(|op| (op.part == Part::FinalReads).then_some(op.thread));
+        ops
+    });
+    assert_eq!(repeated, script);
     // How the operations went, too, as long as both are in their main phase.
     let main = |history: &checkers::history::History| -> Vec<_> {
         let events = history.events().iter().filter(|event| event.time_ns < 7_900_000_000);

@@ -24,7 +24,7 @@ const STEPS: &[(&str, u8, &str)] = &[
     ("grep ", 0, "slow quorum"),
     ("tribunal run --on sim", 1, "the violation is repeatable"),
     ("tribunal replay", 1, "history.jsonl is identical"),
-    ("tribunal shrink", 1, "finding 1 (linearizable)"),
+    ("tribunal shrink", 1, "; a replay was identical"),
     ("patch ", 0, ""),
     ("tribunal run", 0, "\nVALID: quorumkv claims a linearizable kv"),
     ("tribunal hunt", 0, "VALID: nothing found in"),
@@ -73,9 +73,7 @@ fn every_command_ends_as_the_page_says() {
         shell.env_remove(variable);
     }
     let output = shell.output().unwrap();
-    // The seed decides whether the lost write is overwritten before the final reads.
-    let transcript = String::from_utf8_lossy(&output.stdout)
-        .replace("finding 1 (durability)", "finding 1 (linearizable)");
+    let transcript = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{transcript}");
     for (printed, (start, _, expected)) in transcript.split(SEPARATOR).zip(STEPS) {
         assert!(printed.contains(expected), "{start} did not print {expected:?}:\n{printed}");

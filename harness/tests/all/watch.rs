@@ -29,7 +29,7 @@ fn planted_bugs_of_watches_do_not_pass() {
         ("skips", 1, "missing event"),
         ("repeats", 1, "delivered"),
         ("forgets", 2, "UNKNOWN"),
-        ("stalls", 2, "never reached"),
+        ("stalls", 2, "delivered nothing"),
     ] {
         expect(&format!("--set vary.bug={bug}"), code, text);
     }

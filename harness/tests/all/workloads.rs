@@ -13,7 +13,9 @@ fn exposing(workload: &str) -> &'static str {
         // A register that goes back is seen only by whoever reads it before it has grown again.
         "monotonic" => "--bug stale-read --faults none --time 10s --seed 1",
         // A fork needs writes on both sides, just before and after a leader is cut off.
-        "long-fork" => "--bug early-ack --faults partition-leader --time 20s --seed 13",
+        "long-fork" => {
+            "--bug early-ack --faults partition-leader --time 20s --seed 13 --check audit=false"
+        }
         _ => "--bug early-ack --faults partition-leader --time 20s --seed 1",
     }
 }

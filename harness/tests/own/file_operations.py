@@ -216,6 +216,34 @@ def use_removed_directory():
     return created, attempt(lambda: os.rename("listed", "a", dst_dir_fd=directory))
 
 
+def name_an_unnamed_file():
+    before = contents(".")
+    file = os.open(".", os.O_TMPFILE | os.O_RDWR, 0o666)
+    os.write(file, b"unnamed")
+    os.fsync(file)
+    is_hidden = contents(".") == before
+    link(f"/proc/self/fd/{file}", "named", AT_SYMLINK_FOLLOW)
+    return is_hidden, contents("named"), attempt(os.open, "absent", os.O_TMPFILE | os.O_RDWR)
+
+
+def use_attributes():
+    steps = [(os.getxattr, "user.a"), (os.setxattr, "user.a", b"1", os.XATTR_CREATE)] * 2
+    steps += [(os.listxattr,), (os.removexattr, "user.a")] * 2
+    return [attempt(call, "named", *arguments) for call, *arguments in steps]
+
+
+def sync_wrongly():
+    descriptors = [os.pipe()[1], os.open(".", os.O_PATH), 999]
+    results = [attempt(call, it) for it in descriptors for call in [os.fsync, os.fdatasync]]
+    results += [attempt(checked, LIBC.syncfs(it)) for it in descriptors[1:]]
+    results += [attempt(checked, LIBC.sync_file_range(it, 0, 0, 2)) for it in descriptors]
+    mapping = mmap.mmap(os.open("named", os.O_RDWR), 7)
+    start = ctypes.addressof(ctypes.c_char.from_buffer(mapping))
+    for address in [start, start + 1, 1 << 16]:
+        results += [attempt(checked, LIBC.msync(ctypes.c_void_p(address), 1, it)) for it in [1, 4, 5, 12]]
+    return results
+
+
 def time_out(*_):
     raise OSError(errno.EINTR, "")
 
@@ -263,6 +291,8 @@ def main():
             operation, *domains = choice(OPERATIONS)
             report(operation, *map(choice, domains))
         report(contents, ".")
+    for check in [name_an_unnamed_file, use_attributes, sync_wrongly]:
+        report(check)
     report(list_while_deleting)
     report(use_removed_directory)
     for command in ["flock", "F_SETLKW", "F_OFD_SETLKW"]:

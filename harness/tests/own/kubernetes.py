@@ -163,6 +163,9 @@ def respond(words: list[str], body: Json) -> Iterator[object]:
         yield update_lease(words[0], body)
     elif "eviction" in path and "budget" in FEATURES:
         yield "Error from server (TooManyRequests): it would violate the pod's disruption budget."
+    elif "eviction" in path and "webhook" in FEATURES:
+        print("mock: marked for a restart", flush=True)
+        yield 'Error from server: admission webhook "drain.example" denied the request: later'
     elif "eviction" in path:
         yield remove_pod(path[-2], body["deleteOptions"], "evicted")
     elif words[0] == "delete":

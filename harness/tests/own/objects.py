@@ -18,7 +18,7 @@ class Handler(BaseHTTPRequestHandler):
         pattern = r"Credential=tester/(.*), SignedHeaders=(.*), Signature=(.*)"
         scope, names, given = re.search(pattern, self.headers["Authorization"]).groups()
         headers = [f"{it}:{self.headers[it]}" for it in names.split(";")]
-        request = [self.command, self.path, "", *headers, "", names, sha256(body)]
+        request = [self.command, self.path.replace(":", "%3A"), "", *headers, "", names, sha256(body)]
         digest = sha256("\n".join(request).encode())
         text = f"AWS4-HMAC-SHA256\n{self.headers['X-Amz-Date']}\n{scope}\n{digest}"
         key = b"AWS4not-a-secret"
@@ -30,13 +30,20 @@ class Handler(BaseHTTPRequestHandler):
         stored = objects.get(self.path, b"")
         if not self.is_signed(body):
             return 403, b"<Code>SignatureDoesNotMatch</Code>"
-        if "/tribunal" not in [self.path, *objects]:
+        if sys.argv[2] == "vanishing" and len(objects) > 12 or "/tribunal" not in [self.path, *objects]:
             return 404, b"<Code>NoSuchBucket</Code>"
         if self.command == "GET":
             return (200, stored) if stored else (404, b"<Code>NoSuchKey</Code>")
         is_met = self.headers["If-Match"] in (None, f'"{sha256(stored)}"')
         if not is_met and sys.argv[2] != "unconditional":
             return 412, b"<Code>PreconditionFailed</Code>"
+        overwrites = sys.argv[2] == "ignoring" or sys.argv[2] == "overwriting" and body == b"6"
+        if stored and self.headers["If-None-Match"] and not overwrites:
+            return 412, b"<Code>PreconditionFailed</Code>"
+        if body.endswith(b"7"):
+            return 200, b"<Error><Code>SlowDown</Code></Error>"
+        if body.endswith(b"9") and self.headers["If-Match"]:
+            return 409, b"<Code>ConditionalRequestConflict</Code>"
         objects[self.path] = body
         return 200, b""
 

@@ -28,7 +28,7 @@ fn main() -> ExitCode {
             "it_is_a_random_fault_a_step_and_an_action",
             it_is_a_random_fault_a_step_and_an_action,
         ),
-        trial("both_hunts_inject_it", both_hunts_inject_it),
+        trial("slow::both_hunts_inject_it", both_hunts_inject_it),
     ];
     libtest_mimic::run(&Arguments::from_args(), tests).exit_code()
 }

@@ -5,7 +5,7 @@ use super::{assert_none, files, product_code};
 
 /// Where code may know the environments apart.
 const MAY_KNOW: &[&str] =
-    &["harness/src/backends/", "targets/src/environments/docker/", "targets/src/environments/ssh/"];
+    &["harness/case/src/backends/", "targets/remote/docker/src/", "targets/remote/ssh/src/"];
 
 /// What code says when it branches on an environment, or asks the released table of places.
 const BRANCHES: &[&str] = &[
@@ -52,7 +52,7 @@ fn the_program_does_not_find_systems_through_the_released_registry() {
     ];
     let mut complaints = Vec::new();
     for (file, text) in files() {
-        if !file.starts_with("harness/src/")
+        if !(file.starts_with("harness/") && file.contains("/src/"))
             || file.contains("/compat/")
             || file.ends_with("tests.rs")
         {

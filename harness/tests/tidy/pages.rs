@@ -21,7 +21,7 @@ fn entries(folder: &Path) -> impl Iterator<Item = String> {
 /// Every page, as (path below the root, text).
 fn pages() -> Vec<(String, String)> {
     let mut names = Vec::new();
-    for folder in ["", "docs/"] {
+    for folder in ["", "docs/", "docs/guides/"] {
         for entry in entries(&root().join(folder)) {
             if entry.ends_with(".md") {
                 names.push(format!("{folder}{entry}"));
@@ -71,7 +71,7 @@ fn broken(page: &str, text: &str, link: &str) -> Option<String> {
         return None;
     }
     let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-    let folder = if page.starts_with("docs/") { "docs" } else { "" };
+    let folder = page.rsplit_once('/').map_or("", |(directory, _)| directory);
     let path = root().join(folder).join(file);
     if !file.is_empty() && !path.exists() {
         return Some(format!("{link}: there is no such file"));

@@ -14,7 +14,8 @@ impl<E: Environment> Engine<E> {
     pub fn breach(&self) -> Option<String> {
         // A fault that had a node when its host was lost can no longer bring it back.
         let is_stray = |node: &NodeId| {
-            self.state(*node) == NodeState::Dead { by: None } || self.lost == Some(*node)
+            self.state(*node) == NodeState::Dead { by: None }
+                || self.lost.as_ref().is_some_and(|it| it.0 == *node)
         };
         let strays: Vec<String> =
             self.all_nodes().filter(is_stray).map(|it| it.to_string()).collect();
@@ -22,7 +23,7 @@ impl<E: Environment> Engine<E> {
         match self.roster.max_down {
             // Its agent has lifted the faults that the run believes to be in force.
             _ if self.roster.spares_clients && self.lost.is_some() => {
-                Some(format!("contact was lost with {strays}"))
+                self.lost.as_ref().map(|(_, why)| format!("contact was lost with {strays}: {why}"))
             }
             Some(limit) => (self.nodes_down() > limit.into()).then(|| {
                 format!(
@@ -38,8 +39,8 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Nothing more will be heard of a node, so the heal does not wait minutes for it.
-    pub(super) fn lose_contact(&mut self, node: NodeId) {
-        self.lost = Some(node);
+    pub(super) fn lose_contact(&mut self, node: NodeId, why: &str) {
+        self.lost = Some((node, why.lines().next().unwrap_or_default().to_owned()));
         self.options.serving_deadline = self.options.serving_deadline.min(PATIENCE_WHEN_LOST);
         let latest_ms = self.now_ms + PATIENCE_WHEN_LOST.as_millis() as u64;
         for active in &mut self.active {

@@ -42,6 +42,7 @@
 mod action;
 mod adapt;
 mod at_event;
+mod audit;
 mod branch;
 mod commands;
 mod crashed;
@@ -67,6 +68,8 @@ mod watch;
 
 pub use adapt::Adaptation;
 pub use at_event::FiredTrigger;
+#[doc(hidden)]
+pub use audit::ServiceReport;
 pub use commands::CommandRunner;
 pub use crashed::NOT_RESTARTED;
 pub use requests::ClusterStatus;
@@ -321,8 +324,9 @@ pub struct Engine<E> {
     scenarios: Vec<scenarios::Progress>,
     /// Whether a scenario has ended the main phase.
     is_ended: bool,
+    was_stopped: bool,
     /// A node whose host is lost.
-    lost: Option<NodeId>,
+    lost: Option<(NodeId, String)>,
     roster: Roster,
     runner: Option<std::panic::AssertUnwindSafe<Box<dyn CommandRunner>>>,
     commands: Vec<commands::ActiveCommand>,
@@ -331,6 +335,8 @@ pub struct Engine<E> {
     requests: requests::Requests,
     /// The results of `assert` steps, with times of the main phase.
     evaluations: Vec<targets::inspection::Evaluation>,
+    audits: Vec<targets::inspection::AuditStep>,
+    service: Option<ServiceReport>,
     active: Vec<Active>,
     nodes: Vec<NodeState>,
     /// For each node with damaged files, how often it has exited since the last damage.
@@ -390,6 +396,7 @@ impl<E: Environment> Engine<E> {
             survivors: Default::default(),
             scenarios: Vec::new(),
             is_ended: false,
+            was_stopped: false,
             lost: None,
             roster: Roster::default(),
             runner: None,
@@ -398,6 +405,8 @@ impl<E: Environment> Engine<E> {
             removals: removal::Removals::default(),
             requests: requests::Requests::default(),
             evaluations: Vec::new(),
+            audits: Vec::new(),
+            service: None,
             waiting: plan.into(),
             schedule: None,
             active: Vec::new(),
@@ -567,8 +576,8 @@ impl<E: Environment> Engine<E> {
                 }
                 NodeEvent::Died { how } if self.excuse_exit(node, &how) => continue,
                 NodeEvent::Died { how } => {
-                    if how.starts_with(targets::environment::CONTACT_LOST) {
-                        self.lose_contact(node);
+                    if let Some(why) = how.strip_prefix(targets::environment::CONTACT_LOST) {
+                        self.lose_contact(node, why);
                     }
                     self.died(node, state);
                     Happened::Died { node, how }

@@ -51,6 +51,26 @@ pub(super) struct Progress {
     background: Vec<Waiting>,
     /// The current step, if it is an `assert` whose commands run.
     assertion: Option<super::invariants::Running>,
+    /// What is left of the current step, if it is an `audit`.
+    pub(super) audit: std::collections::VecDeque<AuditPart>,
+}
+
+/// A part of an `audit` step.
+#[derive(Clone, Debug)]
+pub(super) enum AuditPart {
+    Step(Box<StepKind>),
+    /// Prolongs the faults that keep a minority away, and ends all others.
+    KeepMinorityAway {
+        is_optional: bool,
+    },
+    /// Waits for the clients, while these faults keep these nodes away.
+    AwaitService {
+        kept: Vec<u32>,
+        away: Vec<NodeId>,
+    },
+    Quiet {
+        ms: u64,
+    },
 }
 
 impl Progress {
@@ -63,7 +83,13 @@ impl Progress {
     }
 
     pub(super) fn finish_step(&mut self, now_ms: u64) {
-        (self.position, self.since_ms, self.queue) = (self.position + 1, now_ms, None);
+        self.position += 1;
+        self.begin_again(now_ms);
+    }
+
+    /// Forgets the time and the target of the current step, for its next part.
+    pub(super) fn begin_again(&mut self, now_ms: u64) {
+        (self.since_ms, self.queue) = (now_ms, None);
     }
 
     /// Exchanges what earlier steps have left for later ones.
@@ -108,7 +134,7 @@ impl<E: Environment> Engine<E> {
                 Some(StepKind::Wait { ms }) => progress.since_ms + ms,
                 Some(StepKind::At { ms }) => *ms,
                 // Events come with load, and a hold is meant to let requests overtake it.
-                _ => return progress.waiting.is_some(),
+                _ => return progress.waiting.is_some() || !progress.audit.is_empty(),
             };
             due_ms <= soon_ms
                 && matches!(steps.next(), Some(StepKind::Inject { .. } | StepKind::AtEvent(_)))
@@ -144,6 +170,12 @@ impl<E: Environment> Engine<E> {
         self.scenarios = scenarios;
     }
 
+    /// A violation or the user has ended the main phase, and not its time limit.
+    #[doc(hidden)]
+    pub fn note_stop(&mut self) {
+        self.was_stopped = true;
+    }
+
     /// The main phase is over: no further step is taken, and commands are undone.
     pub(super) fn end_scenarios(&mut self) {
         for mut progress in std::mem::take(&mut self.scenarios) {
@@ -155,6 +187,7 @@ impl<E: Environment> Engine<E> {
                     step.kind,
                     StepKind::Inject { .. }
                         | StepKind::Assert { .. }
+                        | StepKind::Audit { .. }
                         | StepKind::AwaitLeader { is_optional: false, .. }
                         | StepKind::AtEvent(EventStep { is_optional: false, .. })
                 )
@@ -163,7 +196,10 @@ impl<E: Environment> Engine<E> {
                 || !progress.has_injected
                 || next < progress.scenario.required_steps;
             if is_required && rest.any(matters) {
-                self.give_up(&mut progress, "--time was over");
+                self.give_up(
+                    &mut progress,
+                    if self.was_stopped { "the run was stopped" } else { "--time was over" },
+                );
             } else {
                 self.require_an_event(&mut progress);
             }
@@ -237,11 +273,16 @@ impl<E: Environment> Engine<E> {
         self.disarm(progress);
         // A step that has begun goes on, but to no further node.
         progress.queue.iter_mut().for_each(Vec::clear);
-        let (next, mut has_dropped) =
-            (progress.position + usize::from(progress.awaited.is_some()), false);
+        let (next, mut has_dropped) = (
+            progress.position
+                + usize::from(progress.awaited.is_some() || !progress.audit.is_empty()),
+            false,
+        );
         for step in &mut progress.scenario.steps[next..] {
             match &mut step.kind {
-                StepKind::Inject { .. } | StepKind::AtEvent(_) => {
+                StepKind::Inject { .. }
+                | StepKind::AtEvent(_)
+                | StepKind::Audit { fault: Some(_), .. } => {
                     (step.kind, has_dropped) = (StepKind::Wait { ms: 0 }, true);
                 }
                 StepKind::AwaitLeader { is_new, .. } if has_dropped => *is_new = false,
@@ -351,6 +392,7 @@ impl<E: Environment> Engine<E> {
                 let text = &progress.scenario.steps[progress.position].text;
                 Ok(progress.assertion.take_if(|it| self.finish_assertion(it, text)).is_some())
             }
+            StepKind::Audit { audit, fault } => self.take_audit(progress, *audit, fault.as_ref()),
             StepKind::End => {
                 self.disarm(progress);
                 self.is_ended = true;

@@ -141,6 +141,23 @@ pub(crate) enum StepKind {
         name: Option<String>,
         target: Option<Target>,
     },
+    Audit {
+        audit: Audit,
+        /// The fault that it injects itself.
+        fault: Option<(Action, Target)>,
+    },
+}
+
+/// A step that collects evidence. Each ends when the clients are served.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Audit {
+    /// A quorum serves while the other members stay away.
+    Quorum { is_optional: bool },
+    /// No faults and no requests, so that timers fire.
+    Quiet { ms: u64 },
+    /// Every node starts again from its disk.
+    Restart,
 }
 
 /// A fault that waits for an event, and hits the node on which that occurs.
@@ -363,6 +380,7 @@ impl Step {
         match &self.kind {
             StepKind::Inject { action, target, .. }
             | StepKind::AtEvent(EventStep { action, target, .. }) => Some((action, target)),
+            StepKind::Audit { fault: Some((action, target)), .. } => Some((action, target)),
             _ => None,
         }
     }
@@ -429,6 +447,15 @@ impl Scenario {
     pub fn survivors(&self) -> impl Iterator<Item = (&str, &Survivors)> {
         self.steps.iter().filter_map(|step| match step.action()?.0 {
             Action::PowerOff(survivors) => Some((step.text.as_str(), survivors.as_ref()?)),
+            _ => None,
+        })
+    }
+
+    /// Its audit steps, each with its text.
+    #[doc(hidden)]
+    pub fn audits(&self) -> impl Iterator<Item = (&str, Audit)> {
+        self.steps.iter().filter_map(|step| match step.kind {
+            StepKind::Audit { audit, .. } => Some((step.text.as_str(), audit)),
             _ => None,
         })
     }

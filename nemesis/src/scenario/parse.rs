@@ -4,13 +4,14 @@
 //!   FAULT [on] [TARGET] [for DURATION]      wait DURATION      at DURATION      heal
 //!   cut TARGET from TARGET [for DURATION]   wait for a [new] leader [within DURATION [or skip]]
 //!   NAME [for DURATION] as JSON             end
+//!   audit quorum [or skip]                  audit quiet [for DURATION]          audit restart
 //!   flip-bit|truncate TARGET [in PATH] [for DURATION]
 //! ```
 
 mod event;
 mod service;
 
-use super::{Action, Relative, Roster, Scenario, Step, StepKind, Target, implicit_target};
+use super::{Action, Audit, Relative, Roster, Scenario, Step, StepKind, Target, implicit_target};
 use crate::catalogue;
 use crate::fault::Fault;
 use crate::registry::{self, FaultType, Feature};
@@ -22,6 +23,9 @@ use targets::user_input::{nearest, parse_duration, unknown_name};
 
 /// How long a step waits for a leader by default.
 const LEADER_WITHIN_MS: u64 = 60_000;
+
+/// Many periodic jobs run once a minute.
+const QUIET_MS: u64 = 65_000;
 
 const STEPS_MAX: usize = 100_000;
 
@@ -70,13 +74,18 @@ impl Scenario {
         let code = text.lines().map(|line| line.split('#').next().unwrap_or_default());
         let written =
             code.flat_map(|line| line.split(';')).map(str::trim).filter(|it| !it.is_empty());
-        let mut steps = Vec::new();
+        let (mut steps, mut has_faults) = (Vec::new(), false);
         for step in written {
             let mut words = Words { whole: text, rest: step, roster };
             if steps.len() == STEPS_MAX {
                 return Err(words.error(step, format!("a scenario has at most {STEPS_MAX} steps")));
             }
-            let kind = words.step()?;
+            let kind = words.step(has_faults)?;
+            match kind {
+                StepKind::Inject { .. } | StepKind::AtEvent(_) => has_faults = true,
+                StepKind::Heal | StepKind::Audit { .. } => has_faults = false,
+                _ => {}
+            }
             steps.push(Step { text: step.split_whitespace().collect::<Vec<_>>().join(" "), kind });
         }
         match steps.is_empty() {
@@ -155,7 +164,8 @@ impl<'a> Words<'a> {
             as u64)
     }
 
-    fn step(&mut self) -> Parsed<StepKind> {
+    /// `has_faults` says that the scenario has injected faults since it last healed.
+    fn step(&mut self, has_faults: bool) -> Parsed<StepKind> {
         if let Some(kind) = self.service_step()? {
             return self.end().map(|()| kind);
         }
@@ -165,9 +175,29 @@ impl<'a> Words<'a> {
             word @ ("before" | "after" | "meanwhile") => StepKind::AtEvent(self.at_event(word)?),
             "at" => StepKind::At { ms: self.duration_ms()? },
             "wait" => self.wait()?,
+            "audit" if !self.roster.commands.contains_key("audit") => self.audit(has_faults)?,
             name => self.injection(name)?,
         };
         self.end().map(|()| kind)
+    }
+
+    fn audit(&mut self, has_faults: bool) -> Parsed<StepKind> {
+        let (audit, fault) = match self.next() {
+            "quorum" => {
+                let is_optional = self.or_skip()?;
+                let partition = (Action::Isolate(None), Target::Relative(Relative::Minority));
+                (Audit::Quorum { is_optional }, (!has_faults && !is_optional).then_some(partition))
+            }
+            "quiet" => {
+                let ms = if self.take(&["for"]) { self.duration_ms()? } else { QUIET_MS };
+                (Audit::Quiet { ms }, None)
+            }
+            "restart" => {
+                (Audit::Restart, Some((Action::Kill, Target::Nodes(self.roster.victims()))))
+            }
+            word => return Err(self.error(word, "expected `quorum`, `quiet` or `restart`")),
+        };
+        Ok(StepKind::Audit { audit, fault })
     }
 
     fn wait(&mut self) -> Parsed<StepKind> {
@@ -285,13 +315,14 @@ impl<'a> Words<'a> {
                 let known = RESERVED_WORDS
                     .into_iter()
                     .chain(service::VERBS)
+                    .chain(["audit"])
                     .chain(faults)
                     .chain(self.roster.commands.keys().map(String::as_str));
                 let hint = match nearest(name, known) {
                     Some(nearest) => format!("did you mean {nearest:?}?"),
                     None => format!(
                         "expected one of {}, or a fault from `tribunal list faults`",
-                        [&RESERVED_WORDS[..], &service::VERBS].concat().join(", ")
+                        [&RESERVED_WORDS[..], &service::VERBS, &["audit"]].concat().join(", ")
                     ),
                 };
                 self.error(name, format!("unknown step {name:?}; {hint}"))

@@ -13,6 +13,7 @@
 //! comes out nearly as it went in.
 
 use crate::text::bounded;
+use checkers::sorting::SharedSort;
 
 /// Longer texts are not read at all.
 const BYTES_MAX: usize = 4_096;
@@ -145,7 +146,7 @@ fn compound(name: &str, fields: &[(&str, Printed<'_>)]) -> String {
     };
     let outer = fields.iter().enumerate().filter(|(at, _)| Some(*at) != body);
     let mut all: Vec<_> = outer.map(|(_, field)| field).chain(inner).collect();
-    all.sort_by_key(|(_, value)| match value {
+    all.shared_sort_by_key(|(_, value)| match value {
         Printed::List(_) => 0,
         Printed::Leaf(_) => 1,
         Printed::Compound { .. } => 2,

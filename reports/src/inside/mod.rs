@@ -19,6 +19,7 @@ mod tests;
 pub(crate) mod text;
 
 use checkers::history::trace::{Trace, Traced};
+use checkers::sorting::SharedSort;
 use std::collections::BTreeMap;
 
 /// What became of a message.
@@ -119,7 +120,7 @@ fn nodes(trace: &Trace) -> Vec<&str> {
             }
         }
     }
-    names.sort_by_key(|name| (name.len(), *name));
+    names.shared_sort_by_key(|name| (name.len(), *name));
     names
 }
 

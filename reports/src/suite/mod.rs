@@ -21,6 +21,7 @@ pub use results::{SharedWarning, SuiteResults};
 pub use summary::markdown;
 pub use trend::Earlier;
 
+use checkers::sorting::SharedSort;
 use serde::{Deserialize, Serialize};
 
 /// A suite that has ended.
@@ -161,7 +162,7 @@ impl SuiteFacts {
     /// The tests, those that failed first.
     pub(crate) fn worst_first(&self) -> Vec<&TestFacts> {
         let mut tests: Vec<&TestFacts> = self.tests.iter().collect();
-        tests.sort_by_key(|test| Outcome::ALL.iter().position(|one| *one == test.outcome));
+        tests.shared_sort_by_key(|test| Outcome::ALL.iter().position(|one| *one == test.outcome));
         tests
     }
 }

@@ -2,6 +2,7 @@
 
 use super::{Outcome, SuiteFacts, TestFacts};
 use crate::Warnings;
+use checkers::sorting::SharedSort;
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -105,7 +106,7 @@ impl SuiteResults {
                 shared[at].tests.push(&test.name);
             }
         }
-        shared.sort_by_key(|one| !one.is_warning());
+        shared.shared_sort_by_key(|one| !one.is_warning());
         shared
     }
 }

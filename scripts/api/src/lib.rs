@@ -44,3 +44,5 @@ mod release_08b820c;
 mod release_20e2451;
 #[rustfmt::skip]
 mod release_90f2098;
+#[rustfmt::skip]
+mod release_baeea1a;

@@ -123,12 +123,10 @@ impl fmt::Debug for LocalSpec {
     }
 }
 
-impl Local {
-    /// Builds a cluster whose nodes do not run yet.
-    ///
-    /// # Errors
-    /// What is missing and what to do; nothing is left behind but folders.
-    pub fn build(spec: LocalSpec) -> Result<Self, BuildError> {
+impl targets_linux::compat::BuildFrom<LocalSpec> for Local {
+    type Error = BuildError;
+
+    fn build_from(spec: LocalSpec) -> Result<Self, BuildError> {
         let mut cluster =
             ClusterSpec::new(spec.nodes, spec.run_dir, spec.program, spec.node_file, spec.seed);
         cluster.args = spec.args;
@@ -208,6 +206,7 @@ fn released_error(error: ClusterError) -> BuildError {
         ClusterError::Thread(error) => BuildError::Thread(error),
         ClusterError::Environment(error) => released_environment_error(error)
             .unwrap_or_else(|other| BuildError::Thread(std::io::Error::other(other))),
+        other => BuildError::Thread(std::io::Error::other(other)),
     }
 }
 

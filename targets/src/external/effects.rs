@@ -30,5 +30,5 @@ impl Effects {
 fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Guarantee>, D::Error> {
     let value = Value::deserialize(deserializer)?;
     let list = if value.is_array() { value } else { Value::Array(vec![value]) };
-    Vec::deserialize(list).map_err(serde::de::Error::custom)
+    Vec::deserialize(&list).map_err(serde::de::Error::custom)
 }

@@ -17,7 +17,6 @@ use crate::client::{AnyClient, Client};
 use crate::environments::cluster::{Announcer, LogWatch};
 use crate::links::NodeId;
 use crate::protocol::Note;
-use crate::remote_client::ClientOptions;
 use crate::threads;
 use checkers::history::{Datum, Op, Outcome};
 use std::panic::RefUnwindSafe;
@@ -203,19 +202,14 @@ impl LeaderWatch {
 fn own_client(operator: &Operator) -> Result<AnyClient, String> {
     let file = operator.config.description.with_leader_client();
     let connect = || {
-        let connection = Connection {
-            folder: &operator.config.folder,
-            system: &file.system,
-            client: &file.client,
-            interface: file.driver()?.interface(&file.system, &file.client)?,
-            book: &operator.book,
-            options: ClientOptions::default(),
-            log: Path::new(""),
-            tap: None,
-            count: 1,
-            value_size: None,
-            sql: None,
-        };
+        let interface = file.driver()?.interface(&file.system, &file.client)?;
+        let connection = Connection::new(
+            &operator.config.folder,
+            &file.system,
+            &file.client,
+            interface,
+            &operator.book,
+        );
         file.driver()?.connect(&connection)
     };
     connect().map_err(|error| error.to_string())?.pop().ok_or_else(|| "no client".to_owned())

@@ -21,36 +21,24 @@
 //! To everybody else such a system is a [`System`] like the bundled ones: its nodes live where
 //! theirs do, and the same faults, workloads and checkers meet it.
 
-pub mod answer;
 pub mod assertions;
-pub mod clients;
 mod conditions;
-pub mod description;
-pub mod diagnosis;
 mod effects;
-mod exact_json;
 mod file;
 pub mod greeting;
-mod launch;
 mod leader;
-mod maelstrom;
 mod membership;
 mod node_counts;
 mod node_probe;
 mod operator;
 mod queries;
-mod roles;
-mod seat;
 mod settings;
-mod shape;
 mod simulated_clients;
 mod simulation;
 mod start;
 mod steps;
 mod supervisor;
-pub mod template;
 pub mod user_workload;
-mod workload;
 
 pub use effects::Effects;
 pub use file::SystemFile;
@@ -63,6 +51,8 @@ pub use roles::{Role, Topology, TopologyNode, Upgrade};
 pub use seat::CONFIG_DIRECTORY;
 pub use simulated_clients::{CLIENTS_FLAG, serve_clients};
 pub use steps::{ClusterSteps, FaultCommand, LeaderProbe, Step, Timeout};
+#[doc(inline)]
+pub use targets_clients::{answer, clients, description, diagnosis, template};
 pub use workload::Workload;
 
 use crate::address_book::AddressBook;
@@ -81,6 +71,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use targets_clients::{launch, maelstrom, roles, seat, workload};
 
 /// The protocol that a node's file names if its system is one of these: all that there is to know
 /// stands in the file.
@@ -143,6 +134,12 @@ impl SystemConfig {
             node_counts: Vec::new(),
             written,
         }
+    }
+
+    /// Reads its JSON. Callers share this one copy of the large deserializer.
+    #[doc(hidden)]
+    pub fn from_json(json: &Value) -> Result<Self, serde_json::Error> {
+        Self::deserialize(json)
     }
 
     /// The same with these values of `[vary]` in place of the defaults.
@@ -305,7 +302,7 @@ impl ExternalSystem {
 /// # Errors
 /// Why not.
 pub fn run(file: &Path, config: &NodeConfig) -> Result<(), NodeError> {
-    let read = SystemConfig::deserialize(&config.options);
+    let read = SystemConfig::from_json(&config.options);
     let refuse = |error: serde_json::Error| NodeError::Config {
         path: file.to_owned(),
         reason: error.to_string(),
@@ -404,21 +401,18 @@ impl System for ExternalSystem {
         let ClientSeat { interface, options, log, tap, .. } = *seat;
         let SystemConfig { folder, description, .. } = &self.0;
         let (system, client) = (&description.system, &description.whole_client());
-        let connection = Connection {
-            folder,
-            system,
-            client,
-            interface,
-            book,
-            options,
-            log,
-            tap,
-            count,
-            value_size: self.0.value_size,
-            sql: Some(&self.0.sql),
-        };
+        let mut connection = Connection::new(folder, system, client, interface, book);
+        connection.options = options;
+        connection.log = log;
+        connection.tap = tap;
+        connection.count = count;
+        connection.value_size = self.0.value_size;
+        connection.sql = Some(&self.0.sql);
         let clients = description.driver().and_then(|driver| driver.connect(&connection));
         let clients = clients.map_err(|error| error.to_string())?;
         Ok(clients.into_iter().map(MaskingClient::wrap).collect())
     }
 }
+
+#[cfg(test)]
+mod driver_tests;

@@ -20,6 +20,7 @@ impl Operator {
             Query::Invariant { name: Some(name), nodes } => {
                 (file.cluster.assert.get(name).cloned().unwrap_or_default(), nodes)
             }
+            _ => unreachable!("a system file has no commands for {query:?}"),
         };
         let runs: Vec<(&Step, NodeId)> = match nodes {
             Some(nodes) => {

@@ -51,7 +51,7 @@ impl SystemFile {
         }
         let filled = serde_json::to_value(self).and_then(|mut value| {
             fill(&mut value, &|text| self.fill_settings(text, chosen));
-            serde_json::from_value(value)
+            serde::Deserialize::deserialize(&value)
         });
         // A placeholder that is left is refused by name.
         filled.unwrap_or_else(|_| self.clone())

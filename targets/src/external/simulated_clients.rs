@@ -129,7 +129,9 @@ struct Cluster {
 /// # Errors
 /// The clients cannot be created, or the simulator did not start this process.
 pub fn serve_clients() -> Result<(), Box<dyn Error>> {
-    let settings: ClientSettings = serde_json::from_slice(&std::fs::read(SETTINGS_FILE)?)?;
+    // Through a `Value`, whose deserializer of a system file is compiled anyway.
+    let json: serde_json::Value = serde_json::from_slice(&std::fs::read(SETTINGS_FILE)?)?;
+    let settings = ClientSettings::deserialize(&json)?;
     let ClientSettings { config, interface, nodes, clients, op_timeout } = settings;
     node_names::install(config.description.topology(nodes).labels());
     let (addresses, commands) = (Arc::from(server_addresses(nodes)), Arc::<Commands>::default());
@@ -168,8 +170,11 @@ impl Cluster {
     }
 
     async fn serve(self: Arc<Self>, count: u32) -> Result<(), Box<dyn Error>> {
-        let clients = self.system.followers(&self.seat(), &self.operator.book, count)?;
-        let mut idle: Vec<_> = clients.into_iter().map(Some).collect();
+        let new_clients = || {
+            let clients = self.system.followers(&self.seat(), &self.operator.book, count)?;
+            Ok::<_, String>(Vec::from_iter(clients.into_iter().map(Some)))
+        };
+        let mut idle = new_clients()?;
         let stdin = pipe::Receiver::from_owned_fd(io::stdin().as_fd().try_clone_to_owned()?)?;
         let (mut orders, mut busy) = (BufReader::new(stdin).lines(), FuturesUnordered::new());
         let mut functions = BTreeMap::<String, &'static str>::new();
@@ -194,6 +199,7 @@ impl Cluster {
                         (number as usize, client)
                     });
                 }
+                Order::ReplaceClients => idle = new_clients()?,
                 Order::AwaitReady { node, start } => {
                     self.starts[usize::from(node.0)].store(start.unwrap_or(0), Relaxed);
                     if let Some(start) = start {

@@ -22,7 +22,7 @@ use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
 use targets::local::{Fabric, Local, LocalSpec};
 use targets::seed::Seed;
 
-const TEST: &str = "containers_of_others_see_what_was_asked_of_their_links";
+const TEST: &str = "slow::containers_of_others_see_what_was_asked_of_their_links";
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
 fn main() -> ExitCode {

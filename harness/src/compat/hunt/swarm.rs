@@ -102,3 +102,7 @@ pub fn words(
     let flags = flags.filter_map(|(name, value)| Some([format!("--{name}"), value?])).flatten();
     ["tribunal", "run", target.name].map(str::to_owned).into_iter().chain(flags).collect()
 }
+
+#[cfg(test)]
+#[path = "swarm_tests.rs"]
+mod tests;

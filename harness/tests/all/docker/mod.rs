@@ -71,6 +71,29 @@ fn a_missing_sync_is_found_when_the_power_of_containers_fails() {
     assert_eq!(code, 1, "{text}");
 }
 
+#[test]
+fn a_run_from_a_container_without_the_fuse_device_has_power_failures() {
+    if !require_docker() || !require_fuse() || !crate::support::machine::require_python() {
+        return;
+    }
+    let (image, directory) =
+        (own::Image::make("runner"), tempfile::tempdir().expect("a directory"));
+    let host = std::env::var("DOCKER_HOST").unwrap_or_default();
+    let socket = host.strip_prefix("unix://").unwrap_or("/var/run/docker.sock");
+    let run =
+        "/tribunal run raft --on docker --nodes 1 --faults power-all --bug no-fsync --rate 200";
+    let output = Command::new("docker")
+        .args(["run", "--rm", "--workdir=/work", "--tmpfs=/tmp"])
+        .arg(format!("--volume={socket}:/var/run/docker.sock"))
+        .arg(format!("--volume={}:/tribunal:ro", env!("CARGO_BIN_EXE_tribunal")))
+        .arg(format!("--volume={}:/work", directory.path().display()))
+        .args(words(&format!("{} {run} {UNTIL_VIOLATION}", image.name)))
+        .output()
+        .expect("the program starts");
+    let text = crate::your_system::said(&output);
+    assert!(output.status.code() == Some(1) && text.contains("INVALID"), "{text}");
+}
+
 /// The name of a test's project, which has a folder of its own.
 fn project(folder: &Path) -> String {
     let folder = folder.file_name().unwrap_or_default().to_string_lossy().to_lowercase();

@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use target::Obstacle;
 use targets::environment::Environment;
 use targets::links::Endpoint;
+use targets::vec_map::VecMap;
 
 /// After so many attempts without effect, a kind loses its priority.
 const ATTEMPTS_MAX: u32 = 3;
@@ -77,7 +78,7 @@ pub(super) struct Schedule {
     /// By kind, the attempts without effect.
     misses: BTreeMap<&'static str, u32>,
     /// By class: when its last fault was healed, and how long healing took.
-    healed: BTreeMap<Class, (u64, u64)>,
+    healed: VecMap<Class, (u64, u64)>,
     /// Links on which a fault met no traffic.
     idle_links: BTreeSet<(Endpoint, Endpoint)>,
     has_seen_leader: bool,

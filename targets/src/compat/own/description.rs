@@ -127,7 +127,7 @@ ask! {
 impl From<Description> for SystemFile {
     fn from(description: Description) -> Self {
         let Description { system, client, test } = description;
-        let client = serde_json::to_value(client).and_then(ClientConfig::deserialize);
+        let client = serde_json::to_value(client).and_then(|it| ClientConfig::deserialize(&it));
         let client = client.expect("a bundled driver declares each released key");
         Self { test, ..Self::new(system, client) }
     }

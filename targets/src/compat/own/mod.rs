@@ -40,6 +40,8 @@ impl From<Configuration> for SystemConfig {
 impl TryFrom<&SystemConfig> for Configuration {
     type Error = serde_json::Error;
 
+    // Inline, so that the deserializer is compiled only where it is used.
+    #[inline]
     fn try_from(config: &SystemConfig) -> Result<Self, Self::Error> {
         let description = Description::deserialize(serde_json::to_value(&config.description)?)?;
         Ok(Self { folder: config.folder.clone(), description })

@@ -37,6 +37,7 @@ impl<'a> Validation<'a> {
         let SystemFile { system, roles, cluster, leader, faults, .. } = self.file;
         check_nesting(&serde_json::to_value(&self.file.client).unwrap_or_default())
             .map_err(|error| error.within("[client]"))?;
+        system.check_name().map_err(|error| ConfigError::from(error).within("[system]"))?;
         if roles.is_empty() {
             self.check_process(system)?;
         } else {
@@ -157,8 +158,16 @@ impl<'a> Validation<'a> {
             }
         }
         if system.compose.is_some() {
-            let Role { count, port, ready, clients, faults, .. } = role.clone();
-            if *role != (Role { count, port, ready, clients, faults, ..Role::default() }) {
+            let mut allowed = Role::default();
+            Role {
+                count: allowed.count,
+                port: allowed.port,
+                ready: allowed.ready,
+                clients: allowed.clients,
+                faults: allowed.faults,
+                ..
+            } = role.clone();
+            if *role != allowed {
                 return Err("the Compose file defines how a service starts: only count, port, \
                             ready, clients and faults apply"
                     .into());

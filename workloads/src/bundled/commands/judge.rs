@@ -61,6 +61,7 @@ pub(super) fn judge(claim: &str, history: &History, _: &Budget<'_>) -> Judgement
     ];
     for (command, times) in finders {
         figures.push((format!("times by {command}"), times.to_string()));
+        figures.push((checkers::verdict::VIOLATED_FIGURE.to_owned(), command.to_owned()));
     }
     if !never.is_empty() {
         figures.push(("never ended by themselves".to_owned(), never.join(", ")));

@@ -3,10 +3,10 @@
 //!
 //! Every value is sent to its key once, so whoever sees it knows which transaction it is of.
 
+use crate::final_rounds::FinalRounds;
 use crate::generator::{Context, Generator, Next, Rotation};
 use crate::keys::{KeyUse, Keys};
 use crate::question::Question;
-use crate::txns;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
 use checkers::invariants::check_exactly_once;
 use targets::catalogue::Interface;
@@ -38,8 +38,13 @@ fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
     let mut stream = seed.stream("workload exactly-once");
     let keys = Keys::new(KeyUse::of(settings), &mut stream).with_distribution(settings)?;
     let processors = Processors { stream, keys, turn: Rotation::default() };
-    let final_reads = txns::final_reads(|key| TopicRequest::Read { key }.op());
-    Ok(settings.phases(processors, final_reads, seed))
+    let read = |key| TopicRequest::Read { key }.op();
+    Ok(match settings.keeps_evidence() {
+        true => {
+            settings.phases(processors, FinalRounds::new(settings, read).of_transactions(), seed)
+        }
+        false => settings.phases(processors, crate::txns::final_reads(read), seed),
+    })
 }
 
 /// The generator of the main phase. Never done: limit it.

@@ -42,7 +42,8 @@ struct Known {
 fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
     settings.validate()?;
     let operations = Keyed::new((), KeyUse::of(settings), seed.stream("workload monotonic"), op)
-        .with_distribution(settings)?;
+        .with_distribution(settings)?
+        .with_write_once_keys(settings);
     let final_reads = FinalReads::new(FinalReadsOptions::default());
     Ok(settings.phases(operations.learning(learn), final_reads, seed))
 }

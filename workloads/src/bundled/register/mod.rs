@@ -65,8 +65,10 @@ fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
         ops_per_key_max: ops_max,
         weights: Weights { read, write, cas },
     };
-    let operations =
-        Register::new(options, seed.stream("workload register")).0.with_distribution(settings)?;
+    let operations = Register::new(options, seed.stream("workload register"))
+        .0
+        .with_distribution(settings)?
+        .with_write_once_keys(settings);
     if settings.eventual {
         // Whether the nodes agree shows only if several of them are asked.
         let read = |key| Op { f: READ, key: Some(key), value: Datum::Nil };

@@ -25,6 +25,8 @@ pub(super) struct Cursors {
     pub(super) newest: BTreeMap<i64, i64>,
     /// The newest revision at which a compaction was requested.
     pub(super) compacted: i64,
+    /// By thread: whether its last poll got no further.
+    is_stuck: BTreeMap<ThreadId, bool>,
 }
 
 impl Cursors {
@@ -44,12 +46,20 @@ impl Cursors {
                 return Some(Cursor { key, from: *revision });
             }
             (WATCH, Datum::Int(from), _) => {
-                let from = self.resume_from(key, *from, outcome).unwrap_or(*from);
-                self.by_thread.insert(*thread, Cursor { key, from });
+                let next = self.resume_from(key, *from, outcome);
+                self.is_stuck.insert(*thread, next.is_none());
+                self.by_thread.insert(*thread, Cursor { key, from: next.unwrap_or(*from) });
             }
             _ => {}
         }
         None
+    }
+
+    /// Whether a thread's last poll delivered nothing, although its key has a newer change.
+    pub(super) fn is_waiting(&self, thread: ThreadId) -> bool {
+        let is_behind = |cursor: &Cursor| self.newest.get(&cursor.key) >= Some(&cursor.from);
+        self.is_stuck.get(&thread) == Some(&true)
+            && self.by_thread.get(&thread).is_some_and(is_behind)
     }
 
     fn resume_from(&self, key: i64, from: i64, outcome: &Outcome) -> Option<i64> {

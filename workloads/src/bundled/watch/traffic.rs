@@ -29,6 +29,7 @@ pub(super) struct Traffic {
     /// Those that were never acknowledged, which a short run must not leave out.
     untested: BTreeSet<&'static str>,
     restart_ppm: u32,
+    keeps_evidence: bool,
     watchers: u32,
     /// Of the watchers and of the writers.
     turns: [Rotation; 2],
@@ -66,6 +67,7 @@ impl Traffic {
             restart_ppm: level(RESTARTS, [0, 20_000, 200_000])? as u32,
             // By default every other thread stays with one node, so this covers each node.
             watchers: settings.threads.div_ceil(2).min(2 * u32::from(settings.nodes)),
+            keeps_evidence: settings.keeps_evidence(),
             stream,
             turns: Default::default(),
             cursors: Cursors::default(),
@@ -91,12 +93,17 @@ impl Traffic {
 
     fn watch(&mut self, thread: ThreadId) -> Option<Op> {
         let current = self.cursors.by_thread.get(&thread).copied();
-        let cursor = current.filter(|_| !self.stream.chance_ppm(self.restart_ppm)).or_else(|| {
-            let Cursor { key, from } = self.recent_change()?;
-            let is_ahead = current.is_some() && self.stream.below(4) == 0;
-            let ahead = if is_ahead { self.stream.spread(1, AHEAD_MAX) } else { 0 };
-            Some(Cursor { key, from: from.saturating_add_unsigned(ahead) })
-        });
+        // A restart would repair a subscription that has died. Even threads stay with their node.
+        let is_kept =
+            self.keeps_evidence && (thread.is_multiple_of(2) || self.cursors.is_waiting(thread));
+        let cursor = current
+            .filter(|_| is_kept || !self.stream.chance_ppm(self.restart_ppm))
+            .or_else(|| {
+                let Cursor { key, from } = self.recent_change()?;
+                let is_ahead = current.is_some() && self.stream.below(4) == 0;
+                let ahead = if is_ahead { self.stream.spread(1, AHEAD_MAX) } else { 0 };
+                Some(Cursor { key, from: from.saturating_add_unsigned(ahead) })
+            });
         cursor.map(Cursor::watch)
     }
 

@@ -1,0 +1,278 @@
+//! What stands in the history besides operations: phases, faults, leaders, deaths.
+//!
+//! They are `info` events of the nemesis process. The recorder writes them through [`Note`], and
+//! the vacuity gate and the report read them through it, so that the shape of each is said once.
+//!
+//! ```text
+//!   f = "phase"    value = "main"
+//!   f = "fault"    value = {"id":3,"fault":"partition","step":"asked","text":"cut n1","seen":null}
+//!   f = "leader"   value = 7 (the term)              node = "n3"
+//!   f = "died"     value = "exit code 1"             node = "n3"
+//!   f = "reached"  value = "snapshot-taken"          node = "n3"
+//! ```
+
+use super::fault_action::FaultAction;
+use super::{Datum, Event, EventType, History, Process, Symbols, Value};
+use crate::reason::Reason;
+use serde::{Deserialize, Serialize};
+
+/// The parts of a run, in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Phase {
+    /// Clients and faults.
+    Main,
+    /// Every fault is undone.
+    Heal,
+    /// The cluster is left to recover.
+    Settle,
+    /// Every key is read once more.
+    FinalReads,
+    /// Nothing happens any more.
+    Done,
+}
+
+/// How far a fault is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FaultStep {
+    /// It was asked for.
+    Asked,
+    /// It took effect, and was seen to.
+    Installed,
+    /// It was not tried, for the reason in the text.
+    Skipped,
+    /// It was tried, and nobody saw whether it took effect.
+    Indeterminate,
+    /// It is undone, and was seen to be.
+    Healed,
+    /// It could not be undone.
+    HealFailed,
+}
+
+/// One step of one fault.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FaultNote {
+    /// Numbers the faults of a run.
+    pub id: u32,
+    /// The fault's name: `partition-halves`.
+    pub fault: String,
+    /// How far it is.
+    pub step: FaultStep,
+    /// What was asked or seen, in words: `cut n1 | n2 n3`.
+    pub text: String,
+    /// The evidence.
+    pub seen: serde_json::Value,
+}
+
+impl FaultNote {
+    /// What the fault does, if this note says so.
+    pub fn action(&self) -> Option<FaultAction> {
+        FaultAction::deserialize(self.seen.get(FaultAction::KEY)?).ok()
+    }
+
+    /// Why the fault had no effect, if this note says that it had none.
+    pub fn reason(&self) -> Option<Reason> {
+        Some(match (self.step, self.seen["reason"].as_str()) {
+            (FaultStep::Skipped | FaultStep::Indeterminate, Some(code)) => Reason::from_code(code),
+            (FaultStep::Skipped, _) => Reason::NotInjected,
+            (FaultStep::Indeterminate, _) if self.seen["system_packets"]["all"] == 0 => {
+                Reason::NoTraffic
+            }
+            _ if self.is_refuted() => Reason::KeptAnswering,
+            _ if self.missed_leader() => Reason::MissedLeader,
+            (FaultStep::Indeterminate, _) => Reason::Unconfirmed,
+            _ => return None,
+        })
+    }
+
+    /// Whether a leader fault took effect on a random node, because no leader was known.
+    pub fn missed_leader(&self) -> bool {
+        self.step == FaultStep::Indeterminate && self.seen["missed_leader"] == true
+    }
+
+    /// Whether the fault was left out because the cluster had nothing for it, such as a leader.
+    pub fn was_left_out(&self) -> bool {
+        self.step == FaultStep::Skipped && self.seen["left_out"] == true
+    }
+
+    /// Whether this withdraws the fault's earlier confirmation: it did not reach the system.
+    pub fn is_refuted(&self) -> bool {
+        self.step == FaultStep::Indeterminate && self.seen["refuted"] == true
+    }
+
+    fn from_value(history: &History, value: Value) -> Option<Self> {
+        let Value::Interned(symbol) = value else { return None };
+        let text = history.text(symbol);
+        // The slower way, over a tree, also accepts a field that is given twice.
+        let by_tree = || serde_json::from_value(serde_json::from_str(text).ok()?).ok();
+        serde_json::from_str(text).ok().or_else(by_tree)
+    }
+}
+
+/// An event that is no operation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Note {
+    /// A part of the run begins.
+    Phase(Phase),
+    /// A fault moves on.
+    Fault(FaultNote),
+    /// A node says that it leads.
+    Leader {
+        /// `n3`.
+        node: String,
+        /// The term or ballot.
+        term: u64,
+    },
+    /// A node died although nobody killed it.
+    Died {
+        /// `n3`.
+        node: String,
+        /// `exit code 1`.
+        how: String,
+    },
+    /// A node reached a place in its protocol that a good test reaches at least once.
+    Reached {
+        /// `n3`.
+        node: String,
+        /// The place's name: `snapshot-installed`.
+        place: String,
+    },
+}
+
+impl Note {
+    /// The event that records this note.
+    pub fn to_event(&self, time_ns: u64, symbols: &mut Symbols) -> Event {
+        let json = |value: Result<serde_json::Value, _>| {
+            Datum::from_json(value.expect("notes hold nothing that JSON cannot say"))
+        };
+        let (f, datum, node) = match self {
+            Self::Phase(phase) => ("phase", json(serde_json::to_value(phase)), None),
+            Self::Fault(note) => ("fault", json(serde_json::to_value(note)), None),
+            Self::Leader { node, term } => ("leader", Datum::Int(*term as i64), Some(node)),
+            Self::Died { node, how } => {
+                ("died", Datum::Json(Box::new(how.clone().into())), Some(node))
+            }
+            Self::Reached { node, place } => {
+                ("reached", Datum::Json(Box::new(place.clone().into())), Some(node))
+            }
+        };
+        Event {
+            time_ns,
+            value: symbols.compact(&datum),
+            process: Process::NEMESIS,
+            f: symbols.intern(f),
+            key: None,
+            node: node.map(|node| symbols.intern(node)),
+            error: None,
+            kind: EventType::Info,
+        }
+    }
+
+    /// As [`Note::from_event`], for callers that ignore faults: parsing their evidence is slow.
+    #[doc(hidden)]
+    pub fn from_event_unless_fault(history: &History, event: &Event) -> Option<Self> {
+        let is_wanted = event.process == Process::NEMESIS && history.text(event.f) != "fault";
+        is_wanted.then(|| Self::from_event(history, event))?
+    }
+
+    /// The note that this event records; nothing for operations and for what others wrote.
+    pub fn from_event(history: &History, event: &Event) -> Option<Self> {
+        if event.process != Process::NEMESIS {
+            return None;
+        }
+        let datum = || history.datum(event.value);
+        let node = || event.node.map(|node| history.text(node).to_owned());
+        match history.text(event.f) {
+            "phase" => serde_json::from_value(datum().to_json()).ok().map(Self::Phase),
+            "fault" => FaultNote::from_value(history, event.value).map(Self::Fault),
+            "leader" => match datum() {
+                Datum::Int(term) => Some(Self::Leader { node: node()?, term: term as u64 }),
+                _ => None,
+            },
+            "died" => match datum().to_json() {
+                serde_json::Value::String(how) => Some(Self::Died { node: node()?, how }),
+                _ => None,
+            },
+            "reached" => match datum().to_json() {
+                serde_json::Value::String(place) => Some(Self::Reached { node: node()?, place }),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+}
+
+/// The event of a note that [`Note`] has no variant for, with a node and a text about it, if any.
+pub fn text_note(
+    f: &str,
+    about: Option<(&str, &str)>,
+    time_ns: u64,
+    symbols: &mut Symbols,
+) -> Event {
+    let text = about.map_or(Datum::Nil, |(_, text)| Datum::Json(Box::new(text.into())));
+    Event {
+        time_ns,
+        value: symbols.compact(&text),
+        process: Process::NEMESIS,
+        f: symbols.intern(f),
+        key: None,
+        node: about.map(|(node, _)| symbols.intern(node)),
+        error: None,
+        kind: EventType::Info,
+    }
+}
+
+/// Whether two lines of `history.jsonl` record the same step of a fault. Versions differ in how
+/// they describe one: in its text, its action and its reason.
+pub fn is_same_fault_step(one: &[u8], other: &[u8]) -> bool {
+    let essence = |line| {
+        let mut event: serde_json::Value = serde_json::from_slice(line).ok()?;
+        let is_fault = event["process"] == "nemesis" && event["f"] == "fault";
+        let note = event.get_mut("value").filter(|_| is_fault)?.as_object_mut()?;
+        note.remove("text");
+        let seen = note.get_mut("seen")?;
+        if let Some(fields) = seen.as_object_mut() {
+            fields.retain(|key, _| key != FaultAction::KEY && key != "reason");
+            if fields.is_empty() {
+                seen.take();
+            }
+        }
+        Some(event)
+    };
+    essence(one).is_some_and(|one| Some(one) == essence(other))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Event, FaultNote, FaultStep, History, Note, Value};
+
+    #[test]
+    fn only_the_description_of_a_fault_may_differ_between_versions() {
+        let old = r#"{"time":5,"process":"nemesis","f":"fault","value":{"text":"a","seen":null}}"#;
+        for (part, replacement, is_same) in [
+            (r#""a""#, r#""b""#, true),
+            ("null", r#"{"reason":"max-down","fault_action":{}}"#, true),
+            ("null", r#"{"left_out":true}"#, false),
+            ("5", "6", false),
+        ] {
+            let new = old.replace(part, replacement);
+            assert_eq!(super::is_same_fault_step(old.as_bytes(), new.as_bytes()), is_same, "{new}");
+        }
+    }
+
+    #[test]
+    fn a_fault_is_read_back_and_a_repeated_field_counts_as_its_last_value() {
+        let seen = serde_json::json!({"links": [1, 2]});
+        let (fault, text) = ("partition".to_owned(), "cut n1".to_owned());
+        let note = Note::Fault(FaultNote { id: 3, fault, step: FaultStep::Asked, text, seen });
+        let mut history = History::new();
+        let event = note.to_event(0, &mut history.symbols);
+        assert_eq!(Note::from_event(&history, &event).as_ref(), Some(&note));
+        assert_eq!(Note::from_event_unless_fault(&history, &event), None);
+        let repeated =
+            history.datum(event.value).to_json().to_string().replacen('{', r#"{"id":1,"#, 1);
+        let event = Event { value: Value::Interned(history.symbols.intern(&repeated)), ..event };
+        assert_eq!(Note::from_event(&history, &event), Some(note));
+    }
+}

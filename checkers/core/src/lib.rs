@@ -1,0 +1,29 @@
+//! Histories and verdicts, and the checks whose records clients and environments write.
+
+pub mod assertions;
+pub mod budget;
+mod compat;
+pub mod crashes;
+pub mod evidence_ops;
+pub mod history;
+pub mod integrity;
+pub mod nearly_sorted;
+pub mod provenance;
+pub mod reason;
+pub mod service;
+mod shared_sort;
+pub mod stats;
+pub mod still_answering;
+pub mod timeline;
+pub mod vacuity;
+pub mod verdict;
+pub mod watch;
+pub mod words;
+
+#[doc(hidden)]
+pub use compat::sorting;
+
+#[cfg(test)]
+#[allow(dead_code, reason = "the tests of two crates share it")]
+#[path = "../../tests/support/test_history.rs"]
+mod test_history;

@@ -1,0 +1,132 @@
+//! Signatures: what kind of evidence a violation has, without its keys, values, times and nodes.
+//! They decide whether two failures are one finding, and what a known finding excuses.
+//!
+//! A signature is derived from a judgement and its history, so stored runs of any release have one.
+
+mod checks;
+#[cfg(test)]
+mod tests;
+mod values;
+
+pub use checks::{Violation, violations};
+
+use serde::{Deserialize, Serialize};
+
+/// What went wrong. The worst comes first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum Anomaly {
+    NeverWritten,
+    Lost,
+    Unreadable,
+    Duplicated,
+    FailedWriteApplied,
+    Diverged,
+    Crash,
+    Invariant,
+    Isolation,
+    Stale,
+    /// Any other violation of the consistency model.
+    #[default]
+    Inconsistent,
+    Assertion,
+    TwoLeaders,
+    Outage,
+}
+
+impl Anomaly {
+    /// What the name of a check says by itself.
+    pub fn of_check(check: &str) -> Self {
+        match check {
+            "durability" => Self::Lost,
+            "integrity" => Self::Unreadable,
+            "convergence" | "agreement" => Self::Diverged,
+            "crashes" | "panic" => Self::Crash,
+            "verify" | "commands" | "exec" | "custom" => Self::Invariant,
+            "transactions" => Self::Isolation,
+            "assertions" => Self::Assertion,
+            "elections" => Self::TwoLeaders,
+            "audit" | "liveness" | "majority" | "progress" | "recovery" => Self::Outage,
+            _ => Self::Inconsistent,
+        }
+    }
+
+    /// Whether data was lost or corrupted.
+    pub fn is_damage(self) -> bool {
+        self <= Self::Diverged
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+#[doc(hidden)]
+pub struct Signature {
+    pub anomaly: Anomaly,
+    /// The class of a cycle, the name of an invariant, or the message of a crash.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// Of the node that answered a stale read, or that crashed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
+    /// How a process ended. Nothing if it lived on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exit: Option<String>,
+    /// The top of the stack of a crash.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub frames: Vec<String>,
+    /// Whether the node could not be started again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stays_down: bool,
+    /// Whether the write that a stale read missed was overwritten before anything showed it again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_be_lost: bool,
+}
+
+impl Signature {
+    pub fn new(anomaly: Anomaly, name: Option<&str>) -> Self {
+        Self { anomaly, name: name.map(String::from), ..Self::default() }
+    }
+
+    /// Whether a bug with this signature accounts for the other one, which is then no worse.
+    pub fn covers(&self, other: &Self) -> bool {
+        self.anomaly == Anomaly::Lost && other.may_be_lost
+            || (self.anomaly, &self.name, &self.role) == (other.anomaly, &other.name, &other.role)
+                && (&self.exit, &self.frames) == (&other.exit, &other.frames)
+                && self.stays_down >= other.stays_down
+    }
+
+    /// Sorts the worst first.
+    pub fn severity(&self) -> impl Ord + use<> {
+        (self.anomaly, !self.stays_down)
+    }
+
+    /// What broke, as the start of a title. The caller bounds and masks it.
+    pub fn describe(&self) -> String {
+        let name = self.name.as_ref().or(self.exit.as_ref());
+        let name = name.map(|it| format!(" ({it})")).unwrap_or_default();
+        let what = match self.anomaly {
+            Anomaly::NeverWritten => "Read of a value that was never written",
+            Anomaly::Lost => "Acknowledged write lost",
+            Anomaly::Unreadable => "Unreadable value",
+            Anomaly::Duplicated => "Write applied twice",
+            Anomaly::FailedWriteApplied => "Rejected write applied",
+            Anomaly::Diverged => "Replicas diverge",
+            Anomaly::Crash if self.stays_down => "Node cannot start again",
+            Anomaly::Crash if self.exit.is_none() => "Node logs a failure",
+            Anomaly::Crash => "Node crashes",
+            Anomaly::Invariant => "Invariant violated",
+            Anomaly::Isolation => "Isolation anomaly",
+            Anomaly::Stale => "Stale read",
+            Anomaly::Inconsistent => "Consistency violated",
+            Anomaly::Assertion => "Assertion fails",
+            Anomaly::TwoLeaders => "Two leaders in one term",
+            Anomaly::Outage => "System stops serving",
+        };
+        match (&self.role, self.anomaly) {
+            (Some(role), Anomaly::Stale) => format!("{what} from a {role}"),
+            (Some(role), _) => format!("{what} in role {role}{name}"),
+            (None, _) => format!("{what}{name}"),
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! Histories that fail the same check for different reasons.
+
+use super::{Anomaly, Signature, violations};
+use crate::budget::Budget;
+use crate::final_state::DataModel;
+use crate::history::notes::Note;
+use crate::linearizable::{self, Object, Semantics};
+use crate::test_history::Builder;
+
+/// The worst signature of these steps on a register, after writes of 1 and 2 on the leader n1.
+fn signature(steps: &str) -> Signature {
+    let mut run = Builder::default();
+    run.note(&Note::Leader { node: "n1".to_owned(), term: 1 });
+    for step in ["write 1", "write 2"].into_iter().chain(steps.split("; ")) {
+        match step.split_once(' ').unwrap() {
+            ("write", value) => run.ok("n1", "write", 0, value, value),
+            ("reject", value) => run.fail("n1", "write", 0, value),
+            (node, value) => run.ok(node, "read", 0, "null", value),
+        }
+    }
+    let judgement = linearizable::check(
+        "",
+        &run.history,
+        Object::CasRegister,
+        &Semantics::default(),
+        &Budget::default(),
+    );
+    let all = violations(&judgement, &run.history, Some(DataModel::Register), true);
+    all.into_iter().map(|it| it.signature).min_by_key(Signature::severity).unwrap()
+}
+
+#[test]
+fn a_stale_read_does_not_hide_a_worse_read_of_the_same_run() {
+    assert_eq!(signature("n1 1").anomaly, Anomaly::Stale);
+    assert_eq!(signature("n1 1; n1 7").anomaly, Anomaly::NeverWritten);
+    assert_eq!(signature("n1 1; reject 7; n1 7").anomaly, Anomaly::FailedWriteApplied);
+}
+
+#[test]
+fn stale_reads_differ_by_the_role_of_their_node() {
+    assert!(signature("n2 1").covers(&signature("n3 1; n1 2")));
+    assert!(!signature("n2 1").covers(&signature("n1 1")));
+}
+
+#[test]
+fn a_loss_accounts_for_a_missed_write_only_if_that_is_never_seen_again() {
+    let (lost, overwritten) = (Signature::new(Anomaly::Lost, None), signature("n1 1; write 3"));
+    assert!(lost.covers(&overwritten) && !overwritten.covers(&lost));
+    assert!(!lost.covers(&signature("n1 1; n1 2")));
+}

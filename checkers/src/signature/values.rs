@@ -1,0 +1,148 @@
+//! Classifies wrong reads by where their values came from, whichever check has noticed them.
+
+use super::{Anomaly, Signature};
+use crate::evidence_ops::evidence_at;
+use crate::final_state::DataModel;
+use crate::history::notes::{FaultStep, Note};
+use crate::history::{Datum, EventType, History, Symbol};
+use crate::verdict::{EvidenceOp, OrderEvidence};
+use rustc_hash::{FxHashMap, FxHashSet};
+use std::collections::BTreeMap;
+
+/// An operation that reads or writes one key.
+struct Access {
+    key: Option<Symbol>,
+    invoked: usize,
+    /// The index of its `ok`.
+    acknowledged: Option<usize>,
+    has_failed: bool,
+    written: Option<i64>,
+    /// What it found, if it succeeded.
+    observed: Option<Datum>,
+}
+
+/// Nothing if the history has a function whose effect is not known here.
+fn accesses(history: &History) -> Option<Vec<Access>> {
+    let all = history.operations().iter().map(|operation| {
+        let (invoked, outcome) = (operation.invoke_index(), operation.outcome(history));
+        let acknowledged = operation.complete_index().filter(|_| outcome == EventType::Ok);
+        let event = &history.events()[invoked];
+        let (written, observed) = match (history.text(event.f), history.datum(event.value)) {
+            ("write" | "add" | "broadcast" | "append", Datum::Int(value)) => (Some(value), None),
+            ("cas", Datum::Pair(from, to)) => (Some(to), acknowledged.map(|_| Datum::Int(from))),
+            ("read" | "poll", _) => {
+                (None, acknowledged.map(|at| history.datum(history.events()[at].value)))
+            }
+            _ => return None,
+        };
+        let has_failed = outcome == EventType::Fail;
+        Some(Access { key: event.key, invoked, acknowledged, has_failed, written, observed })
+    });
+    all.collect()
+}
+
+/// The reads that no order of the writes explains: the first and the last of each kind and key.
+pub(super) fn impossible_reads(
+    history: &History,
+    model: DataModel,
+) -> Vec<(Anomaly, OrderEvidence)> {
+    let accesses = accesses(history).unwrap_or_default();
+    let (mut attempts, mut sums) =
+        (FxHashMap::<_, usize>::default(), FxHashMap::<_, i128>::default());
+    for (write, value) in accesses.iter().filter_map(|it| Some((it, it.written?))) {
+        *attempts.entry((write.key, value)).or_default() += usize::from(!write.has_failed);
+        *sums.entry(write.key).or_default() +=
+            i128::from(if write.has_failed { 0 } else { value.max(0) });
+    }
+    let mut reads = BTreeMap::<Anomaly, FxHashMap<_, [usize; 2]>>::new();
+    for read in accesses.iter().filter(|it| it.written.is_none()) {
+        let Some(result) = read.observed.as_ref().map(Datum::to_json) else { continue };
+        let mut seen = FxHashSet::default();
+        let mut classify = |value: &serde_json::Value| match value
+            .as_i64()
+            .and_then(|it| attempts.get(&(read.key, it)))
+        {
+            None => Some(Anomaly::NeverWritten),
+            Some(0) => Some(Anomaly::FailedWriteApplied),
+            Some(count) => {
+                (*count == 1 && !seen.insert(value.as_i64())).then_some(Anomaly::Duplicated)
+            }
+        };
+        let elements = result.as_array().into_iter().flatten();
+        let anomaly = match model {
+            DataModel::Register if !result.is_null() => classify(&result),
+            DataModel::Set => elements.filter_map(classify).min(),
+            DataModel::Log => elements.filter_map(|entry| classify(&entry[1])).min(),
+            DataModel::Counter => {
+                let most = sums.get(&read.key).copied().unwrap_or(0);
+                result.as_i64().filter(|it| i128::from(*it) > most).map(|_| Anomaly::Duplicated)
+            }
+            _ => None,
+        };
+        if let Some(anomaly) = anomaly {
+            reads.entry(anomaly).or_default().entry(read.key).or_insert([read.invoked; 2])[1] =
+                read.invoked;
+        }
+    }
+    let evidence = |(anomaly, reads): (Anomaly, FxHashMap<_, [usize; 2]>)| {
+        let ops = evidence_at(history, reads.into_values().flatten().collect());
+        let what = match anomaly {
+            Anomaly::NeverWritten => "a value that was never written",
+            Anomaly::FailedWriteApplied => "the value of a write that was rejected",
+            _ => "more than was written",
+        };
+        let first = ops.first()?;
+        let node = first.node.as_ref().map(|it| format!(" on {it}")).unwrap_or_default();
+        let sentence = format!(
+            "{}{node} at {} returned {what}",
+            first.text,
+            crate::words::seconds(first.invoke_ns)
+        );
+        Some((anomaly, OrderEvidence::of(None, ops, sentence)))
+    };
+    reads.into_iter().filter_map(evidence).collect()
+}
+
+/// The signature of a counterexample on registers, which ends in an operation that missed a write.
+pub(super) fn stale_read(history: &History, ops: &[EvidenceOp]) -> Option<Signature> {
+    let accesses = accesses(history)?;
+    let is_evidence = |it: &Access| ops.iter().any(|op| op.invoke_index == it.invoked);
+    let stale = accesses.iter().rfind(|it| it.observed.is_some() && is_evidence(it))?;
+    let of_key = || accesses.iter().filter(|it| it.key == stale.key);
+    let earlier = of_key().filter(|it| it.acknowledged.is_some_and(|at| at < stale.invoked));
+    let earlier = FxHashSet::from_iter(earlier.filter_map(|it| it.written));
+    let is_seen_again = of_key().any(|later| {
+        Some(later.invoked) > stale.acknowledged
+            && later.observed != stale.observed
+            && matches!(later.observed, Some(Datum::Int(value)) if earlier.contains(&value))
+    });
+    Some(Signature {
+        role: role_at(history, stale.invoked).map(String::from),
+        may_be_lost: !is_seen_again,
+        ..Signature::new(Anomaly::Stale, None)
+    })
+}
+
+/// The role of the node of an invocation, if the system has leaders. A node that led when a fault
+/// began counts as a leader until the next fault after that one, since it may not know better.
+fn role_at(history: &History, invoked: usize) -> Option<&'static str> {
+    let node = history.text(history.events()[invoked].node?);
+    let (mut leader, mut has_led, mut active) = (None, false, FxHashSet::default());
+    for event in &history.events()[..invoked] {
+        match Note::from_event(history, event) {
+            Some(Note::Leader { node, .. }) => leader = Some(node),
+            Some(Note::Fault(note)) if note.step == FaultStep::Asked => {
+                has_led &= !active.is_empty();
+                active.insert(note.id);
+            }
+            Some(Note::Fault(note))
+                if matches!(note.step, FaultStep::Healed | FaultStep::Skipped) =>
+            {
+                active.remove(&note.id);
+            }
+            _ => {}
+        }
+        has_led |= leader.as_deref() == Some(node);
+    }
+    leader.map(|_| if has_led { "leader" } else { "follower" })
+}

@@ -1,0 +1,238 @@
+//! Transactions: which isolation anomalies a history has, and which consistency models that breaks.
+//!
+//! ```text
+//!   events --> collect --> Table --> append | register | predicate --> findings + Edges
+//!                            \--> order (process, real time) ----------------/
+//!                                                  Graph --> cycles --> lattice --> verdict
+//!                                                      \--> prove (replay)
+//! ```
+//!
+//! The method is Elle's (Kingsbury and Alvaro, VLDB 2020): dependencies are inferred from values
+//! that say who wrote them, and anomalies are cycles whose edges say what they are (Adya 1999).
+//! Beyond it: reads of values that nobody wrote are an anomaly of their own, undecided writes
+//! count, and a promise that is kept is proved where it can be, by replaying an order.
+
+// What is hidden from the documentation is public for tests and benchmarks alone.
+#[doc(hidden)]
+pub mod append;
+pub mod atom;
+pub mod collect;
+mod consequences;
+#[doc(hidden)]
+pub mod cycles;
+mod dependencies;
+pub mod explain;
+mod facts;
+#[doc(hidden)]
+pub mod finding;
+#[doc(hidden)]
+pub mod graph;
+mod kinds;
+pub mod lattice;
+pub mod live;
+mod may_hold;
+pub mod options;
+#[doc(hidden)]
+pub mod order;
+mod own_writes;
+#[doc(hidden)]
+pub mod predicate;
+mod promises;
+#[doc(hidden)]
+pub mod prove;
+pub mod read;
+#[doc(hidden)]
+pub mod register;
+#[doc(hidden)]
+pub mod report;
+mod retyped;
+mod serial;
+mod sets;
+pub mod table;
+mod tally;
+#[cfg(test)]
+mod tests;
+#[doc(hidden)]
+pub mod timestamps;
+pub mod weak;
+
+// What the modules of this crate import through `crate::`.
+use crate as transactions;
+use checkers_core::{budget, history, nearly_sorted, provenance, stats, verdict, words};
+
+pub use collect::{Kind, Misfit};
+pub use options::{Options, Sources};
+pub use read::{ReadError, Reading, read};
+pub use table::{Doubt, LeftOut, Table};
+
+use crate::budget::Budget;
+use crate::history::History;
+use crate::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
+use dependencies::Dependencies;
+use finding::{Inferred, Reasons};
+use order::Orders;
+use promises::Subject;
+use report::Analysis;
+
+/// The checker's name.
+pub const CHECKER: &str = "transactions";
+
+/// What a figure is called that says how a promise is known to be kept.
+const PROVED: &str = "proved";
+
+/// What a figure is called that says why nothing was proved.
+const NOT_PROVED: &str = "no anomaly found, not proved";
+
+/// Judges a history in memory.
+pub fn check(
+    claim: &str,
+    history: &History,
+    kind: Kind,
+    options: &Options,
+    budget: &Budget<'_>,
+) -> Judgement {
+    match collect::table(history, kind) {
+        Ok(table) => check_table(claim, &table, kind, options, budget),
+        Err(misfit) => judgement(claim, Verdict::Unknown { why: misfit.to_string() }, Vec::new()),
+    }
+}
+
+/// Judges transactions that were collected already.
+pub fn check_table(
+    claim: &str,
+    table: &Table,
+    kind: Kind,
+    options: &Options,
+    budget: &Budget<'_>,
+) -> Judgement {
+    let mut subject = Subject::new(table, kind, options.sources);
+    let mut judgement = ask(claim, &mut subject, options, budget);
+    if let Verdict::Invalid { evidence } = &mut judgement.verdict
+        && let Evidence::Anomalies(evidence) = &mut **evidence
+    {
+        evidence.may_hold = may_hold::strongest(evidence, &mut subject, options, budget);
+        if evidence.types.iter().any(|name| name == lattice::Anomaly::GarbageRead.name())
+            && let Some(hint) = retyped::hint(table)
+        {
+            evidence.sentence += &format!("; {hint}");
+        }
+    }
+    with_what_was_left_out(table, judgement)
+}
+
+/// Whether a promise is kept, by the clock of the system under test or by what was read.
+fn ask(
+    claim: &str,
+    subject: &mut Subject<'_>,
+    options: &Options,
+    budget: &Budget<'_>,
+) -> Judgement {
+    let stamped = timestamps::asked(subject.table, subject.kind, options)
+        .map(|isolation| timestamps::check(claim, subject.table, isolation, budget));
+    match stamped {
+        None => consequences::check(claim, subject, options, budget),
+        Some(proved) if proved.verdict == Verdict::Valid => proved,
+        Some(Judgement { verdict: mut by_time, .. }) => {
+            if let Verdict::Invalid { evidence } = &mut by_time
+                && let Evidence::Anomalies(evidence) = &mut **evidence
+            {
+                list_what_timestamps_refute(evidence, subject.table, budget);
+            }
+            let by_values = consequences::check(claim, subject, options, budget);
+            Judgement { verdict: by_values.verdict.merge(by_time), ..by_values }
+        }
+    }
+}
+
+/// Lists as broken only the models that the timestamps refute too. The others are judged by values
+/// when they are requested, and another order may explain those.
+fn list_what_timestamps_refute(evidence: &mut AnomalyEvidence, table: &Table, budget: &Budget<'_>) {
+    let is_refuted = |model: &lattice::Model| {
+        timestamps::Isolation::of(*model).is_some_and(|isolation| {
+            let verdict = timestamps::check("", table, isolation, budget).verdict;
+            matches!(verdict, Verdict::Invalid { .. })
+        })
+    };
+    let broken: lattice::Models = promises::broken_by(evidence).iter().filter(is_refuted).collect();
+    if broken.is_empty() {
+        return;
+    }
+    let weakest = lattice::boundary_with(lattice::Anomalies::default(), broken).not;
+    let names = |models: lattice::Models| models.iter().map(|one| one.name().to_owned()).collect();
+    (evidence.not, evidence.also_not) = (names(weakest), names(broken.without(weakest)));
+}
+
+/// The verdict as far as the history bears it: where nothing was acknowledged nothing was tested,
+/// and an answer to another question says nothing of what took effect.
+fn with_what_was_left_out(table: &Table, mut judgement: Judgement) -> Judgement {
+    let left_out: Vec<String> = table.left_out().iter().map(LeftOut::to_string).collect();
+    if !left_out.is_empty() {
+        judgement
+            .figures
+            .push(("left out, for they are no transactions".to_owned(), left_out.join(", ")));
+    }
+    let why = match table.doubt() {
+        _ if matches!(judgement.verdict, Verdict::Invalid { .. }) => return judgement,
+        None if !table.txns().any(|(id, txn)| txn.is_ok() && !table.mops(id).is_empty()) => {
+            "no transaction was acknowledged, so nothing was tested".to_owned()
+        }
+        None if !has_effective_write(table) => history::activity::NO_WRITE.to_owned(),
+        _ if judgement.verdict != Verdict::Valid => return judgement,
+        Some(Doubt { txn, misfit, count }) => {
+            let more = match count - 1 {
+                0 => String::new(),
+                more => format!("; likewise for {more} more transactions"),
+            };
+            let txn = explain::name(table, *txn);
+            format!("{txn} was {misfit}: its effects are indeterminate{more}")
+        }
+        None => return judgement,
+    };
+    judgement.figures.retain(|(name, _)| name != PROVED && name != NOT_PROVED);
+    Judgement { verdict: Verdict::Unknown { why }, ..judgement }
+}
+
+/// Whether a write was acknowledged, or a read returned something that only a write can explain.
+fn has_effective_write(table: &Table) -> bool {
+    let shows_a_write = |mop: &table::Mop| match *mop {
+        table::Mop::Write(..) | table::Mop::Append(..) => true,
+        table::Mop::Read(_, value) => value != atom::Atom::NIL,
+        table::Mop::List(key, list) => !table.elements(key, list).is_empty(),
+        table::Mop::Unknown(_) => false,
+    };
+    !table.closed.init.is_empty()
+        || table.txns().any(|(id, txn)| txn.is_ok() && table.mops(id).iter().any(shows_a_write))
+}
+
+/// Whether an acknowledged transaction read anything. Writes alone fit every model.
+pub fn has_acknowledged_read(table: &Table) -> bool {
+    let is_read = |mop: &table::Mop| matches!(mop, table::Mop::Read(..) | table::Mop::List(..));
+    table.txns().any(|(id, txn)| txn.is_ok() && table.mops(id).iter().any(is_read))
+}
+
+/// Whether a history of this kind can break the model. Every history would pass any other.
+pub fn can_refute(kind: Kind, model: lattice::Model) -> bool {
+    let is_causal = consequences::contains(model, lattice::Model::Causal);
+    lattice::is_judged(consequences::checked_as(model))
+        || is_causal && kind != Kind::ClosedPredicate
+}
+
+/// Looks for everything that the promise prohibits.
+#[doc(hidden)]
+pub fn analyse(
+    table: &Table,
+    inferred: Inferred,
+    reasons: &dyn Reasons,
+    options: &Options,
+    budget: &Budget<'_>,
+) -> Analysis {
+    Dependencies::new(table, inferred, Orders::of(options)).analyse(reasons, options, budget)
+}
+
+fn judgement(claim: &str, verdict: Verdict, figures: Vec<(String, String)>) -> Judgement {
+    Judgement { checker: CHECKER.to_owned(), claim: claim.to_owned(), verdict, figures }
+}
+
+#[cfg(test)]
+#[path = "../../tests/support/prerequisite.rs"]
+mod prerequisite;

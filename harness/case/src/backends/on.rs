@@ -1,0 +1,89 @@
+//! The flag `--on`: its parser, and the value that the public argument structs hold.
+
+use super::{Selection, SelectionError, all_backends};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::error::ErrorKind;
+use clap::{Arg, ValueEnum};
+use std::ffi::OsStr;
+
+/// Where nodes live.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum On {
+    /// Local processes in network namespaces
+    Local,
+    /// Containers on the local Docker engine, one per node
+    Docker,
+    /// Deterministic simulation in virtual time: fast, and reproducible from the seed
+    Sim,
+    /// Processes on remote hosts: ssh:HOST,HOST,... (names from ~/.ssh/config) or
+    /// ssh:INVENTORY.toml
+    Ssh,
+}
+
+impl On {
+    /// The word on the command line.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Local => "local",
+            Self::Docker => "docker",
+            Self::Sim => "sim",
+            Self::Ssh => "ssh",
+        }
+    }
+
+    /// A backend that has no variant counts as `Sim` or `Local`, by whether it is simulated.
+    pub(crate) fn closest_to(selection: &Selection) -> Self {
+        let otherwise = if selection.is_simulated() { Self::Sim } else { Self::Local };
+        Self::from_str(selection.backend.name(), false).unwrap_or(otherwise)
+    }
+
+    #[doc(hidden)]
+    pub fn selection(self) -> Selection {
+        self.as_str().parse().expect("every variant has a backend")
+    }
+}
+
+/// Lets the command's `--on` take every backend, whether its field is an [`On`] or a string.
+pub(crate) fn with_all_backends(command: clap::Command) -> clap::Command {
+    command.mut_args(|flag| match flag.get_id() == "on" {
+        true if flag.get_possible_values().is_empty() => {
+            flag.value_parser(EnvironmentParser.map(|it| it.to_string()))
+        }
+        true => flag.value_parser(EnvironmentParser.map(|it| On::closest_to(&it))),
+        false => flag,
+    })
+}
+
+#[derive(Clone, Copy, Debug)]
+struct EnvironmentParser;
+
+fn backend_names() -> impl Iterator<Item = PossibleValue> {
+    all_backends().map(|backend| PossibleValue::new(backend.name()).help(backend.about()))
+}
+
+impl TypedValueParser for EnvironmentParser {
+    type Value = Selection;
+
+    fn parse_ref(
+        &self,
+        command: &clap::Command,
+        flag: Option<&Arg>,
+        value: &OsStr,
+    ) -> Result<Selection, clap::Error> {
+        let text = clap::builder::StringValueParser::new().parse_ref(command, flag, value)?;
+        let error = match text.parse::<Selection>() {
+            Ok(selection) => return Ok(selection),
+            Err(error) => error,
+        };
+        if let SelectionError::Unknown(_) = error {
+            // Fails with the list of names and a suggestion.
+            PossibleValuesParser::new(backend_names()).parse_ref(command, flag, value)?;
+        }
+        let message = format!("--on {text}: {error}\n");
+        Err(clap::Error::raw(ErrorKind::InvalidValue, message).with_cmd(command))
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
+        Some(Box::new(backend_names()))
+    }
+}

@@ -1,0 +1,82 @@
+//! The flags of `tribunal exec` and `tribunal do`.
+
+use super::examples;
+use crate::config::PartialSpec;
+use clap::Args;
+
+/// The settings of a run that also apply to a command, by their field names.
+pub const SETTINGS: [&str; 26] = [
+    "target",
+    "compose",
+    "on",
+    "faults",
+    "scenario",
+    "disk_model",
+    "allow_missing_faults",
+    "seed",
+    "time",
+    "nodes",
+    "services",
+    "bug",
+    "options",
+    "vary",
+    "fault_interval",
+    "fault_length",
+    "settle",
+    "fabric",
+    "checks",
+    "deny_warnings",
+    "restart_crashed",
+    "keep_data",
+    "store",
+    "json",
+    "events",
+    "progress",
+];
+
+#[derive(Debug, Args)]
+#[command(after_help = examples::EXEC)]
+#[doc(hidden)]
+pub struct ExecFlags {
+    #[command(flatten)]
+    pub given: PartialSpec,
+
+    /// The test command and its arguments
+    #[arg(last = true, required = true, value_name = "COMMAND", help_heading = None::<&str>)]
+    pub words: Vec<String>,
+}
+
+/// Hides the flags of workloads, and describes those that have another default.
+pub(super) fn adjust_flags(command: clap::Command) -> clap::Command {
+    command.mut_args(|flag| match flag.get_id().as_str() {
+        "time" => flag.hide_default_value(true).help("Time limit of the command [default: 30m]"),
+        "faults" => flag
+            .hide_default_value(true)
+            .help("Random faults to inject while the command runs [default: none]"),
+        "settle" => flag.default_value("500ms"),
+        name if name == "words" || SETTINGS.contains(&name) => flag,
+        _ => flag.hide(true),
+    })
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = examples::DO)]
+#[doc(hidden)]
+pub struct DoFlags {
+    /// Scenario steps, separated by semicolons
+    #[arg(value_name = "STEP", required_unless_present_any = ["json", "test"])]
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub steps: Vec<String>,
+
+    /// Mark the start of this test in the report, or with --result its end
+    #[arg(long, value_name = "NAME", allow_hyphen_values = true)]
+    pub test: Option<String>,
+
+    /// How the test has ended
+    #[arg(long, requires = "test", value_parser = ["passed", "failed", "skipped"])]
+    pub result: Option<String>,
+
+    /// Print the nodes, the leader and the active faults after the steps
+    #[arg(long)]
+    pub json: bool,
+}

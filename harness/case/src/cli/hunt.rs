@@ -1,0 +1,179 @@
+//! The command line of `tribunal hunt` and `tribunal matrix`.
+
+use crate::backends::on::On;
+use crate::cli::examples;
+use crate::config::values::{StopOn, StoreArgs, clients, duration};
+use crate::shard::Shard;
+use crate::terminal::Progress;
+use clap::Args;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// `tribunal hunt`.
+#[derive(Clone, Debug, Args)]
+#[command(after_help = examples::HUNT)]
+pub struct HuntArgs {
+    /// The system under test: a bundled system (tribunal list targets) or a system file
+    #[arg(default_value = "tribunal.toml")]
+    pub target: String,
+    /// Enable this planted bug in the target (tribunal show TARGET)
+    #[arg(long)]
+    pub bug: Option<String>,
+    /// Base seed from which all cases are generated [default: random]
+    #[arg(long)]
+    pub seed: Option<u64>,
+    /// Stop after this many cases
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..), visible_alias = "test-count")]
+    pub seeds: Option<u64>,
+    /// Wall-clock time limit for the whole hunt [default without --seeds: 60s; 10m on real nodes]
+    #[arg(long, value_parser = duration, value_name = "DURATION")]
+    pub time: Option<Duration>,
+    /// Number of cases to run in parallel [default: one per core; on real nodes, as many as the
+    /// load allows]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024))]
+    pub threads: Option<u16>,
+    /// Run only one shard of the cases; 3/8 is the third of eight
+    #[arg(long, default_value = "1/1", value_name = "PART/PARTS")]
+    pub shard: Shard,
+    /// Continue after the first finding (the default on real nodes)
+    #[arg(long)]
+    pub keep_going: bool,
+    /// Resume the latest hunt of this target, bug and shard
+    #[arg(long, conflicts_with_all = ["fresh", "seed"])]
+    pub resume: bool,
+    /// Discard the progress of an earlier hunt with this seed, but keep its stored runs
+    #[arg(long)]
+    pub fresh: bool,
+    /// Print one JSON document instead of text
+    #[arg(long)]
+    pub json: bool,
+    /// How to show progress on standard error
+    #[arg(long, value_enum, default_value_t = Progress::Auto)]
+    pub progress: Progress,
+    #[command(flatten)]
+    #[expect(missing_docs, reason = "clap shows PinArgs")]
+    pub pins: PinArgs,
+    #[command(flatten, next_help_heading = None)]
+    #[expect(missing_docs, reason = "clap shows StoreArgs")]
+    pub store: StoreArgs,
+}
+
+#[derive(Debug, Default, Args)]
+#[doc(hidden)]
+pub struct HuntFlags {
+    /// Environment of the nodes [default: sim for a bundled system, otherwise as for `run`]
+    #[arg(long, value_name = "ENVIRONMENT")]
+    pub on: Option<String>,
+    /// Stop at the first violation, without minimizing it
+    #[arg(long, value_enum, value_name = "CONDITION")]
+    pub stop_on: Option<StopOn>,
+    /// File or directory of known findings, which are reported but do not fail the hunt
+    #[arg(long, value_name = "FILE")]
+    pub known: Option<PathBuf>,
+    /// Exit with code 2 if a hunt without findings has warnings
+    #[arg(long)]
+    pub deny_warnings: bool,
+    /// Keep promising cases and a record of the findings in this directory, for later hunts and
+    /// other shards
+    #[arg(long, value_name = "DIR", value_hint = clap::ValueHint::DirPath)]
+    pub corpus: Option<PathBuf>,
+    /// How cases are generated: guided, crash-states, mixed for both in turns, or events [default:
+    /// mixed; swarm for a simulated bundled system]
+    #[arg(long, value_name = "NAME")]
+    pub strategy: Option<String>,
+    /// What survives a power failure: ext4, posix or bytes [default: ext4]
+    #[arg(long, value_name = "MODEL")]
+    pub disk_model: Option<targets::persistence::DiskModel>,
+    /// Additional `run` flags for every case
+    #[arg(value_name = "RUN FLAGS", last = true)]
+    pub run_flags: Vec<String>,
+}
+
+/// What is the same in every case of a hunt, instead of being drawn.
+#[derive(Clone, Debug, Default, Args)]
+#[command(next_help_heading = "Fixed parameters (the same in every case)")]
+pub struct PinArgs {
+    /// Workload to run (tribunal list workloads) [default: the most thorough one for the target]
+    #[arg(short, long)]
+    pub workload: Option<String>,
+    /// Number of nodes
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=9), visible_alias = "node-count")]
+    pub nodes: Option<u8>,
+    /// Total number of concurrent clients
+    #[arg(long, value_parser = clients, visible_alias = "concurrency")]
+    pub clients: Option<u32>,
+    /// Target operations per second across all clients
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    pub rate: Option<u32>,
+    /// Comma-separated faults or fault groups to inject, or "none" (tribunal list faults)
+    #[arg(
+        short,
+        long,
+        value_delimiter = ',',
+        visible_alias = "nemesis",
+        allow_hyphen_values = true
+    )]
+    pub faults: Option<Vec<String>>,
+    /// How the target serves reads; shorthand for --set reads=...
+    #[arg(long, value_name = "index|lease")]
+    pub reads: Option<String>,
+    /// Set a target option; may be repeated (tribunal show TARGET)
+    #[arg(long = "set", value_name = "NAME=VALUE")]
+    pub options: Vec<String>,
+    /// Duration of the workload and fault injection in each case
+    #[arg(long, value_parser = duration, value_name = "DURATION", visible_alias = "time-limit")]
+    pub run_time: Option<Duration>,
+}
+
+/// `tribunal matrix`.
+#[derive(Clone, Debug, Args)]
+pub struct MatrixArgs {
+    /// The system under test [default: all bundled systems]
+    pub target: Option<String>,
+    /// Environment: sim hunts for each bug; the others run each bug's `exposed_by` flags on real
+    /// processes
+    #[arg(long, value_enum, default_value_t = On::Sim, value_name = "ENVIRONMENT")]
+    pub on: On,
+    /// Comma-separated planted bugs to measure [default: all]
+    #[arg(long, value_delimiter = ',')]
+    pub bug: Vec<String>,
+    /// Number of hunts per bug, each with a different seed; on real processes, number of runs per
+    /// bug
+    #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    pub hunts: u32,
+    /// In simulation: time limit for each hunt [default: 60s]
+    #[arg(long, value_parser = duration, value_name = "DURATION")]
+    pub time: Option<Duration>,
+    /// Number of cases without a planted bug, to test for false positives; 0 to skip [default:
+    /// 10000; on real processes, the value of --hunts]
+    #[arg(long, value_name = "CASES")]
+    pub correct: Option<u64>,
+    /// In simulation: extra cases without a planted bug for each additional interface of a target
+    /// [default: 0]
+    #[arg(long, value_name = "CASES")]
+    pub each_interface: Option<u64>,
+    /// In simulation: number of findings to shrink per bug [default: 1]
+    #[arg(long, value_name = "FINDINGS")]
+    pub shrink: Option<u32>,
+    /// In simulation: time limit for shrinking one finding [default: 30s]
+    #[arg(long, value_parser = duration, value_name = "DURATION")]
+    pub shrink_budget: Option<Duration>,
+    /// In simulation: base seed for the hunts [default: 1]
+    #[arg(long)]
+    pub seed: Option<u64>,
+    /// In simulation: number of cases to run in parallel [default: one per core]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024))]
+    pub threads: Option<u16>,
+    /// Write the tables to this Markdown file, and the data next to it as JSON
+    #[arg(long, value_name = "FILE")]
+    pub write: Option<PathBuf>,
+    /// Print one JSON document instead of tables
+    #[arg(long)]
+    pub json: bool,
+    /// How to show progress on standard error
+    #[arg(long, value_enum, default_value_t = Progress::Auto)]
+    pub progress: Progress,
+    #[command(flatten)]
+    #[expect(missing_docs, reason = "clap shows StoreArgs")]
+    pub store: StoreArgs,
+}

@@ -1,0 +1,310 @@
+//! The commands of the program, and its parser. A public argument struct cannot grow, so newer
+//! flags stand beside it in its command.
+
+use super::exec::{DoFlags, ExecFlags};
+use super::explain::ExplainFlags;
+use super::functions::FunctionArgs;
+use super::hunt::HuntFlags;
+use super::verify::VerifyFlags;
+use crate::backends::Selection;
+use crate::backends::on::with_all_backends;
+use crate::cli::check::CheckArgs;
+use crate::cli::hunt::{HuntArgs, MatrixArgs};
+use crate::cli::{
+    AgentArgs, CompareArgs, DoctorArgs, ExportArgs, HealArgs, InitArgs, InventoryArgs, ListArgs,
+    MemberArgs, MergeArgs, ReplayArgs, ReportArgs, ServeArgs, ShowArgs, ShrinkArgs, StoreArgs,
+    SuiteArgs, TryArgs, examples,
+};
+use crate::config::values::duration;
+use crate::config::{PartialSpec, jepsen_values};
+use crate::terminal::colour::Color;
+use clap::parser::ValueSource;
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// Tests distributed systems: runs them under fault injection, records the history of client
+/// operations, and checks it against a consistency model
+#[derive(Debug, Parser)]
+#[command(name = "tribunal", version = crate::store::build_id::VERSION)]
+#[command(max_term_width = 100, arg_required_else_help = true)]
+#[command(
+    after_help = "Exit codes: 0 valid, 1 violation, 2 unknown, 3 nothing to do, 10 setup failed, \
+                  11 a run was aborted or its files or output could not be written, 12 faults may \
+                  remain, 13 interrupted, 64 usage error, 70 internal error."
+)]
+#[doc(hidden)]
+pub struct Invocation {
+    /// The command.
+    #[command(subcommand)]
+    pub command: Action,
+    /// When to use colored output
+    #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN")]
+    pub color: Color,
+    /// The value of `--on`, or its default; nothing if the command has neither.
+    #[arg(skip)]
+    pub environment: Option<Selection>,
+}
+
+/// What `tribunal` can do.
+#[derive(Debug, Subcommand)]
+#[doc(hidden)]
+pub enum Action {
+    /// Run a system under fault injection, record the history, and check it
+    Run(Box<RunFlags>),
+    /// Start a cluster, and run your own test command against it
+    Exec(Box<ExecFlags>),
+    /// Inside `tribunal exec`: take a scenario step, and wait until it has taken effect
+    Do(DoFlags),
+    /// Create a system file (tribunal.toml) for your own system
+    Init {
+        #[command(flatten)]
+        args: InitArgs,
+        #[command(flatten)]
+        flags: InitFlags,
+    },
+    /// Smoke-test a system file: start the nodes, send a few requests, and report problems
+    Try {
+        #[command(flatten)]
+        args: TryArgs,
+        /// Random seed of the simulated runs [default: random]
+        #[arg(long)]
+        seed: Option<u64>,
+    },
+    /// Search for violations by running many random cases, in simulation or on real nodes
+    Hunt {
+        #[command(flatten)]
+        args: Box<HuntArgs>,
+        #[command(flatten)]
+        flags: HuntFlags,
+    },
+    /// Measure how quickly each planted bug is found (the detection matrix)
+    Matrix(Box<MatrixArgs>),
+    /// Run a test suite and write reports for CI
+    Suite {
+        #[command(flatten)]
+        args: SuiteArgs,
+        /// Fail tests that have warnings, such as dropped or shortened faults
+        #[arg(long)]
+        deny_warnings: bool,
+    },
+    /// Merge the results of a sharded suite or hunt
+    Merge {
+        #[command(flatten)]
+        args: MergeArgs,
+        /// Known findings of the hunts [default: those that they were given]
+        #[arg(long, value_name = "FILE")]
+        known: Option<PathBuf>,
+        /// Fail tests that have warnings, such as dropped or shortened faults
+        #[arg(long)]
+        deny_warnings: bool,
+    },
+    /// Repeat a finding often enough to tell whether it is fixed
+    Verify(VerifyFlags),
+    /// Replay a run; a simulated run is reproduced byte for byte
+    Replay {
+        #[command(flatten)]
+        args: ReplayArgs,
+        #[command(flatten)]
+        flags: ReplayFlags,
+    },
+    /// Minimize a failing run to fewer faults and operations
+    Shrink {
+        #[command(flatten)]
+        args: ShrinkArgs,
+        #[arg(skip)]
+        has_budget: bool,
+    },
+    /// Find the moments at which a simulated failure became inevitable
+    Explain(ExplainFlags),
+    /// Print the faults of a stored run as a scenario that you can edit and rerun
+    Scenario {
+        /// A stored run: a name, a path, or "latest"
+        #[arg(default_value = "latest")]
+        run: String,
+        #[command(flatten)]
+        store: StoreArgs,
+    },
+    /// Check a history file or a stored run against a consistency model
+    Check {
+        #[command(flatten)]
+        args: CheckArgs,
+        #[command(flatten)]
+        functions: FunctionArgs,
+    },
+    /// Generate the HTML report of a stored run or a history file
+    Report(ReportArgs),
+    /// Compare two stored runs: verdicts, latency, throughput and recovery
+    Compare(CompareArgs),
+    /// Export a history in another format
+    Export(ExportArgs),
+    /// Serve stored runs or suite results to a local browser
+    Serve(ServeArgs),
+    /// List targets, workloads, faults, checkers, models or stored runs
+    List(ListArgs),
+    /// Describe a fault, target, workload, checker or stored run
+    Show(ShowArgs),
+    /// Check which faults this machine supports, and how to enable the others
+    Doctor(DoctorArgs),
+    /// Check whether SSH hosts are ready for a run
+    Inventory(InventoryArgs),
+    /// Clean up faults and processes left behind by a crashed run
+    Heal(HealArgs),
+    /// Print the JSON Schema of a configuration file, for editors
+    Schema {
+        /// The kind of file
+        #[arg(value_enum)]
+        of: SchemaFile,
+    },
+    /// Write a man page for each command
+    Manual {
+        /// Output directory
+        #[arg(value_name = "DIR")]
+        folder: PathBuf,
+    },
+    /// Print a completion script for a shell
+    Completions {
+        /// The shell.
+        shell: clap_complete::Shell,
+    },
+    /// Run one node of a bundled target in your own cluster, such as a Compose project
+    Member(MemberArgs),
+    /// Run one node of a bundled target (started by the controller)
+    #[command(hide = true)]
+    Node {
+        /// The node's configuration.
+        file: PathBuf,
+    },
+    /// Manage a node on this host (started by a remote controller)
+    #[command(hide = true)]
+    Host {
+        /// Also allow network faults
+        #[arg(long)]
+        links: bool,
+        /// Only apply packet faults, as a privileged user
+        #[arg(long)]
+        packets: bool,
+        /// Only wait, and run the last received instruction on exit
+        #[arg(long)]
+        keep: bool,
+    },
+    /// Hold the network namespace of a container node (started by the controller)
+    #[command(hide = true)]
+    Sandbox,
+    /// Probe whether one kind of fault is available (started by `doctor` in a container)
+    #[command(hide = true)]
+    Attempt {
+        /// `bridge`, `clock` or `disk`.
+        piece: String,
+    },
+    /// Watch a fault ledger, and undo its faults if the controller dies
+    Agent(AgentArgs),
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+#[doc(hidden)]
+pub enum SchemaFile {
+    /// The suite file of `tribunal suite`
+    Suite,
+    /// The system file, tribunal.toml
+    System,
+}
+
+#[derive(Debug, Default, Args)]
+#[command(after_help = examples::RUN)]
+#[doc(hidden)]
+pub struct RunFlags {
+    #[command(flatten)]
+    pub given: PartialSpec,
+    /// Print the nodes and the planned faults without starting anything
+    #[arg(long, help_heading = "Output")]
+    pub dry_run: bool,
+    /// The complete settings as JSON, from the process that has started this one
+    #[arg(long, hide = true)]
+    pub case: Option<String>,
+    /// A file with the origin, the plan and the operations of that case
+    #[arg(long, hide = true, requires = "case")]
+    pub script: Option<PathBuf>,
+}
+
+#[derive(Debug, Default, Args)]
+#[doc(hidden)]
+pub struct InitFlags {
+    /// Describe a service with a database, whose requests are retried and have side effects
+    #[arg(long)]
+    pub service: bool,
+
+    /// The same, with a role for each service of this Compose file
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["start", "nodes"])]
+    pub compose: Option<PathBuf>,
+}
+
+#[derive(Debug, Default, Args)]
+#[doc(hidden)]
+pub struct ReplayFlags {
+    /// For simulated programs: stop at this time of the run, and keep the nodes' files
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    pub until: Option<Duration>,
+    /// With --until: leave this node stopped, so that a debugger can attach
+    #[arg(long, value_name = "NODE", requires = "until")]
+    pub debug: Option<String>,
+}
+
+impl Invocation {
+    /// `words` begin with the name of the program.
+    pub fn parse_words(
+        words: impl IntoIterator<Item = impl Into<OsString>>,
+    ) -> Result<Self, clap::Error> {
+        let mut words: Vec<OsString> = words.into_iter().map(Into::into).collect();
+        // The arguments of a test command may be any words.
+        let command = words
+            .iter()
+            .skip(1)
+            .take_while(|word| *word != "exec" && *word != "do")
+            .find(|word| *word == "run" || *word == "hunt");
+        if let Some(is_run) = command.map(|word| word == "run") {
+            jepsen_values::translate(&mut words, is_run);
+        }
+        let mut parser = parser();
+        let matches = parser.try_get_matches_from_mut(words)?;
+        let mut parsed = Self::from_arg_matches(&matches).map_err(|it| it.format(&mut parser))?;
+        let (_, flags) = matches.subcommand().expect("a command is required");
+        let on = flags.try_get_raw("on").ok().flatten().and_then(Iterator::last);
+        parsed.environment = on.and_then(|on| on.to_str()?.parse().ok());
+        if let Action::Shrink { has_budget, .. } = &mut parsed.command {
+            *has_budget = flags.value_source("budget") == Some(ValueSource::CommandLine);
+        }
+        Ok(parsed)
+    }
+}
+
+/// The whole command line, in which `--on` takes every backend.
+pub fn parser() -> clap::Command {
+    super::overview::with_grouped_commands(Invocation::command())
+        .mut_subcommands(with_all_backends)
+        .mut_subcommand("exec", super::exec::adjust_flags)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Invocation, parser};
+
+    #[test]
+    fn every_command_with_an_environment_takes_an_argument_after_it() {
+        parser().debug_assert();
+        for command in ["run raft", "try", "replay latest", "doctor", "matrix"] {
+            let words = format!("tribunal {command} --on ssh:a,b");
+            let environment = Invocation::parse_words(words.split(' ')).unwrap().environment;
+            assert_eq!(environment.unwrap().to_string(), "ssh:a,b", "{command}");
+        }
+    }
+
+    #[test]
+    fn a_bad_environment_is_refused_with_the_cause() {
+        let refusal =
+            |on| Invocation::parse_words(["tribunal", "run", "--on", on]).unwrap_err().to_string();
+        assert!(refusal("dockr").contains("a similar value exists: 'docker'"));
+        assert!(refusal("local:x").contains("local takes no argument after a colon"));
+    }
+}

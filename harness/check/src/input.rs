@@ -1,0 +1,126 @@
+//! One input from its name to its answer: what it is, which file it means, and who judges it.
+
+use super::answer::Answer;
+use super::{conventions, invariants, lost_writes, objects, question, store_text, transactions};
+use crate::cli::check::CheckArgs;
+use crate::cli::functions::FunctionArgs;
+use crate::exit::Failure;
+use crate::store::RunDir;
+use crate::store::history_file::{self, STANDARD_INPUT};
+use crate::stored::{self, StoredRun};
+use crate::verdict::judge::Question;
+use checkers::linearizable::Semantics;
+use checkers::verdict::Verdict;
+use std::path::Path;
+
+/// Judges a file, the history in a folder, or a stored run.
+pub(super) fn judge(
+    args: &CheckArgs,
+    names: &FunctionArgs,
+    question: &Question,
+    input: &str,
+) -> Result<Answer, Failure> {
+    let path = Path::new(input);
+    let stored = || {
+        RunDir::find(&args.store.store, input).map_err(|failure| match path.exists() {
+            true => failure,
+            false => {
+                Failure::Usage(format!("there is no file or directory {input:?}, and {failure}"))
+            }
+        })
+    };
+    let is_run = path.join("run.json").is_file() || !path.exists() && input != STANDARD_INPUT;
+    let is_as_recorded = is_run && !question::asks_something(args);
+    if !names.rules().is_empty()
+        && (is_as_recorded || matches!(question, Question::Transactions(_)))
+    {
+        let problem = "--map-function and --ignore-function need an object or an invariant";
+        return Err(Failure::Usage(format!("{input}: {problem} as --model")));
+    }
+    let (file, question) = match is_run {
+        true if is_as_recorded => return as_recorded(args, input, &stored()?),
+        true => {
+            let question = question::question(args, Semantics::STRICT)?;
+            (stored()?.history()?, question)
+        }
+        false => (history_file::locate(path)?, question.clone()),
+    };
+    let mut answer = judge_file(args, names, &question, input, &file, None);
+    if let Ok(answer) = &mut answer {
+        answer.notes.extend(history_file::note_on_fallback(path, &file));
+    }
+    let is_clean =
+        |answer: &Answer| answer.verdict.verdict == Verdict::Valid && answer.last_note.is_none();
+    if answer.as_ref().is_ok_and(is_clean) {
+        return answer;
+    }
+    let Some(text) = store_text::beside(&file, question::read_as(args), args.mem) else {
+        return answer;
+    };
+    let (edn, txt, damage) = (file.display(), text.file.display(), &text.damage);
+    if path.is_dir() && args.format.is_none() {
+        let mut answer = judge_file(args, names, &question, input, &text.file, text.final_from)?;
+        answer.notes.insert(0, format!("{edn} {damage}, so {txt} was checked instead"));
+        return Ok(Answer { replacement: Some(text.file), ..answer });
+    }
+    let hint = format!("{txt} is intact: check that file, or its directory");
+    let mut answer = answer.map_err(|failure| Failure::Usage(format!("{failure}\n{hint}")))?;
+    answer.notes.push(format!("{edn} {damage}; {hint}"));
+    Ok(answer)
+}
+
+/// Without `--model`, `--consistency` is about the transactions of the stored runs that are named.
+pub(super) fn with_model_of_runs(args: &CheckArgs) -> CheckArgs {
+    let model_of = |input: &String| {
+        let workload = RunDir::find(&args.store.store, input).ok()?.record().ok()?.facts.workload;
+        checkers::transactions::Kind::from_name(&workload).map(|_| workload)
+    };
+    let mut completed = args.clone();
+    if args.model.is_none() && !args.consistency.is_empty() {
+        let mut models: Vec<_> = args.inputs.iter().map(model_of).collect();
+        models.dedup();
+        if let [model] = &models[..] {
+            completed.model.clone_from(model);
+        }
+    }
+    completed
+}
+
+/// Judges a file. `final_from` is where its final reads begin, if another file marks that.
+fn judge_file(
+    args: &CheckArgs,
+    names: &FunctionArgs,
+    question: &Question,
+    input: &str,
+    file: &Path,
+    final_from: Option<usize>,
+) -> Result<Answer, Failure> {
+    let read_as = question::read_as(args);
+    // Transactions may be read without a history.
+    if let Question::Transactions(question) = question {
+        return transactions::judge(args, question, input, file, read_as);
+    }
+    let mut loaded = history_file::load_within(file, read_as, args.mem)?;
+    loaded.reading.history.restore_nil_reads_of_a_run();
+    if let Some(index) = final_from {
+        loaded.reading.history.mark_final_reads_from(index);
+    }
+    conventions::translate(args, names, question, &mut loaded);
+    let lost = lost_writes::count(question, &loaded.reading.history);
+    let mut answer = match question {
+        Question::Transactions(_) => unreachable!("they were judged above"),
+        Question::Object(question) => objects::judge(args, question, input, file, loaded),
+        Question::Invariant(invariant, options) => {
+            invariants::judge(*invariant, options, input, file, loaded)
+        }
+    }?;
+    answer.notes.extend(lost_writes::report(lost, &mut answer.verdict));
+    Ok(answer)
+}
+
+/// Judges a stored run as when it was made: against its target's claim, and with the vacuity gate.
+fn as_recorded(args: &CheckArgs, input: &str, run: &RunDir) -> Result<Answer, Failure> {
+    let StoredRun { damage, judged, .. } =
+        stored::load(run, |events| question::spend(args, events))?;
+    Ok(Answer::new(input, None, damage.into_iter().collect(), judged))
+}

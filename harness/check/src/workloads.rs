@@ -1,0 +1,50 @@
+//! A history of one of Tribunal's workloads, for the models that only its own checkers decide.
+
+use super::answer::Answer;
+use super::question;
+use crate::cli::check::CheckArgs;
+use crate::exit::Failure;
+use crate::store::{RunDir, history_file};
+use crate::verdict::judge::judge_workload;
+use checkers::history::History;
+use harness_config::config::claim;
+use std::path::Path;
+use workloads::catalogue::Workload;
+use workloads::eventual::EVENTUAL;
+
+/// The workload that the flags ask for, if they ask for no general model.
+pub(super) fn named_by(args: &CheckArgs) -> Option<&'static Workload> {
+    let name = args.model.as_deref()?;
+    match args.consistency == [EVENTUAL] {
+        true => {
+            workloads::catalogue::workload(if name == "cas-register" { "register" } else { name })
+        }
+        false => question::workloads_without_a_model().find(|it| it.name == name),
+    }
+}
+
+pub(super) fn judge(
+    args: &CheckArgs,
+    workload: &'static Workload,
+    input: &str,
+) -> Result<(Answer, History), Failure> {
+    super::unused::refuse(args, None)?;
+    if args.stream || args.consistency.len() > 1 {
+        return Err(Failure::Usage(format!(
+            "--model {} supports one consistency model, and no --stream",
+            workload.name
+        )));
+    }
+    let model = claim::known(workload.interface, args.consistency.first().map(String::as_str))
+        .map_err(Failure::Usage)?;
+    let file = match RunDir::find(&args.store.store, input) {
+        Ok(run) if !Path::new(input).is_file() => run.history()?,
+        _ => history_file::locate(Path::new(input))?,
+    };
+    let loaded = history_file::load_within(&file, question::read_as(args), args.mem)?;
+    let mut history = loaded.reading.history;
+    history.take_unsaid_for_nil();
+    let judged =
+        judge_workload(input, &history, (workload, model), question::spend(args, history.len()));
+    Ok((Answer::new(input, Some(loaded.format), loaded.notes, judged), history))
+}

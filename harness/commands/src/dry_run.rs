@@ -1,0 +1,55 @@
+//! `tribunal run --dry-run`: the nodes and the faults of a run, which is not started.
+
+use crate::case::{TestCase, leader_faults};
+use crate::exit::{Ending, Failure};
+use crate::terminal::output::tell;
+use crate::terminal::screen::{self, listing, say};
+use crate::terminal::shell;
+use checkers::reason::Reason;
+use harness_run::run::trial::warnings::add_ignored_settings;
+use targets::links::NodeId;
+
+pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
+    let case = &mut case;
+    let words = case.portable_words();
+    let preview = case.environment.backend.preview(case.environment.argument(), case.system)?;
+    case.install_node_names();
+    let mut warnings = leader_faults::leave_out(case)?;
+    add_ignored_settings(&mut warnings, case);
+    let json = case.spec.json.then(|| "--json has no effect in a dry run".to_owned());
+    warnings.warn(Reason::SettingIgnored, json);
+    let services = case.environment.backend.preview_services(&case.spec, &mut warnings)?;
+    let (roster, client_nodes) = (case.roster(), case.client_nodes());
+    let yes_or_no = |is_so: bool| if is_so { "yes" } else { "no" }.to_owned();
+    let row = |(node, label): (NodeId, &targets::node_names::NodeLabel)| {
+        let (has_clients, has_faults) = (node.0 < client_nodes, !roster.spared.contains(&node));
+        [label.name.clone(), label.role.clone(), yes_or_no(has_clients), yes_or_no(has_faults)]
+    };
+    let nodes: Vec<_> = (0..).map(NodeId).zip(&roster.labels).map(row).collect();
+    say(&listing(["node", "role", "clients", "faults"], &nodes));
+    preview.iter().chain(&services).for_each(|text| say(&format!("\n{text}")));
+    let plan = crate::verdict::fault_coverage::plan_with_named_faults(case, &case.faults)?;
+    let scenarios = case.initial_scenarios()?;
+    let (seed, seconds) = (case.seed.0, case.spec.time.as_secs_f64());
+    say(&format!("\nfaults for seed {seed}, over {seconds} s:"));
+    for planned in &plan {
+        say(&format!("  {planned}"));
+    }
+    for scenario in &scenarios {
+        say(&format!("  scenario steps:\n    {}", scenario.lines().join("\n    ")));
+    }
+    if plan.is_empty() && scenarios.is_empty() {
+        say("  none");
+    }
+    case.spec.branch.iter().for_each(|branch| say(&format!("  until --branch {branch}")));
+    say(&format!(
+        "{}\nnothing was started. To run this: {}",
+        screen::warnings(&warnings),
+        shell::command(&words)
+    ));
+    if case.spec.deny_warnings && !warnings.warnings.is_empty() {
+        tell("tribunal: the dry run has warnings, and --deny-warnings was given");
+        return Ok(Ending::Unknown);
+    }
+    Ok(Ending::Valid)
+}

@@ -1,0 +1,137 @@
+//! One file a command.
+
+#![warn(clippy::print_stdout, clippy::print_stderr)]
+
+mod compare;
+mod do_steps;
+mod doctor;
+mod dry_run;
+mod exec;
+mod explain;
+mod export;
+mod heal;
+mod hunt;
+mod init;
+mod init_service;
+mod inventory;
+mod list;
+mod manual;
+mod matrix;
+mod member;
+mod merge;
+mod node;
+mod replay;
+mod report;
+mod run;
+mod run_all;
+mod scenario;
+mod serve;
+mod show;
+mod shrink;
+mod suite;
+mod try_system;
+mod verify;
+
+// What the modules of this crate import through `crate::`.
+use harness_case::{backends, case, cli};
+use harness_config::{config, control, exit, terminal};
+use harness_run::verdict;
+use harness_search as search;
+use harness_store as store;
+
+pub use run::run_with;
+
+use crate::backends::Selection;
+use crate::cli::invocation::{self, Action, SchemaFile};
+use crate::exit::{Ending, Failure, conclude};
+use crate::terminal::screen::say;
+use harness_check::{self as check, stored};
+use std::process::ExitCode;
+use targets::environments;
+
+/// Does what was asked and says how it ended.
+pub fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
+    let or_default = || environment.clone().unwrap_or_else(Selection::local);
+    match command {
+        Action::Run(flags) => run::run(*flags),
+        Action::Scenario { run, store } => conclude(scenario::scenario(&run, &store.store)),
+        Action::Schema { of: SchemaFile::System } => {
+            conclude(print_json(&cli::system_schema::schema()))
+        }
+        Action::Exec(flags) => exec::exec(*flags),
+        Action::Do(flags) => conclude(do_steps::do_steps(flags)),
+        Action::Init { args, flags } => conclude(init::init(&args, &flags)),
+        Action::Try { args, seed } => try_system::try_system(&args, seed, environment),
+        Action::Hunt { args, flags } => conclude(hunt::hunt(&args, &flags)),
+        Action::Suite { args, deny_warnings } => conclude(suite::suite(&args, deny_warnings)),
+        Action::Merge { args, deny_warnings, known } => {
+            conclude(merge::merge(&args, deny_warnings, known.as_deref()))
+        }
+        Action::Matrix(args) => conclude(matrix::matrix(&args, &or_default())),
+        Action::Replay { args, flags } => replay::replay(&args, environment, &flags),
+        Action::Shrink { args, has_budget } => conclude(shrink::shrink(&args, has_budget)),
+        Action::Verify(flags) => verify::verify(&flags),
+        Action::Explain(flags) => conclude(explain::explain(&flags)),
+        Action::Check { args, functions } => conclude(check::check(&args, &functions)),
+        Action::Report(args) => conclude(report::report(&args)),
+        Action::Compare(args) => conclude(compare::compare(&args)),
+        Action::Export(args) => conclude(export::export(&args)),
+        Action::Serve(args) => conclude(serve::serve(&args)),
+        Action::List(args) => conclude(list::list(&args)),
+        Action::Show(args) => conclude(show::show(&args)),
+        Action::Doctor(args) => conclude(doctor::doctor(&args, &or_default())),
+        Action::Inventory(args) => conclude(inventory::inventory(&args)),
+        Action::Heal(args) => conclude(heal::heal(&args)),
+        Action::Schema { of: SchemaFile::Suite } => {
+            conclude(print_json(&harness_case::suite::schema()))
+        }
+        Action::Manual { folder } => conclude(manual::manual(&folder)),
+        Action::Completions { shell } => {
+            let mut command = invocation::parser();
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut command, "tribunal", &mut script);
+            terminal::output::say_verbatim(&String::from_utf8_lossy(&script));
+            conclude(Ok(Ending::Valid))
+        }
+        Action::Member(args) => conclude(member::member(&args)),
+        Action::Node { file } => node::node(&file),
+        Action::Host { keep: true, .. } => {
+            environments::ssh::keep_service();
+            ExitCode::SUCCESS
+        }
+        Action::Host { links, packets, .. } => {
+            let served = match packets {
+                true => environments::ssh::serve_packets(),
+                false => environments::ssh::serve_host(links),
+            };
+            conclude(served.map(|()| Ending::Valid).map_err(Failure::SetUp))
+        }
+        Action::Sandbox => loop {
+            // It holds a network namespace and is killed in the end.
+            std::thread::park();
+        },
+        Action::Attempt { piece } => {
+            let tried = environments::docker::doctor::attempt_inside(&piece);
+            match &tried {
+                Ok(works) => say(works),
+                Err(why) => say(why),
+            }
+            if tried.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+        }
+        Action::Agent(args) => conclude(heal::agent(&args)),
+    }
+}
+
+/// Prints one JSON document.
+fn print_json(document: &serde_json::Value) -> Result<Ending, Failure> {
+    terminal::output::say_json(document);
+    Ok(Ending::Valid)
+}
+
+#[cfg(test)]
+mod backend_tests;
+#[cfg(test)]
+mod settings_tests;
+
+#[cfg(test)]
+harness_config::define_version!("test");

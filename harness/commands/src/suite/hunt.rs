@@ -1,0 +1,78 @@
+//! A test that is a hunt.
+
+use super::attempt::{Attempt, LOG, without_verdict};
+use crate::exit::Ending;
+use crate::search::journal::Journal;
+use crate::search::reported::Reported;
+use crate::search::summary::PAGE;
+use crate::terminal::shell;
+use checkers::reason::Reason;
+use harness_case::suite::Test;
+use harness_run::run::executor::{self, ExecutionError};
+use std::path::Path;
+
+/// The key of this flag, if only a hunt has it.
+pub(super) fn hunt_key(word: &str) -> Option<&'static str> {
+    ["known", "corpus"].into_iter().find(|key| word.starts_with(&format!("--{key}=")))
+}
+
+/// The command line of a test that has the key `hunt`, without the program's name.
+pub(super) fn words(test: &Test, store: &Path) -> Option<Vec<String>> {
+    let time = test.words.iter().find_map(|word| word.strip_prefix("--hunt="))?;
+    let (target, flags) = test.words.split_first()?;
+    let flags = flags.iter().filter(|word| !word.starts_with("--hunt=")).cloned();
+    let (mut environment, flags): (Vec<String>, Vec<String>) =
+        flags.partition(|it| it.starts_with("--on="));
+    if environment.is_empty() && !crate::config::system_file::is_path(target) {
+        environment.push("--on=local".to_owned());
+    }
+    let (of_hunt, flags): (Vec<String>, Vec<String>) =
+        flags.into_iter().partition(|it| hunt_key(it).is_some());
+    let own = [
+        "hunt".to_owned(),
+        target.clone(),
+        format!("--time={time}"),
+        format!("--store={}", store.display()),
+    ];
+    Some([&own[..], &environment, &of_hunt, &["--".to_owned()], &flags].concat())
+}
+
+pub(super) fn attempt(test: &Test, store: &Path, cancelled: &dyn Fn() -> bool) -> Option<Attempt> {
+    let execution = match executor::execute_words(&words(test, store)?, store, LOG, cancelled) {
+        Ok(execution) => execution,
+        Err(ExecutionError::Exited { last_lines, .. }) => {
+            return Some(without_verdict(&last_lines));
+        }
+        Err(error) => return Some(Attempt { why: Some(error.to_string()), ..Attempt::default() }),
+    };
+    let directory = crate::search::directory::all_in(store).pop().unwrap_or_default();
+    let (verdict, journal) = match (execution.ending, Journal::read(&directory)) {
+        (Ending::Valid, Ok(journal)) => ("valid", journal),
+        (Ending::Invalid, Ok(journal)) => ("invalid", journal),
+        (Ending::Unknown, Ok(journal)) => ("unknown", journal),
+        (ending, _) => {
+            let interrupted = ending == Ending::Interrupted;
+            return Some(Attempt { interrupted, ..without_verdict(&execution.last_lines) });
+        }
+    };
+    let findings = journal.reported();
+    let lines = findings.iter().map(Reported::headline).chain([journal.headline()]);
+    let repeat = match findings.is_empty() {
+        true => words(test, Path::new("store"))?,
+        false => ["verify".to_owned()]
+            .into_iter()
+            .chain(findings.iter().map(|it| it.id.clone()))
+            .collect(),
+    };
+    let mut warnings = journal.coded_warnings();
+    warnings.note(Reason::KnownFinding, journal.known_lines());
+    warnings.reasons.extend(journal.reason_codes.keys().filter(|_| verdict == "unknown"));
+    Some(Attempt {
+        verdict: Some(verdict),
+        warnings,
+        why: (verdict != "valid").then(|| Vec::from_iter(lines).join("; ")),
+        report: directory.strip_prefix(store).ok().map(|it| it.join(PAGE).display().to_string()),
+        repeat_command: Some(format!("tribunal {}", shell::command(&repeat))),
+        ..Attempt::default()
+    })
+}

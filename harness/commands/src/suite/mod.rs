@@ -1,0 +1,238 @@
+//! `tribunal suite`: the tests of a file, each a run of its own, and what a CI server reads of
+//! them.
+//!
+//! ```text
+//!   suite.toml --> tests --> executor           simulated ones on all cores, others one by one
+//!                                  |
+//!   DIR/runs/0001/...     <--------+            DIR/index.html, junit.xml, summary.md, results.json
+//! ```
+
+pub(super) mod artefacts;
+mod attempt;
+mod github;
+mod hunt;
+mod selection;
+mod verify;
+
+use crate::case::CaseDraft;
+use crate::cli::SuiteArgs;
+use crate::exit::{Ending, Failure};
+use crate::store::origin;
+use crate::terminal::colour::{Tone, paint};
+use crate::terminal::screen::{harmless, harmless_sentence, say};
+use crate::terminal::shell;
+use harness_case::suite::Test;
+use harness_run::run::executor;
+use harness_run::run::runner::interrupt::Interrupts;
+use reports::Warnings;
+use reports::suite::{Outcome, SuiteFacts, SuiteResults, TestFacts};
+use selection::Selection;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
+
+/// Runs a suite and writes its artefacts.
+pub(super) fn suite(args: &SuiteArgs, deny_warnings: bool) -> Result<Ending, Failure> {
+    let Selection { tests, options, kept, mut warnings, profile, shard } = selection::chosen(args)?;
+    let interrupts = Interrupts::for_command()?;
+    let runs = args.out.join("runs");
+    fs::create_dir_all(&runs).map_err(|error| {
+        let out = args.out.display();
+        Failure::SetUp(format!(
+            "cannot create {out}: {error}\nchoose another directory with --out DIR"
+        ))
+    })?;
+    let (began, started_at) = (Instant::now(), jiff::Timestamp::now());
+    let suite = Suite {
+        args,
+        deny_warnings,
+        tests: &tests,
+        options: &options,
+        interrupts: &interrupts,
+        gives_up: AtomicBool::new(false),
+    };
+    let deaf = github::Deaf::begin();
+    let mut found = kept;
+    for (test, of_test) in suite.run() {
+        warnings.insert(test.number, of_test);
+        found.push(test);
+    }
+    drop(deaf);
+    found.sort_by_key(|test| test.number);
+    let builds = BTreeSet::from_iter(
+        found.iter().filter_map(|it| build_under_test(&args.out.join(it.report.as_ref()?))),
+    );
+    let builds = (!builds.is_empty())
+        .then(|| (origin::BUILD.to_owned(), harmless_sentence(&Vec::from_iter(builds).join("; "))));
+    let facts = SuiteFacts {
+        format: artefacts::FORMAT,
+        suite: args.file.display().to_string(),
+        profile,
+        shard,
+        started_at: started_at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
+        tests: found,
+        seconds: began.elapsed().as_secs_f64(),
+        version: crate::store::build_id::VERSION.to_owned(),
+        origin: origin::known().into_iter().chain(builds).collect(),
+        earlier: Vec::new(),
+    };
+    let mut results = SuiteResults::from(facts);
+    results.warnings = warnings;
+    if deny_warnings {
+        // Also the tests that are kept from the last suite.
+        results.deny_warnings();
+    }
+    let ending = artefacts::ending(&results.facts);
+    artefacts::write(&args.out, results)?;
+    match ending {
+        Ok(Ending::Invalid) => Ok(Ending::Invalid),
+        _ if interrupts.interrupted() => Ok(Ending::Interrupted),
+        ending => ending,
+    }
+}
+
+/// The images or programs that the run or the hunt with this report has tested.
+fn build_under_test(report: &std::path::Path) -> Option<String> {
+    let directory = report.parent()?;
+    let mut facts = match crate::store::RunDir::at(directory.to_owned()).record() {
+        Ok(record) => BTreeMap::from_iter(record.facts.options),
+        Err(_) => crate::search::journal::Journal::read(directory).ok()?.origin,
+    };
+    facts.remove(origin::BUILD)
+}
+
+/// A suite while it runs.
+struct Suite<'a> {
+    args: &'a SuiteArgs,
+    deny_warnings: bool,
+    tests: &'a [Test],
+    options: &'a BTreeMap<String, CaseDraft>,
+    interrupts: &'a Interrupts,
+    /// After a failure, where one is enough.
+    gives_up: AtomicBool,
+}
+
+impl Suite<'_> {
+    fn run(&self) -> Vec<(TestFacts, Warnings)> {
+        let facts = Mutex::new(vec![None; self.tests.len()]);
+        // Those that can run side by side come first.
+        let mut queues: BTreeMap<Reverse<usize>, Vec<usize>> = BTreeMap::new();
+        for (at, test) in self.tests.iter().enumerate() {
+            let environment = self.options[&test.name].environment();
+            let threads = environment.map_or(1, |it| executor::parallelism(&it));
+            queues.entry(Reverse(threads)).or_default().push(at);
+        }
+        for (Reverse(threads), queue) in queues {
+            let next = AtomicUsize::new(0);
+            let work = || {
+                while let Some(at) = queue.get(next.fetch_add(1, Ordering::Relaxed))
+                    && !self.ends()
+                {
+                    let test = self.hold(&self.tests[*at]);
+                    self.tell(&test.0);
+                    facts.lock().unwrap_or_else(PoisonError::into_inner)[*at] = Some(test);
+                }
+            };
+            std::thread::scope(|scope| {
+                for _ in 0..threads {
+                    scope.spawn(work);
+                }
+            });
+        }
+        let facts = facts.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let skipped = |test: &Test| (facts_of(test, Outcome::Skipped), Warnings::default());
+        facts.into_iter().zip(self.tests).map(|(f, t)| f.unwrap_or_else(|| skipped(t))).collect()
+    }
+
+    fn ends(&self) -> bool {
+        self.interrupts.interrupted() || self.gives_up.load(Ordering::Relaxed)
+    }
+
+    /// Prints how a test ended, and gives up after a failure if one is enough.
+    fn tell(&self, test: &TestFacts) {
+        if self.args.fail_fast && matches!(test.outcome, Outcome::Failed | Outcome::Error) {
+            self.gives_up.store(true, Ordering::Relaxed);
+        }
+        print_result(test);
+    }
+
+    /// Holds the runs of one test, and says how it ended.
+    fn hold(&self, test: &Test) -> (TestFacts, Warnings) {
+        let began = Instant::now();
+        let folder = format!("runs/{:04}", test.number);
+        let store = self.args.out.join(&folder);
+        // What an earlier suite left in this place is not what this test does.
+        let _ = fs::remove_dir_all(&store);
+        let mut retried = Vec::new();
+        let attempt = loop {
+            let cancelled = || self.interrupts.interrupted();
+            let attempt = hunt::attempt(test, &store, &cancelled)
+                .or_else(|| verify::attempt(test, &store, &cancelled))
+                .unwrap_or_else(|| attempt::attempt(&self.options[&test.name], &store, &cancelled));
+            let is_expected = attempt.verdict == Some(test.expect.as_str());
+            let left = retried.len() < self.args.retries as usize && !cancelled();
+            if is_expected || !attempt.may_pass || !left {
+                break attempt;
+            }
+            retried.push(attempt.why.unwrap_or_default());
+        };
+        let outcome = match attempt.verdict {
+            _ if attempt.interrupted => Outcome::Skipped,
+            Some(verdict) if verdict == test.expect => Outcome::Passed,
+            Some(_) if test.may_fail => Outcome::Allowed,
+            Some(_) => Outcome::Failed,
+            None => Outcome::Error,
+        };
+        let facts = facts_of(test, outcome);
+        let mut facts = TestFacts {
+            verdict: attempt.verdict.map(str::to_owned),
+            why: attempt.why,
+            report: attempt.report.map(|report| format!("{folder}/{report}")),
+            repeat_command: attempt.repeat_command.unwrap_or(facts.repeat_command),
+            seconds: began.elapsed().as_secs_f64(),
+            retried,
+            ..facts
+        };
+        facts.why = facts.reason();
+        if self.deny_warnings || self.options[&test.name].spec.deny_warnings {
+            facts.deny(&attempt.warnings);
+        }
+        (facts, attempt.warnings)
+    }
+}
+
+/// One line a test, as test runners print them.
+pub(super) fn print_result(test: &TestFacts) {
+    let why = test.why.as_ref().filter(|_| test.outcome != Outcome::Passed);
+    let why = why.map_or(String::new(), |why| {
+        format!("\n         {}", harmless_sentence(&why.replace('\n', "; ")))
+    });
+    let attempt = test.attempt().map_or(String::new(), |attempt| format!(", {attempt}"));
+    let name = harmless(&test.name);
+    let tone = match test.outcome {
+        Outcome::Passed => Tone::Good,
+        Outcome::Failed => Tone::Bad,
+        Outcome::Allowed | Outcome::Error | Outcome::Skipped => Tone::Odd,
+    };
+    let word = paint(tone, &format!("{:>8}", test.outcome.word()));
+    say(&format!("{word} {:>7.1} s  {name}{attempt}{why}", test.seconds));
+}
+
+fn facts_of(test: &Test, outcome: Outcome) -> TestFacts {
+    let words = test.words.iter().map(|word| shell::quoted(word));
+    TestFacts {
+        number: test.number,
+        name: test.name.clone(),
+        outcome,
+        expected: test.expect.clone(),
+        verdict: None,
+        why: None,
+        seconds: 0.0,
+        retried: Vec::new(),
+        repeat_command: format!("tribunal run {}", words.collect::<Vec<_>>().join(" ")),
+        report: None,
+    }
+}

@@ -1,0 +1,69 @@
+//! Tries the listing and the invariants of a service, after one submission to each node.
+
+use crate::backends::signals::is_pending_within;
+use crate::case::TestCase;
+use crate::exit::Failure;
+use crate::terminal::screen::say;
+use checkers::service::listing::Listing;
+use checkers::service::output_excerpt;
+use harness_run::run::test_data::FIRST_KEY;
+use std::time::{Duration, Instant};
+use targets::environments::cluster::Deployment;
+use targets::inspection::{CommandResult, Evaluation, Query, StartQuery};
+use workloads::submissions;
+
+const PATIENCE: Duration = Duration::from_secs(10);
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// The value that is submitted to the first node, if the workload submits values.
+pub(super) fn first_value(case: &TestCase, deployment: &dyn Deployment) -> Option<i64> {
+    let usual = submissions::first_value(&case.settings(), case.seed).ok()?;
+    submissions::are_used_by(case.workload)
+        .then(|| if deployment.outlives_run() { *FIRST_KEY } else { usual })
+}
+
+pub(super) fn try_queries(
+    case: &TestCase,
+    deployment: &dyn Deployment,
+    start: &StartQuery,
+) -> Result<(), Failure> {
+    if let Some(first) = first_value(case, deployment) {
+        let values = first..first + i64::from(case.client_nodes());
+        repeat("[effects]", start, &Query::Effects, |results| {
+            let (mut listing, output) = (
+                Listing::default(),
+                Vec::from_iter(results.iter().map(|it| &*it.output)).join("\n"),
+            );
+            listing.add_output(&output, |value| values.contains(&value));
+            let lacks =
+                || format!("{first} is not listed in the output \"{}\"", output_excerpt(&output));
+            let text = listing.other_text.as_ref().map(|text| format!("\"{text}\" is not a value"));
+            text.or_else(|| (listing.count() == 0).then(lacks))
+        })?;
+    }
+    if case.description().is_some_and(|it| !it.description.cluster.verify.is_empty()) {
+        repeat("verify", start, &Query::Invariant { name: None, nodes: None }, |_| None)?;
+    }
+    Ok(())
+}
+
+/// Repeats a query until it succeeds, and `objection` has nothing against its results.
+fn repeat(
+    name: &str,
+    start: &StartQuery,
+    query: &Query,
+    objection: impl Fn(&[CommandResult]) -> Option<String>,
+) -> Result<(), Failure> {
+    let began = Instant::now();
+    loop {
+        let results = start(query.clone()).recv().unwrap_or_default();
+        let Some(why) = Evaluation::new(None, 0, &results).failure.or_else(|| objection(&results))
+        else {
+            say(&format!("\n{name} works"));
+            return Ok(());
+        };
+        if began.elapsed() > PATIENCE || is_pending_within(PAUSE) {
+            return Err(Failure::SetUp(format!("{name}: {why}\nsee docs/services.md")));
+        }
+    }
+}

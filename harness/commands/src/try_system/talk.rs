@@ -1,0 +1,435 @@
+//! The talk with a system that is tried: every node is asked for something that changes, and for
+//! something that shows it.
+
+use super::findings::Findings;
+use crate::case::TestCase;
+use crate::exit::Failure;
+use crate::store::RunDir;
+use crate::terminal::screen::{harmless, harmless_sentence, say};
+use checkers::history::{Datum, Op, Outcome};
+use checkers::integrity::is_unreadable;
+use harness_run::run::{cluster, greeting};
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use targets::catalogue::Interface;
+use targets::client::{AnyClient, Client};
+use targets::environments::cluster::Deployment;
+use targets::external::SystemFile;
+use targets::external::answer::Heard;
+use targets::external::clients::{ClientDriver, is_for_good};
+use targets::external::{diagnosis, is_missing_key};
+use targets::interfaces::topic::TopicRequest;
+use targets::links::NodeId;
+use targets::remote_client::ClientOptions;
+use targets::seed::Stream;
+use targets::system::ClientSeat;
+use targets::tap::Tap;
+use workloads::user_operations::UserOperations;
+
+/// How long a cluster may refuse everything: a new one has a leader to elect.
+const REFUSES_MAX: Duration = Duration::from_secs(30);
+
+/// The same if it fails in a way that waiting seldom mends.
+const FAILS_MAX: Duration = Duration::from_secs(5);
+
+/// How long the others may take to do without a node that is gone.
+const FAILOVER_MAX: Duration = Duration::from_secs(40);
+
+/// When a value that is missing is looked for again, to tell a late copy from a wrong answer.
+const LOOK_AGAIN_AFTER: Duration = Duration::from_secs(1);
+
+/// The key that is written and read.
+const KEY: i64 = 1;
+
+/// A value with which every comparison must fail.
+const NEVER_WRITTEN: i64 = 999;
+
+/// What is asked of every node: something that changes, and something that shows it.
+fn questions(interface: Interface, node: NodeId) -> Vec<Op> {
+    let value = i64::from(node.0) + 1;
+    let (int, pair) = (Datum::Int(value), |text: String| Datum::from_json_text(&text));
+    let ops: Vec<(&'static str, Datum)> = match interface {
+        Interface::Kv => {
+            let (swap, never) =
+                (Datum::Pair(value, value + 100), Datum::Pair(NEVER_WRITTEN, value + 200));
+            vec![
+                ("write", int),
+                ("read", Datum::Nil),
+                ("cas", swap),
+                ("cas", never),
+                ("read", Datum::Nil),
+            ]
+        }
+        Interface::Set | Interface::Counter => vec![("add", int), ("read", Datum::Nil)],
+        Interface::Queue => vec![("enqueue", int), ("dequeue", Datum::Nil)],
+        Interface::Log => vec![("append", int), ("poll", Datum::Int(0))],
+        Interface::Ids => vec![("generate", Datum::Nil)],
+        Interface::Consensus => vec![("propose", int), ("learn", Datum::Nil)],
+        Interface::Txn => vec![("txn", pair(format!("[[\"append\",1,{value}],[\"r\",1,null]]")))],
+        Interface::Lock => vec![("acquire", int)],
+        Interface::Broadcast => vec![("broadcast", int), ("read", Datum::Nil)],
+        Interface::Topic => {
+            let txn = TopicRequest::Txn { polls: true, sends: vec![(KEY, value)] };
+            return vec![txn.op(), TopicRequest::Read { key: KEY }.op()];
+        }
+        Interface::Bank => {
+            vec![("transfer", pair("{\"from\":0,\"to\":1,\"amount\":1}".to_owned()))]
+        }
+        Interface::Commit | Interface::Commands => vec![],
+    };
+    let key = (!matches!(interface, Interface::Txn | Interface::Broadcast | Interface::Bank))
+        .then_some(KEY);
+    let ops = ops.into_iter().map(|(f, value)| Op { f, key, value });
+    ops.chain(greeting::look(interface).filter(|_| interface == Interface::Bank)).collect()
+}
+
+/// One client, and what it hears.
+pub(super) struct Talk<'a> {
+    interface: Interface,
+    nodes: u8,
+    /// Whether the consistency model forbids stale reads.
+    is_strict: bool,
+    user_operations: Option<UserOperations>,
+    /// The first value, if the workload submits values.
+    submission: Option<i64>,
+    stream: Stream,
+    run: &'a RunDir,
+    asks: &'a SystemFile,
+    timeout: Duration,
+    client: AnyClient,
+    tap: Tap,
+    runtime: tokio::runtime::Runtime,
+    /// What the key has held, oldest first.
+    written: Vec<Datum>,
+    /// What it may hold: more than one value if nobody knows what became of a write.
+    held: Vec<Datum>,
+    /// Functions that a node has refused as the file says, and those that one has carried out.
+    refused: Vec<(NodeId, &'static str)>,
+    done: Vec<&'static str>,
+    /// The client program has said nothing for so long that it is not asked again.
+    is_mute: bool,
+    findings: Findings,
+}
+
+impl<'a> Talk<'a> {
+    pub(super) fn begin(
+        request: &TestCase,
+        asks: &'a SystemFile,
+        deployment: &dyn Deployment,
+        addresses: &Arc<[SocketAddr]>,
+        run: &'a RunDir,
+    ) -> Result<Self, Failure> {
+        let (interface, tap) = (request.workload.interface, Tap::default());
+        let timeout = request.spec.op_timeout;
+        let options = ClientOptions { op_timeout: timeout, ..Default::default() };
+        let log = run.file("clients.log");
+        let seat = ClientSeat { interface, addresses, options, log: &log, tap: Some(&tap) };
+        let clients = request.target.system.clients(&seat, 1).map_err(Failure::SetUp)?;
+        let clients = cluster::on_fresh_keys(clients, interface, deployment);
+        let client = clients.into_iter().next().ok_or(Failure::Internal("no client".into()))?;
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.map_err(|error| Failure::SetUp(error.to_string()))?;
+        Ok(Self {
+            interface,
+            nodes: request.client_nodes(),
+            is_strict: request.claim == "linearizable",
+            user_operations: UserOperations::of(&request.settings()).ok(),
+            submission: super::queries::first_value(request, deployment),
+            stream: request.seed.stream("try"),
+            run,
+            asks,
+            timeout,
+            client,
+            tap,
+            runtime,
+            written: vec![Datum::Nil],
+            held: vec![Datum::Nil],
+            refused: Vec::new(),
+            done: Vec::new(),
+            is_mute: false,
+            findings: Findings::default(),
+        })
+    }
+
+    /// Asks every node, shows what was said, and says what is wrong.
+    pub(super) fn all_nodes(mut self) -> Findings {
+        let serving = self.await_service();
+        if self.interface == Interface::Kv {
+            self.look_for_old_data(serving);
+        }
+        for node in (0..self.nodes).map(NodeId) {
+            let mut ops = VecDeque::from(self.questions(node));
+            while let Some(op) = ops.pop_front().filter(|_| !self.is_mute) {
+                let result = self.ask_and_tell(node, &op);
+                ops.extend(result.into_iter().flat_map(|result| self.follow_up(&op, &result)));
+            }
+        }
+        for (node, f) in &self.refused {
+            if !self.done.contains(f) {
+                let cause = format!(
+                    "{f} is rejected by every node: either there is no leader, or a response \
+                     listed under fail means something else"
+                );
+                self.findings.add(*node, cause, None);
+            }
+        }
+        self.findings
+    }
+
+    /// The operations for a node, of those that the system has.
+    fn questions(&mut self, node: NodeId) -> Vec<Op> {
+        let mut ops = match &mut self.user_operations {
+            Some(operations) => operations.one_of_each(&mut self.stream),
+            None => questions(self.interface, node),
+        };
+        let value = self.submission.map(|first| Datum::Int(first + i64::from(node.0)));
+        ops.extend(value.map(|value| Op {
+            f: checkers::service::effects::SUBMIT,
+            key: None,
+            value,
+        }));
+        ops.retain(|op| self.asks.has(op.f));
+        ops
+    }
+
+    /// The operations that need the result of this one: those of a lock's holder.
+    fn follow_up(&self, op: &Op, result: &Datum) -> Vec<Op> {
+        let (Interface::Lock, "acquire", Datum::Pair(token, _)) = (self.interface, op.f, result)
+        else {
+            return Vec::new();
+        };
+        let held = [
+            ("write", Datum::Pair(*token, 1)),
+            ("read", Datum::Nil),
+            ("renew", Datum::Int(*token)),
+            ("release", Datum::Int(*token)),
+        ];
+        held.into_iter()
+            .filter(|(f, _)| self.asks.has(f))
+            .map(|(f, value)| Op { f, key: op.key, value })
+            .collect()
+    }
+
+    /// A key that nobody has written is read first: what it holds is old, and how the server says
+    /// that there is nothing has to stand in the file.
+    fn look_for_old_data(&mut self, node: NodeId) {
+        let look = Op { f: "read", key: Some(KEY), value: Datum::Nil };
+        if let Some(found) = self.ask_and_tell(node, &look)
+            && found != Datum::Nil
+        {
+            let cause = format!(
+                "key {KEY} holds {found} before any write: the nodes kept data from an earlier \
+                 start; store it in {{data}}, which is new for every run"
+            );
+            self.findings.add(node, cause, None);
+            self.written = vec![found.clone()];
+            self.held = vec![found];
+        }
+    }
+
+    /// Waits while the cluster forms, and gives a node that serves; the first one if none does.
+    fn await_service(&mut self) -> NodeId {
+        let Some(look) = greeting::look(self.interface) else { return NodeId(0) };
+        let begun = Instant::now();
+        loop {
+            let mut patience = Duration::ZERO;
+            for node in (0..self.nodes).map(NodeId) {
+                let outcome = self.ask(node, &look);
+                let said = self.tap.take();
+                let heard = said.last().map(|(_, heard)| heard.as_str());
+                let (Outcome::Fail(why) | Outcome::Info(why)) = outcome else { return node };
+                patience = patience.max(match heard.map(status) {
+                    _ if is_for_good(&why) || is_unreadable(&why) || is_missing_key(&why) => {
+                        Duration::ZERO
+                    }
+                    Some(Some((..500, _)))
+                        if self.asks.client.request(look.f).is_some()
+                            && !self.is_listed_as_fail(&look, heard) =>
+                    {
+                        // Some clusters answer so until they have a leader.
+                        if self.nodes > 1 { FAILS_MAX } else { Duration::ZERO }
+                    }
+                    Some(Some((500, _))) if self.nodes == 1 => FAILS_MAX,
+                    Some(_) => REFUSES_MAX,
+                    None => FAILS_MAX,
+                });
+            }
+            if begun.elapsed() >= patience {
+                return NodeId(0);
+            }
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    }
+
+    fn is_listed_as_fail(&self, op: &Op, heard: Option<&str>) -> bool {
+        let answered = self.asks.client.request(op.f).zip(heard.and_then(status));
+        answered.is_some_and(|(request, (status, body))| {
+            let heard = Heard { status, body: body.as_bytes() };
+            diagnosis::of_answer(self.interface, request, op, heard, None).is_none()
+        })
+    }
+
+    fn ask(&mut self, node: NodeId, op: &Op) -> Outcome {
+        self.runtime.block_on(self.client.invoke(node, op))
+    }
+
+    /// Asks, shows what was said, and notes what is wrong with it. Gives the result, if there is
+    /// one.
+    fn ask_and_tell(&mut self, node: NodeId, op: &Op) -> Option<Datum> {
+        self.tap.take();
+        let begun = Instant::now();
+        let outcome = self.ask(node, op);
+        let is_late = begun.elapsed() >= self.timeout;
+        let said = self.tap.take();
+        for (sent, heard) in &said {
+            let shown = |text: &str| harmless(text.trim());
+            say(&format!("\n{node}  --> {}\n    <-- {}", shown(sent), shown(heard)));
+        }
+        let stored = match (self.interface, op.f, &op.value) {
+            (Interface::Kv, "write", value) => Some(value.clone()),
+            (Interface::Kv, "cas", Datum::Pair(_, to)) => Some(Datum::Int(*to)),
+            _ => None,
+        };
+        if let Some(stored) = stored.filter(|_| !matches!(outcome, Outcome::Fail(_))) {
+            self.written.push(stored.clone());
+            if matches!(outcome, Outcome::Ok(_)) {
+                self.held.clear();
+            }
+            self.held.push(stored);
+        }
+        let (word, why) = match &outcome {
+            Outcome::Ok(found) => {
+                let argument =
+                    if op.value == Datum::Nil { String::new() } else { format!(" {}", op.value) };
+                say(&format!("    {}{argument} is ok: {}", op.f, harmless(&found.to_string())));
+                if op.f == "cas" && matches!(op.value, Datum::Pair(NEVER_WRITTEN, _)) {
+                    let cause = "cas succeeds although the key holds another value: its request does \
+                                 not compare, or `ok` also matches the response to a failed comparison";
+                    self.findings.add(node, cause, None);
+                }
+                self.done.push(op.f);
+                let is_allowed = !self.is_strict && self.written.contains(found);
+                let reads = self.interface == Interface::Kv && op.f == "read";
+                if reads && !is_allowed && !self.held.contains(found) && self.written.len() > 1 {
+                    let cause = self.wrong_value(node, op, found);
+                    self.findings.add(node, cause, None);
+                }
+                return Some(found.clone());
+            }
+            Outcome::Fail(why) => ("failed", why),
+            Outcome::Info(why) => ("has an unknown outcome", why),
+        };
+        say(&format!("    {} {word}: {}", op.f, harmless_sentence(why)));
+        let heard = said.last().map(|(_, heard)| heard.as_str());
+        let of_workload =
+            self.asks.workload.as_ref().and_then(|it| it.operations.get(op.f)?.request());
+        let is_refusal = matches!(outcome, Outcome::Fail(_))
+            && heard.is_some()
+            && !is_unreadable(why)
+            && !is_for_good(why);
+        match (of_workload.as_ref().or(self.asks.client.request(op.f)), heard.and_then(status)) {
+            _ if is_refusal && why == "mismatch" => self.refused.push((node, op.f)),
+            (Some(request), Some((status, body))) => {
+                let heard = Heard { status, body: body.as_bytes() };
+                let wanted = match self.held.last() {
+                    Some(Datum::Int(value)) => Some(*value),
+                    _ => None,
+                };
+                match diagnosis::of_answer(self.interface, request, op, heard, wanted) {
+                    Some(cause) => {
+                        let log = (status >= 500).then(|| self.log_of(node));
+                        self.findings.add(node, cause, log);
+                    }
+                    None => self.refused.push((node, op.f)),
+                }
+            }
+            // A replica, or a node of another shard.
+            _ if is_refusal && !is_late && self.nodes > 1 => self.refused.push((node, op.f)),
+            _ if is_refusal && op.f == "cas" => self.refused.push((node, op.f)),
+            // A Maelstrom node that responded was not slow: the error says what its response lacks.
+            _ if is_late && (heard.is_none() || self.asks.system.speaks.is_none()) => {
+                self.is_mute = self.starts_processes();
+                let cause = format!(
+                    "{} timed out after {:?}: `timeout` in [client] sets the client timeout",
+                    op.f, self.timeout
+                );
+                self.findings.add(node, cause, Some(self.log_of(node)));
+            }
+            _ => {
+                let cause = format!("{} {word}: {}", op.f, harmless_sentence(why));
+                self.findings.add(node, cause, Some(self.log_of(node)));
+            }
+        }
+        None
+    }
+
+    /// Where the cause of an answer that is missing or a failure may stand.
+    fn log_of(&self, node: NodeId) -> PathBuf {
+        match self.starts_processes() {
+            true => self.run.file("clients.log"),
+            false => cluster::log_of(self.run, node),
+        }
+    }
+
+    /// Whether the client is a process with a log of its own.
+    fn starts_processes(&self) -> bool {
+        self.asks.driver().is_ok_and(ClientDriver::starts_processes)
+    }
+
+    /// Why a node reads what the key does not hold.
+    fn wrong_value(&mut self, node: NodeId, op: &Op, found: &Datum) -> String {
+        let wanted = self.held.last().cloned().unwrap_or(Datum::Nil);
+        std::thread::sleep(LOOK_AGAIN_AFTER);
+        let later = self.ask(node, op);
+        match later {
+            Outcome::Ok(later) if self.held.contains(&later) => format!(
+                "stale read: it returns {found} after {wanted} was written, and {later} a second \
+                 later, so it reads from a lagging replica. If that is intended, set `claims` in \
+                 [system] to a weaker model (tribunal list consistency)"
+            ),
+            Outcome::Ok(_) if self.written.contains(found) => format!(
+                "it still returns {found} a second after {wanted} was written: reads come from a \
+                 cache, or writes go somewhere else"
+            ),
+            _ => format!(
+                "it returns {found} after {wanted} was written: the response is not the value of \
+                 the key"
+            ),
+        }
+    }
+
+    /// How long the others take to do without a node that was killed.
+    pub(super) fn failover(mut self, victim: NodeId) {
+        let begun = Instant::now();
+        let ops = self.questions(NodeId(0));
+        let Some(op) = ops.first() else { return };
+        while begun.elapsed() < FAILOVER_MAX {
+            for node in (0..self.nodes).map(NodeId).filter(|node| *node != victim) {
+                if let Outcome::Ok(_) = self.ask(node, op) {
+                    let seconds = begun.elapsed().as_secs_f64();
+                    let advice = ". Faults should last longer than that (--fault-length)";
+                    let advice = if seconds < 0.5 { "" } else { advice };
+                    return say(&format!(
+                        "\n{victim} was killed; the other nodes recovered after \
+                         {seconds:.1} s{advice}"
+                    ));
+                }
+            }
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        say(&format!(
+            "\n{victim} was killed; the other nodes made no progress for {} s. A run will report \
+             this",
+            FAILOVER_MAX.as_secs()
+        ));
+    }
+}
+
+/// The status and the body of an answer by HTTP, as they were noted.
+fn status(heard: &str) -> Option<(u16, &str)> {
+    let (status, body) = heard.split_once(' ')?;
+    Some((status.parse().ok()?, body))
+}

@@ -1,0 +1,202 @@
+//! `tribunal verify`: loads findings, repeats each, and says whether it is fixed.
+
+use super::hunt::{own_faults, read_known};
+use crate::case::CaseDraft;
+use crate::cli::verify::VerifyFlags;
+use crate::config::PartialSpec;
+use crate::config::system_file::{FILE_NAME, SystemUnderTest};
+use crate::exit::{Ending, Failure, conclude};
+use crate::search::directory;
+use crate::search::known::KnownFinding;
+use crate::search::known_file::{FindingFile, write_rate};
+use crate::search::runner::Runner;
+use crate::search::verify::{Answer, Verification, Verifier};
+use crate::store::artifacts::find_below_current_directory;
+use crate::terminal::output::{say, say_json, tell};
+use crate::terminal::progress::Progress;
+use crate::terminal::screen::harmless;
+use crate::terminal::shell;
+use harness_run::run::needs;
+use harness_run::run::runner::interrupt::Interrupts;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Instant;
+
+/// The directories of verifications in a store, before their numbers, and the file of the results.
+pub(super) const DIRECTORY: &str = "verify-";
+pub(super) const RESULTS: &str = "results.json";
+
+const BISECT_SKIP: u8 = 125;
+const BISECT_ABORT: u8 = 128;
+
+/// An entry that can run.
+pub(super) struct Task {
+    file: PathBuf,
+    position: usize,
+    entry: KnownFinding,
+    known: Vec<KnownFinding>,
+    pub(super) draft: CaseDraft,
+}
+
+pub(super) fn verify(flags: &VerifyFlags) -> ExitCode {
+    let files = read_files(flags);
+    let has_files = files.is_ok();
+    let result = files.and_then(|files| run_tasks(flags, &tasks(flags, &files)?));
+    let of_bisection = match &result {
+        Ok(Ending::Valid | Ending::Invalid) => None,
+        // A commit may have a system file that does not fit, or a system that does not start.
+        Ok(Ending::Unknown) | Err(Failure::SetUp(_) | Failure::Usage(_)) if has_files => {
+            Some(BISECT_SKIP)
+        }
+        _ => Some(BISECT_ABORT),
+    };
+    let code = conclude(result);
+    of_bisection.filter(|_| flags.bisect).map_or(code, ExitCode::from)
+}
+
+pub(super) fn read_files(flags: &VerifyFlags) -> Result<Vec<FindingFile>, Failure> {
+    let mut files = Vec::new();
+    for given in &flags.findings {
+        let found = FindingFile::read_all(&locate(given)?)?;
+        if found.iter().all(|it| it.entries.is_empty()) {
+            return Err(Failure::Nothing(format!("{} has no finding", shell::path(given))));
+        }
+        files.extend(found);
+    }
+    Ok(files)
+}
+
+fn locate(given: &Path) -> Result<PathBuf, Failure> {
+    if given.exists() || given.extension().is_some() || given.iter().count() > 1 {
+        return Ok(given.to_owned());
+    }
+    let file = given.with_extension("toml");
+    find_below_current_directory(&file).ok_or_else(|| {
+        Failure::Usage(format!(
+            "there is no {} below this directory\nunpack the hunt's results here, or give the path of the finding's file",
+            shell::path(&file)
+        ))
+    })
+}
+
+/// Validates all entries before anything starts.
+pub(super) fn tasks(flags: &VerifyFlags, files: &[FindingFile]) -> Result<Vec<Task>, Failure> {
+    let (overrides, mut tasks) = (PartialSpec::parse(&flags.run_flags)?, Vec::<Task>::new());
+    if overrides.seed.is_some() {
+        return Err(Failure::Usage("--seed: `verify` gives each run its own seed".to_owned()));
+    }
+    for file in files {
+        for (position, entry) in file.entries.iter().enumerate() {
+            let in_entry = |why: &dyn std::fmt::Display| {
+                Failure::Usage(format!(
+                    "{}: finding {}: {why}",
+                    shell::path(&file.path),
+                    harmless(&entry.name)
+                ))
+            };
+            let target = flags.target.as_deref().or(entry.target.as_deref()).unwrap_or(FILE_NAME);
+            let system = SystemUnderTest::find_unambiguous(target).map_err(|why| {
+                in_entry(&format!("{why}\nif the system file is elsewhere, name it with --target"))
+            })?;
+            file.validate(position, system.target.name, &own_faults(system))?;
+            let Some(own) = entry.all_settings()? else {
+                // It only lists further faults for the entry before it.
+                if entry.target.is_some() && tasks.last().is_some_and(|it| it.file == file.path) {
+                    continue;
+                }
+                return Err(in_entry(&"it has no scenario to repeat"));
+            };
+            let seed = own.seed.or(Some(None));
+            let draft =
+                CaseDraft::merge(system, PartialSpec { seed, ..overrides.clone().over(own) });
+            let draft = draft
+                .and_then(|it| it.clone().resolve().map(|_| it))
+                .map_err(|why| in_entry(&why))?;
+            let known = read_known(flags.known.as_deref(), system)?;
+            tasks.push(Task {
+                file: file.path.clone(),
+                position,
+                entry: entry.clone(),
+                known,
+                draft,
+            });
+        }
+    }
+    Ok(tasks)
+}
+
+fn run_tasks(flags: &VerifyFlags, tasks: &[Task]) -> Result<Ending, Failure> {
+    let path = directory::first_unused(&flags.store.store, DIRECTORY);
+    let (_lock, interrupts) = (directory::lock(&path)?, Interrupts::for_command()?);
+    let cancelled = || interrupts.interrupted();
+    let (mut results, mut ending, mut failure) = (Vec::new(), Ending::Valid, None);
+    for (number, task) in tasks.iter().enumerate().take_while(|_| !cancelled()) {
+        let (runs, threads) = (path.join((number + 1).to_string()), flags.threads.map(usize::from));
+        let mut runner = Runner::new(runs, &task.draft.environment()?, threads, &cancelled);
+        runner.deadline = Instant::now().checked_add(flags.time);
+        match run_task(flags, task, &runner) {
+            Ok(result) => results.push(result),
+            Err(error) => failure = Some(error),
+        }
+        if let Some((halt, why)) = runner.why_halted() {
+            tell(&format!("tribunal: {why}"));
+            ending = *halt;
+        }
+        if failure.is_some() || ending != Ending::Valid {
+            break;
+        }
+    }
+    let document = serde_json::json!({ "findings": results });
+    let failure =
+        failure
+            .or(crate::store::write_whole(&path.join(RESULTS), document.to_string().as_bytes())
+                .err());
+    if flags.json {
+        say_json(&document);
+    }
+    ending = ending.merge(match results.iter().map(|it| it.answer).max() {
+        Some(Answer::StillOccurs) => Ending::Invalid,
+        _ if cancelled() => Ending::Interrupted,
+        Some(Answer::Fixed) => Ending::Valid,
+        _ => Ending::Unknown,
+    });
+    match failure {
+        Some(failure) if ending != Ending::Invalid => return Err(failure),
+        failure => failure.iter().for_each(|it| tell(&format!("tribunal: {it}"))),
+    }
+    Ok(ending)
+}
+
+fn run_task(
+    flags: &VerifyFlags,
+    task: &Task,
+    runner: &Runner<'_>,
+) -> Result<Verification, Failure> {
+    let announce = |text: String| (!flags.json).then_some(text).iter().for_each(|it| say(it));
+    let (case, file) = (task.draft.clone().resolve()?, shell::path(&task.file));
+    needs::check_installed(case.system, &case.environment)?;
+    case.install_node_names();
+    announce(format!(
+        "verifying {} from {file}, on {}",
+        harmless(&task.entry.name),
+        case.environment
+    ));
+    let (mut progress, began) = (Progress::new(flags.progress), Instant::now());
+    let verifier =
+        Verifier { runner, known: &task.known, measured_runs: flags.measure.map(usize::from) };
+    let result = verifier.verify(&task.entry, &task.draft, &mut |runs, planned| {
+        progress
+            .line(began.elapsed().as_nanos() as u64, || format!("{runs} of about {planned} runs"));
+    });
+    progress.finish();
+    let result = result?;
+    announce(format!("{}: {}\n  {}", result.answer.words(), result.title, result.why));
+    result.report.iter().for_each(|it| announce(format!("  report  {it}")));
+    result.command.iter().for_each(|it| announce(format!("  run it  {it}")));
+    // The runs of a fixed system must not erase the rate.
+    if flags.measure.is_some() && result.rate.failed > 0 {
+        write_rate(&task.file, task.position, result.rate)?;
+        announce(format!("  the rate was written to {file}"));
+    }
+    Ok(result)
+}

@@ -1,0 +1,229 @@
+//! The settings of the checks that every run gets: `--check KEY=VALUE`, or `[checks]` in a
+//! system's file.
+
+use super::values::duration;
+use crate::terminal::suggest;
+use regex::bytes::{Regex, RegexBuilder};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+pub(super) const HELP: &str = "Configure a built-in check; may be repeated
+
+durability, convergence, crashes, integrity, progress, recovery, all
+    with false, findings are reported but do not fail the run
+converge-within=DURATION
+    how long nodes may lag after the faults are healed [default: 30s]
+duplicates-within=DURATION
+    how long a complete listing of [effects] is watched [default: converge-within]
+recover-within=DURATION
+    fail if an outage lasts longer than this while no fault is active
+majority=true
+    a connected majority has to serve while the other nodes are away
+audit=false
+    send no requests that only collect evidence, such as the baseline
+first-start=false
+    leave out the crash states before the first response
+ignore-panic=REGEX
+    accept a logged panic or uncaught exception that matches
+log-pattern=REGEX
+    fail if a line of a node's output matches";
+
+/// The fact of a stored run that lists its checks. Runs of earlier releases have none.
+pub const FACT: &str = "checks";
+
+/// The checks that can be turned off.
+const NAMES: [&str; 7] =
+    ["durability", "convergence", "crashes", "integrity", "progress", "recovery", "audit"];
+
+const OTHER_KEYS: [&str; 8] = [
+    "all",
+    MAJORITY,
+    FIRST_START,
+    "duplicates-within",
+    "converge-within",
+    "recover-within",
+    LOG_PATTERN,
+    IGNORE_PANIC,
+];
+
+/// Whether a system has to recover from a crash during its first start.
+pub const FIRST_START: &str = "first-start";
+
+/// A claim that few systems make, so `all` does not enable it.
+const MAJORITY: &str = checkers::majority::CHECKER;
+
+/// The keys whose values add up.
+const LOG_PATTERN: &str = "log-pattern";
+const IGNORE_PANIC: &str = "ignore-panic";
+
+/// Long enough for gossip that runs every few seconds, and for a replica to catch up.
+const CONVERGE_WITHIN: Duration = Duration::from_secs(30);
+
+/// The most memory that one compiled pattern may take.
+const PATTERN_BYTES_MAX: usize = 1 << 20;
+
+/// A setting that cannot be followed.
+#[derive(Debug, thiserror::Error)]
+#[doc(hidden)]
+pub enum ChecksError {
+    #[error("expected KEY=VALUE, such as durability=false")]
+    Syntax,
+    #[error("{0}")]
+    Value(String),
+    #[error("--check {key}: it has no effect because the {check} check is disabled")]
+    Disabled { key: &'static str, check: &'static str },
+}
+
+/// One value of `--check`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum CheckSetting {
+    /// The name of a check, or `all`.
+    Enable(String),
+    Disable(String),
+    ConvergeWithin(Duration),
+    DuplicatesWithin(Duration),
+    RecoverWithin(Duration),
+    LogPattern(String),
+    IgnorePanic(String),
+}
+
+impl FromStr for CheckSetting {
+    type Err = ChecksError;
+
+    fn from_str(text: &str) -> Result<Self, ChecksError> {
+        let setting = match text.split_once('=').ok_or(ChecksError::Syntax)? {
+            ("converge-within", value) => duration(value).map(Self::ConvergeWithin),
+            ("duplicates-within", value) => duration(value).map(Self::DuplicatesWithin),
+            ("recover-within", value) => duration(value).map(Self::RecoverWithin),
+            (LOG_PATTERN, value) => compile(value).map(|_| Self::LogPattern(value.to_owned())),
+            (IGNORE_PANIC, value) => compile(value).map(|_| Self::IgnorePanic(value.to_owned())),
+            (key, _) if !["all", MAJORITY, FIRST_START].contains(&key) && !NAMES.contains(&key) => {
+                let known = NAMES.into_iter().chain(OTHER_KEYS);
+                Err(suggest::unknown("key", key, known, "tribunal run --help"))
+            }
+            (key, "true") => Ok(Self::Enable(key.to_owned())),
+            (key, "false") => Ok(Self::Disable(key.to_owned())),
+            _ => Err("expected true or false".to_owned()),
+        };
+        setting.map_err(ChecksError::Value)
+    }
+}
+
+impl fmt::Display for CheckSetting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Enable(check) => write!(f, "{check}=true"),
+            Self::Disable(check) => write!(f, "{check}=false"),
+            Self::ConvergeWithin(time) => write!(f, "converge-within={}s", time.as_secs_f64()),
+            Self::DuplicatesWithin(time) => write!(f, "duplicates-within={}s", time.as_secs_f64()),
+            Self::RecoverWithin(time) => write!(f, "recover-within={}s", time.as_secs_f64()),
+            Self::IgnorePanic(pattern) => write!(f, "{IGNORE_PANIC}={pattern}"),
+            Self::LogPattern(pattern) => write!(f, "{LOG_PATTERN}={pattern}"),
+        }
+    }
+}
+
+/// What a run is checked for besides its consistency model.
+#[derive(Clone, Debug)]
+#[doc(hidden)]
+pub struct Checks {
+    /// The checks whose findings are shown and do not change the verdict.
+    relaxed: Vec<&'static str>,
+    /// Nothing leaves it to the system.
+    pub claims_majority: Option<bool>,
+    pub converge_within: Duration,
+    pub duplicates_within: Option<Duration>,
+    pub recover_within: Option<Duration>,
+    pub log_patterns: Vec<Regex>,
+    pub ignored_panics: Vec<Regex>,
+}
+
+impl Default for Checks {
+    fn default() -> Self {
+        let (relaxed, log_patterns) = (Vec::new(), Vec::new());
+        Self {
+            relaxed,
+            claims_majority: None,
+            converge_within: CONVERGE_WITHIN,
+            duplicates_within: None,
+            recover_within: None,
+            log_patterns,
+            ignored_panics: Vec::new(),
+        }
+    }
+}
+
+impl Checks {
+    /// Of two settings of one check, the later one counts.
+    pub fn new(settings: &[CheckSetting], promises_durability: bool) -> Result<Self, ChecksError> {
+        let mut checks = Self::default();
+        checks.relaxed.extend((!promises_durability).then_some("durability"));
+        settings.iter().try_for_each(|setting| checks.apply(setting))?;
+        for (key, is_set, check) in [
+            (LOG_PATTERN, !checks.log_patterns.is_empty(), "crashes"),
+            ("recover-within", checks.recover_within.is_some(), "progress"),
+        ] {
+            if is_set && !checks.enforces(check) {
+                return Err(ChecksError::Disabled { key, check });
+            }
+        }
+        Ok(checks)
+    }
+
+    /// Every check relaxed.
+    pub fn none() -> Self {
+        Self { relaxed: NAMES.to_vec(), converge_within: Duration::ZERO, ..Self::default() }
+    }
+
+    pub fn enforces(&self, check: &str) -> bool {
+        !self.relaxed.contains(&check)
+    }
+
+    /// The names of the enforced checks, for a run's facts.
+    pub fn describe(&self) -> String {
+        let enforced: Vec<&str> = NAMES.into_iter().filter(|name| self.enforces(name)).collect();
+        if enforced.is_empty() { "none".to_owned() } else { enforced.join(", ") }
+    }
+
+    fn apply(&mut self, setting: &CheckSetting) -> Result<(), ChecksError> {
+        match setting {
+            CheckSetting::ConvergeWithin(time) => self.converge_within = *time,
+            CheckSetting::DuplicatesWithin(time) => self.duplicates_within = Some(*time),
+            CheckSetting::RecoverWithin(time) => self.recover_within = Some(*time),
+            CheckSetting::LogPattern(pattern) => {
+                self.log_patterns.push(compile(pattern).map_err(ChecksError::Value)?);
+            }
+            CheckSetting::IgnorePanic(pattern) => {
+                self.ignored_panics.push(compile(pattern).map_err(ChecksError::Value)?);
+            }
+            CheckSetting::Enable(key) | CheckSetting::Disable(key) => {
+                let (key, is_on) = (key.as_str(), matches!(setting, CheckSetting::Enable(_)));
+                if key == MAJORITY || !is_on && ["all", "progress"].contains(&key) {
+                    self.claims_majority = Some(is_on);
+                }
+                // A system that need not make progress need not recover either.
+                let is_meant = |name: &&str| {
+                    key == "all" || key == *name || (key, *name) == ("progress", "recovery")
+                };
+                for name in NAMES.into_iter().chain([FIRST_START]).filter(is_meant) {
+                    self.relaxed.retain(|relaxed| *relaxed != name);
+                    self.relaxed.extend((!is_on).then_some(name));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn compile(pattern: &str) -> Result<Regex, String> {
+    let regex = RegexBuilder::new(pattern).size_limit(PATTERN_BYTES_MAX).build();
+    let regex = regex.map_err(|error| error.to_string())?;
+    match regex.is_match(b"") && regex.is_match(b"x") {
+        true => Err("this pattern matches every line".to_owned()),
+        false => Ok(regex),
+    }
+}

@@ -1,0 +1,196 @@
+//! Runs the command of `tribunal exec`, and ends it with the run.
+
+use super::{Node, Request, Socket, VARIABLE, descendants, variables};
+use crate::config::CaseSpec;
+use checkers::service::test_command::CommandEnd;
+use nix::sys::signal::{SigSet, Signal, kill};
+use nix::unistd::{Pid, getppid};
+use serde::{Deserialize, Serialize};
+use std::io::{self, IsTerminal, Read, Write};
+use std::net::Ipv4Addr;
+use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::mpsc::{Sender, channel};
+use std::time::Duration;
+use tokio::net::TcpListener;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::{sleep, timeout};
+
+/// The first argument with which this executable is a supervisor.
+pub const FLAG: &str = "--supervise";
+/// A command gets so long to react to the terminal's Ctrl-C, and again to `SIGTERM`.
+const GRACE: Duration = Duration::from_secs(2);
+/// The longest wait for the last output, which a slow reader may hold up.
+const DRAINED_WITHIN: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Settings {
+    socket: Socket,
+    forwards: bool,
+    parent: u32,
+}
+
+/// Dropping it waits until the command is gone, so its connection has to be closed first.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct Supervisor {
+    process: Child,
+    socket: Socket,
+}
+
+impl Supervisor {
+    /// With `forwards`, the command reaches the nodes through ports on the loopback interface.
+    pub fn start(spec: &CaseSpec, run: &Path, forwards: bool) -> io::Result<Self> {
+        let settings =
+            Settings { socket: Socket::in_run(run)?, forwards, parent: std::process::id() };
+        let program = std::env::current_exe()?;
+        std::os::unix::fs::symlink(&program, settings.socket.directory().join("tribunal"))?;
+        let mut command = Command::new(program);
+        command.arg(FLAG).arg(serde_json::to_string(&settings)?).args(&spec.command);
+        if spec.json {
+            command.stdout(io::stderr());
+        }
+        Ok(Self { process: command.spawn()?, socket: settings.socket })
+    }
+}
+
+impl Drop for Supervisor {
+    fn drop(&mut self) {
+        // This also tells one that has not connected yet to give up.
+        let _ = std::fs::remove_dir_all(self.socket.directory());
+        let _ = self.process.wait();
+    }
+}
+
+/// The whole life of a supervisor.
+pub fn main(settings: &str, words: &[std::ffi::OsString]) -> io::Result<()> {
+    let settings: Settings = serde_json::from_str(settings)?;
+    nix::sys::prctl::set_child_subreaper(true)?;
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+        // The controller decides what they mean. Unlike a mask, handlers are not inherited.
+        let _ignored =
+            [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()].map(signal);
+        SigSet::all().thread_unblock()?;
+        supervise(&settings, words).await
+    })
+}
+
+async fn supervise(
+    Settings { socket, forwards, parent }: &Settings,
+    words: &[std::ffi::OsString],
+) -> io::Result<()> {
+    let mut controller = loop {
+        match socket.open(&Request::Supervise).await {
+            Ok(connection) => break connection,
+            Err(_)
+                if getppid().as_raw().unsigned_abs() != *parent || !socket.directory().exists() =>
+            {
+                return Ok(());
+            }
+            Err(_) => sleep(Duration::from_millis(20)).await,
+        }
+    };
+    let mut nodes: Vec<Node> = controller.receive().await?;
+    for (index, node) in
+        nodes.iter_mut().enumerate().filter(|(_, it)| *forwards && it.port.is_some())
+    {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+        (node.host, node.port) = (Ipv4Addr::LOCALHOST.into(), Some(listener.local_addr()?.port()));
+        tokio::spawn(forward(listener, socket.clone(), index));
+    }
+    controller.send(&nodes).await?;
+
+    let (copying, copied) = channel();
+    let end = match start_command(words, socket, &nodes, copying).await {
+        Ok(mut child) => tokio::select! {
+            status = child.wait() => describe(status?),
+            _ = controller.receive::<()>() => stop(&mut child).await,
+        },
+        Err(error) => CommandEnd::NotRun(format!("cannot start {}: {error}", words[0].display())),
+    };
+    descendants::kill_all();
+    let _ = copied.recv_timeout(DRAINED_WITHIN);
+    // A controller that has stopped the command no longer listens.
+    let _ = controller.send(&end).await;
+    Ok(())
+}
+
+async fn start_command(
+    words: &[std::ffi::OsString],
+    socket: &Socket,
+    nodes: &[Node],
+    copying: Sender<()>,
+) -> io::Result<tokio::process::Child> {
+    let mut command = tokio::process::Command::new(&words[0]);
+    command.args(&words[1..]).envs(variables::of_nodes(nodes)).env(VARIABLE, &socket.0);
+    // `tribunal do` has to be this very version.
+    let inherited = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
+    let directories =
+        [socket.directory().to_owned()].into_iter().chain(std::env::split_paths(&inherited));
+    command.env("PATH", std::env::join_paths(directories).as_ref().unwrap_or(&inherited));
+    command.stdout(tee(io::stdout(), socket, copying.clone()).await?);
+    command.stderr(tee(io::stderr(), socket, copying).await?);
+    command.spawn()
+}
+
+/// Copies output to the run's log too. A terminal is left to the command, for colors and debuggers.
+async fn tee(
+    mut output: impl Write + IsTerminal + Send + 'static,
+    socket: &Socket,
+    copying: Sender<()>,
+) -> io::Result<Stdio> {
+    if output.is_terminal() {
+        return Ok(Stdio::inherit());
+    }
+    let mut log = socket.open(&Request::Output).await?.0.into_inner().into_std()?;
+    log.set_nonblocking(false)?;
+    let (mut reader, writer) = io::pipe()?;
+    targets::threads::spawn("output", move || {
+        let mut buffer = [0; 8192];
+        while let Ok(length @ 1..) = reader.read(&mut buffer) {
+            let _ = output.write_all(&buffer[..length]).and_then(|()| output.flush());
+            let _ = log.write_all(&buffer[..length]);
+        }
+        // The controller closes its end once it has stored everything.
+        let _ = log.shutdown(std::net::Shutdown::Write).and_then(|()| log.read(&mut buffer));
+        drop(copying);
+    });
+    Ok(writer.into())
+}
+
+async fn forward(listener: TcpListener, socket: Socket, node: usize) {
+    loop {
+        let Ok((mut stream, _)) = listener.accept().await else {
+            sleep(Duration::from_millis(20)).await;
+            continue;
+        };
+        let socket = socket.clone();
+        tokio::spawn(async move {
+            stream.set_nodelay(true)?;
+            tokio::io::copy_bidirectional(
+                &mut stream,
+                &mut socket.open(&Request::Forward(node)).await?.0,
+            )
+            .await
+        });
+    }
+}
+
+async fn stop(child: &mut tokio::process::Child) -> CommandEnd {
+    for signal in [Signal::SIGTERM, Signal::SIGKILL] {
+        let _ = timeout(GRACE, child.wait()).await;
+        let _ = child.id().map(|id| kill(Pid::from_raw(id.cast_signed()), signal));
+    }
+    CommandEnd::Interrupted
+}
+
+fn describe(status: ExitStatus) -> CommandEnd {
+    match status.code() {
+        Some(0) => CommandEnd::Succeeded,
+        Some(code) => CommandEnd::Failed(format!("exited with code {code}")),
+        None => {
+            CommandEnd::Failed(format!("was killed by signal {}", status.signal().unwrap_or(0)))
+        }
+    }
+}

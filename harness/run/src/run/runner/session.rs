@@ -1,0 +1,218 @@
+//! The main phase of `tribunal exec`: serves the [control socket](crate::control) until the command
+//! has ended. It runs in the clients' network.
+
+use super::driver::RunClock;
+use super::interrupt::Interrupts;
+use super::nemesis_thread::NemesisThread;
+use crate::backends::Site;
+use crate::case::TestCase;
+use crate::control::supervisor::Supervisor;
+use crate::control::{Connection, Node, Reply, Request, Socket, StepError};
+use crate::store::RunDir;
+use crate::terminal::screen::harmless_sentence;
+use checkers::service::test_command::{CommandEnd, NamedTest, TestRun};
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use nemesis::engine::ClusterStatus;
+use nemesis::scenario::{Roster, Scenario};
+use serde_json::{Value, json};
+use std::cell::{Cell, RefCell};
+use std::io::{self, Write};
+use std::time::Duration;
+use targets::address_book::AddressBook;
+use targets::environments::cluster::{ClientsNetwork, stamped_log};
+use targets::secrets::mask;
+use tokio::io::{AsyncReadExt, BufReader};
+use tokio::time::sleep;
+
+/// Of further tests, only the failures are recorded, up to twice this number.
+const TESTS_MAX: usize = 10_000;
+const SUPERVISOR_WITHIN: Duration = Duration::from_secs(60);
+/// Ctrl-C reaches the command and the controller at about the same time.
+const SIGNAL_DELAY: Duration = Duration::from_millis(200);
+
+#[doc(hidden)]
+pub struct Session<'a> {
+    pub(crate) case: &'a TestCase,
+    pub(crate) site: &'a Site,
+    pub(crate) run: &'a RunDir,
+    pub(crate) book: AddressBook,
+    pub(crate) network: &'a ClientsNetwork,
+}
+
+struct Server<'a> {
+    session: &'a Session<'a>,
+    nemesis: &'a NemesisThread,
+    clock: RunClock,
+    roster: Roster,
+    /// As the command reaches them; empty until the supervisor has connected.
+    nodes: RefCell<Vec<Node>>,
+    result: RefCell<TestRun>,
+    /// The requests of `tribunal do` that have no reply yet.
+    unfinished: Cell<usize>,
+}
+
+impl Session<'_> {
+    pub(super) async fn serve(
+        self,
+        nemesis: &NemesisThread,
+        clock: RunClock,
+        interrupts: &Interrupts,
+    ) -> TestRun {
+        let (roster, (nodes, result, unfinished)) = (self.case.roster(), Default::default());
+        let server = Server { session: &self, nemesis, clock, roster, nodes, result, unfinished };
+        let (time, mut stop, mut supervisor) = (self.case.spec.time, interrupts.stop(), None);
+        let not_run = |error| CommandEnd::NotRun(format!("lost control of the command: {error}"));
+        let timed_out = format!("did not end within the --time of {time:?}");
+        let end = tokio::select! {
+            biased;
+            _ = stop.wait_for(|stop| *stop) => CommandEnd::Interrupted,
+            end = server.run(&mut supervisor) => end.unwrap_or_else(not_run),
+            () = sleep(time) => CommandEnd::Failed(timed_out),
+        };
+        // Healing need not wait for a command that takes its time to end.
+        tokio::task::spawn_blocking(|| drop(supervisor));
+        let mut result = server.result.into_inner();
+        result.tests.iter_mut().for_each(|test| test.end_ns = test.end_ns.min(clock.now_ns()));
+        if server.unfinished.get() > 0 {
+            result.failed_step.get_or_insert("the command ended before `do` returned".to_owned());
+        }
+        result.end = end;
+        result
+    }
+
+    fn start_supervisor(&self) -> io::Result<Supervisor> {
+        let (network, spec, run) = (self.network, &self.case.spec, self.run.path());
+        let start =
+            || network.enter_for_program().and_then(|()| Supervisor::start(spec, run, false));
+        // The mounts of the command are not for this thread.
+        std::thread::scope(|scope| scope.spawn(start).join())
+            .unwrap_or_else(|it| std::panic::resume_unwind(it))
+    }
+}
+
+impl Server<'_> {
+    async fn run(&self, supervisor: &mut Option<Supervisor>) -> io::Result<CommandEnd> {
+        let listener = Socket::in_run(self.session.run.path())?.listen()?;
+        // If another process has started this controller, it also starts the supervisor.
+        if self.session.case.environment.backend.inherited_run().is_none() {
+            *supervisor = Some(self.session.start_supervisor()?);
+        }
+        let mut connections = FuturesUnordered::new();
+        loop {
+            tokio::select! {
+                accepted = listener.accept() => {
+                    connections.push(self.handle(Connection(BufReader::new(accepted?.0))));
+                }
+                Some(handled) = connections.next() => {
+                    if let Some(end) = handled {
+                        return end;
+                    }
+                }
+                () = sleep(SUPERVISOR_WITHIN) => {
+                    if self.nodes.borrow().is_empty() {
+                        return Err(io::Error::other("nothing connected to the control socket"));
+                    }
+                }
+            }
+        }
+    }
+
+    /// Only the supervisor's connection has a result.
+    async fn handle(&self, mut connection: Connection) -> Option<io::Result<CommandEnd>> {
+        match connection.receive().await.ok()? {
+            Request::Supervise => return Some(self.follow_supervisor(connection).await),
+            Request::Output => {
+                let (mut log, mut buffer) =
+                    (stamped_log(&self.session.run.file("exec.log")), vec![0; 8192]);
+                while let Ok(length @ 1..) = connection.0.read(&mut buffer).await {
+                    log.write_all(&buffer[..length]).ok()?;
+                }
+            }
+            Request::Forward(index) => {
+                let node = self.locate(index)?;
+                // Meanwhile, its address may belong to another container.
+                let (_, status) = self.nemesis.take_steps(Scenario::default()).await;
+                status.states.get(index).filter(|state| **state != "down")?;
+                let mut stream =
+                    tokio::net::TcpStream::connect((node.host, node.port?)).await.ok()?;
+                stream.set_nodelay(true).ok()?;
+                tokio::io::copy_bidirectional(&mut connection.0, &mut stream).await.ok()?;
+            }
+            Request::Do { steps, test, result } => {
+                test.iter().for_each(|name| self.note_test(name, result.clone()));
+                connection.send(&self.take_steps(&steps).await).await.ok()?;
+            }
+        }
+        None
+    }
+
+    async fn follow_supervisor(&self, mut connection: Connection) -> io::Result<CommandEnd> {
+        connection
+            .send(&Vec::from_iter((0..self.roster.labels.len()).filter_map(|it| self.locate(it))))
+            .await?;
+        self.nodes.replace(connection.receive().await?);
+        let end = connection.receive().await?;
+        if end != CommandEnd::Succeeded {
+            sleep(SIGNAL_DELAY).await;
+        }
+        Ok(end)
+    }
+
+    /// Where a node is now.
+    fn locate(&self, index: usize) -> Option<Node> {
+        let addresses = self.session.book.all();
+        let (label, address) = (self.roster.labels.get(index)?.clone(), addresses.get(index)?);
+        let config = self.session.case.system.configuration;
+        let port = config.map_or(Some(address.port()), |it| it.service_port(index, &addresses));
+        Some(Node { name: label.name, role: label.role, host: address.ip(), port })
+    }
+
+    fn note_test(&self, name: &str, result: Option<String>) {
+        let (tests, now_ns) = (&mut self.result.borrow_mut().tests, self.clock.now_ns());
+        let mut test = NamedTest::default();
+        (test.name, test.result) = (harmless_sentence(&mask(name)), result);
+        (test.start_ns, test.end_ns) =
+            (now_ns, if test.result.is_some() { now_ns } else { u64::MAX });
+        let is_its_start = |it: &&mut NamedTest| it.result.is_none() && it.name == test.name;
+        if test.result.is_some()
+            && let Some(begun) = tests.iter_mut().rfind(is_its_start)
+        {
+            (begun.end_ns, begun.result) = (now_ns, test.result);
+        } else if tests.len() < TESTS_MAX * if test.has_failed() { 2 } else { 1 } {
+            tests.last_mut().into_iter().for_each(|last| last.end_ns = last.end_ns.min(now_ns));
+            tests.push(test);
+        }
+    }
+
+    async fn take_steps(&self, text: &str) -> Reply {
+        let parsed = self.session.case.parse_requested_steps(text, &self.roster, self.session.site);
+        let steps = parsed.clone().unwrap_or_default();
+        self.result.borrow_mut().has_fault_steps |= !steps.fault_names().is_empty();
+        self.unfinished.update(|count| count + 1);
+        let (taken, status) = self.nemesis.take_steps(steps).await;
+        self.unfinished.update(|count| count - 1);
+        let error = parsed.err().map(StepError::Invalid).or(taken.err().map(StepError::Failed));
+        if let Some(error) = &error {
+            self.result
+                .borrow_mut()
+                .failed_step
+                .get_or_insert_with(|| harmless_sentence(&mask(&error.to_string())));
+        }
+        Reply { error, status: self.describe(&status) }
+    }
+
+    fn describe(&self, status: &ClusterStatus) -> Value {
+        let node = |(node, state): (&Node, &&str)| {
+            let mut described = json!(node);
+            (described["address"], described["state"]) = (node.address().into(), (*state).into());
+            described
+        };
+        let nodes = Vec::from_iter(self.nodes.borrow().iter().zip(&status.states).map(node));
+        let faults = status
+            .faults
+            .iter()
+            .map(|(id, (name, text))| json!({ "id": id, "name": name, "text": text }));
+        let leader = status.leader.map(|node| node.to_string());
+        json!({ "nodes": nodes, "leader": leader, "faults": Vec::from_iter(faults) })
+    }
+}

@@ -1,0 +1,36 @@
+//! Work that a search spares its runs. None of it changes a verdict, so it is not part of a case,
+//! and reaches the child process through its environment.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+const DEFERS_REPORT: &str = "TRIBUNAL_DEFERS_REPORT";
+const VERDICT_ONLY: &str = "TRIBUNAL_VERDICT_ONLY";
+const DATA_CACHE: &str = "TRIBUNAL_DATA_CACHE";
+
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct Shortcuts {
+    /// Whether a run without a violation leaves its report to the caller, who may delete the run.
+    pub defers_report: bool,
+    /// Whether even a violation gets no report, and no replay that confirms it.
+    pub is_verdict_only: bool,
+    /// The directory in which runs share the results of `[cluster] prepare`.
+    pub data_cache: Option<PathBuf>,
+}
+
+impl Shortcuts {
+    pub(crate) fn of_this_process() -> Self {
+        Self {
+            defers_report: std::env::var_os(DEFERS_REPORT).is_some(),
+            is_verdict_only: std::env::var_os(VERDICT_ONLY).is_some(),
+            data_cache: std::env::var_os(DATA_CACHE).map(PathBuf::from),
+        }
+    }
+
+    pub(crate) fn pass_to(&self, command: &mut Command) {
+        command.envs(self.defers_report.then_some((DEFERS_REPORT, "1")));
+        command.envs(self.is_verdict_only.then_some((VERDICT_ONLY, "1")));
+        command.envs(self.data_cache.iter().map(|directory| (DATA_CACHE, directory)));
+    }
+}

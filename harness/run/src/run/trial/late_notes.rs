@@ -1,0 +1,69 @@
+//! Notes that are known only when the nodes are gone, added to the end of a finished history.
+
+use crate::run::runner::Recorded;
+use crate::store::RunDir;
+use crate::verdict::log_search::LogSearch;
+use crate::verdict::report_page::StoredContext;
+use checkers::crashes::{LOG_GAP_NOTE, LOG_MATCH_NOTE, LoggedPanic};
+use checkers::history::jsonl::Writer;
+use checkers::history::notes::text_note;
+use checkers::history::{Event, Symbols};
+use checkers::service::Record;
+use std::fs::File;
+use std::io;
+
+/// Appends an event for each item, in memory and in the history's file.
+pub(super) fn append<T>(
+    run: &RunDir,
+    recorded: &mut Recorded,
+    items: &[T],
+    to_event: impl Fn(&T, u64, &mut Symbols) -> Event,
+) {
+    let history = &mut recorded.history;
+    let (first, time_ns) = (history.len(), history.events().last().map_or(0, |it| it.time_ns));
+    for item in items {
+        let event = to_event(item, time_ns, &mut history.symbols);
+        history.push(event);
+    }
+    let write = || -> io::Result<()> {
+        let mut writer = Writer::new(File::options().append(true).open(run.file("history.jsonl"))?);
+        for (index, event) in history.events().iter().enumerate().skip(first) {
+            writer.event(index, event, &history.symbols)?;
+        }
+        writer.flush()?;
+        writer.get_mut().sync_all()
+    };
+    // Nothing may follow a torn line.
+    if !items.is_empty() && recorded.file.is_ok() {
+        recorded.file = write();
+    }
+}
+
+/// Appends the panics in the nodes' logs, and the lines that match the user's patterns.
+pub(super) fn append_from_logs(search: LogSearch, run: &RunDir, recorded: &mut Recorded) {
+    let outputs = search.finish().unwrap_or_else(|error| {
+        let why = format!("the logs of the nodes could not be searched: {error}");
+        recorded.file = Err(io::Error::other(why));
+        Vec::new()
+    });
+    let origin_us = StoredContext::read(run).map(|context| context.origin_unix_us);
+    let end_ns = recorded.history.events().last().map(|event| event.time_ns);
+    for (node, output) in outputs {
+        let node = &node.to_string();
+        let matches = output.matches.iter().map(|line| (LOG_MATCH_NOTE, line.as_str()));
+        let notes = Vec::from_iter(matches.chain(output.has_gap.then_some((LOG_GAP_NOTE, ""))));
+        append(run, recorded, &notes, |(f, text), ns, symbols| {
+            text_note(f, Some((node, text)), ns, symbols)
+        });
+        let panics = output.failures.into_iter().map(|(time, lines)| {
+            let time_us =
+                time.zip(origin_us).map(|(time, origin_us)| time.as_microsecond() - origin_us);
+            let time_ns = time_us.map(|us| u64::try_from(us).unwrap_or(0).saturating_mul(1000));
+            LoggedPanic { node: node.clone(), time_ns, lines }
+        });
+        // Taking the cluster down is no part of the test.
+        let mut panics = Vec::from_iter(panics.filter(|it| it.time_ns <= end_ns));
+        panics.retain(|it| !it.explains_a_death(&recorded.history));
+        append(run, recorded, &panics, LoggedPanic::to_event);
+    }
+}

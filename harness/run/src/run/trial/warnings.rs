@@ -1,0 +1,348 @@
+//! Where a run fell short of what was requested: dropped and shortened faults above all.
+//!
+//! What the user can change and what costs requested coverage is a warning; the rest is a note.
+//! Both are stored in `warnings.json`, from which a suite takes them.
+
+use super::{assertions, by_reason, planned_names};
+use crate::backends::not_injected;
+use crate::backends::{Nodes, Site};
+use crate::case::{TestCase, last_value};
+use crate::exit::Failure;
+use crate::run::runner::Recorded;
+use crate::store::RunDir;
+use crate::store::crash_states::CrashStatesFile;
+use crate::verdict::fault_coverage::FaultCoverage;
+use crate::verdict::watch::Watch;
+use checkers::history::notes::{FaultNote, FaultStep, Note};
+use checkers::reason::Reason;
+use checkers::verdict::Verdict;
+use nemesis::catalogue::{Entry, fault};
+use nemesis::fault::Need;
+use nemesis::plan::{longest_mean_ms, main_phase_for_ms};
+use reports::Warnings;
+use std::collections::{BTreeMap, BTreeSet};
+use targets::environment::SUPERVISOR_RESTART;
+use targets::environments::linux::may_have_missed_syncs;
+use targets::external::clients::SqlForms;
+
+const FILE: &str = "warnings.json";
+
+/// The limits of the site. `dropped` are requested faults that it may not support.
+pub(super) fn of_site(site: &Site, dropped: &[&'static Entry]) -> Warnings {
+    let (mut found, dropped) = (Warnings::default(), by_reason(dropped.iter().copied(), site));
+    let add = if dropped.is_empty() { Warnings::note } else { Warnings::warn };
+    add(&mut found, Reason::EnvironmentLimit, site.warning.clone());
+    for (why, names) in dropped {
+        let text = not_injected(&why, &names);
+        found.warn(Reason::Unsupported, [text]);
+    }
+    found
+}
+
+/// What else is known before the run, whatever the timing of its faults.
+pub(super) fn of_setup(case: &TestCase, site: &Site) -> Warnings {
+    let mut found = Warnings::default();
+    found.note(Reason::NoTarget, nothing_to_partition(case));
+    found.warn(Reason::ClockAssumption, beyond_clock_bounds(case));
+    found.warn(Reason::EnvironmentLimit, true_deadlines(case, site));
+    found.warn(Reason::UnlistedServices, unlisted_services(case, site));
+    if let Nodes::Real { deployment, .. } = &site.nodes {
+        if case.scenarios().iter().any(nemesis::scenario::Scenario::deletes) {
+            found.warn(Reason::EnvironmentLimit, deployment.deletion_warnings());
+        }
+        if case.needs(Need::Links) {
+            found.warn(Reason::EnvironmentLimit, deployment.link_warnings());
+        }
+    }
+    let spared = "power failures spare the setup; to test it too: --check first-start=true";
+    let loses_power = case.faults.iter().any(|it| it.needs.contains(&Need::Disk))
+        || case.scenarios().iter().any(|it| it.needs(Need::Disk));
+    found.note(
+        Reason::EnvironmentLimit,
+        (case.has_durable_setup() && loses_power).then(|| spared.to_owned()),
+    );
+    found.warn(Reason::AssertionsNotCollected, assertions::warning(case));
+    found
+}
+
+/// A protocol whose default fault is a partition has no default fault on one node.
+fn nothing_to_partition(case: &TestCase) -> Option<String> {
+    let text = "one node cannot be partitioned, so there are no faults";
+    let has_no_faults = case.faults.is_empty() && case.scenarios().is_empty();
+    let flags =
+        case.description().filter(|_| case.spec.nodes == 1 && has_no_faults)?.description.flags();
+    flags.contains(&("faults", "partition")).then(|| text.to_owned())
+}
+
+/// Faults that go beyond what the system relies on.
+fn beyond_clock_bounds(case: &TestCase) -> Option<String> {
+    let option = |name: &str| last_value(&case.options, name);
+    let mut beyond = planned_names(case);
+    beyond.retain(|name| fault(name).is_some_and(|entry| !entry.bounded_clocks()));
+    let (system, interface) = (case.target.system, case.workload.interface);
+    let relies = !beyond.is_empty() && system.interface_relies_on_clocks(interface, &option);
+    relies.then(|| {
+        format!(
+            "{} assumes that clocks do not jump, and {} breaks that assumption: a violation may \
+             not be a bug",
+            case.target.name,
+            beyond.join(", ")
+        )
+    })
+}
+
+/// Services that every node still reaches during a partition, so that it may cause no failover.
+fn unlisted_services(case: &TestCase, site: &Site) -> Option<String> {
+    let Nodes::Real { deployment, .. } = &site.nodes else { return None };
+    // The other services of an Antithesis project are its clients.
+    if !case.needs(Need::Links) || case.spec.antithesis {
+        return None;
+    }
+    let services = Some(deployment.unlisted_services().join(", ")).filter(|it| !it.is_empty())?;
+    Some(format!(
+        "partitions do not affect these running services: {services}\nif they coordinate the \
+         nodes, a partition causes no failover; add them as [roles.NAME] with clients = false, and \
+         also faults = false to exclude them on purpose"
+    ))
+}
+
+/// Clock faults where a program's absolute deadlines keep to the true clock.
+fn true_deadlines(case: &TestCase, site: &Site) -> Option<String> {
+    let Nodes::Real { deployment, .. } = &site.nodes else { return None };
+    let skews = case.plan.iter().any(|planned| planned.does.needs().contains(&Need::Clock));
+    let text = "in this environment, waits until an absolute time (Python's sleep, timed waits on \
+                condition variables) follow the true clock, so they end early or late on a node \
+                with a clock fault; use --on local, or --faults without clock faults";
+    let is_program = case.target.system.is_a_program();
+    (skews && is_program && !deployment.translates_deadlines()).then(|| text.to_owned())
+}
+
+/// A limit of the disks that may be the cause of a violation.
+pub(super) fn missed_syncs(verdict: &Verdict, run: &RunDir) -> Option<String> {
+    let text = "sync and syncfs could not be intercepted on every node, or in the commands that \
+                were executed in containers: if the system relies on them, data that a power \
+                failure has lost is not a bug (see docs/crash-consistency.md#limits)";
+    let has_lost_power = || CrashStatesFile::read(run).is_some();
+    (matches!(verdict, Verdict::Invalid { .. }) && may_have_missed_syncs() && has_lost_power())
+        .then(|| text.to_owned())
+}
+
+fn requested_length_ms(case: &TestCase) -> Option<u64> {
+    case.spec.fault_length.map(|length| length.as_millis() as u64)
+}
+
+fn unsupported_sql_forms(history: &checkers::history::History) -> BTreeSet<String> {
+    let errors = history.events().iter().filter_map(|event| Some(history.text(event.error?)));
+    let errors = errors.filter(|error| error.starts_with(SqlForms::UNSUPPORTED));
+    errors
+        .filter_map(|error| Some(crate::terminal::screen::harmless(error.split_once(':')?.0)))
+        .collect()
+}
+
+fn seconds(ms: u64) -> String {
+    format!("{:.1} s", ms as f64 / 1e3)
+}
+
+/// Adds planned faults that are shorter than `--fault-length`. Lengths are spread around it by
+/// design, which is only a note: a warning that depends on the seed would make CI flaky.
+pub(super) fn add_planned_lengths(found: &mut Warnings, case: &TestCase) {
+    let Some(requested_ms) = requested_length_ms(case) else { return };
+    let lengths = || case.plan.iter().map(|planned| planned.stop_ms - planned.start_ms);
+    let Some((shortest, longest)) = lengths().min().zip(lengths().max()) else { return };
+    let lasts = match shortest == longest {
+        true => seconds(shortest),
+        false => format!("{} to {}", seconds(shortest), seconds(longest)),
+    };
+    let (requested, time_ms) = (seconds(requested_ms), case.spec.time.as_millis() as u64);
+    if requested_ms > longest_mean_ms(time_ms) && shortest < requested_ms {
+        found.warn(Reason::FaultsShortened, [format!(
+            "faults are shortened to {lasts}: a --fault-length of {requested} needs --time {}s or \
+             more",
+            main_phase_for_ms(requested_ms).div_ceil(1000)
+        )]);
+    } else if shortest < requested_ms {
+        let text = format!("--fault-length is a mean of {requested}: faults last {lasts}");
+        found.note(Reason::FaultsShortened, [text]);
+    }
+}
+
+/// What only the history shows.
+pub(super) fn of_history(
+    case: &TestCase,
+    recorded: &Recorded,
+    coverage: FaultCoverage,
+) -> Warnings {
+    let history = &recorded.history;
+    let (mut installed_ns, mut lasted_ms) = (BTreeMap::new(), BTreeMap::new());
+    let (mut missed, mut deaths, mut begun) = (Vec::new(), 0, BTreeSet::new());
+    let (mut restarts, mut unverified) = (0, BTreeSet::new());
+    let (mut replaced, mut answering, mut latest) = (0, BTreeSet::new(), None);
+    let mut left_out = BTreeMap::<_, Vec<String>>::new();
+    for event in history.events() {
+        match Note::from_event(history, event) {
+            Some(Note::Fault(note)) if note.was_left_out() => {
+                let reason = note.reason().unwrap_or(Reason::NotInjected);
+                left_out.entry((reason, note.text)).or_default().push(note.fault);
+            }
+            Some(Note::Fault(note)) if note.reason() == Some(Reason::KeptAnswering) => {
+                answering.insert(crate::terminal::screen::harmless(&note.text));
+            }
+            Some(Note::Fault(note)) if note.reason() == Some(Reason::EffectUnverified) => {
+                unverified.insert(crate::terminal::screen::harmless(&note.text));
+            }
+            Some(Note::Fault(note)) if note.missed_leader() => missed.push(note.fault),
+            Some(Note::Fault(note)) if note.step == FaultStep::Installed => {
+                installed_ns.insert(note.id, event.time_ns);
+            }
+            Some(Note::Fault(note)) if note.step == FaultStep::Healed => {
+                latest = latest.max(overrun(&note));
+                let since_ns = installed_ns.get(&note.id);
+                lasted_ms.extend(since_ns.map(|ns| (note.id, (event.time_ns - ns) / 1_000_000)));
+            }
+            Some(Note::Fault(note)) if note.step == FaultStep::Asked => {
+                let original = note.seen["replaces"].as_u64().and_then(|id| id.try_into().ok());
+                replaced += usize::from(original.is_some());
+                begun.insert(original.unwrap_or(note.id));
+            }
+            Some(Note::Died { .. }) => deaths += 1,
+            Some(Note::Reached { place, .. }) if place == SUPERVISOR_RESTART => restarts += 1,
+            _ => {}
+        }
+    }
+    let mut found = Warnings::default();
+    // A run that was stopped early cuts its faults short, and says so itself.
+    if !recorded.interrupted && recorded.violation.is_none() {
+        let supervised = "kills were much shorter than --fault-length, because of a supervisor";
+        let explain = |text| if restarts == 0 { text } else { supervised.to_owned() };
+        found.warn(Reason::FaultsShortened, cut_short(case, &lasted_ms).map(explain));
+        found.note(
+            Reason::OutOfTime,
+            dropped_faults(case, &begun).filter(|_| !case.is_exec() && !case.drops_faults()),
+        );
+        for (reason, text) in coverage.warnings {
+            found.warn(reason, [text]);
+        }
+    }
+    found.note(Reason::SettingIgnored, unsupported_sql_forms(history));
+    let ignored = history.symbols.get(targets::external::clients::IGNORES_IF_NONE_MATCH);
+    found.warn(Reason::Other, ignored.map(|text| history.text(text).to_owned()));
+    let baseline = checkers::audit::RollCall::baseline(history).filter(|it| !it.serving.is_empty());
+    let standbys = Vec::from_iter(baseline.into_iter().flat_map(|it| it.errors.into_keys()));
+    let what = "nodes that did not serve before the first fault, and were taken for standbys";
+    found.note(Reason::Other, tally(what, &standbys));
+    found.warn(Reason::KeptAnswering, answering);
+    found.warn(Reason::EffectUnverified, unverified);
+    let stopped = crate::verdict::recovery::stopped_by_damage(case, history).into_iter();
+    let excuse = |node| format!("{node} exited after its files were damaged, and need not serve");
+    found.note(Reason::DamagedNodeDown, stopped.map(excuse));
+    found.note(Reason::FaultEndedLate, latest.map(|(_, text)| text));
+    let count = |what: &str, count: usize| (count > 0).then(|| format!("{what}: {count}"));
+    let what = "random faults that were retargeted or replaced";
+    found.note(Reason::FaultsReplaced, count(what, replaced));
+    let what = "nodes that a supervisor restarted, which ends a kill";
+    found.note(Reason::SupervisorRestart, count(what, restarts));
+    for ((reason, why), names) in left_out {
+        found.note(reason, tally(&format!("faults skipped because {why}"), &names));
+    }
+    let what = "leader faults that hit a random node because no leader was known, and do not count \
+                as observed";
+    found.note(Reason::MissedLeader, tally(what, &missed));
+    // Whether a death fails the run is for the checks to decide.
+    let what = "nodes that exited by themselves or were lost";
+    found.note(Reason::NodeDied, count(what, deaths));
+    found
+}
+
+fn tally(what: &str, faults: &[String]) -> Option<String> {
+    let names = Vec::from_iter(BTreeSet::from_iter(faults.iter().map(String::as_str))).join(", ");
+    (!faults.is_empty()).then(|| format!("{what}: {} ({names})", faults.len()))
+}
+
+/// How late a fault has ended, with a sentence about it.
+fn overrun(healed: &FaultNote) -> Option<(u64, String)> {
+    let (late_ms, cause) = (healed.seen["late_ms"].as_u64()?, healed.seen["waited_for"].as_str()?);
+    let (id, name, late) = (healed.id, &healed.fault, seconds(late_ms));
+    let text = format!("fault {id} ({name}) ended up to {late} late, after a wait for {cause}");
+    Some((late_ms, text))
+}
+
+/// The planned faults that the run ended before.
+fn dropped_faults(case: &TestCase, begun: &BTreeSet<u32>) -> Option<String> {
+    let dropped = || case.plan.iter().filter(|planned| !begun.contains(&planned.id));
+    let names: BTreeSet<&str> = dropped().map(|planned| planned.fault.as_str()).collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "{} of {} planned faults were not injected, because the cluster needed a slower pace: \
+             {}",
+            dropped().count(),
+            case.plan.len(),
+            Vec::from_iter(names).join(", ")
+        )
+    })
+}
+
+/// Faults that began so late that they lasted less than half of their window and of
+/// `--fault-length`.
+fn cut_short(case: &TestCase, lasted_ms: &BTreeMap<u32, u64>) -> Option<String> {
+    let requested_ms = requested_length_ms(case)?;
+    let short = case.plan.iter().filter_map(|planned| {
+        let wanted_ms = requested_ms.min(planned.stop_ms - planned.start_ms);
+        let lasted_ms = *lasted_ms.get(&planned.id)?;
+        (lasted_ms < wanted_ms / 2).then_some((lasted_ms, &planned.fault))
+    });
+    let (count, (shortest_ms, name)) = (short.clone().count(), short.min()?);
+    Some(format!(
+        "faults that began late and were shortened to less than half of --fault-length: {count} \
+         (the shortest, {name}, to {}); use fewer kinds of faults or a longer --fault-interval",
+        seconds(shortest_ms)
+    ))
+}
+
+/// Stores them in the run's directory, if there are any.
+pub(super) fn write(run: &RunDir, warnings: &Warnings) -> Result<(), Failure> {
+    if warnings.is_empty() {
+        return Ok(());
+    }
+    let json = serde_json::to_vec_pretty(warnings);
+    run.write(FILE, &json.map_err(|error| Failure::Internal(format!("{FILE}: {error}")))?)
+}
+
+/// Those of a stored run.
+pub fn read(run: &RunDir) -> Warnings {
+    let stored = std::fs::read(run.file(FILE)).ok();
+    stored.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+}
+
+/// Adds the settings that were accepted, and cannot take effect in this run.
+pub fn add_ignored_settings(warnings: &mut Warnings, case: &TestCase) {
+    let (spec, is_calm) = (&case.spec, case.spec.faults == ["none"]);
+    let is_watched = !case.runs_in_memory() || Watch::for_case(case).is_some();
+    let in_file =
+        |key| case.system.configuration.is_some_and(|it| it.description.test.contains_key(key));
+    let ignored = [
+        ("antithesis", in_file("antithesis"), "of a system file"),
+        ("fault-interval", is_calm && spec.fault_interval.is_some(), "without random faults"),
+        ("fault-length", is_calm && spec.fault_length.is_some(), "without random faults"),
+        ("stop-on", !is_watched && spec.stop_on.is_some(), "that is checked only at its end"),
+    ];
+    let text = |(flag, _, mode)| format!("--{flag} has no effect in a run {mode}");
+    warnings.warn(Reason::SettingIgnored, ignored.into_iter().filter(|it| it.1).map(text));
+    let text = |f| format!("`{f}` is not retried, because no header gives it an idempotency key");
+    warnings.note(Reason::SettingIgnored, case.unsafe_retry().map(text));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::cut_short;
+    use crate::case::CaseDraft;
+
+    #[test]
+    fn a_fault_that_lost_most_of_its_window_is_a_warning() {
+        let words = "raft --on sim --faults pause-one --time 30s --fault-length 4s --seed 1";
+        let spec = CaseDraft::parse(words.split(' ')).unwrap().resolve().unwrap();
+        let case = spec;
+        assert_eq!(cut_short(&case, &[(1, 2000), (2, 4000)].into()), None);
+        let warning = cut_short(&case, &[(1, 400), (2, 4000)].into()).unwrap();
+        assert!(warning.contains(": 1 (the shortest, pause-one, to 0.4 s)"), "{warning}");
+    }
+}

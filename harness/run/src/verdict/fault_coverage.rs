@@ -1,0 +1,321 @@
+//! Whether the faults of a run took effect, so that a pass means something. Pure.
+//!
+//! | requested as | has to take effect | if the cluster has nothing for it |
+//! |---|---|---|
+//! | a step of a scenario | every time | `unknown` |
+//! | a fault or a class in `--faults` | once | `unknown` |
+//! | a class of `mixed` or `all` | once | a warning, if another fault took effect |
+
+use crate::case::{TestCase, stands_for};
+use crate::exit::Failure;
+use crate::terminal::screen::{harmless, harmless_sentence};
+use checkers::history::History;
+use checkers::history::notes::{FaultNote, FaultStep, Note};
+use checkers::reason::Reason;
+use checkers::service::Attempt;
+use nemesis::catalogue::{self, Class, Entry};
+use nemesis::plan::PlannedFault;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// So many causes are explained, each with so many kinds of faults.
+const CAUSES_MAX: usize = 3;
+const KINDS_MAX: usize = 6;
+
+/// The pause before a window that is added to a plan.
+const ADDED_AFTER_MS: u64 = 1000;
+
+/// The plan of a run. On real nodes, whose main phase can be extended, every named fault gets a
+/// window. A hunt's cases, which record events, name more faults than are meant to fit.
+pub fn plan_with_named_faults(
+    case: &TestCase,
+    offered: &[&'static Entry],
+) -> Result<Vec<PlannedFault>, Failure> {
+    let mut plan = case.draw_plan(offered)?;
+    if case.is_simulated() || case.spec.events {
+        return Ok(plan);
+    }
+    for entry in unplanned(&case.spec.faults, offered, &plan) {
+        let Some(first) = case.draw_plan(&[entry])?.into_iter().next() else { continue };
+        let of_class = plan
+            .iter()
+            .filter(|it| catalogue::fault(&it.fault).is_some_and(|it| it.class == entry.class));
+        let start_ms = of_class.map(|it| it.stop_ms).max().unwrap_or(0) + ADDED_AFTER_MS;
+        let (id, stop_ms) = (plan.len() as u32 + 1, start_ms + first.stop_ms - first.start_ms);
+        plan.push(PlannedFault { id, start_ms, stop_ms, ..first });
+    }
+    Ok(plan)
+}
+
+/// The faults that `--faults` names, and that the plan has no window for.
+pub fn unplanned(
+    requested: &[String],
+    offered: &[&'static Entry],
+    plan: &[PlannedFault],
+) -> Vec<&'static Entry> {
+    let named = offered.iter().filter(|it| requested.iter().any(|name| name == it.name));
+    named.copied().filter(|entry| plan.iter().all(|it| it.fault != entry.name)).collect()
+}
+
+/// What became of the faults of a run.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct FaultCoverage {
+    pub(crate) requested: usize,
+    pub(crate) observed: usize,
+    /// Why the run cannot pass, one sentence for each cause.
+    pub(crate) reasons: Vec<(Reason, String)>,
+    /// The default classes that could not apply.
+    pub(crate) warnings: Vec<(Reason, String)>,
+}
+
+/// Why a fault had no effect. Among several attempts of a kind, the greatest cause counts.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    OutOfTime,
+    Skipped(Reason, String),
+    NoLeader,
+    MissedLeader,
+    LeftOut(Reason, String),
+    Unconfirmed(String),
+    NoClientTraffic,
+    NoTraffic,
+    /// A kill or a pause that missed the server, or may have.
+    MissedServer(Reason, String),
+}
+
+impl Cause {
+    /// Of a note that reports no effect.
+    fn of(note: &FaultNote) -> Self {
+        let entry = catalogue::fault(&note.fault);
+        let is_script = |entry: &Entry| entry.needs_leader() && !entry.aims_at_leader();
+        let is_of_clients =
+            entry.is_some_and(|it| matches!(it.class, Class::Answers | Class::Clients));
+        let text = harmless_sentence(note.seen["contradictions"][0].as_str().unwrap_or(&note.text));
+        match note.reason().unwrap_or(Reason::Unconfirmed) {
+            reason if note.was_left_out() => Self::LeftOut(reason, text),
+            Reason::NoTraffic if is_of_clients => Self::NoClientTraffic,
+            Reason::NoTraffic => Self::NoTraffic,
+            reason @ (Reason::KeptAnswering | Reason::EffectUnverified) => {
+                Self::MissedServer(reason, text)
+            }
+            Reason::MissedLeader => Self::MissedLeader,
+            Reason::Unconfirmed => Self::Unconfirmed(text),
+            _ if entry.is_some_and(is_script) => Self::NoLeader,
+            reason => Self::Skipped(reason, text),
+        }
+    }
+
+    fn reason(&self) -> Reason {
+        match self {
+            Self::OutOfTime => Reason::OutOfTime,
+            Self::Skipped(reason, _) | Self::LeftOut(reason, _) | Self::MissedServer(reason, _) => {
+                *reason
+            }
+            Self::NoLeader => Reason::NoLeader,
+            Self::MissedLeader => Reason::MissedLeader,
+            Self::Unconfirmed(_) => Reason::Unconfirmed,
+            Self::NoClientTraffic | Self::NoTraffic => Reason::NoTraffic,
+        }
+    }
+
+    /// Whether the cluster has nothing for the fault, as opposed to an injection that failed.
+    fn cannot_apply(&self) -> bool {
+        !matches!(
+            self,
+            Self::OutOfTime | Self::Skipped(..) | Self::Unconfirmed(_) | Self::MissedServer(..)
+        )
+    }
+
+    /// The sentence about these kinds of faults, with the next step.
+    fn explain(&self, kinds: &[String]) -> String {
+        let mut names = kinds[..kinds.len().min(KINDS_MAX)].join(", ");
+        if kinds.len() > KINDS_MAX {
+            names += &format!(" and {} more", kinds.len() - KINDS_MAX);
+        }
+        let was = if kinds.len() == 1 { "was" } else { "were" };
+        let leaderless = "use faults that need no leader, such as kill-one";
+        let (what, advice) = match self {
+            Self::OutOfTime => (
+                "did not begin before the run ended".to_owned(),
+                "increase --time, or request fewer faults",
+            ),
+            Self::NoLeader => ("found no leader with enough followers".to_owned(), leaderless),
+            Self::MissedLeader => {
+                ("only hit random nodes, because no leader was known".to_owned(), leaderless)
+            }
+            Self::LeftOut(Reason::DamagedNodeDown, why) => {
+                (format!("{was} skipped: {why}"), "test it in a run of its own")
+            }
+            Self::Skipped(_, why) | Self::LeftOut(_, why) => {
+                (format!("{was} skipped: {why}"), "change that, or request other faults")
+            }
+            Self::Unconfirmed(why) => (
+                format!("{was} never observed to take effect: {why}"),
+                "see the faults in the report, and run `tribunal doctor`",
+            ),
+            Self::NoClientTraffic => (
+                "had no effect, because no client used these links".to_owned(),
+                "choose nodes that Tribunal's clients connect to, or a partition between nodes",
+            ),
+            Self::NoTraffic => (
+                "had no effect, because no packet of the system used these links: the nodes do not \
+                 talk to each other"
+                    .to_owned(),
+                "add what they talk to, such as their database, as a role with `clients = false`, \
+                 or check which network they use",
+            ),
+            Self::MissedServer(Reason::EffectUnverified, why) => (
+                format!("could not be verified: {why}"),
+                "make sure that `runs` names the process or container that listens on that port",
+            ),
+            Self::MissedServer(_, why) => (
+                format!("had no effect: {why}"),
+                "make sure that the node is the process or container that serves the clients",
+            ),
+        };
+        format!("{names} {what} ({advice})")
+    }
+}
+
+/// One injection, planned or not.
+struct Injection {
+    name: String,
+    origin: Origin,
+    /// Nothing if it took effect.
+    cause: Option<Cause>,
+}
+
+enum Origin {
+    Plan,
+    /// A random fault with a target, or a command, with the text of its step.
+    Schedule(String),
+    Scenario,
+}
+
+/// What has to take effect once.
+struct Kind {
+    is_optional: bool,
+    cause: Option<Cause>,
+}
+
+impl FaultCoverage {
+    /// `requested` are the values of `--faults`, and `unplanned` those that got no turn.
+    pub(crate) fn of(
+        requested: &[String],
+        unplanned: &[String],
+        plan: &[PlannedFault],
+        history: &History,
+    ) -> Self {
+        let mut coverage = Self::default();
+        let injections = coverage.read(plan, history);
+        coverage.observed = injections.values().filter(|it| it.cause.is_none()).count();
+        let mut kinds = kinds(requested, injections);
+        for name in unplanned {
+            kinds
+                .entry(name.clone())
+                .or_insert(Kind { is_optional: false, cause: Some(Cause::OutOfTime) });
+        }
+        let has_effect = kinds.values().any(|kind| kind.cause.is_none());
+        let mut groups = BTreeMap::<(bool, Cause), Vec<String>>::new();
+        for (name, Kind { is_optional, cause }) in kinds {
+            let Some(cause) = cause else { continue };
+            let is_warning = is_optional && has_effect && cause.cannot_apply();
+            groups.entry((is_warning, cause)).or_default().push(name);
+        }
+        for ((is_warning, cause), names) in groups {
+            let list = if is_warning { &mut coverage.warnings } else { &mut coverage.reasons };
+            list.push((cause.reason(), cause.explain(&names)));
+        }
+        coverage.reasons.truncate(CAUSES_MAX + 1);
+        if let Some((_, text)) = coverage.reasons.get_mut(CAUSES_MAX) {
+            "the report lists more faults without effect".clone_into(text);
+        }
+        coverage
+    }
+
+    /// Adds the rules for branches, for retries and for `tribunal exec`.
+    pub(crate) fn for_case(mut self, case: &TestCase, history: &History) -> Self {
+        self.reasons.retain(|it| it.0 != Reason::OutOfTime || !case.drops_faults());
+        if !case.retry_limits().is_empty() && !Attempt::has_retry(history) {
+            let text = "no request was retried, so `retry` was not tested (use faults that lose \
+                replies, such as lost-replies)";
+            let list = if self.requested == 0 { &mut self.warnings } else { &mut self.reasons };
+            list.push((Reason::NoRetries, text.to_owned()));
+        }
+        // The command decides how long the run is, and whether it uses the links that it cuts.
+        if case.is_exec() && self.reasons.len() <= CAUSES_MAX {
+            let is_tested = self.observed > 0 || case.spec.faults == ["none"];
+            let is_up_to_command = |it: &mut (Reason, String)| {
+                is_tested && matches!(it.0, Reason::OutOfTime | Reason::NoTraffic)
+            };
+            self.warnings.extend(self.reasons.extract_if(.., is_up_to_command));
+            for (_, text) in self.reasons.iter_mut().chain(&mut self.warnings) {
+                *text = text.replace("increase --time", "lower --fault-interval").replace(
+                    "--time was over (change that",
+                    "the command had ended (inject it earlier, as with --fault-interval",
+                );
+            }
+        }
+        self
+    }
+
+    fn read(&mut self, plan: &[PlannedFault], history: &History) -> BTreeMap<u32, Injection> {
+        let pending = |name: &str, origin| Injection {
+            name: name.to_owned(),
+            origin,
+            cause: Some(Cause::OutOfTime),
+        };
+        let mut injections: BTreeMap<u32, Injection> =
+            plan.iter().map(|it| (it.id, pending(&it.fault, Origin::Plan))).collect();
+        for event in history.events() {
+            let Some(Note::Fault(note)) = Note::from_event(history, event) else { continue };
+            let injection = injections.entry(note.id).or_insert_with(|| {
+                let origin = match note.seen["schedule"].as_str() {
+                    Some(step) => Origin::Schedule(harmless(step)),
+                    None if note.seen["replaces"].is_u64() => Origin::Plan,
+                    None => Origin::Scenario,
+                };
+                pending(&note.fault, origin)
+            });
+            match note.step {
+                FaultStep::Asked => self.requested += 1,
+                FaultStep::Installed => injection.cause = None,
+                FaultStep::Skipped | FaultStep::Indeterminate => {
+                    injection.cause = Some(Cause::of(&note));
+                }
+                FaultStep::Healed | FaultStep::HealFailed => {}
+            }
+        }
+        injections
+    }
+}
+
+fn kinds(requested: &[String], injections: BTreeMap<u32, Injection>) -> BTreeMap<String, Kind> {
+    let (mut kinds, mut effective) = (BTreeMap::<String, Kind>::new(), BTreeSet::new());
+    for (id, Injection { name, origin, cause }) in injections {
+        let entry = catalogue::fault(&name).filter(|_| matches!(origin, Origin::Plan));
+        // A kill that has missed the leader is still a kill.
+        if matches!(cause, None | Some(Cause::MissedLeader)) {
+            effective.extend(entry.map(|entry| entry.class.name()));
+        }
+        let (label, is_optional) = match (origin, entry) {
+            (Origin::Scenario, _) => (format!("fault {id} ({})", harmless(&name)), false),
+            // Random damage has one victim, which earlier damage may have stopped for good.
+            (Origin::Schedule(step), _) => {
+                (step, matches!(cause, Some(Cause::LeftOut(Reason::DamagedNodeDown, _))))
+            }
+            (Origin::Plan, Some(entry)) if !requested.contains(&name) => {
+                let mut groups = requested.iter().filter(|it| *it != "mixed" && *it != "all");
+                (entry.class.name().to_owned(), !groups.any(|group| stands_for(group, entry)))
+            }
+            (Origin::Plan, _) => (name, false),
+        };
+        let kind =
+            kinds.entry(label).or_insert(Kind { is_optional, cause: Some(Cause::OutOfTime) });
+        kind.cause = kind.cause.take().zip(cause).map(|(one, other)| one.max(other));
+    }
+    for class in effective {
+        kinds.entry(class.to_owned()).and_modify(|kind| kind.cause = None);
+    }
+    kinds
+}

@@ -1,0 +1,196 @@
+//! Searches the output of all nodes for panics, and for the user's patterns.
+
+use super::node_logs::{LINE_CHARS_MAX, logs_of, shorten};
+use super::traces::{Trace, TraceScanner};
+use crate::config::checks::Checks;
+use jiff::Timestamp;
+use regex::bytes::Regex;
+use std::collections::VecDeque;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use targets::environments::cluster::{LOG_GAP, LogWatch, without_stamp};
+use targets::links::NodeId;
+
+/// A longer line is matched in pieces.
+const LINE_BYTES_MAX: u64 = 1 << 20;
+
+/// Begins a line that an environment adds to a log, such as the reason for a gap.
+const ANNOTATION: &[u8] = b"[tribunal: ";
+
+/// So many matching lines of one node are recorded.
+const MATCHES_MAX: usize = 3;
+
+/// So many failures of one node are recorded: the first half, and the last.
+const FAILURES_MAX: usize = 32;
+
+/// A burst of equal failures, as under a disk fault, must not crowd out the others.
+const REPEATED_AFTER: Duration = Duration::from_secs(1);
+
+pub(crate) struct LogSearch {
+    directory: PathBuf,
+    nodes: Vec<(NodeId, Arc<Mutex<NodeOutput>>, LogWatch)>,
+}
+
+/// What was found in the output of one node.
+#[derive(Default)]
+pub(crate) struct NodeOutput {
+    checks: Checks,
+    scanner: TraceScanner,
+    has_lines: bool,
+    last_time: Option<Timestamp>,
+    /// Whether output is missing that a pattern of the user's might have matched.
+    pub(crate) has_gap: bool,
+    pub(crate) matches: Vec<String>,
+    /// Each with its time, if the log has times.
+    pub(crate) failures: VecDeque<(Option<Timestamp>, Vec<String>)>,
+}
+
+impl LogSearch {
+    /// Begins before the nodes start, to see output that their logs may lack. `directory` holds
+    /// their directories.
+    pub(crate) fn start(directory: PathBuf, nodes: u8, checks: &Checks) -> Self {
+        let watch = |node: NodeId| {
+            let output = Arc::new(Mutex::new(NodeOutput {
+                checks: checks.clone(),
+                ..NodeOutput::default()
+            }));
+            let (shared, log) =
+                (Arc::clone(&output), directory.join(node.to_string()).join("stderr.log"));
+            let watch = LogWatch::new(&log, move |line| {
+                shared
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .line(line, Some(Timestamp::now()));
+            });
+            (node, output, watch)
+        };
+        let nodes = (0..nodes).map(NodeId).map(watch).collect();
+        Self { directory, nodes }
+    }
+
+    /// To be called once the logs are complete.
+    pub(crate) fn finish(self) -> io::Result<Vec<(NodeId, NodeOutput)>> {
+        let mut outputs = Vec::new();
+        for (node, output, _) in &self.nodes {
+            let mut output =
+                std::mem::take(&mut *output.lock().unwrap_or_else(PoisonError::into_inner));
+            let was_streamed = output.has_lines;
+            output.end_stream();
+            // The log of an SSH host was not streamed, and a node may write a log itself.
+            for log in logs_of(&self.directory, *node) {
+                if !was_streamed || !log.ends_with("stderr.log") {
+                    output.read(BufReader::new(File::open(log)?))?;
+                }
+            }
+            outputs.push((*node, output));
+        }
+        Ok(outputs)
+    }
+}
+
+impl NodeOutput {
+    fn read(&mut self, mut log: impl BufRead) -> io::Result<()> {
+        let mut line = Vec::new();
+        while log.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line)? > 0 {
+            let (stamp, text) = line.split_at(line.len() - without_stamp(&line).len());
+            let stamp = str::from_utf8(stamp).ok().and_then(|it| it.strip_suffix(' '));
+            self.line(text.trim_ascii_end(), stamp.and_then(|it| it.parse().ok()));
+            line.clear();
+        }
+        self.end_stream();
+        Ok(())
+    }
+
+    fn line(&mut self, line: &[u8], time: Option<Timestamp>) {
+        let patterns = &self.checks.log_patterns;
+        (self.has_lines, self.last_time) = (true, time);
+        self.has_gap |= !patterns.is_empty() && line.ends_with(LOG_GAP.as_bytes());
+        if self.matches.len() < MATCHES_MAX {
+            self.matches.extend(matching_part(line, patterns));
+        }
+        let trace = self.scanner.line(line);
+        self.add_failure(trace);
+    }
+
+    fn end_stream(&mut self) {
+        let trace = self.scanner.finish();
+        self.add_failure(trace);
+    }
+
+    fn add_failure(&mut self, trace: Option<Trace>) {
+        let Some(Trace { is_failure: true, lines }) = trace else { return };
+        let is_ignored = |line: &String| {
+            self.checks.ignored_panics.iter().any(|it| it.is_match(line.as_bytes()))
+        };
+        let is_repeated = self.failures.back().is_some_and(|(then, earlier)| {
+            let gap =
+                then.zip(self.last_time).map(|(then, now)| now.duration_since(then).unsigned_abs());
+            earlier.last() == lines.last() && gap < Some(REPEATED_AFTER)
+        });
+        if is_repeated || lines.iter().any(is_ignored) {
+            return;
+        }
+        if self.failures.len() == FAILURES_MAX {
+            self.failures.remove(FAILURES_MAX / 2);
+        }
+        self.failures.push_back((self.last_time, lines));
+    }
+}
+
+/// The match stays in view however long the line is.
+fn matching_part(line: &[u8], patterns: &[Regex]) -> Option<String> {
+    let line = line.strip_suffix(LOG_GAP.as_bytes()).unwrap_or(line);
+    if line.starts_with(ANNOTATION) {
+        return None;
+    }
+    let hit = patterns.iter().find_map(|pattern| pattern.find(line))?;
+    let from = hit.start().saturating_sub(LINE_CHARS_MAX / 2);
+    Some(shorten(&String::from_utf8_lossy(&line[from..])))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Checks, FAILURES_MAX, LOG_GAP, LogSearch, NodeOutput};
+
+    fn search(setting: &str, log: impl AsRef<[u8]>) -> NodeOutput {
+        let (nodes, checks) =
+            (tempfile::tempdir().unwrap(), Checks::new(&[setting.parse().unwrap()], true).unwrap());
+        let search = LogSearch::start(nodes.path().into(), 1, &checks);
+        std::fs::create_dir(nodes.path().join("n1")).unwrap();
+        std::fs::write(nodes.path().join("n1/stderr.log"), log).unwrap();
+        search.finish().unwrap().remove(0).1
+    }
+
+    #[test]
+    fn a_match_is_found_in_long_lines_binary_data_and_an_unfinished_line() {
+        let mut log = vec![0xff; 5000];
+        log.extend(b" ERROR one\r\nfine\nERROR two");
+        let found = search("log-pattern=ERROR [a-z]+$", log).matches;
+        assert!(found.len() == 2 && found[0].ends_with("ERROR one"), "{found:?}");
+    }
+
+    #[test]
+    fn a_log_that_was_copied_in_part_is_not_called_free_of_matches() {
+        let found = search("log-pattern=output", format!("{LOG_GAP}\nfine\n"));
+        assert!(found.has_gap && found.matches.is_empty());
+    }
+
+    #[test]
+    fn a_gap_counts_within_a_line_and_its_reason_matches_no_pattern() {
+        let found =
+            search("log-pattern=error", format!("[tribunal: os error 2]\nan error{LOG_GAP}\n"));
+        assert!(found.has_gap);
+        assert_eq!(found.matches, ["an error"]);
+    }
+
+    #[test]
+    fn of_endless_panics_the_first_and_the_last_are_kept_unless_they_are_ignored() {
+        let log = Vec::from_iter((0..1000).map(|n| format!("2026-01-01T00:00:01.000Z panic: {n}")));
+        let found = search("ignore-panic=: (0|999)$", log.join("\n")).failures;
+        assert_eq!((found.len(), found[0].0), (FAILURES_MAX, "2026-01-01T00:00:01Z".parse().ok()));
+        assert_eq!([&found[0].1[0], &found[FAILURES_MAX - 1].1[0]], ["panic: 1", "panic: 998"]);
+    }
+}

@@ -1,0 +1,13 @@
+//! From a recorded history to a verdict and its report.
+
+pub mod describe;
+pub mod fault_coverage;
+pub mod injected;
+pub mod judge;
+pub(crate) mod log_search;
+pub mod node_logs;
+pub mod recovery;
+pub mod report_page;
+pub mod run_checks;
+pub mod traces;
+pub mod watch;

@@ -1,0 +1,138 @@
+//! Writes the report of a stored run, with what its directory holds beside the history.
+
+use crate::case::TestCase;
+use crate::exit::Failure;
+use crate::store::crash_states::CrashStatesFile;
+use crate::store::history_file::{self, ReadAs};
+use crate::store::{self, RunDir, RunRecord, log_excerpts};
+use crate::terminal::shell;
+use crate::verdict::run_checks;
+use checkers::final_state::FinalState;
+use checkers::history::History;
+use checkers::history::trace::Trace;
+use checkers::verdict::{Judgement, Verdict};
+use reports::{Limits, RunContext, RunFacts};
+use serde::{Deserialize, Serialize};
+use std::path::Path;
+
+#[doc(hidden)]
+pub const EXPLANATION_FILE: &str = "explanation.json";
+const CONTEXT_FILE: &str = "context.json";
+
+/// What relates the history of a run on real nodes to the world outside it.
+#[derive(Debug, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct StoredContext {
+    /// The history's time 0, in microseconds since the Unix epoch.
+    pub origin_unix_us: i64,
+    /// The number that the history's key 0 has in the system under test.
+    pub(crate) first_key: i64,
+}
+
+impl StoredContext {
+    /// It is not synced, because the run's clock is running already.
+    pub(crate) fn write(&self, run: &RunDir) -> std::io::Result<()> {
+        let text = serde_json::to_vec(self).expect("integers can be serialized");
+        std::fs::write(run.file(CONTEXT_FILE), text)
+    }
+
+    /// Simulated runs have none, and neither have those of earlier versions.
+    pub fn read(run: &RunDir) -> Option<Self> {
+        serde_json::from_slice(&std::fs::read(run.file(CONTEXT_FILE)).ok()?).ok()
+    }
+}
+
+/// What a report is made from.
+#[doc(hidden)]
+pub struct Page<'a> {
+    pub run: &'a RunDir,
+    pub record: &'a RunRecord,
+    pub history: &'a History,
+    pub judgements: &'a [Judgement],
+    pub trace: Option<&'a Trace>,
+}
+
+impl Page<'_> {
+    /// Writes the report to `path`. In the run's directory it also gets its style sheet.
+    pub fn write(&self, path: &Path) -> Result<(), Failure> {
+        let Self { run, record, history, judgements, trace } = *self;
+        let mut context = self.context();
+        context.is_in_run_directory = path.parent() == Some(run.path());
+        // The report is read wherever the artifact was unpacked.
+        let name = shell::quoted(&run.name());
+        let case = run.record_and_case().and_then(|(_, spec)| TestCase::of_stored(record, spec));
+        let facts = RunFacts {
+            check_command: format!("tribunal check {name}"),
+            repeat_command: match case {
+                _ if record.origin.is_some() => format!("tribunal replay {name}"),
+                Ok(case) => shell::command(&case.portable_words()),
+                Err(_) => record.facts.repeat_command.clone(),
+            },
+            ..record.facts.clone()
+        };
+        let limits = Limits::default();
+        let page =
+            reports::html_with_context(&facts, history, judgements, trace, &context, &limits)
+                .map_err(|error| Failure::Internal(format!("cannot render the report: {error}")))?;
+        store::write_whole(path, page.as_bytes())?;
+        if context.is_in_run_directory {
+            run.write(reports::STYLESHEET_NAME, reports::STYLE.as_bytes())?;
+        }
+        Ok(())
+    }
+
+    fn context(&self) -> RunContext {
+        let mut context = RunContext::default();
+        let spec = self.run.record_and_case().ok().and_then(|(_, spec)| spec);
+        // This also registers the secrets that are masked in the excerpts.
+        if let Ok(case) = TestCase::of_stored(self.record, spec) {
+            context.nodes = case.node_names();
+            context.key_pattern = key_pattern(&case);
+            context.lost_writes = self.lost_writes(&case);
+        }
+        if self.judgements.iter().any(|judgement| judgement.verdict != Verdict::Valid) {
+            context.crash_states = CrashStatesFile::read(self.run).unwrap_or_default().explanation;
+        }
+        context.explanation = std::fs::read(self.run.file(EXPLANATION_FILE))
+            .ok()
+            .and_then(|it| serde_json::from_slice(&it).ok());
+        let stored = StoredContext::read(self.run);
+        context.first_key = stored.as_ref().map_or(0, |stored| stored.first_key);
+        let origin_us = stored.map(|stored| stored.origin_unix_us);
+        context.logs = log_excerpts::read(self.run, origin_us, self.history, self.judgements);
+        context
+    }
+
+    fn lost_writes(&self, case: &TestCase) -> Vec<usize> {
+        let has_losses = self.judgements.iter().any(|judgement| {
+            judgement.checker == "durability"
+                && matches!(judgement.verdict, Verdict::Invalid { .. })
+        });
+        if !has_losses {
+            return Vec::new();
+        }
+        let plan =
+            [&self.record.plan[..], &crate::verdict::injected::unplanned(self.history)].concat();
+        let requirements = run_checks::requirements(case, &plan, &case.checks());
+        let state = requirements.map(|requirements| FinalState::of(self.history, requirements));
+        state.map(|state| state.lost_write_events()).unwrap_or_default()
+    }
+}
+
+/// Writes the report that a run has deferred. If that fails, `tribunal report` says why.
+pub fn write_if_missing(run: &RunDir) {
+    let path = run.file("report.html");
+    if !path.exists()
+        && let (Ok(record), Some(judgements), Ok(file)) =
+            (&run.record(), &run.judgements(), run.history())
+        && let Ok(loaded) = history_file::load(&file, ReadAs::default())
+    {
+        let history = &loaded.reading.history;
+        let _ = Page { run, record, history, judgements, trace: None }.write(&path);
+    }
+}
+
+fn key_pattern(case: &TestCase) -> Option<String> {
+    let file = case.description()?.description;
+    file.driver().ok()?.key_pattern(&file.client, case.workload.interface)
+}

@@ -1,0 +1,221 @@
+//! Turns failing runs into findings, and minimizes those beside the search.
+
+use super::{POLL, STORED_MAX, Search};
+use crate::exit::Ending;
+use crate::search::capacity::Purpose;
+use crate::search::finding::Finding;
+use crate::search::journal::Journal;
+use crate::search::observation::Observation;
+use crate::search::rate::Rate;
+use crate::search::shrink::{Listener, ShrinkBudget, Shrinker};
+use crate::search::symptom::Symptom;
+use crate::search::triage::{Triage, repeat_with_weaker_faults, triage};
+use crate::store::RunDir;
+use crate::terminal::screen::harmless_sentence;
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::ScopedJoinHandle;
+use std::time::Instant;
+
+/// One finding gets so many runs of the shrinker, which leaves time for the others.
+const SHRINK_RUNS_MAX: u64 = 400;
+
+/// So many findings are minimized at once, so that a stubborn one does not hold up the others.
+const SHRINKERS_MAX: usize = 3;
+
+impl Search<'_> {
+    /// A finding for each symptom of a run. It may repeat the run, so the caller has a slot.
+    pub(super) fn examine(&self, observed: &mut Observation) -> Vec<Finding> {
+        let mut findings = Finding::all_of(observed, &self.runner.directory);
+        findings.iter_mut().for_each(|finding| self.attribute(finding, observed));
+        findings
+    }
+
+    /// Tests whether an earlier finding explains this one, if it resembles any.
+    pub(super) fn attribute(&self, finding: &mut Finding, observed: &Observation) {
+        let (journal, directory) = (self.journal(), &self.runner.directory);
+        if journal.entry_of(finding).is_some() || self.is_in_memory {
+            return;
+        }
+        let (suspects, entry) =
+            (journal.suspected_causes(finding), journal.suspected_entry(finding));
+        drop(journal);
+        let mut weakened = entry.as_ref().and_then(|entry| {
+            repeat_with_weaker_faults(
+                self.runner,
+                (observed, &finding.symptom),
+                &entry.strongest_faults(),
+            )
+        });
+        if let Some(failed) = &mut weakened {
+            let original =
+                finding.improve(&failed.recipe(), Some(failed), Rate::default(), directory);
+            finding.similar_runs.extend(original);
+        }
+        if suspects.is_empty() || finding.is_identified() {
+            return;
+        }
+        let case = (weakened.as_ref().unwrap_or(observed), &finding.symptom);
+        match triage(self.runner, case, &suspects, entry.is_some()) {
+            Triage::Attributed => finding.is_attributed = true,
+            Triage::Different(mut failed) => {
+                let original = finding.improve(
+                    &failed.recipe(),
+                    Some(&mut failed),
+                    Rate::default(),
+                    directory,
+                );
+                finding.similar_runs.extend(original);
+            }
+            Triage::Undecided => {}
+        }
+    }
+
+    /// Adds the findings of one run.
+    pub(super) fn add_findings(
+        &self,
+        journal: &mut Journal,
+        position: u64,
+        findings: Vec<Finding>,
+    ) {
+        let runs = Vec::from_iter(findings.iter().flat_map(Finding::runs).cloned());
+        for finding in findings {
+            let is_first = journal.new_findings().all(|it| !it.symptom.covers(&finding.symptom));
+            let (index, found_after_ms) = (journal.subject.shard.index(position), journal.wall_ms);
+            let duplicate = journal.add(Finding { index, found_after_ms, ..finding });
+            let Some(new) = journal.findings.last_mut().filter(|_| duplicate.is_none()) else {
+                continue;
+            };
+            if is_first && new.known.is_none() {
+                let text = format!("found ({}): {}", new.symptom.check, new.sentence);
+                self.announce(harmless_sentence(&text));
+            }
+            if !self.is_in_memory || new.number <= STORED_MAX {
+                self.store_run(new);
+                self.save(journal);
+            }
+        }
+        journal.release_runs(&self.runner.directory, &runs);
+        if self.hunt.stops_on_violation && journal.new_findings().next().is_some() {
+            self.runner.halt(Ending::Invalid, String::new());
+        }
+    }
+
+    /// Minimizes findings for as long as more may come. Those of one kind take turns, since the
+    /// first may explain the others.
+    pub(super) fn minimize_findings(&self, is_searching: &AtomicBool) {
+        std::thread::scope(|scope| {
+            let mut running: Vec<(Symptom, ScopedJoinHandle<'_, ()>)> = Vec::new();
+            let mut begun = BTreeSet::new();
+            while !self.runner.is_stopped() {
+                let may_come = is_searching.load(Ordering::Relaxed);
+                running.retain(|(_, thread)| !thread.is_finished());
+                self.runner.capacity.suspend_cases(!running.is_empty() && self.is_in_last_third());
+                let is_due = |finding: &&Finding| {
+                    finding.is_pending()
+                        && !begun.contains(&finding.number)
+                        && running.len() < SHRINKERS_MAX
+                        && running.iter().all(|(symptom, _)| !symptom.is_like(&finding.symptom))
+                };
+                let next = self.journal().findings.iter().find(is_due).cloned();
+                match next {
+                    Some(finding) => {
+                        begun.insert(finding.number);
+                        running.push((
+                            finding.symptom.clone(),
+                            scope.spawn(|| self.minimize_finding(finding)),
+                        ));
+                    }
+                    None if may_come || !running.is_empty() => std::thread::sleep(POLL),
+                    None => return,
+                }
+            }
+        });
+    }
+
+    fn is_in_last_third(&self) -> bool {
+        let left = self.runner.deadline.map(|it| it.saturating_duration_since(Instant::now()));
+        left.is_some_and(|left| left < self.began.elapsed() / 2)
+    }
+
+    fn read_run(&self, finding: &Finding) -> Option<Observation> {
+        let mut observed =
+            Observation::read(RunDir::at(finding.run_path(&self.runner.directory)?)).ok()?;
+        observed.focus_on(&finding.symptom);
+        Some(observed)
+    }
+
+    /// Changes a finding, joins it with its duplicates, and removes the files that are left over.
+    fn update(&self, number: usize, change: impl FnOnce(&mut Finding)) {
+        let (mut journal, directory) = (self.journal(), &self.runner.directory);
+        let Some(finding) = journal.findings.iter_mut().find(|it| it.number == number) else {
+            return;
+        };
+        let mut runs = Vec::from_iter(finding.runs().cloned());
+        change(finding);
+        for duplicate in journal.regroup() {
+            runs.extend(duplicate.runs().cloned());
+            let _ = std::fs::remove_file(directory.join(duplicate.file()));
+        }
+        self.save(&journal);
+        journal.release_runs(directory, &runs);
+    }
+
+    fn minimize_finding(&self, mut finding: Finding) {
+        let (directory, number) = (&self.runner.directory, finding.number);
+        let is_suspected =
+            !finding.is_identified() && !self.journal().suspected_causes(&finding).is_empty();
+        if is_suspected && let Some(observed) = self.read_run(&finding) {
+            let stop = || self.runner.is_stopped();
+            let Some(_slot) = self.runner.capacity.acquire(Purpose::Repetition, &stop) else {
+                return;
+            };
+            self.attribute(&mut finding, &observed);
+            self.update(number, |it| *it = Finding { cases: it.cases, ..finding.clone() });
+        }
+        if self.journal().new_findings().all(|it| it.number != number) {
+            return;
+        }
+        // A finding whose run was deleted stays as it is.
+        if !self.read_run(&finding).and_then(|it| self.shrink(number, it)).unwrap_or(true) {
+            return;
+        }
+        self.update(number, |it| it.is_minimized = true);
+        let journal = self.journal();
+        if let Err(failure) = journal.write_report(directory) {
+            self.fail(failure);
+        }
+        if let Some(finding) =
+            journal.new_findings().find(|it| it.number == number && !it.wants_another_case())
+        {
+            self.announce(format!("minimized: {}", finding.title()));
+        }
+    }
+
+    /// Says whether more time would not remove any further fault.
+    fn shrink(&self, number: usize, original: Observation) -> Option<bool> {
+        let directory = &self.runner.directory;
+        let mut improved = |recipe: &_, observed: Option<&mut _>, rate| {
+            self.update(number, |it| _ = it.improve(recipe, observed, rate, directory));
+        };
+        let add_if_unseen = |observed: &mut Observation, symptom: &Symptom| {
+            let mut journal = self.journal();
+            let is_unseen = journal.findings.iter().all(|it| !it.symptom.covers(symptom))
+                && journal.known.iter().all(|it| !it.entry.symptom().covers(symptom));
+            if is_unseen && observed.focus_on(symptom) {
+                self.add_findings(
+                    &mut journal,
+                    0,
+                    Vec::from_iter(Finding::new(observed, directory)),
+                );
+            }
+        };
+        let listener = Listener { improved: &mut improved, progress: &mut |_| {} };
+        let budget = ShrinkBudget::runs(SHRINK_RUNS_MAX);
+        let mut shrinker = Shrinker::new(self.runner, original, None, budget, listener)?;
+        shrinker.on_other_symptom = &add_if_unseen;
+        shrinker.profile.clone_from(&self.journal().knowledge.profile);
+        shrinker.run();
+        Some(!self.runner.is_aborted() && !shrinker.needs_more_time)
+    }
+}

@@ -1,0 +1,458 @@
+//! The search loop: runs what a strategy proposes, records it, and minimizes the findings.
+//!
+//! Cases that run in memory repeat exactly. They are counted in order of their numbers, so a seed
+//! gives the same hunt on any number of threads, and those lost in a crash simply run again.
+
+mod findings;
+mod recheck;
+
+use super::capacity::Purpose;
+use super::confirm::{Confirmation, confirm};
+use super::corpus_directory::CorpusDirectory;
+use super::finding::{Finding, PANIC};
+use super::journal::Journal;
+use super::observation::Observation;
+use super::pool::Pool;
+use super::runner::{AttemptError, RUNS, Runner};
+use super::strategies::swarm::case_seed;
+use super::strategies::{Calibration, Strategy};
+use super::suspicious;
+use super::symptom::{CRASHES, Cause, Symptom, includes_all};
+use crate::case::{CaseDraft, TestCase};
+use crate::exit::{Ending, Failure};
+use crate::run::executor::outcome::CaseOutcome;
+use crate::run::trial::simulated::keep;
+use crate::store::RunDir;
+use crate::terminal::progress::Progress;
+use checkers::reason::Reason;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
+use targets::seed::Seed;
+use targets::sim::ProgramOutput;
+
+/// So many cases in a row without a verdict end the hunt.
+const FAILURES_MAX: u32 = 5;
+
+/// So many findings that ran in memory are run again into the store.
+const STORED_MAX: usize = 20;
+
+/// The hunt waits while it stores a finding, whose verdict it has already. A check that was
+/// undecided in the search would otherwise use the whole default budget of five minutes.
+const STORED_CHECK_BUDGET: Duration = Duration::from_secs(30);
+
+/// A tentative run may take as long as the rest of the calibration, or this long.
+const TENTATIVE_MIN: Duration = Duration::from_secs(5);
+
+/// One case in so many waits for duplicates as long as a run does.
+const LATE_DUPLICATES_EVERY: u64 = 3;
+
+const POLL: Duration = Duration::from_millis(50);
+const SAVE_EVERY: Duration = Duration::from_secs(2);
+const EXCHANGE_EVERY: Duration = Duration::from_secs(30);
+
+/// What to hunt.
+#[doc(hidden)]
+pub struct Hunt<'a> {
+    pub strategy: &'a dyn Strategy,
+    pub runner: &'a Runner<'a>,
+    /// How many cases of the shard are begun at most.
+    pub cases_max: u64,
+    pub stops_on_violation: bool,
+    /// The scenarios of [`Journal::rechecked_entries`], each with the position of its entry.
+    pub known_cases: &'a [(usize, CaseDraft)],
+    /// Without one, nothing is written.
+    pub store: Option<&'a Path>,
+    pub corpus: Option<&'a CorpusDirectory>,
+}
+
+impl Hunt<'_> {
+    /// Goes on from the journal until the runner is stopped or the cases are used up. Returns the
+    /// journal, and what has broken the hunt. `announce` prints a line for the user.
+    pub fn run(
+        &self,
+        journal: Journal,
+        mut progress: Progress,
+        announce: &dyn Fn(&str),
+    ) -> (Journal, Option<Failure>) {
+        let (news, lines) = mpsc::channel();
+        let search = Search {
+            hunt: self,
+            runner: self.runner,
+            news,
+            is_in_memory: journal.subject.build.is_some(),
+            before: (journal.wall_ms, journal.repetitions),
+            journal: Mutex::new(journal),
+            began: Instant::now(),
+            failures_in_a_row: AtomicU32::new(0),
+            failure: OnceLock::new(),
+        };
+        search.exchange_corpus(announce);
+        std::thread::scope(|scope| {
+            let thread = scope.spawn(|| (search.run(), search.news.send(None)));
+            let (mut saved, mut exchanged) = (Instant::now(), Instant::now());
+            loop {
+                match lines.recv_timeout(POLL) {
+                    Ok(Some(line)) => progress.suspend(|| announce(&line)),
+                    Err(RecvTimeoutError::Timeout) if !thread.is_finished() => {}
+                    _ => return,
+                }
+                let now_ns = search.began.elapsed().as_nanos() as u64;
+                progress.line(now_ns, || search.journal().progress_line());
+                if exchanged.elapsed() >= EXCHANGE_EVERY {
+                    search.exchange_corpus(&|_| {});
+                    exchanged = Instant::now();
+                }
+                if search.is_in_memory && saved.elapsed() >= SAVE_EVERY {
+                    search.save(&search.journal());
+                    saved = Instant::now();
+                }
+            }
+        });
+        progress.finish();
+        search.exchange_corpus(&|_| {});
+        let journal = search.journal().clone();
+        (journal, search.failure.into_inner())
+    }
+}
+
+/// A hunt as it goes on.
+struct Search<'a> {
+    hunt: &'a Hunt<'a>,
+    runner: &'a Runner<'a>,
+    /// Lines for the user, and nothing at the end.
+    news: Sender<Option<String>>,
+    is_in_memory: bool,
+    journal: Mutex<Journal>,
+    began: Instant,
+    /// The time and the repetitions of the hunts that this one resumes.
+    before: (u64, u64),
+    failures_in_a_row: AtomicU32,
+    failure: OnceLock<Failure>,
+}
+
+impl Search<'_> {
+    /// The journal, up to date.
+    fn journal(&self) -> MutexGuard<'_, Journal> {
+        let mut journal = self.journal.lock().unwrap_or_else(PoisonError::into_inner);
+        journal.wall_ms = self.before.0 + self.began.elapsed().as_millis() as u64;
+        journal.repetitions = self.before.1 + self.runner.repetitions();
+        journal.parallel_runs = journal.parallel_runs.max(self.runner.capacity.peak());
+        journal
+    }
+
+    fn run(&self) {
+        self.recover_runs();
+        if let Err(failure) = self.calibrate() {
+            return self.fail(failure);
+        }
+        let is_searching = AtomicBool::new(true);
+        std::thread::scope(|scope| {
+            // Minimizing would take most of the time of a hunt whose cases take milliseconds.
+            if !self.is_in_memory {
+                scope.spawn(|| self.minimize_findings(&is_searching));
+            }
+            std::thread::scope(|scope| {
+                scope.spawn(|| self.recheck_known());
+                self.search();
+            });
+            is_searching.store(false, Ordering::Relaxed);
+        });
+    }
+
+    /// Takes what other hunts have stored in the corpus directory, and stores the union.
+    fn exchange_corpus(&self, announce: &dyn Fn(&str)) {
+        let Some(directory) = self.hunt.corpus else { return };
+        let (stored, notes) = directory.read();
+        notes.iter().for_each(|note| announce(&format!("NOTE: {note}")));
+        announce(&format!("cases read from the corpus: {}", stored.size().0));
+        let mut journal = self.journal();
+        journal.knowledge.corpus.merge(stored);
+        if let Err(failure) = directory.write(&journal.knowledge.corpus) {
+            journal.add_warning(Reason::Other, &format!("the corpus was not saved: {failure}"));
+        }
+    }
+
+    fn announce(&self, line: String) {
+        let _ = self.news.send(Some(line));
+    }
+
+    fn fail(&self, failure: Failure) {
+        let _ = self.failure.set(failure);
+        self.runner.halt(Ending::Unknown, String::new());
+    }
+
+    fn save(&self, journal: &Journal) {
+        if let Some(Err(failure)) = self.hunt.store.map(|_| journal.write(&self.runner.directory)) {
+            self.fail(failure);
+        }
+    }
+
+    /// Removes the runs that a killed hunt has left, and takes over those that failed.
+    fn recover_runs(&self) {
+        let (mut journal, directory) = (self.journal(), &self.runner.directory);
+        if self.is_in_memory {
+            return journal.findings.iter_mut().for_each(|finding| self.store_run(finding));
+        }
+        let kept = journal.kept_stores();
+        // On shared nodes, `tribunal heal` may still need a run.
+        let is_needed = journal.knowledge.profile.as_ref().is_some_and(|it| it.is_exclusive);
+        drop(journal);
+        if is_needed {
+            self.runner.share_nodes();
+        }
+        for entry in
+            Vec::from_iter(std::fs::read_dir(directory.join(RUNS)).into_iter().flatten().flatten())
+        {
+            let store = entry.path();
+            if kept.iter().any(|it| directory.join(it) == store) {
+                continue;
+            }
+            let run = RunDir::all(&store).pop();
+            let is_case = !entry.file_name().to_string_lossy().starts_with("repeat-");
+            match run.filter(|_| is_case).and_then(|run| Observation::read(run).ok()) {
+                Some(observed) if observed.has_failed() || observed.has_stayed_down() => {
+                    let mut observed = self.follow_up(observed.owning(store));
+                    self.record(None, self.examine(&mut observed), &mut observed);
+                }
+                _ if is_needed => {}
+                _ => drop(std::fs::remove_dir_all(store)),
+            }
+        }
+    }
+
+    fn calibrate(&self) -> Result<(), Failure> {
+        if self.journal().knowledge.profile.is_some() {
+            return Ok(());
+        }
+        let counted_time = OnceLock::new();
+        let profile = self.hunt.strategy.calibrate(&|case, calibration| {
+            let stop = || self.runner.is_stopped();
+            let Some(_slot) = self.runner.capacity.acquire(Purpose::Case, &stop) else {
+                return Ok(None);
+            };
+            let case = &mut self.continuing(case.clone());
+            case.shorten_wait_for_duplicates();
+            // A system that rejects a setting would use up every timeout of the run.
+            let (began, is_tentative) = (Instant::now(), calibration == Calibration::Tentative);
+            let limit = is_tentative.then(|| *counted_time.get_or_init(|| self.began.elapsed()));
+            let is_late = || limit.is_some_and(|limit| began.elapsed() > limit.max(TENTATIVE_MIN));
+            let mut observed =
+                match self.runner.run(case, &format!("calibration-{}", case.seed.0), &is_late) {
+                    result if is_tentative && !stop() => return Ok(result.ok()),
+                    Ok(_) if is_tentative => return Ok(None),
+                    Ok(observed) => self.follow_up(observed),
+                    Err(AttemptError::Interrupted) => {
+                        self.runner.halt(Ending::Interrupted, String::new());
+                        return Ok(None);
+                    }
+                    Err(error) => return Err(Failure::SetUp(error.to_string())),
+                };
+            self.record(None, self.examine(&mut observed), &mut observed);
+            let mut journal = self.journal();
+            journal.calibration_cases = journal.tally.cases;
+            journal.calibration_inconclusive = journal.tally.cases - journal.conclusive_cases();
+            Ok(Some(observed))
+        })?;
+        let mut journal = self.journal();
+        for text in profile.iter().flat_map(|profile| &profile.warnings) {
+            journal.add_warning(Reason::Unsupported, text);
+        }
+        journal.knowledge.profile = profile.filter(|_| !self.runner.is_stopped());
+        Ok(())
+    }
+
+    fn search(&self) {
+        let stops = self.hunt.stops_on_violation;
+        if stops && self.journal().new_findings().next().is_some() {
+            return self.runner.halt(Ending::Invalid, String::new());
+        }
+        let first = self.journal().position;
+        let pool = Pool {
+            capacity: &self.runner.capacity,
+            purpose: Purpose::Case,
+            jobs: first..self.hunt.cases_max,
+            is_ordered: self.is_in_memory,
+            is_last: &|(_, observed): &(_, Observation)| {
+                stops && self.is_in_memory && observed.has_failed()
+            },
+            is_stopped: &|| self.runner.is_stopped(),
+        };
+        let uncounted = pool.run(
+            |position, stop| {
+                let mut observed =
+                    self.try_case(position, stop).map_err(|it| self.fail(it)).ok()??;
+                Some((self.examine(&mut observed), observed))
+            },
+            |position, (findings, mut observed)| {
+                self.record(Some(position), findings, &mut observed);
+            },
+        );
+        for (position, (findings, _)) in uncounted {
+            self.add_findings(&mut self.journal(), position, findings);
+        }
+    }
+
+    /// Lets a case go on after a crash, unless others use its nodes, which the first run shows.
+    fn continuing(&self, mut case: TestCase) -> TestCase {
+        case.spec.restart_crashed |= !self.is_in_memory
+            && case.checks().enforces(CRASHES)
+            && !self.runner.has_shared_nodes()
+            && (case.is_simulated() || self.journal().tally.cases > 0);
+        case
+    }
+
+    fn try_case(
+        &self,
+        position: u64,
+        stop: &dyn Fn() -> bool,
+    ) -> Result<Option<Observation>, Failure> {
+        let mut journal = self.journal();
+        let index = journal.subject.shard.index(position);
+        let (seed, known) = (Seed(case_seed(journal.seed, index)), journal.known_causes(position));
+        journal.knowledge.pursued_events = journal.pursued_events();
+        let mut case = self.hunt.strategy.propose(seed, &mut journal.knowledge, &known)?;
+        if !position.is_multiple_of(LATE_DUPLICATES_EVERY) {
+            case.shorten_wait_for_duplicates();
+        }
+        let needs_faults =
+            journal.knowledge.profile.as_ref().is_some_and(|it| !it.faults.is_empty());
+        if !self.is_in_memory {
+            // A resumed hunt must not use the directory of this case again.
+            journal.position = journal.position.max(position + 1);
+            self.save(&journal);
+        }
+        drop(journal);
+        let case = self.continuing(case);
+        let name = &format!("case-{index}");
+        // Otherwise a short hunt could pass on the cases that do not wait.
+        let result = match position == 0 && case.awaits_late_duplicates() {
+            true => self.runner.run_to_the_end(&case, name),
+            false => self.runner.run(&case, name, stop),
+        };
+        match result {
+            Ok(mut observed) => {
+                self.failures_in_a_row.store(0, Ordering::Relaxed);
+                if needs_faults {
+                    observed.require_faults();
+                }
+                Ok(Some(self.follow_up(observed)))
+            }
+            Err(AttemptError::Interrupted) => Ok(None),
+            Err(AttemptError::Broken(failure)) => Err(failure),
+            Err(AttemptError::Failed(why)) => {
+                if self.failures_in_a_row.fetch_add(1, Ordering::Relaxed) + 1 >= FAILURES_MAX {
+                    let text = format!("{FAILURES_MAX} cases in a row could not run: {why}");
+                    self.fail(Failure::SetUp(text));
+                }
+                // The path that the simulator lacks may be the one with the bug.
+                if why.contains(ProgramOutput::CANNOT_BE_SIMULATED) {
+                    self.runner.halt(Ending::Unknown, why.clone());
+                }
+                let why = why.lines().next().unwrap_or_default().to_owned();
+                Ok(Some(Observation::without_history(case, CaseOutcome::Unknown(why))))
+            }
+        }
+    }
+
+    /// Decides what it means if the system did not recover. A failing repetition replaces the case.
+    fn follow_up(&self, mut observed: Observation) -> Observation {
+        if observed.has_stayed_down() && self.runner.has_shared_nodes() {
+            let why = "the service has not recovered from its faults, so it gets no more";
+            self.runner.halt(Ending::Unknown, why.to_owned());
+        }
+        if self.is_in_memory || !observed.has_unexplained_outage() {
+            return observed;
+        }
+        let known = self.journal().known.clone();
+        let faults = Vec::from_iter(observed.steps.iter().map(Cause::of));
+        let mut outages = known.iter().filter(|it| it.entry.symptom().is_outage());
+        let may_be_known = outages.any(|it| includes_all(&faults, &it.entry.causes()));
+        let is_new = |symptom: &Symptom| known.iter().all(|it| !it.entry.symptom().covers(symptom));
+        let is_found = self.journal().new_findings().any(|it| it.symptom.is_outage());
+        if !self.runner.has_shared_nodes() && !is_found {
+            self.announce(
+                "the system did not recover in one case; repeating it with a longer wait".into(),
+            );
+            match confirm(self.runner, &observed, &is_new) {
+                Confirmation::Violation(repetition) => {
+                    let findings = self.examine(&mut observed);
+                    self.add_findings(&mut self.journal(), 0, findings);
+                    return *repetition;
+                }
+                Confirmation::SlowRecovery => {
+                    let text = "the system recovers very slowly; give its deadline with \
+                                -- --check recover-within=DURATION";
+                    self.journal().add_warning(Reason::SlowRecovery, text);
+                    return observed;
+                }
+                Confirmation::NotReproduced if may_be_known => return observed,
+                Confirmation::NotReproduced => {}
+            }
+        }
+        self.journal().unrecovered += 1;
+        observed
+    }
+
+    /// Counts a case, and keeps it if it is a new finding.
+    fn record(&self, position: Option<u64>, findings: Vec<Finding>, observed: &mut Observation) {
+        let nodes = observed.case.spec.nodes;
+        let lines =
+            observed.run.as_ref().map(|run| suspicious::in_run(run, nodes)).unwrap_or_default();
+        let journal = &mut *self.journal();
+        match journal.tally.cases == 0 && observed.steps.is_empty() {
+            true => journal.suspicious_lines.usual = lines.into_keys().collect(),
+            false => journal.suspicious_lines.add(lines, || observed.keep(&self.runner.directory)),
+        }
+        journal.position = journal.position.max(position.map_or(0, |position| position + 1));
+        journal.count_case(observed, &self.runner.directory);
+        self.hunt.strategy.observe(observed, &mut journal.knowledge);
+        for text in &observed.crash_states.limits {
+            journal.add_warning(Reason::DiskLimit, text);
+        }
+        if let Some(why) = observed
+            .crash_states
+            .doubt
+            .as_ref()
+            .filter(|_| !journal.coded_warnings().has(Reason::CrashStates))
+        {
+            journal.add_warning(
+                Reason::CrashStates,
+                &format!("some crash states have no verdict: {why}"),
+            );
+        }
+        for text in &observed.events.setup_warnings {
+            journal.add_warning(observed.warnings.code_of(text), text);
+        }
+        self.add_findings(journal, position.unwrap_or(0), findings);
+        if !self.is_in_memory {
+            self.save(journal);
+        }
+    }
+
+    /// Runs a finding without a run once more, into the store. It is a finding even if that fails.
+    fn store_run(&self, finding: &mut Finding) {
+        let is_wanted =
+            finding.run.is_none() && finding.number <= STORED_MAX && finding.checker != PANIC;
+        let Some(store) = self.hunt.store.filter(|_| is_wanted) else { return };
+        let name = self.runner.directory.file_name().unwrap_or_default().display();
+        let origin = format!("hunt {name}, case {}", finding.index);
+        let stored = CaseDraft::parse(finding.words.iter().skip(2))
+            .and_then(CaseDraft::resolve)
+            .and_then(|mut case| {
+                case.spec.check_budget = STORED_CHECK_BUDGET;
+                keep(&case, store, &origin, true, None)
+            });
+        let failures = match stored {
+            Ok(stored) if stored.ending == Ending::Invalid => {
+                finding.run = stored.failures.is_empty().then(|| stored.run.name());
+                stored.failures
+            }
+            Ok(_) => vec![Failure::Nothing("the violation did not occur again".to_owned())],
+            Err(failure) => vec![failure],
+        };
+        finding.damage = failures.iter().map(|it| it.to_string().replace('\n', "; ")).collect();
+    }
+}

@@ -1,0 +1,244 @@
+//! A finding as users commit it, and which failures it excuses once they have accepted it. Pure.
+
+use super::finding::Finding;
+use super::observation::Observation;
+use super::rate::{PASSES_MIN, Rate};
+use super::symptom::{Cause, Symptom, can_trigger};
+use crate::config::PartialSpec;
+use crate::exit::Failure;
+use crate::run::executor::outcome::CaseOutcome;
+use crate::terminal::shell;
+use checkers::signature::Signature;
+use serde::{Deserialize, Serialize};
+use targets::events::Event;
+
+/// The hunt decides what is tested and where, and an entry only how.
+const HUNT_SETTINGS: [&str; 16] = [
+    "target",
+    "antithesis",
+    "on",
+    "compose",
+    "services",
+    "fabric",
+    "link_delay",
+    "sync_delay",
+    "bug",
+    "faults",
+    "store",
+    "progress",
+    "json",
+    "events",
+    "stop_on",
+    "restart_crashed",
+];
+
+/// A `[[finding]]` of a file.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+#[doc(hidden)]
+pub struct KnownFinding {
+    pub name: String,
+    pub title: Option<String>,
+    /// The name of the system, and how the command line named it.
+    pub(super) system: Option<String>,
+    pub target: Option<String>,
+    pub(super) check: String,
+    /// What earlier releases had in place of a signature.
+    pub(super) message: Option<String>,
+    pub(super) signature: Option<Signature>,
+    pub(super) causes: Vec<ListedCause>,
+    /// Stronger forms of its causes under which it is accepted too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) also_under: Vec<ListedCause>,
+    #[serde(default)]
+    pub(super) flags: String,
+    #[serde(default)]
+    pub(super) scenario: Vec<String>,
+    #[serde(default)]
+    pub rate: Rate,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub(super) struct ListedCause {
+    pub(super) fault: String,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    most_nodes: bool,
+    event: Option<Event>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    while_starting: bool,
+}
+
+impl ListedCause {
+    fn of(cause: &Cause) -> Self {
+        let (event, while_starting) = cause.event.clone().unzip();
+        Self {
+            fault: cause.class.clone(),
+            most_nodes: cause.hits_most,
+            event,
+            while_starting: while_starting == Some(true),
+        }
+    }
+
+    fn to_cause(&self) -> Cause {
+        Cause {
+            event: self.event.clone().map(|event| (event, self.while_starting)),
+            ..Cause::new(&self.fault, self.most_nodes)
+        }
+    }
+}
+
+/// An entry, and what the runs of its scenario have shown in this hunt.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Listed {
+    pub(super) entry: KnownFinding,
+    pub(super) runs: usize,
+    /// The runs that were conclusive, and did not have its symptom.
+    pub(super) passes: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum KnownStatus {
+    Occurs,
+    NoLongerOccurs,
+    NotSeen,
+}
+
+impl Listed {
+    pub(super) fn new(entry: KnownFinding) -> Self {
+        Self { entry, runs: 0, passes: 0 }
+    }
+
+    pub(super) fn has_passed_enough(&self) -> bool {
+        self.entry.rate.passes_needed().is_some_and(|needed| self.passes >= needed)
+    }
+
+    /// It gives up once runs that do not pass are the majority, beyond the first few.
+    pub(super) fn needs_another_run(&self) -> bool {
+        self.passes < self.entry.rate.passes_needed().unwrap_or(PASSES_MIN)
+            && self.runs < 2 * self.passes + PASSES_MIN / 2
+    }
+}
+
+impl KnownFinding {
+    /// The entry that accepts this finding of a system.
+    pub(super) fn of(finding: &Finding, system: &str) -> Self {
+        let Symptom { check, crash, signature } = finding.symptom.clone();
+        let words = if finding.scenario.is_empty() { &finding.words } else { &finding.command };
+        let causes = Vec::from_iter(finding.causes.iter().map(ListedCause::of));
+        let stronger =
+            finding.faults_of_cases.iter().filter(|it| it.exceeds(&finding.causes).is_some());
+        Self {
+            name: format!("{}-{}", finding.symptom.identifier(system), short_hash(&causes)),
+            title: Some(finding.title()),
+            system: Some(system.to_owned()),
+            target: words.get(2).cloned(),
+            check,
+            message: crash.filter(|_| signature.is_none()),
+            signature: signature.map(|it| Signature { may_be_lost: false, ..it }),
+            causes,
+            also_under: stronger.map(ListedCause::of).collect(),
+            flags: shell::command(words.get(3..).unwrap_or_default()),
+            scenario: finding.scenario.clone(),
+            rate: finding.rate,
+        }
+    }
+
+    pub(super) fn symptom(&self) -> Symptom {
+        let of_crash = self.signature.as_ref().and_then(|it| it.exit.clone());
+        Symptom {
+            check: self.check.clone(),
+            crash: self.message.clone().or(of_crash),
+            signature: self.signature.clone(),
+        }
+    }
+
+    pub(super) fn causes(&self) -> Vec<Cause> {
+        self.causes.iter().map(ListedCause::to_cause).collect()
+    }
+
+    /// The faults whose stronger forms it does not excuse.
+    pub(super) fn strongest_faults(&self) -> Vec<Cause> {
+        self.causes.iter().chain(&self.also_under).map(ListedCause::to_cause).collect()
+    }
+
+    /// Whether a finding has its signature, and faults that can have triggered it.
+    pub(super) fn may_explain(&self, finding: &Finding) -> bool {
+        self.symptom().covers(&finding.symptom)
+            && can_trigger(&self.causes(), &finding.symptom, &finding.causes)
+    }
+
+    /// Whether, in addition, no stronger or other fault of the finding can be its cause.
+    pub(super) fn excuses(&self, finding: &Finding) -> bool {
+        let accepted = self.strongest_faults();
+        let is_harmless = |fault: &Cause| match finding.is_identified() {
+            true => fault.exceeds(&accepted).is_none(),
+            false => accepted.iter().any(|it| fault.is_within(it)),
+        };
+        self.may_explain(finding) && finding.causes.iter().all(is_harmless)
+    }
+
+    /// Whether a run has this bug, even if an edit has moved its line or another node has shown it.
+    pub(super) fn occurs_in(&self, observed: &Observation) -> Option<Symptom> {
+        let blur = |mut symptom: Symptom| {
+            if let Some(signature) = &mut symptom.signature {
+                signature.role = None;
+                signature.frames.iter_mut().for_each(|it| it.retain(|c| !c.is_ascii_digit()));
+            }
+            symptom
+        };
+        let own = blur(self.symptom());
+        let of_panic = || {
+            Some(Finding::of_outcome(&observed.tried.outcome, "")?.symptom)
+                .filter(|it| it.signature.is_some())
+        };
+        observed.symptoms().into_iter().chain(of_panic()).find(|it| own.is_like(&blur(it.clone())))
+    }
+
+    /// Whether a run of its scenario had all of its faults, and was checked to its end without it.
+    pub(super) fn has_passed_in(&self, observed: &Observation) -> bool {
+        (observed.tried.outcome == CaseOutcome::Valid || observed.has_otherwise_passed())
+            && match observed.case.spec.crash_states {
+                Some(_) => {
+                    !observed.tried.faults.is_empty() && observed.crash_states.doubt.is_none()
+                }
+                None => observed.steps.len() >= self.causes.len(),
+            }
+            && self.occurs_in(observed).is_none()
+    }
+
+    /// The settings of a run that shows it, if it has any.
+    pub fn all_settings(&self) -> Result<Option<PartialSpec>, Failure> {
+        let unquoted = || Failure::Usage("`flags` has an unclosed quote".to_owned());
+        let mut flags = PartialSpec::parse(shlex::split(&self.flags).ok_or_else(unquoted)?)?;
+        if !self.scenario.is_empty() {
+            flags.scenario = Some(Some(self.scenario.join("\n") + "\n"));
+            flags.faults.get_or_insert_with(|| vec!["none".to_owned()]);
+        }
+        Ok(flags.faults.is_some().then_some(flags))
+    }
+
+    /// The same without what a hunt decides, if it has a scenario.
+    pub fn settings(&self) -> Result<Option<PartialSpec>, Failure> {
+        Ok(self.all_settings()?.filter(|_| !self.scenario.is_empty()).map(|given| {
+            let names = given.names();
+            PartialSpec::select(given.complete(), |it| {
+                names.contains(&it) && !HUNT_SETTINGS.contains(&it)
+            })
+        }))
+    }
+}
+
+impl Symptom {
+    /// `lost-3fa2c1`, which is the same in every hunt of the system.
+    pub(super) fn identifier(&self, system: &str) -> String {
+        let signature = Signature { may_be_lost: false, ..self.signature() };
+        let anomaly = serde_json::json!(signature.anomaly);
+        format!("{}-{}", anomaly.as_str().unwrap_or_default(), short_hash(&(system, signature)))
+    }
+}
+
+fn short_hash(value: &impl Serialize) -> String {
+    format!("{:06x}", crc32fast::hash(&serde_json::to_vec(value).unwrap_or_default()) >> 8)
+}

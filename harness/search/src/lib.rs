@@ -1,0 +1,66 @@
+//! Searches for failing cases, and minimizes them.
+//!
+//! ```text
+//!   strategy --case--> runner --observation--+--> strategy
+//!                                            '--> journal --> shrink --> summary, merge
+//! ```
+//!
+//! [`hunt`] is the same loop for every system and environment.
+
+#![allow(missing_debug_implementations, reason = "for types that only inner crates share")]
+#![warn(clippy::print_stdout, clippy::print_stderr)]
+
+mod capacity;
+mod confirm;
+pub mod corpus_directory;
+mod coverage;
+mod crash_site;
+mod crash_violations;
+pub mod directory;
+mod earlier_findings;
+pub mod explain;
+mod features;
+pub mod finding;
+mod finding_record;
+mod grouping;
+pub mod hunt;
+pub mod journal;
+pub mod known;
+pub mod known_file;
+pub mod matrix;
+pub mod matrix_coverage;
+pub mod merge;
+pub mod migrate;
+pub mod observation;
+pub mod pool;
+pub mod profile;
+mod rate;
+mod recipe;
+mod relative_targets;
+pub mod reported;
+pub mod runner;
+mod scope;
+pub mod verify;
+pub use harness_config::shard;
+pub mod shrink;
+pub mod strategies;
+mod subject;
+pub mod summary;
+mod suspicious;
+mod symptom;
+pub mod tally;
+mod triage;
+mod violations;
+mod workers;
+
+// What the modules of this crate import through `crate::`.
+use crate as search;
+use harness_case::{backends, case};
+use harness_config::{config, exit, terminal};
+use harness_run::{run, verdict};
+use harness_store as store;
+
+pub use capacity::{Capacity, Purpose};
+
+#[cfg(test)]
+harness_config::define_version!("test");

@@ -1,0 +1,105 @@
+//! Decides whether a violation that resembles an earlier finding is a different bug.
+
+use super::observation::Observation;
+use super::runner::{AttemptError, Runner};
+use super::symptom::{Cause, Symptom, rarest};
+use crate::run::executor::outcome::CaseOutcome;
+use crate::verdict::injected::TimedStep;
+use nemesis::registry::Verb;
+
+const REPETITIONS: u64 = 2;
+
+/// A simulated repetition is the same each time, unless its steps are moved.
+const SHIFT_MS: u64 = 37;
+
+pub(super) enum Triage {
+    /// The case does not fail without the suspected causes.
+    Attributed,
+    /// This run has failed without them.
+    Different(Box<Observation>),
+    Undecided,
+}
+
+/// Repeats a case without a cause of each suspected finding; the caller has a slot. If the result
+/// `decides_verdict`, the deadline does not end the repetitions.
+pub(super) fn triage(
+    runner: &Runner<'_>,
+    (observed, symptom): (&Observation, &Symptom),
+    suspects: &[Vec<Cause>],
+    decides_verdict: bool,
+) -> Triage {
+    let mut recipe = observed.recipe();
+    let removed = Vec::from_iter(suspects.iter().filter_map(|causes| rarest(causes)));
+    let is_suspected = |fault: Cause| {
+        removed
+            .iter()
+            .any(|it| fault.includes(it) || !symptom.anomaly().is_damage() && fault.is_within(it))
+    };
+    recipe.steps.retain(|step| !is_suspected(Cause::of(step)));
+    // Nothing can be removed from a crash state, or for a finding that needs no fault.
+    if recipe.steps.is_empty() || recipe.is_rewound() || removed.len() < suspects.len() {
+        return Triage::Attributed;
+    }
+    recipe.skips_missing_events = true;
+    let mut result = Triage::Undecided;
+    for number in 0..REPETITIONS {
+        recipe.shift_ms = number * SHIFT_MS;
+        let Ok(case) = recipe.spec() else { break };
+        let repeated = match decides_verdict {
+            true => runner.repeat_to_the_end(&case),
+            false => runner.repeat(&case, &|| false),
+        };
+        match repeated {
+            Ok(mut observed) => {
+                if observed.focus_on(symptom) {
+                    return Triage::Different(Box::new(observed));
+                } else if observed.tried.outcome == CaseOutcome::Valid
+                    || observed.has_otherwise_passed()
+                {
+                    result = Triage::Attributed;
+                }
+            }
+            Err(AttemptError::Interrupted) => return Triage::Undecided,
+            Err(_) => {}
+        }
+    }
+    result
+}
+
+/// Repeats a case with no stronger faults than the accepted ones, and gives a run that has the
+/// symptom even so; the caller has a slot.
+pub(super) fn repeat_with_weaker_faults(
+    runner: &Runner<'_>,
+    (observed, symptom): (&Observation, &Symptom),
+    accepted: &[Cause],
+) -> Option<Observation> {
+    let mut recipe = observed.recipe();
+    recipe
+        .steps
+        .retain_mut(|step| Cause::of(step).exceeds(accepted).is_none_or(|it| weaken(step, it)));
+    (recipe.steps != observed.steps).then_some(())?;
+    (recipe.options.spec.crash_states, recipe.skips_missing_events) = (None, true);
+    (0..REPETITIONS).find_map(|number| {
+        recipe.shift_ms = number * SHIFT_MS;
+        let mut repeated = runner.repeat_to_the_end(&recipe.spec().ok()?).ok()?;
+        repeated.focus_on(symptom).then_some(repeated)
+    })
+}
+
+/// Gives a step the class and the reach of a cause, and says whether that is possible.
+fn weaken(step: &mut TimedStep, cause: &Cause) -> bool {
+    let verbs = [Verb::KILL, Verb::POWER_OFF, Verb::PAUSE];
+    let Some(verb) = verbs.iter().find(|it| it.name == cause.class) else { return false };
+    (step.fault, step.hits_most) = (verb.name.to_owned(), cause.hits_most);
+    while step.victims.len() > 1 && !cause.hits_most {
+        step.victims.pop_last();
+    }
+    step.words = (
+        format!("{} {}", verb.word, Vec::from_iter(step.victims.clone()).join(", ")),
+        String::new(),
+    );
+    if let Some(trigger) = &mut step.trigger {
+        trigger.action = format!("{}{}", verb.word, if cause.hits_most { " all" } else { "" });
+    }
+    true
+}

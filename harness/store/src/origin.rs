@@ -1,0 +1,48 @@
+//! Where a result was made: the commit, the CI job and the machine.
+
+use std::fs;
+use std::path::PathBuf;
+
+/// The names under which a run's settings say what was tested.
+#[doc(hidden)]
+pub const COMMIT: &str = "commit";
+#[doc(hidden)]
+pub const BUILD: &str = "build under test";
+
+/// By what it is called, the variables that CI servers set: GitHub, GitLab, Jenkins.
+const VARIABLES: [(&str, &[&str]); 2] = [
+    (COMMIT, &["GITHUB_SHA", "CI_COMMIT_SHA", "GIT_COMMIT"]),
+    ("job", &["GITHUB_JOB", "CI_JOB_NAME", "JOB_NAME"]),
+];
+
+/// The commit, the job and the machine, those that are known.
+pub fn known() -> Vec<(String, String)> {
+    let of_server = VARIABLES.iter().filter_map(|(name, variables)| {
+        let text = variables.iter().find_map(|variable| std::env::var(variable).ok());
+        let text = text.or_else(|| (*name == COMMIT).then(checked_out_commit)?)?;
+        Some(((*name).to_owned(), text))
+    });
+    let host = fs::read_to_string("/proc/sys/kernel/hostname").ok();
+    let host = host.map(|host| ("host".to_owned(), host.trim().to_owned()));
+    of_server.chain(host).filter(|(_, text)| !text.is_empty()).collect()
+}
+
+/// The commit of the repository around the current directory. It reads Git's files, because the
+/// controller's container has no Git, and a hunt would start it for every case.
+fn checked_out_commit() -> Option<String> {
+    let read = |path: PathBuf| Some(fs::read_to_string(path).ok()?.trim().to_owned());
+    let here = std::env::current_dir().ok()?;
+    let root = here.ancestors().find(|directory| directory.join(".git").exists())?;
+    let link = read(root.join(".git")).unwrap_or_default();
+    let own = root.join(link.strip_prefix("gitdir: ").unwrap_or(".git"));
+    let (head, common) =
+        (read(own.join("HEAD"))?, own.join(read(own.join("commondir")).unwrap_or_default()));
+    let commit = match head.strip_prefix("ref: ") {
+        None => head,
+        Some(branch) => read(common.join(branch)).or_else(|| {
+            let packed = read(common.join("packed-refs"))?;
+            packed.lines().find_map(|it| Some(it.strip_suffix(branch)?.strip_suffix(' ')?.into()))
+        })?,
+    };
+    commit.bytes().all(|it| it.is_ascii_hexdigit()).then_some(commit)
+}

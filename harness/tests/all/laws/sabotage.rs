@@ -1,0 +1,319 @@
+//! Breaks any simulated system from the outside, from its first kill on.
+//!
+//! A second instance of the system, the shadow, gets a copy of the updates, with some left out or
+//! repeated. Requests then go to it, so the sabotage needs no knowledge of what they mean.
+
+use checkers::history::trace::Trace;
+use checkers::history::{Datum, Op, Outcome};
+use serde_json::{Value, json};
+use std::cell::Cell;
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+use targets::catalogue::{Interface, Target};
+use targets::environment::{
+    Capabilities, Environment, EnvironmentError, LinkCounters, LinkSeen, NodeNews, ProcessSeen,
+};
+use targets::links::{Endpoint, LinkMatrix, NodeId};
+use targets::node::{NodeConfig, NodeError};
+use targets::remote_client::Language;
+use targets::sim::{Advanced, Completion, Simulation};
+use targets::system::{Draw, Setup, SetupError, SimulationSpec, System};
+use workloads::catalogue::Workload;
+
+/// The shadow misses or repeats the updates among so many first operations.
+const AFFECTED_OPERATIONS: usize = 40;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Sabotage {
+    None,
+    /// The node that was killed refuses every request.
+    StopsServing,
+    /// The same, for a node that was still starting during the baseline.
+    StartsLateAndStops,
+    /// Every request is refused while that node is down.
+    NeedsEveryNode,
+    /// That node answers reads from its first state.
+    Freezes,
+    /// Early updates are gone.
+    Forgets,
+    /// Early updates are there twice.
+    Repeats,
+    /// The subscriptions that were open deliver nothing more.
+    StopsDelivering,
+}
+
+thread_local! {
+    static HAS_STRUCK: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Whether the last run gave its sabotage something to break. A very short one may have no update.
+pub(super) fn take_has_struck() -> bool {
+    HAS_STRUCK.take()
+}
+
+impl Sabotage {
+    pub(super) const ALL: [Self; 8] = [
+        Self::None,
+        Self::StopsServing,
+        Self::StartsLateAndStops,
+        Self::NeedsEveryNode,
+        Self::Freezes,
+        Self::Forgets,
+        Self::Repeats,
+        Self::StopsDelivering,
+    ];
+
+    /// Whether it breaks what the workload checks.
+    pub(super) fn applies_to(self, target: &Target, workload: &Workload) -> bool {
+        use Interface::{Bank, Counter, Ids, Lock, Log, Queue};
+        match self {
+            Self::None | Self::StopsServing => true,
+            // The others have too few reads to show that it has started.
+            Self::StartsLateAndStops => workload.name == "register",
+            Self::NeedsEveryNode => target.system.majority_serves(),
+            // A queue is drained, and a generator of ids has no reads.
+            Self::Freezes => !matches!(workload.interface, Ids | Queue),
+            // Locks expire, and ids may be unique without any state.
+            Self::Forgets => !matches!(workload.interface, Lock | Ids),
+            // The other updates are idempotent.
+            Self::Repeats => {
+                matches!(workload.interface, Bank | Counter | Log | Queue)
+                    || workload.name == "list-append"
+            }
+            Self::StopsDelivering => workload.uses_revisions(),
+        }
+    }
+
+    pub(super) fn around(
+        self,
+        target: &'static Target,
+        workload: &'static Workload,
+    ) -> &'static Target {
+        let system =
+            Box::leak(Box::new(Sabotaged { sabotage: self, system: target.system, workload }));
+        Box::leak(Box::new(Target { system, ..*target }))
+    }
+}
+
+/// Implements methods by calling those of a field.
+macro_rules! forward {
+    ($field:ident: $(
+        fn $name:ident($receiver:ty $(, $argument:ident: $type:ty)*) -> $result:ty;
+    )*) => {
+        $(fn $name(self: $receiver $(, $argument: $type)*) -> $result {
+            self.$field.$name($($argument),*)
+        })*
+    };
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Sabotaged {
+    sabotage: Sabotage,
+    system: &'static dyn System,
+    workload: &'static Workload,
+}
+
+impl System for Sabotaged {
+    forward! { system:
+        fn survives(&Self) -> &'static [&'static str];
+        fn configure(&Self, setup: &Setup<'_>) -> Result<Value, SetupError>;
+        fn election_ms(&Self, config: &Value) -> u64;
+        fn majority_serves(&Self) -> bool;
+        fn draw(&Self, draw: &Draw<'_>) -> Vec<(&'static str, String)>;
+        fn relies_on_clocks(&Self, option: &dyn Fn(&str) -> Option<String>) -> bool;
+        fn changes_members(&Self) -> bool;
+        fn language(&Self, interface: Interface) -> Box<dyn Language>;
+        fn run(&Self, file: &std::path::Path, config: NodeConfig) -> Result<(), NodeError>;
+    }
+
+    fn has(&self, f: &str) -> bool {
+        !self.workload.uses_revisions() || !self.workload.does_without(f)
+    }
+
+    fn simulate(&self, spec: SimulationSpec) -> Result<Box<dyn Simulation>, serde_json::Error> {
+        let mut shadow = self.system.simulate(spec.clone())?;
+        (0..spec.nodes).for_each(|node| _ = shadow.start(NodeId(node)).unwrap());
+        while shadow.advance(3_000_000_000) != Advanced::Time {
+            shadow.news();
+        }
+        let world = self.system.simulate(spec)?;
+        Ok(Box::new(World { of: *self, world, shadow, state: State::default() }))
+    }
+}
+
+struct World {
+    of: Sabotaged,
+    world: Box<dyn Simulation>,
+    shadow: Box<dyn Simulation>,
+    state: State,
+}
+
+#[derive(Default)]
+struct State {
+    victim: Option<NodeId>,
+    is_victim_down: bool,
+    has_started: bool,
+    operations: usize,
+    running: BTreeMap<u32, (NodeId, Op)>,
+    answered: VecDeque<Completion>,
+    /// No bundled system has revisions, so these are the changes of the system and of its shadow.
+    changes: [Vec<Op>; 2],
+    /// By client: the poll that continues a subscription from before the kill.
+    subscriptions: BTreeMap<u32, Op>,
+}
+
+fn answer_with_revisions(changes: &mut Vec<Op>, op: &Op) -> Option<Outcome> {
+    let of_key = (1_i64..).zip(&*changes).filter(|(_, put)| put.key == op.key);
+    let events = of_key.map(|(revision, put)| (revision, put.value.to_json()));
+    Some(Outcome::Ok(Datum::from_json(match (op.f, &op.value) {
+        ("get", _) => json!(events.last().unwrap_or_default()),
+        ("watch", Datum::Int(from)) => json!(Vec::from_iter(events.filter(|it| it.0 >= *from))),
+        ("put", _) => {
+            changes.push(op.clone());
+            json!(changes.len())
+        }
+        _ => return None,
+    })))
+}
+
+impl World {
+    fn is_update(&self, op: &Op) -> bool {
+        let steps = op.value.to_string();
+        !self.of.workload.looks.contains(&op.f)
+            || steps.contains("append")
+            || steps.contains("\"w\"")
+    }
+
+    fn ask_shadow(&mut self, client: u32, node: NodeId, op: &Op) -> Outcome {
+        if let Some(outcome) = answer_with_revisions(&mut self.state.changes[1], op) {
+            return outcome;
+        }
+        self.shadow.invoke(client, node, op);
+        loop {
+            match self.shadow.advance(u64::MAX) {
+                Advanced::Completed(completion) => return completion.outcome,
+                _ => drop(self.shadow.news()),
+            }
+        }
+    }
+
+    /// The answer to a request that does not reach the correct system.
+    fn intercept(&mut self, client: u32, node: NodeId, op: &Op) -> Option<Outcome> {
+        let refusal = Outcome::Fail("unavailable".into());
+        if self.of.sabotage == Sabotage::StartsLateAndStops && node == NodeId(2) {
+            // The baseline only reads, so the first update comes after it.
+            self.state.has_started |= self.is_update(op);
+            return (!self.state.has_started || self.state.victim.is_some()).then_some(refusal);
+        }
+        let is_victim = self.state.victim? == node;
+        match self.of.sabotage {
+            Sabotage::StopsServing if is_victim => Some(refusal),
+            Sabotage::NeedsEveryNode if self.state.is_victim_down => Some(refusal),
+            Sabotage::Freezes if is_victim && !self.is_update(op) => {
+                Some(self.ask_shadow(client, node, op))
+            }
+            Sabotage::Forgets | Sabotage::Repeats => Some(self.ask_shadow(client, node, op)),
+            Sabotage::StopsDelivering if self.state.subscriptions.get(&client) == Some(op) => {
+                Some(Outcome::Ok(Datum::from_json(json!([]))))
+            }
+            _ => None,
+        }
+    }
+
+    /// Sees an operation that the correct system has acknowledged.
+    fn observe(&mut self, client: u32, node: NodeId, op: &Op, result: &Datum) {
+        // In the shadow, this dequeue could take the element that the sabotage has left over.
+        if op.f == "dequeue" && *result == Datum::Nil {
+            return;
+        }
+        // A forgotten enqueue may be delivered before the kill, so a queue forgets its dequeues.
+        let is_update = match (self.of.workload.interface, self.of.sabotage) {
+            (Interface::Queue, Sabotage::Forgets) => op.f == "dequeue",
+            (Interface::Queue, _) => op.f == "enqueue",
+            _ => self.is_update(op),
+        };
+        self.state.operations += 1;
+        let is_affected = is_update && self.state.operations <= AFFECTED_OPERATIONS;
+        let (copies, strikes) = match self.of.sabotage {
+            // Without any vote the shadow commits, which only an abort contradicts.
+            Sabotage::Forgets | Sabotage::Freezes
+                if self.of.workload.interface == Interface::Commit =>
+            {
+                (0, result.to_string().contains("abort"))
+            }
+            Sabotage::Forgets => (usize::from(!is_affected), is_affected),
+            Sabotage::Repeats => (1 + usize::from(is_affected), is_affected),
+            Sabotage::Freezes => (0, self.is_update(op)),
+            Sabotage::StopsDelivering => {
+                let is_watched = self.state.subscriptions.values().any(|it| it.key == op.key);
+                (0, self.state.victim.is_some() && op.f == "put" && is_watched)
+            }
+            _ => (0, true),
+        };
+        HAS_STRUCK.set(HAS_STRUCK.get() || strikes);
+        (0..copies).for_each(|_| drop(self.ask_shadow(client, node, op)));
+        if op.f == "watch" && self.state.victim.is_none() {
+            let next =
+                result.to_json().as_array().unwrap().last().map(|it| it[0].as_i64().unwrap() + 1);
+            let value = next.map_or(op.value.clone(), Datum::Int);
+            self.state.subscriptions.insert(client, Op { value, ..op.clone() });
+        }
+    }
+}
+
+impl Simulation for World {
+    forward! { world:
+        fn now_ns(&Self) -> u64;
+        fn places(&Self) -> Vec<(String, u64)>;
+        fn keep_trace(&mut Self, window_ns: (u64, u64)) -> ();
+        fn take_trace(&mut Self) -> Option<Trace>;
+    }
+
+    fn invoke(&mut self, client: u32, node: NodeId, op: &Op) {
+        let outcome = self.intercept(client, node, op).or_else(|| {
+            self.state.running.insert(client, (node, op.clone()));
+            answer_with_revisions(&mut self.state.changes[0], op)
+        });
+        match outcome {
+            Some(outcome) => self.state.answered.push_back(Completion { client, outcome }),
+            None => self.world.invoke(client, node, op),
+        }
+    }
+
+    fn advance(&mut self, until_ns: u64) -> Advanced {
+        let answered = self.state.answered.pop_front();
+        let advanced = answered.map_or_else(|| self.world.advance(until_ns), Advanced::Completed);
+        if let Advanced::Completed(Completion { client, outcome }) = &advanced
+            && let Some((node, op)) = self.state.running.remove(client)
+            && let Outcome::Ok(result) = outcome
+        {
+            self.observe(*client, node, &op, result);
+        }
+        advanced
+    }
+}
+
+impl Environment for World {
+    forward! { world:
+        fn nodes(&Self) -> u8;
+        fn capabilities(&Self) -> Capabilities;
+        fn is_in_real_time(&Self) -> bool;
+        fn pause(&mut Self, node: NodeId) -> Result<ProcessSeen, EnvironmentError>;
+        fn resume(&mut Self, node: NodeId) -> Result<ProcessSeen, EnvironmentError>;
+        fn set_links(&mut Self, matrix: &LinkMatrix) -> Result<(), EnvironmentError>;
+        fn probe_links(&mut Self, count: u32, wait: Duration)
+            -> Result<Vec<LinkSeen>, EnvironmentError>;
+        fn link_counters(&Self, from: Endpoint, to: Endpoint) -> LinkCounters;
+        fn news(&mut Self) -> Vec<NodeNews>;
+    }
+
+    fn start(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {
+        self.state.is_victim_down = false;
+        self.world.start(node)
+    }
+
+    fn kill(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {
+        (self.state.victim, self.state.is_victim_down) = (Some(node), true);
+        self.world.kill(node)
+    }
+}

@@ -1,0 +1,130 @@
+//! The laws for what only programs have: retries, crash states, logs, and services.
+
+use super::{assert_none, check_exports, pairs_of, seeds};
+use crate::events::crash_store;
+use crate::support::machine::require_python_servers;
+use crate::support::tribunal;
+use crate::your_system::SERVERS;
+use std::fs;
+use tempfile::TempDir;
+
+/// In virtual time, deadlines and quiet periods take no time.
+const ON: &str = if cfg!(target_arch = "x86_64") { "--on=sim" } else { "--on=local" };
+
+const REGISTERS: &str = "read = { send = 'POST /{key}', ok = { 200 = '{body}', 404 = 'nil' } }\n\
+    write = { send = 'POST /{key}/{value}', ok = 200 }";
+const SERVICE: &str = "submit = { send = 'POST /{value}/1', ok = 200 }\n[effects]\n\
+    request = 'POST /all'\non = 'n1'\n[checks]\nduplicates-within = '1s'";
+
+fn run(directory: &TempDir, line: &str) -> (i32, String) {
+    let words = shlex::split(line).unwrap();
+    let (code, said) =
+        tribunal(directory.path(), &Vec::from_iter(words.iter().map(String::as_str)));
+    (code, Vec::from_iter(said.split_whitespace().filter(|word| *word != "│")).join(" "))
+}
+
+fn describe(client: &str, bug: &str) -> Option<TempDir> {
+    let directory = require_python_servers().then(|| tempfile::tempdir().unwrap())?;
+    fs::copy(format!("{SERVERS}/latent.py"), directory.path().join("latent.py")).unwrap();
+    let system = format!(
+        "[system]\nname = 'latent'\nstart = 'python3 -S latent.py {bug} {{data}} {{ip}} {{nodes.n1:{{ip}}}}'\n\
+         [test]\nrate = 30\n[client]\nhttp = 'http://{{ip}}:8080'\n{client}"
+    );
+    fs::write(directory.path().join("tribunal.toml"), system).unwrap();
+    Some(directory)
+}
+
+#[test]
+fn a_correct_program_is_never_invalid_under_pairs_of_options() {
+    const RETRIES: &str = "--faults late-replies --fault-interval 500ms";
+    let options = [
+        RETRIES,
+        "--crash-states 8",
+        "--idle-rate 1",
+        "--scenario 'stall-threads for 2s; wait 2s; audit restart'",
+        "--op-timeout 2ms",
+    ];
+    let mut breaches = Vec::new();
+    for (seed, pair) in
+        seeds().flat_map(|seed| pairs_of(&options).into_iter().map(move |it| (seed, it)))
+    {
+        let Some(store) = crash_store("none") else { return };
+        let file = store.path().join("tribunal.toml");
+        let system =
+            fs::read_to_string(&file).unwrap().replace("[client]\n", "[client]\nretry = 3\n");
+        fs::write(file, system).unwrap();
+        let line = format!("run {ON} --seed {seed} --time 5s --rate 60 {}", pair.join(" "));
+        let (code, said) = run(&store, &line);
+        // Crash states are recorded without faults.
+        let is_refused = code == 64 && said.contains("--crash-states");
+        breaches
+            .extend((![0, 2].contains(&code) && !is_refused).then(|| format!("{line}: {said}")));
+    }
+    assert_none(&breaches);
+}
+
+#[test]
+fn bugs_that_leave_no_evidence_by_chance_do_not_pass() {
+    for (client, bug, steps, code, text) in [
+        (
+            REGISTERS,
+            "none",
+            "kill n3; audit quorum; audit restart; audit quiet",
+            0,
+            "majority valid",
+        ),
+        (REGISTERS, "handled", "audit restart", 0, "0 crashes"),
+        (REGISTERS, "thread", "audit restart", 1, "ZeroDivisionError"),
+        (REGISTERS, "timer", "audit restart; audit quiet", 1, "acknowledged writes are missing"),
+        (REGISTERS, "zombie", "kill n3 for 100ms; wait 2s", 1, "n3 answered no read"),
+        (REGISTERS, "none", "pause n1; audit quorum", 1, "only lacked n1"),
+        (SERVICE, "none", "kill n3 for 100ms; wait 2s", 0, "audit valid"),
+        (SERVICE, "zombie", "kill n3 for 100ms; wait 2s", 1, "n3 did not serve"),
+        (SERVICE, "timer", "audit restart; audit quiet", 1, "effect is missing"),
+    ] {
+        let Some(directory) = describe(client, bug) else { return };
+        let checks = "--check majority=true --check recover-within=5s --check converge-within=3s";
+        let said = run(
+            &directory,
+            &format!("run {ON} {checks} --scenario 'wait 400ms; {steps}; wait 1s; end' --time 2m"),
+        );
+        assert!(said.0 == code && said.1.contains(text), "{bug}, {steps}: {said:?}");
+        assert_eq!(run(&directory, "check latest").0, code);
+        if client == SERVICE {
+            let verdict = if bug == "timer" { "invalid" } else { "valid" };
+            assert_eq!(
+                check_exports(directory.path(), "latest", &["--model=effects"], verdict),
+                None
+            );
+        }
+    }
+}
+
+#[test]
+fn a_hunt_finds_a_dead_thread_and_keeps_a_run_of_a_handled_error() {
+    for (bug, code) in [("thread", 1), ("handled", 0)] {
+        let Some(directory) = describe(REGISTERS, bug) else { return };
+        let said = run(
+            &directory,
+            "hunt --nodes 1 --faults kill --seeds 2 --run-time 2s --stop-on violation",
+        );
+        assert!(said.0 == code && said.1.contains("ZeroDivisionError"), "{said:?}");
+        let kept = said.1.split(' ').rfind(|word| word.contains("/runs/")).unwrap();
+        assert!(directory.path().join(kept).exists(), "{said:?}");
+    }
+}
+
+#[test]
+fn an_audit_step_needs_its_claim_and_its_faults() {
+    let directory = tempfile::tempdir().unwrap();
+    for (flags, text) in [
+        ("gossip --scenario 'audit quorum'", "majority = true"),
+        ("raft --nodes 2 --scenario 'audit quorum'", "3 members"),
+        ("raft --check durability=false --scenario 'audit restart'", "durability"),
+        ("raft --faults pause,-kill-all --scenario 'audit restart'", "excludes"),
+        ("raft --scenario 'audit all'", "expected `quorum`"),
+    ] {
+        let said = run(&directory, &format!("run --on sim {flags}"));
+        assert!(said.0 == 64 && said.1.contains(text), "{flags}: {said:?}");
+    }
+}

@@ -1,0 +1,61 @@
+"""latent.py BUG DATA ADDRESS PRIMARY: registers in files on one node, with bugs that begin at a restart."""
+
+import os
+import socket
+import sys
+import threading
+import traceback
+
+bug, data, address, primary = sys.argv[1:]
+os.chdir(data)
+if not os.path.exists("keys"):
+    os.mkdir("keys")
+    bug = "none"
+lock = threading.Lock()
+
+
+def answer(path):
+    key, *value = path.split("/")[1:]
+    if bug == "zombie" or address != primary:
+        return (503 if bug == "zombie" else 307), ""
+    if key == "all":
+        return 200, "\n".join(os.listdir("keys"))
+    if value:
+        with open("new", "w") as file:
+            file.write(value[0])
+        os.rename("new", f"keys/{key}")
+    if not os.path.exists(f"keys/{key}"):
+        return 404, ""
+    with open(f"keys/{key}") as file:
+        return 200, file.read()
+
+
+def serve(connection):
+    try:
+        while request := connection.recv(4096).decode():
+            path = request.split()[1]
+            with lock:
+                status, body = answer(path)
+            headers = f"Location: http://{primary}:8080{path}\r\nContent-Length: {len(body)}"
+            connection.sendall(f"HTTP/1.1 {status} -\r\n{headers}\r\n\r\n{body}".encode())
+    except ConnectionError:
+        pass
+    connection.close()
+
+
+def divide():
+    try:
+        return 1 / 0
+    except ZeroDivisionError:
+        if bug == "thread":
+            raise
+        traceback.print_exc()
+
+
+if bug in ("thread", "handled"):
+    threading.Thread(target=divide).start()
+if bug == "timer":
+    threading.Timer(60, lambda *keys: [os.remove(f"keys/{key}") for key in keys], os.listdir("keys")).start()
+listener = socket.create_server((address, 8080))
+while True:
+    threading.Thread(target=serve, args=listener.accept()[:1]).start()

@@ -1,0 +1,454 @@
+//! A client that asks by HTTP, as a table says.
+//!
+//! ```text
+//!   exchange   a request and its response      headers     `[client.headers]`
+//!   readiness  the request of `ready`          signing     AWS Signature Version 4
+//!   conditions conditional writes
+//!   etcd_gateway, etcd_watch   the requests to etcd that no table can describe
+//! ```
+//!
+//! One connection to each node, one request at a time, nothing sent twice: a library that repeats a
+//! request by itself would let a write take effect when its client has given it up. Only a node of
+//! the cluster is asked, also when an answer says to ask elsewhere.
+
+mod conditions;
+mod etcd_gateway;
+mod etcd_watch;
+mod exchange;
+mod headers;
+mod readiness;
+mod signing;
+
+#[doc(hidden)]
+pub use conditions::IGNORES_IF_NONE_MATCH;
+pub use exchange::BODY_BYTES_MAX;
+pub use headers::{StorableHeaders, storable_headers};
+pub use readiness::HttpProbe;
+
+use super::address::NodeUrl;
+use super::encoding::{self, Encoding};
+use super::request::Operation;
+use super::serves::by_operations;
+use super::tls::Tls;
+use super::{
+    ClientConfig, ClientDriver, ConfigError, Connection, Key, LEADER, REMOVE, check_tls_keys,
+};
+use crate::address_book::AddressBook;
+use crate::client::{AnyClient, Client};
+use crate::external::answer::{Heard, Meaning, Table, oversized, silence};
+use crate::external::description::{Start, without_password};
+use crate::external::seat::Seat;
+use crate::external::template;
+use crate::interfaces::Interface;
+use crate::links::NodeId;
+use crate::remote_client::ClientOptions;
+use crate::tap::Tap;
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD as BASE64;
+use bytes::Bytes;
+use checkers::history::{Datum, Op, Outcome};
+use checkers::integrity::is_unreadable;
+use checkers::watch;
+use conditions::Condition;
+use exchange::{BodyEnd, Failed, Response, Sender, Target};
+use hyper::header::{HeaderMap, HeaderValue, IF_NONE_MATCH};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use tokio::time::{Instant, timeout_at};
+
+/// The statuses that send the same request elsewhere (RFC 9110, sections 15.4.8 and 15.4.9).
+const ELSEWHERE: [u16; 2] = [307, 308];
+
+const KEYS: &[Key] = &[
+    Key::new::<String>("http"),
+    Key::secret::<headers::Templates>("headers").tolerated(),
+    Key::new::<String>("ca").tolerated(),
+    Key::new::<String>("server-name").tolerated(),
+    Key::new::<String>("certificate").tolerated(),
+    Key::new::<String>("key").tolerated(),
+    signing::KEY,
+    signing::CREATE_BUCKET,
+    super::config::RETRY,
+    encoding::KEY_PREFIX,
+    encoding::VALUES,
+    encoding::VALUE_SIZE,
+];
+
+/// The read of etcd's gateway, by which etcd is known however its table was written.
+pub(super) const ETCD_READ: &str = "POST /v3/kv/range";
+pub(super) const OBJECT_READ: &str = "GET /{key}";
+
+pub(super) const DRIVER: Driver = Driver;
+
+#[derive(Debug)]
+pub(super) struct Driver;
+
+impl ClientDriver for Driver {
+    fn name(&self) -> &'static str {
+        "http"
+    }
+
+    fn keys(&self) -> &'static [Key] {
+        KEYS
+    }
+
+    fn check(&self, _: &Start, client: &ClientConfig) -> Result<(), ConfigError> {
+        let http: String = client.get("http").unwrap_or_default();
+        if is_encrypted(client) {
+            check_tls_keys(client, "https")?;
+        } else if !http.starts_with("http://") {
+            return Err(format!("http = {http:?}: expected http://... or https://...").into());
+        } else if client.has("ca") || client.has("certificate") {
+            return Err("ca and certificate apply only to https://...".into());
+        }
+        client.check_requests()
+    }
+
+    fn interface(&self, system: &Start, client: &ClientConfig) -> Result<Interface, ConfigError> {
+        by_operations(system, |f| self.has(client, f))
+    }
+
+    fn has(&self, client: &ClientConfig, function: &str) -> bool {
+        if watch::FUNCTIONS.contains(&function) {
+            return self.finds_leader(client) && etcd_gateway::offers(client, function);
+        }
+        client.request(function).is_some()
+    }
+
+    fn supports_watches(&self) -> bool {
+        true
+    }
+
+    fn key_pattern(&self, client: &ClientConfig, _: Interface) -> Option<String> {
+        let key = format!("{}{{key}}", Encoding::of(client).prefix(""));
+        let read = client.request("read").or(client.requests().next().map(|(_, it)| it))?;
+        // The query may hold a token.
+        let path = read.parts().ok()?.1.split('?').next().filter(|path| path.contains("{key}"));
+        let is_etcd = read.body.as_ref().is_some_and(|body| body.contains("{encode:k{key}}"));
+        Some(path.unwrap_or(if is_etcd { "k{key}" } else { "{key}" }).replace("{key}", &key))
+    }
+
+    fn removes_keys(&self, client: &ClientConfig) -> bool {
+        self.finds_leader(client) || signing::stores_objects(client)
+    }
+
+    fn finds_leader(&self, client: &ClientConfig) -> bool {
+        client.request("read").is_some_and(|read| read.send == ETCD_READ)
+    }
+
+    fn default_port(&self, _: &Start, client: &ClientConfig) -> Option<u16> {
+        Some(if is_encrypted(client) { 443 } else { 80 })
+    }
+
+    fn connect(&self, connection: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {
+        let plan = Arc::new(Plan::new(connection)?);
+        Ok(connection.clients(|| HttpClient::new(Arc::clone(&plan), connection.options)))
+    }
+}
+
+fn is_encrypted(client: &ClientConfig) -> bool {
+    client.get::<String>("http").is_some_and(|http| http.starts_with("https://"))
+}
+
+fn tls_of(folder: &Path, client: &ClientConfig) -> Result<Option<Tls>, ConfigError> {
+    Ok(is_encrypted(client).then(|| Tls::new(folder, client)).transpose()?)
+}
+
+/// What all clients of a run share.
+#[derive(Debug)]
+struct Plan {
+    interface: Interface,
+    tables: Vec<(&'static str, Table, Operation)>,
+    encoding: Encoding,
+    headers: HeaderMap,
+    signer: Option<signing::Signer>,
+    /// Whether it is an object store that claims conditional writes.
+    creates_conditionally: bool,
+    seen: Mutex<conditions::Seen>,
+    /// Where the nodes are; only the port at which each is asked stands below.
+    book: AddressBook,
+    /// The port, and the path before every request's.
+    nodes: Vec<(u16, String)>,
+    /// How connections are encrypted, if they are.
+    tls: Option<Tls>,
+    /// Who wants to read along.
+    tap: Option<Tap>,
+}
+
+impl Plan {
+    fn new(connection: &Connection<'_>) -> Result<Self, ConfigError> {
+        let Connection { folder, client, interface, book, tap, .. } = *connection;
+        let tables = client
+            .operations()
+            .iter()
+            .map(|(f, it)| Ok((*f, Table::new(&it.request)?, it.clone())));
+        let tables = tables.collect::<Result<_, String>>()?;
+        let headers = headers::resolve(client)?;
+        let base = client.get::<String>("http").ok_or("[client] has no http")?;
+        let addresses = book.all();
+        let node = |me| address(&base, Seat::new(me, &addresses));
+        let nodes = (0..addresses.len()).map(node).collect::<Result<_, _>>()?;
+        let (book, tls) = (book.clone(), tls_of(folder, client)?);
+        let (encoding, tap) = (Encoding::of_run(connection), tap.cloned());
+        Ok(Self {
+            interface,
+            tables,
+            encoding,
+            headers,
+            signer: signing::Signer::of(client)?,
+            creates_conditionally: signing::stores_objects(client)
+                && client.request("cas").is_some(),
+            seen: Mutex::default(),
+            book,
+            nodes,
+            tls,
+            tap,
+        })
+    }
+
+    fn table(&self, f: &str) -> Option<(&Table, &Operation)> {
+        self.tables
+            .iter()
+            .find(|table| table.0 == f)
+            .map(|(_, table, operation)| (table, operation))
+    }
+
+    /// The request for an operation. The version comes from the system, so it is escaped.
+    fn fill<'a>(&self, operation: &'a Operation, op: &Op, version: &str) -> Option<Message<'a>> {
+        let fill = |text: &str, version: &str| self.fill_text(text, op, version);
+        let (method, path) = operation.request.parts().ok()?;
+        let quoted = serde_json::Value::from(version).to_string();
+        let body = fill(
+            operation.request.body.as_deref().unwrap_or_default(),
+            &quoted[1..quoted.len() - 1],
+        )?;
+        let path = fill(path, &utf8_percent_encode(version, NON_ALPHANUMERIC).to_string())?;
+        let header = |(name, value): (&String, &String)| {
+            Some((name.parse().ok()?, fill(value, version)?.parse().ok()?))
+        };
+        let headers = operation.headers.iter().map(header).collect::<Option<_>>()?;
+        Some(Message { method, path, headers, body: body.into() })
+    }
+
+    fn fill_text(&self, text: &str, op: &Op, version: &str) -> Option<String> {
+        let plain = |json: &serde_json::Value| {
+            json.as_str().map_or_else(|| json.to_string(), str::to_owned)
+        };
+        let place = |name: &str, argument: Option<&str>| match (name, &op.value) {
+            ("key", _) => op.key.map(|key| format!("{}{key}", self.encoding.prefix(""))),
+            ("value", value) => {
+                let value = self.encoding.argument(op.f, value.to_json());
+                value.pointer(argument.unwrap_or_default()).map(plain)
+            }
+            ("from", Datum::Pair(from, _)) => Some(self.encoding.value(*from)),
+            ("to", Datum::Pair(_, to)) => Some(self.encoding.value(*to)),
+            ("version", _) => Some(version.to_owned()),
+            ("encode", _) => Some(BASE64.encode(self.fill_text(argument?, op, version)?)),
+            _ => headers::environment(name, argument),
+        };
+        template::fill(text, &[], &place).ok()
+    }
+
+    /// The node and path that a response redirects to, if it does.
+    fn redirect(&self, from: &Target, response: &Response) -> Option<Target> {
+        if !ELSEWHERE.contains(&response.status) {
+            return None;
+        }
+        let nodes: Vec<_> = (0..self.nodes.len()).map(|node| self.address(node)).collect();
+        response.redirect(from, &nodes, self.tls.is_some(), &self.headers)
+    }
+
+    fn target(&self, node: usize, path: &str) -> Target {
+        let path = format!("{}{path}", self.nodes[node].1);
+        Target {
+            node,
+            path: if self.signer.is_some() { signing::canonical_path(&path) } else { path },
+        }
+    }
+
+    /// Where a node is asked now.
+    fn address(&self, node: usize) -> SocketAddr {
+        let found = self.book.find(NodeId(node as u8)).expect("there is a port for each node");
+        SocketAddr::new(found.ip(), self.nodes[node].0)
+    }
+}
+
+/// Where a node is asked: its port, and the beginning of every path.
+fn address(base: &str, seat: Seat<'_>) -> Result<(u16, String), ConfigError> {
+    let wrong = |what: &str| {
+        format!("http = {:?}: {what}; write http://{{ip}}:8080", without_password(base))
+    };
+    let url = NodeUrl::of(base, &["http", "https"], seat);
+    let url = url.map_err(|error| wrong(&error.to_string()))?;
+    if url.user().is_some() || url.password().is_some() {
+        return Err(wrong("credentials belong in [client.headers]").into());
+    }
+    if url.url.query().is_some() {
+        return Err(wrong("a query string belongs in `send`").into());
+    }
+    Ok((url.socket(80).port(), url.url.path().trim_end_matches('/').to_owned()))
+}
+
+/// A request, with its path below a node's prefix.
+struct Message<'a> {
+    method: &'a str,
+    path: String,
+    /// Beside those of every request.
+    headers: HeaderMap,
+    body: Bytes,
+}
+
+/// A client that asks one thing at a time.
+#[derive(Debug)]
+pub struct HttpClient {
+    plan: Arc<Plan>,
+    options: ClientOptions,
+    connections: Vec<Option<Sender>>,
+    subscription: Option<etcd_watch::Subscription>,
+}
+
+impl HttpClient {
+    fn new(plan: Arc<Plan>, options: ClientOptions) -> Self {
+        let connections = plan.nodes.iter().map(|_| None).collect();
+        Self { plan, options, connections, subscription: None }
+    }
+
+    /// Sends a request and reads the whole answer.
+    async fn exchange(
+        &mut self,
+        Message { method, headers, body, .. }: &Message<'_>,
+        Target { node, path }: &Target,
+        deadline: Instant,
+    ) -> Result<Response, Failed> {
+        let mut connection = self.connected(*node, deadline).await?;
+        let to = (self.plan.address(*node), path.as_str());
+        let mut request = exchange::request(method, to, &self.plan.headers, body.clone())?;
+        request.headers_mut().extend(headers.clone());
+        if let Some(signer) = &self.plan.signer {
+            signer
+                .sign(&mut request, body)
+                .ok_or(Failed::NotSent("the request cannot be signed"))?;
+        }
+        // A connection on which an answer is still to come is dropped here.
+        let response = timeout_at(deadline, exchange::send(&mut connection, request)).await;
+        let response = response.map_err(|_| Failed::Open("timeout"))??;
+        self.connections[*node] = (response.end == BodyEnd::Declared).then_some(connection);
+        if let Some(tap) = &self.plan.tap {
+            let (sent, heard) = (String::from_utf8_lossy(body), &response.body);
+            let heard = format!("{} {}", response.status, String::from_utf8_lossy(heard));
+            tap.note(format!("{method} {path} {sent}"), heard);
+        }
+        Ok(response)
+    }
+
+    /// The connection to a node, opened if need be.
+    async fn connected(&mut self, node: usize, deadline: Instant) -> Result<Sender, Failed> {
+        if let Some(mut connection) = self.connections[node].take()
+            && connection.ready().await.is_ok()
+        {
+            return Ok(connection);
+        }
+        let until = deadline.min(Instant::now() + self.options.connect_timeout);
+        exchange::open(self.plan.address(node), self.plan.tls.as_ref(), until).await
+    }
+}
+
+impl Plan {
+    /// What the response of the server at `address` means.
+    async fn outcome(
+        &self,
+        (table, op): (&Table, &Op),
+        response: &Response,
+        address: SocketAddr,
+        options: ClientOptions,
+    ) -> Outcome {
+        let heard = Heard { status: response.status, body: &response.body };
+        if response.end == BodyEnd::Oversized {
+            return match table.meaning(heard) {
+                Meaning::Done(_) | Meaning::Unreadable => {
+                    oversized(self.interface, op, &String::from_utf8_lossy(heard.body))
+                }
+                _ => silence(self.interface, op, "the response is too long".to_owned()),
+            };
+        }
+        let decode = |text: String| self.encoding.decode(&text).into_owned();
+        let outcome =
+            table.outcome_with(self.interface, op, heard, &|name| response.header(name), &decode);
+        // Without a declared length, only the server's survival shows that the body is complete.
+        if matches!(&outcome, Outcome::Fail(error) | Outcome::Info(error) if is_unreadable(error))
+            && response.may_be_truncated()
+            && !exchange::is_alive(address, options.connect_timeout).await
+        {
+            return silence(self.interface, op, "malformed response".to_owned());
+        }
+        outcome
+    }
+}
+
+impl Client for HttpClient {
+    async fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
+        let (node, deadline) = (usize::from(node.0), Instant::now() + self.options.op_timeout);
+        if op.f == LEADER {
+            return self.etcd_status(node, deadline).await;
+        }
+        if op.f == REMOVE && self.plan.signer.is_some() {
+            return self.delete_object(node, op, deadline).await;
+        }
+        if op.f == REMOVE {
+            return self.remove_from_etcd(node, op, deadline).await;
+        }
+        if self.plan.interface == Interface::Kv && watch::FUNCTIONS.contains(&op.f) {
+            return self.invoke_with_revisions(node, op, deadline).await;
+        }
+        self.perform_with_conditions(node, op, deadline).await
+    }
+}
+
+impl HttpClient {
+    async fn perform(
+        &mut self,
+        node: usize,
+        op: &Op,
+        condition: Condition<'_>,
+        deadline: Instant,
+    ) -> (Outcome, Option<Response>) {
+        let plan = Arc::clone(&self.plan);
+        let Some((table, operation)) = plan.table(op.f) else {
+            return (Outcome::Fail("unsupported operation".into()), None);
+        };
+        let version = if let Condition::Version(version) = condition { version } else { "" };
+        let Some(mut message) = plan.fill(operation, op, version) else {
+            return (Outcome::Fail("cannot build a request for the operation".into()), None);
+        };
+        if condition == Condition::Absent {
+            message.headers.insert(IF_NONE_MATCH, HeaderValue::from_static("*"));
+        }
+        let mut target = plan.target(node, &message.path);
+        for _ in 0..=self.options.redirects_max {
+            let response = match self.exchange(&message, &target, deadline).await {
+                Ok(response) => response,
+                Err(Failed::NotSent(why)) => return (Outcome::Fail(why.into()), None),
+                Err(Failed::Open(why)) => {
+                    return (silence(plan.interface, op, why.to_owned()), None);
+                }
+            };
+            if let Some(outcome) = self.s3_error((target.node, op), &response, deadline).await {
+                return (outcome, None);
+            }
+            let Some(next) = plan.redirect(&target, &response) else {
+                let address = plan.address(target.node);
+                return (
+                    plan.outcome((table, op), &response, address, self.options).await,
+                    Some(response),
+                );
+            };
+            target = next;
+        }
+        (Outcome::Fail("too many redirects".into()), None)
+    }
+}
+
+#[cfg(test)]
+mod tests;

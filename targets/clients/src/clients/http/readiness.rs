@@ -1,0 +1,89 @@
+//! The request of `ready = "GET /health"`, sent as clients send theirs.
+
+use super::super::tls::Tls;
+use super::super::{ClientConfig, ConfigError};
+use super::exchange::{self, Response, Target};
+use super::headers::{StorableHeaders, resolve_one};
+use super::tls_of;
+use bytes::Bytes;
+use hyper::header::HeaderMap;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
+
+/// A `GET` can be repeated, so the probe follows every kind of redirect.
+const REDIRECTS: [u16; 5] = [301, 302, 303, 307, 308];
+
+const REDIRECTS_MAX: usize = 5;
+
+/// Asks a node whether it is ready.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct HttpProbe {
+    tls: Option<Tls>,
+    headers: HeaderMap,
+    /// A header is a literal secret, or its variable is not set where the node runs.
+    lacks_header: bool,
+}
+
+impl HttpProbe {
+    pub fn new(
+        folder: &Path,
+        client: &ClientConfig,
+        stored: &StorableHeaders,
+    ) -> Result<Self, ConfigError> {
+        let resolved =
+            |(name, value): (&String, &Option<String>)| resolve_one(name, value.as_ref()?).ok();
+        let headers: HeaderMap = stored.iter().filter_map(resolved).collect();
+        let lacks_header = headers.len() < stored.len();
+        Ok(Self { tls: tls_of(folder, client)?, headers, lacks_header })
+    }
+
+    /// Whether the node at `address` answers with a success. Without all headers the probe cannot
+    /// expect one, and accepts the refusal of a server that is up.
+    pub fn is_ready(&self, address: SocketAddr, path: &str, patience: Duration) -> bool {
+        let status = self.fetch("GET", address, path, patience).map(|(status, _)| status);
+        let accepted = if self.lacks_header { 200..500 } else { 200..300 };
+        status.is_some_and(|status| accepted.contains(&status))
+    }
+
+    /// The status and the body of the response, if one comes in time.
+    pub fn fetch(
+        &self,
+        method: &str,
+        address: SocketAddr,
+        path: &str,
+        patience: Duration,
+    ) -> Option<(u16, Vec<u8>)> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+        let response = runtime.block_on(async {
+            let deadline = Instant::now() + patience;
+            timeout_at(deadline, self.send(method, address, path, deadline)).await.ok().flatten()
+        })?;
+        Some((response.status, response.body))
+    }
+
+    async fn send(
+        &self,
+        method: &str,
+        address: SocketAddr,
+        path: &str,
+        deadline: Instant,
+    ) -> Option<Response> {
+        let mut target = Target { node: 0, path: path.to_owned() };
+        for _ in 0..=REDIRECTS_MAX {
+            let mut sender = exchange::open(address, self.tls.as_ref(), deadline).await.ok()?;
+            let request =
+                exchange::request(method, (address, &target.path), &self.headers, Bytes::new());
+            let response = exchange::send(&mut sender, request.ok()?).await.ok()?;
+            // Another node's answer says nothing about this one.
+            let next = response.redirect(&target, &[address], self.tls.is_some(), &self.headers);
+            match next.filter(|_| method == "GET" && REDIRECTS.contains(&response.status)) {
+                Some(next) => target = next,
+                None => return Some(response),
+            }
+        }
+        None
+    }
+}

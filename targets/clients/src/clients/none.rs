@@ -1,0 +1,35 @@
+//! The driver of a file without `[client]`, whose system is used only by `tribunal exec`.
+
+use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key};
+use crate::client::AnyClient;
+use crate::external::description::Start;
+use crate::interfaces::Interface;
+
+#[doc(hidden)]
+pub const NAME: &str = "(none)";
+pub(super) const DRIVER: Driver = Driver;
+
+#[derive(Debug)]
+pub(super) struct Driver;
+
+impl ClientDriver for Driver {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn keys(&self) -> &'static [Key] {
+        &[]
+    }
+
+    fn interface(&self, _: &Start, _: &ClientConfig) -> Result<Interface, ConfigError> {
+        Ok(Interface::Commands)
+    }
+
+    fn has(&self, _: &ClientConfig, _: &str) -> bool {
+        false
+    }
+
+    fn connect(&self, _: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {
+        Ok(Vec::new())
+    }
+}

@@ -1,0 +1,203 @@
+//! `[roles.NAME]`: the kinds of processes of a system, and the nodes that follow from them.
+
+use super::description::{Command, Ready, Start};
+use crate::links::NodeId;
+use crate::node_names::NodeLabel;
+use checkers::sorting::SharedSort;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// One kind of process. What it leaves out is taken from `[system]`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct Role {
+    /// How many nodes have it; one by default.
+    pub count: Option<u8>,
+    /// The role on whose nodes this process runs, in place of nodes of its own.
+    pub with: Option<String>,
+    /// Its command.
+    #[serde(skip_serializing_if = "Command::is_missing")]
+    pub start: Command,
+    /// Its image, if nodes are containers.
+    pub image: Option<String>,
+    /// Whether `start` is given to the image's entry point as its arguments.
+    pub entrypoint: bool,
+    /// The user that it runs as, if Tribunal runs as root.
+    pub user: Option<String>,
+    /// Environment variables, beside those of `[system]`.
+    pub environment: BTreeMap<String, String>,
+    /// What `{port}` stands for.
+    pub port: Option<u16>,
+    /// How it shows that it is ready.
+    pub ready: Option<Ready>,
+    /// Whether it speaks the clients' protocol; true by default.
+    pub clients: Option<bool>,
+    /// Whether faults may choose its nodes; true by default.
+    pub faults: Option<bool>,
+    /// Its service, if that runs on hosts already.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub runs: Option<String>,
+    /// The command that starts that service.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restart: Option<String>,
+    /// What the step `upgrade` replaces.
+    pub upgrade: Option<Upgrade>,
+}
+
+/// The second version of a role.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Upgrade {
+    /// Its command, if that changes.
+    #[serde(skip_serializing_if = "Command::is_missing")]
+    pub start: Command,
+    /// Its image, if that changes.
+    pub image: Option<String>,
+}
+
+impl Role {
+    #[doc(hidden)]
+    pub fn serves_clients(&self) -> bool {
+        self.clients.unwrap_or(self.with.is_none())
+    }
+
+    /// `[system]` as it applies to a process of this role.
+    #[doc(hidden)]
+    pub fn over(&self, system: &Start, is_upgraded: bool) -> Start {
+        let upgrade = self.upgrade.clone().filter(|_| is_upgraded).unwrap_or_default();
+        let mut commands = [&upgrade.start, &self.start, &system.start].into_iter();
+        let mut environment = system.environment.clone();
+        environment.extend(self.environment.clone());
+        Start {
+            start: commands.find(|command| !command.is_missing()).cloned().unwrap_or_default(),
+            image: upgrade.image.or(self.image.clone()).or(system.image.clone()),
+            ready: self.ready.clone().or(system.ready.clone().filter(|_| self.serves_clients())),
+            environment,
+            runs: self.runs.clone().or(system.runs.clone()),
+            restart: self
+                .restart
+                .clone()
+                .or(system.restart.clone().filter(|_| self.runs.is_none())),
+            ..system.clone()
+        }
+    }
+}
+
+/// One node of a system.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct TopologyNode {
+    /// What it is called.
+    pub label: NodeLabel,
+    /// Its role; the default one in a system without roles.
+    pub role: Role,
+    /// Whether clients go through it to the other nodes.
+    pub is_proxy: bool,
+}
+
+/// The nodes of a system. Those that clients connect to come first.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Topology {
+    nodes: Vec<TopologyNode>,
+}
+
+/// The node or role that the clients' address names in place of `{ip}`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Proxy {
+    pub name: String,
+    pub port: Option<u16>,
+}
+
+impl Topology {
+    /// The nodes that `on` names; by default the servers.
+    #[doc(hidden)]
+    pub fn select(&self, on: Option<&str>) -> Vec<NodeId> {
+        match on {
+            None => self.servers(),
+            Some("all") => (0..self.nodes().len() as u8).map(NodeId).collect(),
+            Some(name) => NodeId::select(&self.labels(), name),
+        }
+    }
+
+    /// `count` is the number of nodes of a system that has neither roles nor services.
+    #[doc(hidden)]
+    pub fn new(
+        system: &Start,
+        roles: &BTreeMap<String, Role>,
+        proxy: Option<&Proxy>,
+        count: u8,
+    ) -> Self {
+        let node = |label, role| TopologyNode { label, role, is_proxy: false };
+        let services = system.services.iter().cloned().enumerate();
+        let mut labels: Vec<_> = services.map(|(at, name)| NodeLabel::new(at, name)).collect();
+        if labels.is_empty() && roles.is_empty() {
+            labels.extend((0..usize::from(count)).map(NodeLabel::numbered));
+        }
+        let mut nodes: Vec<_> = labels.into_iter().map(|it| node(it, Role::default())).collect();
+        for (name, role) in roles.iter().filter(|(_, role)| role.with.is_none()) {
+            let count = usize::from(role.count.unwrap_or(1));
+            nodes.extend((1..=count).map(|number| {
+                let numbered = if count == 1 { name.clone() } else { format!("{name}-{number}") };
+                let label = NodeLabel::in_role(numbered, name.clone(), number, role.port);
+                node(label, role.clone())
+            }));
+        }
+        if let Some(Proxy { name, port }) = proxy {
+            if !nodes.iter().any(|node| node.label.matches(name)) {
+                let role = Role { faults: Some(false), ..Role::default() };
+                nodes.push(node(NodeLabel::new(0, name.clone()), role));
+            }
+            for node in
+                nodes.iter_mut().filter(|it| it.role.serves_clients() || it.label.matches(name))
+            {
+                node.is_proxy = node.label.matches(name);
+                node.label.port = if node.is_proxy {
+                    port.or(node.label.port)
+                } else {
+                    node.label.port.or(*port)
+                };
+            }
+        }
+        nodes.shared_sort_by_key(|node| (!node.is_proxy, !node.role.serves_clients()));
+        Self { nodes }
+    }
+
+    /// All nodes, by their numbers.
+    pub fn nodes(&self) -> &[TopologyNode] {
+        &self.nodes
+    }
+
+    /// What they are called.
+    pub fn labels(&self) -> Vec<NodeLabel> {
+        self.nodes.iter().map(|node| node.label.clone()).collect()
+    }
+
+    /// How many of the first nodes clients connect to.
+    pub fn client_nodes(&self) -> u8 {
+        let proxies = self.matching(|node| node.is_proxy).len();
+        (if proxies > 0 { proxies } else { self.servers().len() }) as u8
+    }
+
+    /// The nodes that speak the clients' protocol themselves.
+    pub fn servers(&self) -> Vec<NodeId> {
+        self.matching(|node| node.role.serves_clients() && !node.is_proxy)
+    }
+
+    /// The nodes that faults never choose.
+    pub fn spared(&self) -> Vec<NodeId> {
+        self.matching(|node| node.role.faults == Some(false))
+    }
+
+    /// The nodes that have a second version.
+    pub fn upgradable(&self) -> Vec<NodeId> {
+        self.matching(|node| node.role.upgrade.is_some())
+    }
+
+    fn matching(&self, is_wanted: impl Fn(&TopologyNode) -> bool) -> Vec<NodeId> {
+        let numbered = (0..=u8::MAX).map(NodeId).zip(&self.nodes);
+        numbered.filter(|(_, node)| is_wanted(node)).map(|(id, _)| id).collect()
+    }
+}

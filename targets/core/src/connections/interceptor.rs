@@ -1,0 +1,236 @@
+//! Follows requests and replies without knowing their protocol, and decides which ones a fault
+//! hits. Pure; the packet switch and the simulator carry out its decisions.
+//!
+//! A reply is the first data of a server after data of its caller. The kind of an exchange is the
+//! size of its request and of the request before, which TLS does not hide.
+
+use super::{ConnectionEffect, ConnectionFault, Hit, Hits, Replies};
+use crate::links::Endpoint;
+use crate::seed::{Seed, Stream};
+use crate::vec_map::VecMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddrV4;
+
+/// So much of the beginning of a request is searched.
+const REQUEST_BYTES_MAX: usize = 4096;
+const CONNECTIONS_MAX: usize = 4096;
+const HITS_MAX: usize = 100;
+/// Linux gives callers their ports from here on.
+const EPHEMERAL_PORT_MIN: u16 = 32_768;
+/// After a hit, the caller gets so long to reconnect and retry.
+const PAUSE_NS: u64 = 120_000_000;
+/// Without a new kind of exchange for so long, all kinds get another turn.
+const ROUND_NS: u64 = 400_000_000;
+/// A request may hold secrets, so only these words of it are recorded.
+const KEYWORDS: [&str; 13] = [
+    "COMMIT", "ROLLBACK", "BEGIN", "INSERT", "UPDATE", "DELETE", "SELECT", "POST", "PUT", "PATCH",
+    "GET", "MULTI", "EVAL",
+];
+const KEYWORD_WITHIN_BYTES: usize = 24;
+
+/// What matters of a packet.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+pub struct TcpSegment<'a> {
+    pub from: SocketAddrV4,
+    pub to: SocketAddrV4,
+    pub opens: bool,
+    pub finishes: bool,
+    pub resets: bool,
+    pub payload: &'a [u8],
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Decision {
+    #[default]
+    Pass,
+    /// Drop it, and reset both ends.
+    Reset,
+    /// Keep it until this fault ends.
+    Hold(u32),
+}
+
+#[derive(Debug, Default)]
+struct Connection {
+    /// The beginning of the request that awaits its reply.
+    request: Option<Vec<u8>>,
+    previous_size: usize,
+    decision: Decision,
+}
+
+/// The server's port, and the size classes of two requests in a row.
+type Kind = (u16, usize, usize);
+
+#[derive(Debug)]
+struct ActiveFault {
+    fault: ConnectionFault,
+    stream: Stream,
+    matches: u32,
+    kinds_hit: BTreeSet<Kind>,
+    last_hit_ns: Option<u64>,
+    count: u64,
+    hits: Vec<(u64, String)>,
+}
+
+#[derive(Debug, Default)]
+#[doc(hidden)]
+pub struct Interceptor {
+    faults: VecMap<u32, ActiveFault>,
+    /// By the addresses of the caller and the server.
+    connections: BTreeMap<(SocketAddrV4, SocketAddrV4), Connection>,
+}
+
+impl Interceptor {
+    pub fn begin(&mut self, id: u32, fault: ConnectionFault) {
+        let seed = if let Replies::EachKind(seed) = fault.replies { seed } else { 0 };
+        let (matches, kinds_hit, last_hit_ns, count, hits) = Default::default();
+        let stream = Seed(seed).stream("replies");
+        self.faults.insert(
+            id,
+            ActiveFault { fault, stream, matches, kinds_hit, last_hit_ns, count, hits },
+        );
+    }
+
+    pub fn end(&mut self, id: u32, now_ns: u64) -> Hits {
+        let Some(ended) = self.faults.remove(&id) else { return Hits::default() };
+        self.connections
+            .retain(|_, it| !self.faults.is_empty() && it.decision != Decision::Hold(id));
+        let hit = |(time_ns, text): (u64, String)| Hit {
+            age_us: now_ns.saturating_sub(time_ns) / 1000,
+            text,
+        };
+        Hits { count: ended.count, first: ended.hits.into_iter().map(hit).collect() }
+    }
+
+    pub fn is_idle(&self) -> bool {
+        self.faults.is_empty()
+    }
+
+    /// The directed links whose packets it has to see.
+    pub fn links(&self) -> impl Iterator<Item = (Endpoint, Endpoint)> {
+        let links = self.faults.values().flat_map(|it| &it.fault.links);
+        links.flat_map(|(from, to)| [(*from, *to), (*to, *from)])
+    }
+
+    pub fn inspect(
+        &mut self,
+        link: (Endpoint, Endpoint),
+        segment: TcpSegment<'_>,
+        now_ns: u64,
+    ) -> Decision {
+        if segment.resets || self.links().all(|it| it != link) {
+            return Decision::Pass;
+        }
+        let Some(ends) = self.track(segment) else { return Decision::Pass };
+        let (connection, is_from_server) =
+            (self.connections.entry(ends).or_default(), ends.1 == segment.from);
+        let has_data = !segment.payload.is_empty();
+        match connection.decision {
+            // The first reset may have been lost or out of sequence.
+            Decision::Reset => return Decision::Reset,
+            held @ Decision::Hold(_) if is_from_server && (has_data || segment.finishes) => {
+                return held;
+            }
+            Decision::Pass if has_data => {}
+            _ => return Decision::Pass,
+        }
+        let request = connection.request.take_if(|_| is_from_server);
+        if !is_from_server {
+            let request = connection.request.get_or_insert_default();
+            request.extend(segment.payload.iter().take(REQUEST_BYTES_MAX - request.len()));
+        }
+        let exchange = request.as_deref().map(|request| {
+            let size = size_class(request.len());
+            (request, (ends.1.port(), std::mem::replace(&mut connection.previous_size, size), size))
+        });
+        let decision =
+            self.faults.iter_mut().find_map(|(id, it)| it.decide(*id, link, exchange, now_ns));
+        connection.decision = decision.unwrap_or_default();
+        connection.decision
+    }
+
+    /// The caller and the server of a segment's connection, once they can be told apart.
+    fn track(&mut self, segment: TcpSegment<'_>) -> Option<(SocketAddrV4, SocketAddrV4)> {
+        let TcpSegment { from, to, opens, payload, .. } = segment;
+        let known =
+            [(from, to), (to, from)].into_iter().find(|it| self.connections.contains_key(it));
+        if !opens && (known.is_some() || payload.is_empty()) {
+            return known;
+        }
+        if self.connections.len() >= CONNECTIONS_MAX {
+            self.connections.retain(|_, it| matches!(it.decision, Decision::Hold(_)));
+        }
+        // Of an older connection, the ports tell; if they do not, the caller speaks first.
+        let is_reply =
+            !opens && from.port() < EPHEMERAL_PORT_MIN && to.port() >= EPHEMERAL_PORT_MIN;
+        let ends = if is_reply { (to, from) } else { (from, to) };
+        (self.connections.len() < CONNECTIONS_MAX).then(|| {
+            self.connections.insert(
+                ends,
+                Connection { request: is_reply.then(Vec::new), ..Connection::default() },
+            );
+            ends
+        })
+    }
+}
+
+impl ActiveFault {
+    /// `exchange` is there if the data begins a reply.
+    fn decide(
+        &mut self,
+        id: u32,
+        (from, to): (Endpoint, Endpoint),
+        exchange: Option<(&[u8], Kind)>,
+        now_ns: u64,
+    ) -> Option<Decision> {
+        let (effect, is_forward) = (self.fault.effect, self.fault.links.contains(&(from, to)));
+        let text = if effect == ConnectionEffect::Reset {
+            (is_forward || self.fault.links.contains(&(to, from)))
+                .then(|| format!("a connection between {from} and {to} is reset"))?
+        } else {
+            let (request, _) = exchange
+                .filter(|(request, kind)| is_forward && self.selects(request, *kind, now_ns))?;
+            let start = &request[..request.len().min(KEYWORD_WITHIN_BYTES)];
+            let word = KEYWORDS.into_iter().find(|word| contains(start, word));
+            let fate = if effect == ConnectionEffect::HoldReply { "held" } else { "lost" };
+            format!("the reply of {from} to {} from {to} is {fate}", word.unwrap_or("a request"))
+        };
+        (self.count, self.last_hit_ns) = (self.count + 1, Some(now_ns));
+        self.hits.extend((self.hits.len() < HITS_MAX).then_some((now_ns, text)));
+        Some(if effect == ConnectionEffect::HoldReply {
+            Decision::Hold(id)
+        } else {
+            Decision::Reset
+        })
+    }
+
+    fn selects(&mut self, request: &[u8], kind: Kind, now_ns: u64) -> bool {
+        if !contains(request, &self.fault.matching) {
+            return false;
+        }
+        self.matches = self.matches.saturating_add(1);
+        match self.fault.replies {
+            Replies::All => true,
+            Replies::Nth(number) => self.matches == number,
+            Replies::EachKind(_) => {
+                let quiet_ns = self.last_hit_ns.map_or(u64::MAX, |it| now_ns.saturating_sub(it));
+                if quiet_ns > ROUND_NS {
+                    self.kinds_hit.clear();
+                }
+                // If sizes vary, the first exchange of every transaction looks new. Chance lets
+                // the later ones have a turn too.
+                quiet_ns > PAUSE_NS && self.stream.below(3) == 0 && self.kinds_hit.insert(kind)
+            }
+        }
+    }
+}
+
+/// The size of a large request says more about its values than about its kind.
+fn size_class(bytes: usize) -> usize {
+    if bytes < 128 { bytes } else { bytes.next_power_of_two() }
+}
+
+fn contains(bytes: &[u8], text: &str) -> bool {
+    text.is_empty() || bytes.windows(text.len()).any(|it| it.eq_ignore_ascii_case(text.as_bytes()))
+}

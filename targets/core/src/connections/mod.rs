@@ -1,0 +1,85 @@
+//! Faults of single TCP connections. A cut link only delays a reply, because TCP sends it again;
+//! these reset its connection, or stall it while the others go on.
+
+mod interceptor;
+#[cfg(test)]
+mod tests;
+
+#[doc(hidden)]
+pub use interceptor::{Decision, Interceptor, TcpSegment};
+
+use crate::links::Endpoint;
+use serde::Serialize;
+
+/// What happens to a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ConnectionEffect {
+    /// It is reset instead of carrying any data.
+    Reset,
+    /// The request arrives, and the connection is reset instead of carrying the reply.
+    DropReply,
+    /// The request arrives, and the reply waits for the end of the fault.
+    HoldReply,
+}
+
+/// Which replies a fault hits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Replies {
+    /// Every one.
+    All,
+    /// Only this one, counted from 1.
+    Nth(u32),
+    /// One of each kind of exchange in turn, in an order that this seed decides.
+    EachKind(u64),
+}
+
+/// A fault of the connections on some links.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ConnectionFault {
+    /// What it does.
+    pub effect: ConnectionEffect,
+    /// Each from the end that replies to the end that asks.
+    pub links: Vec<(Endpoint, Endpoint)>,
+    /// Of the replies to matching requests.
+    pub replies: Replies,
+    /// Text that the request must contain, in any case.
+    pub matching: String,
+}
+
+impl ConnectionFault {
+    /// It has no links yet.
+    pub fn new(effect: ConnectionEffect, replies: Replies) -> Self {
+        Self { effect, links: Vec::new(), replies, matching: String::new() }
+    }
+}
+
+/// A connection or a thread that a fault has hit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Hit {
+    /// How long before the end of the fault.
+    pub age_us: u64,
+    /// What happened to it.
+    pub text: String,
+}
+
+/// What a fault has done.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Hits {
+    /// How often it has hit.
+    pub count: u64,
+    /// The first of them.
+    pub first: Vec<Hit>,
+}
+
+impl Hits {
+    /// `first` has the age in microseconds and the text of each.
+    #[doc(hidden)]
+    pub fn new(count: u64, first: impl Iterator<Item = (u64, String)>) -> Self {
+        Self { count, first: first.map(|(age_us, text)| Hit { age_us, text }).collect() }
+    }
+}

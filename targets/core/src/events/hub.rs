@@ -1,0 +1,401 @@
+//! Counts the events of a cluster, and fires the triggers that wait for them.
+
+use super::Event;
+use crate::links::NodeId;
+use crate::vec_map::VecMap;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// So many kinds of events are counted. Log lines get only half of them, since they vary most.
+const KINDS_MAX: usize = 1000;
+
+/// The events of one cluster.
+#[derive(Debug, Default)]
+pub struct EventHub(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// A node that is missing has never been ready: no fault can reach its first start, so that is
+    /// not counted.
+    phases: BTreeMap<NodeId, Phase>,
+    counts: BTreeMap<(Event, bool), Occurrences>,
+    armed: VecMap<u64, Armed>,
+    last_id: u64,
+    message_sequences: BTreeSet<u16>,
+    /// The time, if it is simulated.
+    virtual_now: Option<Instant>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Phase {
+    Starting {
+        since: Instant,
+        last_file_use: Option<Instant>,
+    },
+    Ready,
+    /// It is being killed. A process that was held now could not die.
+    Dying {
+        was_starting: bool,
+    },
+}
+
+impl Phase {
+    fn is_starting(self) -> bool {
+        matches!(self, Self::Starting { .. } | Self::Dying { was_starting: true })
+    }
+}
+
+impl State {
+    fn now(&self) -> Instant {
+        self.virtual_now.unwrap_or_else(Instant::now)
+    }
+}
+
+/// Events that are closer together than this count as one burst.
+const BURST: Duration = Duration::from_millis(200);
+
+/// A starting node that has changed no file for so long is not recovering.
+const IDLE_AFTER: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Default)]
+struct Occurrences {
+    times: u64,
+    bursts: u64,
+    burst_began: Option<Instant>,
+}
+
+impl Occurrences {
+    fn add(&mut self, now: Instant) {
+        self.times += 1;
+        if self.burst_began.is_none_or(|began| now - began >= BURST) {
+            (self.bursts, self.burst_began) = (self.bursts + 1, Some(now));
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Armed {
+    trigger: Trigger,
+    fired_on: Option<NodeId>,
+    /// The thread whose operation is held. Dropping the sender lets the operation go on.
+    held: Option<(i32, Sender<Release>)>,
+}
+
+/// The event that a fault waits for.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Trigger {
+    /// Its pattern.
+    pub event: Event,
+    /// The nodes on which it counts.
+    pub nodes: Vec<NodeId>,
+    /// Whether it counts only until a node is ready, or only afterwards.
+    pub while_starting: bool,
+    /// How many such events pass first.
+    pub skipped: u32,
+}
+
+impl Trigger {
+    /// The next such event of these nodes, once they are ready.
+    pub fn new(event: Event, nodes: Vec<NodeId>) -> Self {
+        Self { event, nodes, while_starting: false, skipped: 0 }
+    }
+}
+
+/// How often a kind of event was seen.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct EventCount {
+    /// Its pattern.
+    pub event: Event,
+    /// Whether the node was not ready yet.
+    pub while_starting: bool,
+    /// On all nodes together.
+    pub times: u64,
+    /// The same, with those within 200 ms counted once.
+    #[serde(default)]
+    pub bursts: u64,
+}
+
+impl Event {
+    /// The event as a step of a scenario names it.
+    pub fn in_step(&self, while_starting: bool) -> String {
+        format!("{self}{}", if while_starting { " while starting" } else { "" })
+    }
+}
+
+/// What becomes of a held operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Release {
+    Proceed,
+    /// The disk reports an error.
+    Fail,
+    /// Its thread is being killed, so it never reaches the disk.
+    Abandon,
+}
+
+/// A file operation that has fired a trigger. The mutex keeps the public `World` `Sync`.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct HeldOperation(Mutex<Receiver<Release>>);
+
+impl HeldOperation {
+    /// Blocks until the operation is released.
+    pub fn wait(self) -> Release {
+        self.0
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner)
+            .recv()
+            .unwrap_or(Release::Proceed)
+    }
+
+    /// Whether it has to fail; nothing while it is held.
+    pub fn poll(&self) -> Option<bool> {
+        match self.0.lock().unwrap_or_else(PoisonError::into_inner).try_recv() {
+            Err(TryRecvError::Empty) => None,
+            released => Some(released.is_ok()),
+        }
+    }
+}
+
+impl EventHub {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn now(&self) -> Instant {
+        self.state().now()
+    }
+
+    pub(crate) fn add_message_sequence(&self, hash: u16) {
+        self.state().message_sequences.insert(hash);
+    }
+
+    /// Hashes of the short sequences of message sizes that some node has sent and received.
+    pub fn message_sequences(&self) -> Vec<u16> {
+        self.state().message_sequences.iter().copied().collect()
+    }
+
+    /// Replaces the real time, of which only differences matter.
+    #[doc(hidden)]
+    pub fn set_virtual_time(&self, now: Instant) {
+        self.state().virtual_now = Some(now);
+    }
+
+    /// Whether a trigger has fired and is still there.
+    #[doc(hidden)]
+    pub fn has_fired(&self, node: NodeId) -> bool {
+        self.state().armed.values().any(|armed| armed.fired_on == Some(node))
+    }
+
+    /// Waits for an event until the result is dropped.
+    pub fn arm(self: &Arc<Self>, trigger: Trigger) -> ArmedTrigger {
+        let mut state = self.state();
+        state.last_id += 1;
+        let id = state.last_id;
+        state.armed.insert(id, Armed { trigger, fired_on: None, held: None });
+        ArmedTrigger { hub: Arc::clone(self), id }
+    }
+
+    /// Reports an event that cannot be held.
+    pub fn observe(&self, node: NodeId, event: &Event) {
+        self.observe_held(node, event, None);
+    }
+
+    /// Reports an event for which `thread` waits. If it fires a trigger, it has to be held.
+    #[doc(hidden)]
+    pub fn observe_held(
+        &self,
+        node: NodeId,
+        event: &Event,
+        thread: Option<i32>,
+    ) -> Option<HeldOperation> {
+        let masked = event.masked();
+        let mut state = self.state();
+        let now = state.now();
+        let phase = state.phases.get_mut(&node)?;
+        if let Phase::Starting { last_file_use, .. } = phase
+            && event.is_of_file()
+        {
+            *last_file_use = Some(now);
+        }
+        let (is_starting, is_dying) = (phase.is_starting(), matches!(phase, Phase::Dying { .. }));
+        let kinds_max = if event.is_of_file() { KINDS_MAX } else { KINDS_MAX / 2 };
+        if let Some(key) = masked.map(|masked| (masked, is_starting))
+            && (state.counts.len() < kinds_max || state.counts.contains_key(&key))
+        {
+            state.counts.entry(key).or_default().add(now);
+        }
+        let has_fired = state.armed.values().any(|armed| armed.fired_on == Some(node));
+        if has_fired || is_dying {
+            return None;
+        }
+        let armed = state.armed.values_mut().find_map(|armed| {
+            let Trigger { event: pattern, nodes, while_starting, skipped } = &mut armed.trigger;
+            let is_meant = armed.fired_on.is_none()
+                && *while_starting == is_starting
+                && nodes.contains(&node)
+                && pattern.matches(event);
+            let is_due = is_meant && *skipped == 0;
+            *skipped = skipped.saturating_sub(is_meant.into());
+            is_due.then_some(armed)
+        })?;
+        armed.fired_on = Some(node);
+        let (sender, receiver) = channel();
+        armed.held = Some((thread?, sender));
+        Some(HeldOperation(receiver.into()))
+    }
+
+    /// Everything that was seen.
+    pub fn counts(&self) -> Vec<EventCount> {
+        let count = |((event, while_starting), seen): (&(Event, bool), &Occurrences)| EventCount {
+            event: event.clone(),
+            while_starting: *while_starting,
+            times: seen.times,
+            bursts: seen.bursts,
+        };
+        self.state().counts.iter().map(count).collect()
+    }
+
+    #[doc(hidden)]
+    pub fn node_starts(&self, node: NodeId) {
+        let mut state = self.state();
+        let starting = Phase::Starting { since: state.now(), last_file_use: None };
+        state.phases.entry(node).and_modify(|phase| *phase = starting);
+    }
+
+    /// Reports that a node serves. Its events count from the first such report.
+    pub fn node_is_ready(&self, node: NodeId) {
+        let mut state = self.state();
+        let phase = state.phases.entry(node).or_insert(Phase::Ready);
+        // The report may arrive after a kill has begun.
+        *phase = match phase {
+            Phase::Dying { .. } => Phase::Dying { was_starting: false },
+            _ => Phase::Ready,
+        };
+    }
+
+    /// How long a node has been starting, if it is still at work on its files.
+    pub fn recovery_time(&self, node: NodeId) -> Option<Duration> {
+        let state = self.state();
+        let Phase::Starting { since, last_file_use } = *state.phases.get(&node)? else {
+            return None;
+        };
+        let now = state.now();
+        (now - last_file_use? < IDLE_AFTER).then(|| now - since)
+    }
+
+    fn take_held(&self, node: NodeId) -> Option<(i32, Sender<Release>)> {
+        let mut state = self.state();
+        state.armed.values_mut().find(|armed| armed.fired_on == Some(node))?.held.take()
+    }
+
+    /// Lets the held operation of a node go on.
+    #[doc(hidden)]
+    pub fn release(&self, node: NodeId) {
+        self.take_held(node);
+    }
+
+    /// Ends the held operation of a node that is about to be killed. A thread cannot die while it
+    /// waits for the disk and must not act on the response, so `kill` gets it first.
+    #[doc(hidden)]
+    pub fn abandon(&self, node: NodeId, kill: impl FnOnce(i32)) {
+        if let Some(phase) = self.state().phases.get_mut(&node) {
+            *phase = Phase::Dying { was_starting: phase.is_starting() };
+        }
+        if let Some((thread, fail)) = self.take_held(node) {
+            kill(thread);
+            let _ = fail.send(Release::Abandon);
+        }
+    }
+}
+
+/// A trigger that waits or has fired. Dropping it lets a held operation go on.
+#[derive(Debug)]
+pub struct ArmedTrigger {
+    hub: Arc<EventHub>,
+    id: u64,
+}
+
+impl ArmedTrigger {
+    fn with<T>(&self, act: impl FnOnce(&mut Armed) -> T) -> Option<T> {
+        self.hub.state().armed.get_mut(&self.id).map(act)
+    }
+
+    /// The node on which it has fired.
+    pub fn fired_on(&self) -> Option<NodeId> {
+        self.with(|armed| armed.fired_on)?
+    }
+
+    /// Changes the nodes on which it can fire.
+    pub fn set_nodes(&self, nodes: Vec<NodeId>) {
+        self.with(|armed| armed.trigger.nodes = nodes);
+    }
+
+    /// Lets it wait for the next event.
+    pub fn rearm(&self) {
+        self.with(|armed| (armed.fired_on, armed.held) = (None, None));
+    }
+
+    /// Returns an I/O error for the held operation, and says whether there was one.
+    pub fn fail_operation(&self) -> bool {
+        let held = self.with(|armed| armed.held.take()).flatten();
+        held.is_some_and(|(_, fail)| fail.send(Release::Fail).is_ok())
+    }
+}
+
+impl Drop for ArmedTrigger {
+    fn drop(&mut self) {
+        self.hub.state().armed.remove(&self.id);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Event, EventHub, NodeId, Trigger};
+    use crate::core::events::FileOperation;
+    use std::sync::Arc;
+
+    fn write(path: &str) -> Event {
+        Event::File { is_after: false, operation: FileOperation::Write, path: path.to_owned() }
+    }
+
+    #[test]
+    fn a_trigger_holds_only_the_operation_that_it_names() {
+        let (hub, [n1, n2]) = (Arc::new(EventHub::default()), [0, 1].map(NodeId));
+        let observe = |node, path| hub.observe_held(node, &write(path), Some(7));
+        let armed = hub.arm(Trigger { skipped: 1, ..Trigger::new(write("*.wal"), vec![n1]) });
+        assert!(observe(n1, "1.wal").is_none(), "the first start is not watched");
+        [n1, n2].into_iter().for_each(|node| hub.node_is_ready(node));
+        hub.node_starts(n1);
+        assert!(observe(n1, "1.wal").is_none());
+        hub.node_is_ready(n1);
+        for (node, path) in [(n2, "1.wal"), (n1, "1.db"), (n1, "1.wal")] {
+            assert!(observe(node, path).is_none() && armed.fired_on().is_none(), "{path}");
+        }
+        let held = observe(n1, "2.wal").unwrap();
+        assert!(armed.fail_operation() && held.wait() == super::Release::Fail);
+        armed.rearm();
+        let held = observe(n1, "3.wal").unwrap();
+        drop(armed);
+        assert!(held.wait() == super::Release::Proceed);
+        let counts: Vec<_> = hub.counts().iter().map(|it| (it.while_starting, it.times)).collect();
+        assert_eq!(counts, [(false, 1), (false, 4), (true, 1)]);
+    }
+
+    #[test]
+    fn nothing_is_held_from_a_kill_until_the_next_start() {
+        let (hub, node) = (Arc::new(EventHub::default()), NodeId(0));
+        let _armed = hub.arm(Trigger::new(write("*.wal"), vec![node]));
+        hub.node_is_ready(node);
+        hub.abandon(node, |_| panic!("nothing is held"));
+        assert!(hub.observe_held(node, &write("1.wal"), Some(7)).is_none());
+        hub.node_starts(node);
+        hub.node_is_ready(node);
+        assert!(hub.observe_held(node, &write("1.wal"), Some(7)).is_some());
+    }
+}

@@ -1,0 +1,32 @@
+//! Commands of a system file that read the state of a running cluster.
+
+#[doc(hidden)]
+pub use checkers::service::AuditStep;
+pub use checkers::service::verify::{CommandResult, Evaluation};
+
+use crate::links::NodeId;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use std::sync::mpsc::Receiver;
+
+/// So much of the end of a command's output is kept, in every environment.
+#[doc(hidden)]
+pub const OUTPUT_BYTES_MAX: usize = 4 << 20;
+
+/// Which commands to run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Query {
+    /// That of `[effects]`.
+    Effects,
+    /// Those of an invariant.
+    Invariant {
+        /// A key of `[cluster.assert]`; nothing for `verify`.
+        name: Option<String>,
+        /// Overrides their `on`.
+        nodes: Option<Vec<NodeId>>,
+    },
+}
+
+/// Starts the commands of a query in the background.
+pub type StartQuery = Arc<dyn Fn(Query) -> Receiver<Vec<CommandResult>> + Send + Sync>;

@@ -1,0 +1,57 @@
+//! The contracts that systems, environments, workloads and faults share, and what implements them
+//! for every protocol.
+//!
+//! ```text
+//!   protocol     a server as a pure state machine: inputs in, effects out
+//!   interfaces   requests, and what responses mean: one file each
+//!   service      what a protocol declares so that it can be tested
+//!   system       a system under test, whatever its type
+//!   node         the driver that steps a protocol on a real machine (tokio, TCP, write-ahead log)
+//!   client       invoke(op) -> outcome; remote_client, address_book, fresh_keys, tap
+//!   environment  the primitives that faults are built from; links; simulation; node_clock
+//!   events       what real nodes are seen to do, and the triggers that wait for it
+//!   persistence  what a power failure can leave of a node's files
+//!   secrets      masks the values of `{env:NAME}` in what a system says; masking_client
+//!   node_names   the names that a user gave to nodes; user_input: durations, mistyped names
+//!   sim          the driver that steps a protocol in virtual time
+//!   seed         one seed per run, one named stream per component
+//!   sys          the allocator: large pages for long histories, a block cache for simulations
+//! ```
+
+pub mod address_book;
+pub mod client;
+pub mod connections;
+pub mod environment;
+pub mod events;
+pub mod fresh_keys;
+pub mod inspection;
+pub mod interfaces;
+pub mod kv_client;
+pub mod links;
+pub mod masking_client;
+pub mod node;
+pub mod node_clock;
+pub mod node_names;
+pub mod persistence;
+pub mod program_output;
+pub mod protocol;
+pub mod remote_client;
+pub mod replica_history;
+pub mod secrets;
+pub mod seed;
+pub mod service;
+pub mod sim;
+pub mod simulation;
+pub mod sys;
+pub mod system;
+pub mod tap;
+#[doc(hidden)]
+pub mod threads;
+pub(crate) mod timers;
+pub mod traffic;
+pub mod unconnected;
+pub mod user_input;
+pub mod vec_map;
+
+// What the modules of this crate import through `crate::`.
+use crate as core;

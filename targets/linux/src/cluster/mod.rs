@@ -1,0 +1,753 @@
+//! A cluster of real nodes, wherever they run. Each environment supplies the nodes and the network
+//! through a [`Deployment`]; this module turns them into the primitives that faults use.
+//!
+//! ```text
+//!   spec      what a cluster is built from
+//!   process   the trait of one node, and a node that is a child process
+//!   network   the trait of the links, and links through the packet switch
+//!   output    status lines that nodes print
+//!   log       their logs, masked and bounded      log_watch   their lines as they are written
+//!   members   requests that change who votes      names   host names of nodes
+//!   shell     commands on a node
+//! ```
+//!
+//! Tear-down is `Drop`: nodes are killed, the switch stops, and the namespaces go with the last
+//! descriptor. After `kill -9` of the controller the kernel does the same.
+
+#[doc(hidden)]
+pub mod log;
+mod log_watch;
+mod members;
+#[doc(hidden)]
+pub mod names;
+#[doc(hidden)]
+pub mod network;
+#[doc(hidden)]
+pub mod output;
+#[doc(hidden)]
+pub mod port_probe;
+#[doc(hidden)]
+pub mod process;
+#[doc(hidden)]
+pub mod shell;
+mod spec;
+
+pub use super::linux::disk::recording_time_ns;
+pub use log::{LOG_GAP, stamped_log, without_stamp};
+pub use log_watch::LogWatch;
+#[doc(hidden)]
+pub use shell::{NodeCommand, NodeShell};
+pub use spec::{ClusterError, ClusterSpec, NODES_MAX, NodeFile, NodeSpec};
+
+use crate::address_book::AddressBook;
+use crate::connections::{ConnectionFault, Hits};
+use crate::environment::{
+    Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, MemberChange,
+    NodeEvent, NodeNews, ProcessSeen,
+};
+use crate::environments::linux::clock::Which;
+use crate::environments::linux::nursery::{self, Nursery};
+use crate::events::{Event, EventHub, FileDamage};
+use crate::links::{Endpoint, LinkMatrix, NodeId};
+use crate::persistence::{DiskReply, DiskRequest, Survivors};
+use crate::protocol::Note;
+use crate::seed::Seed;
+use crate::system::System;
+use crate::threads::at_once;
+use checkers::sorting::SharedSort;
+use members::Asker;
+use names::NameFile;
+use network::Network;
+use nix::sched::{CloneFlags, setns};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use output::NewsDesk;
+use process::{NO_DISKS, Place};
+use std::net::SocketAddr;
+use std::os::fd::OwnedFd;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use targets_core::vec_map::VecMap;
+
+/// The port on which every node of a namespaced cluster serves.
+pub const NODE_PORT: u16 = 7000;
+
+/// One way to place nodes and join them: namespaces, containers, hosts.
+pub trait Deployment: std::fmt::Debug + Send + Sync {
+    /// The primitives that this deployment supports on this machine, and the reason for each one
+    /// that it does not.
+    fn capabilities(&self) -> Capabilities;
+
+    /// Builds a cluster whose nodes have not been started yet.
+    ///
+    /// # Errors
+    /// What is missing and what to do. Only directories are left behind.
+    fn build(&self, spec: ClusterSpec) -> Result<RealCluster, ClusterError>;
+
+    /// The images of the nodes with their ids, for reports. `named` are those of the system file.
+    fn describe_images(&self, named: Vec<String>) -> Vec<String> {
+        named
+    }
+
+    /// Whether waits until an absolute time follow a node's clock faults.
+    fn translates_deadlines(&self) -> bool {
+        true
+    }
+
+    /// Whether the nodes ran before this run, and so may hold data of earlier runs.
+    fn outlives_run(&self) -> bool {
+        false
+    }
+
+    /// Whether commands can run on nodes, and nodes can be stopped gracefully.
+    fn runs_commands(&self) -> bool {
+        false
+    }
+
+    /// Whether a node can be started with another command or image.
+    fn upgrades_nodes(&self) -> bool {
+        false
+    }
+
+    /// Why nodes cannot be deleted, for their controller to replace them; nothing if they can.
+    fn lacks_deletion(&self) -> Option<String> {
+        Some(process::NO_DELETION.to_owned())
+    }
+
+    /// What the user should know before a run that deletes nodes.
+    fn deletion_warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// What the user should know before a run with network faults.
+    fn link_warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// How long something else than the run may take to start a node again.
+    fn restart_delay(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    /// Services that run beside the nodes, and that partitions do not cut off.
+    fn unlisted_services(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Whether a run can wait for a node to announce that it leads.
+    fn announces_leader(&self) -> bool {
+        true
+    }
+}
+
+/// What a deployment assembles a cluster from.
+#[doc(hidden)]
+pub struct Parts {
+    pub nodes: Vec<Box<dyn Place>>,
+    pub desk: Arc<NewsDesk>,
+    /// Where clients reach each node.
+    pub addresses: Vec<SocketAddr>,
+    pub network: Box<dyn Network>,
+    /// The network namespace of each node; empty if nodes have none of ours.
+    pub namespaces: Vec<Arc<OwnedFd>>,
+    /// Present if the nodes are children of this process.
+    pub children: Option<Children>,
+    pub capabilities: Capabilities,
+}
+
+/// How nodes that are children of this process are kept.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct Children {
+    pub(crate) nursery: Arc<Nursery>,
+    /// Whether this process is PID 1, and so inherits the processes that nodes leave behind.
+    pub(crate) inherits_orphans: bool,
+}
+
+/// A cluster of real nodes.
+#[derive(Debug)]
+pub struct RealCluster {
+    nodes: Vec<Box<dyn Place>>,
+    desk: Arc<NewsDesk>,
+    addresses: Vec<SocketAddr>,
+    book: AddressBook,
+    network: Box<dyn Network>,
+    capabilities: Capabilities,
+    children: Option<Children>,
+    has_disks: bool,
+    has_link_faults: Arc<AtomicBool>,
+    networks: Arc<[Option<Arc<OwnedFd>>]>,
+    members: Option<Asker>,
+    names: Option<NameFile>,
+    /// The nodes that were asked to stop, with how each has ended once it has.
+    stopping: VecMap<NodeId, Option<String>>,
+    events: Option<(Arc<EventHub>, Vec<LogWatch>)>,
+}
+
+/// Reports what was found out about nodes as if they had said it.
+#[derive(Clone, Debug)]
+pub struct Announcer {
+    desk: Arc<NewsDesk>,
+    has_link_faults: Arc<AtomicBool>,
+}
+
+impl Announcer {
+    #[doc(hidden)]
+    pub fn announce(&self, node: NodeId, note: Note) {
+        self.desk.tell(node, NodeEvent::Note(note));
+    }
+
+    #[doc(hidden)]
+    pub fn has_link_faults(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.has_link_faults)
+    }
+}
+
+/// So much of a log line is searched for events.
+const EVENT_LINE_BYTES_MAX: usize = 4096;
+
+/// The ends of a process that are crashes even while it shuts down.
+pub const FATAL_SIGNALS: &[&str] = &["signal 4", "signal 6", "signal 7", "signal 8", "signal 11"];
+
+/// The network in which clients live. Threads that enter it open their sockets there.
+#[derive(Clone, Debug)]
+pub struct ClientsNetwork(Option<Arc<OwnedFd>>, Option<NameFile>);
+
+impl ClientsNetwork {
+    /// The network that this process is in.
+    #[doc(hidden)]
+    pub const OWN: Self = Self(None, None);
+
+    /// Moves the calling thread there, for good. Sockets that it opened before stay where they are.
+    /// Without namespaces there is nowhere to go, and nothing happens.
+    ///
+    /// # Errors
+    /// What setns(2) says; not if the controller is enclosed.
+    pub fn enter(&self) -> std::io::Result<()> {
+        // Where mounts are refused, clients still reach nodes by their addresses.
+        let _ = self.1.as_ref().map(NameFile::mount);
+        match &self.0 {
+            Some(namespace) => Ok(setns(namespace, CloneFlags::CLONE_NEWNET)?),
+            None => Ok(()),
+        }
+    }
+
+    /// The same for a thread that starts a program, which then finds its own processes in `/proc`.
+    ///
+    /// # Errors
+    /// As of [`Self::enter`].
+    pub fn enter_for_program(&self) -> std::io::Result<()> {
+        if self.0.is_some() && std::process::id() == 1 {
+            nursery::mount_own_processes();
+        }
+        self.enter()
+    }
+}
+
+impl RealCluster {
+    #[doc(hidden)]
+    pub fn assemble(parts: Parts) -> Self {
+        let Parts { nodes, desk, addresses, network, namespaces, children, capabilities } = parts;
+        Self {
+            networks: (0..nodes.len()).map(|node| namespaces.get(node).cloned()).collect(),
+            nodes,
+            desk,
+            book: AddressBook::from(&addresses[..]),
+            addresses,
+            network,
+            capabilities,
+            children,
+            has_disks: false,
+            has_link_faults: Arc::default(),
+            members: None,
+            names: None,
+            stopping: VecMap::new(),
+            events: None,
+        }
+    }
+
+    /// Lets clients resolve the names of nodes through this file.
+    #[doc(hidden)]
+    pub fn with_names(mut self, names: Option<NameFile>) -> Self {
+        self.names = names;
+        self
+    }
+
+    #[doc(hidden)]
+    pub fn shells(&self) -> Vec<Option<Arc<dyn NodeShell>>> {
+        self.nodes.iter().map(|node| node.shell()).collect()
+    }
+
+    /// Where the leader of a user's system is reported.
+    pub fn announcer(&self) -> Announcer {
+        Announcer {
+            desk: Arc::clone(&self.desk),
+            has_link_faults: Arc::clone(&self.has_link_faults),
+        }
+    }
+
+    /// Gives every node a disk that can fail. To be called before the first start; a node that
+    /// never needs it is quicker without.
+    ///
+    /// # Errors
+    /// What the system does not grant.
+    pub fn add_disks(&mut self) -> Result<(), EnvironmentError> {
+        // Containers have mounts of their own.
+        if let Some(children) = &self.children {
+            let entered = children.nursery.run(nursery::enter_own_mounts).flatten();
+            entered.map_err(|error| EnvironmentError::Failed {
+                what: "creating private mounts for nodes".to_owned(),
+                reason: error.to_string(),
+            })?;
+        }
+        let added = at_once(self.nodes.iter_mut().collect(), |node| node.add_disk());
+        added.into_iter().collect::<Result<(), _>>()?;
+        self.has_disks = true;
+        Ok(())
+    }
+
+    /// Watches the events of the nodes, whose logs are in the directories below `nodes`. To be
+    /// called after [`Self::add_disks`] and before the first start.
+    pub fn watch_events(&mut self, nodes: &Path) {
+        // Such runs are short, and mount a disk again after each power failure.
+        crate::sys::zero_large_blocks_lazily();
+        let hub = Arc::new(EventHub::default());
+        self.network.watch_events(&hub);
+        let mut logs = Vec::new();
+        for (node, place) in (0..).map(NodeId).zip(&mut self.nodes) {
+            place.node_disks().into_iter().for_each(|disk| disk.watch_events(&hub, node));
+            let (hub, log) = (Arc::clone(&hub), nodes.join(node.to_string()).join("stderr.log"));
+            logs.push(LogWatch::new(&log, move |line| {
+                let line = &line[..line.len().min(EVENT_LINE_BYTES_MAX)];
+                hub.observe(node, &Event::Log { text: String::from_utf8_lossy(line).into() });
+            }));
+        }
+        self.events = Some((hub, logs));
+    }
+
+    fn hub(&self) -> Option<&EventHub> {
+        self.events.as_ref().map(|(hub, _)| &**hub)
+    }
+
+    /// To be called right before a node is killed, since that may end its process.
+    fn abandon_held_operation(&self, node: NodeId) {
+        // The thread waits for the disk, so its id is still its own.
+        let end = |thread| _ = kill(Pid::from_raw(thread), Signal::SIGKILL);
+        self.hub().into_iter().for_each(|hub| hub.abandon(node, end));
+    }
+
+    /// Lets every program of every node have the node's clocks from its first instruction on, and
+    /// notices who asks the kernel for the time by himself. To be called before the first start;
+    /// otherwise a node has its clocks a moment after it was started, and its children may not.
+    pub fn follow_clocks(&mut self) {
+        for node in &mut self.nodes {
+            node.follow_clocks();
+        }
+    }
+
+    /// Lets the members of the cluster be changed, as this system wants to be asked.
+    pub fn ask_for_members(&mut self, system: &'static dyn System) {
+        self.members = system.changes_members().then(|| Asker {
+            system,
+            addresses: self.addresses.as_slice().into(),
+            networks: Arc::clone(&self.networks),
+            desk: Arc::clone(&self.desk),
+            under_way: Arc::default(),
+        });
+    }
+
+    /// Where every node serves its peers and its clients.
+    pub fn addresses(&self) -> &[SocketAddr] {
+        &self.addresses
+    }
+
+    /// The same for whoever has to know it later, too: services of a compose file may move.
+    pub fn address_book(&self) -> AddressBook {
+        self.book.clone()
+    }
+
+    /// The network in which clients have to be, so that their links can be cut too.
+    pub fn clients_network(&self) -> ClientsNetwork {
+        ClientsNetwork(self.network.clients_namespace(), self.names.clone())
+    }
+
+    /// Packets that the switch lost although no fault asked for it, because the machine was too
+    /// busy.
+    pub fn switch_overflows(&self) -> u64 {
+        self.network.overflows()
+    }
+
+    /// News that were thrown away because [`Environment::news`] was not called for too long.
+    pub fn news_lost(&self) -> u64 {
+        self.desk.lost()
+    }
+
+    fn node(&mut self, node: NodeId) -> Result<&mut Box<dyn Place>, EnvironmentError> {
+        let count = self.nodes.len();
+        self.nodes.get_mut(usize::from(node.0)).ok_or_else(|| EnvironmentError::Failed {
+            what: format!("finding {node}"),
+            reason: format!("the cluster has {count} nodes"),
+        })
+    }
+
+    /// Finds out where a node that has been started is, if nodes can move.
+    fn locate(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        let position = usize::from(node.0);
+        let (desk, generation) = (Arc::clone(&self.desk), self.nodes[position].generation());
+        let serves = Box::new(move || desk.add(node, generation, NodeEvent::Serving));
+        let failed = |reason| EnvironmentError::Failed { what: format!("find {node}"), reason };
+        if let Some(address) = self.network.locate(node, serves).map_err(failed)? {
+            self.addresses[position] = address;
+            self.book.set(node, address);
+        }
+        Ok(())
+    }
+
+    /// Looks after nodes that others can start and end, too.
+    fn notice_others(&mut self) {
+        for node in self.network.changed_by_others() {
+            if self.nodes[usize::from(node.0)].look_after(&self.desk) {
+                // One that cannot be found has ended again, which is the next thing to be heard.
+                let _ = self.locate(node);
+            }
+        }
+    }
+
+    /// Reports deaths that nobody ordered.
+    fn notice_deaths(&mut self) {
+        let mut lost = Vec::new();
+        for (number, node) in self.nodes.iter_mut().enumerate() {
+            if let Some(death) = node.death() {
+                let id = NodeId(number as u8);
+                lost.push(id);
+                if let (Some(ended @ None), NodeEvent::Died { how }) =
+                    (self.stopping.get_mut(&id), &death)
+                {
+                    *ended = Some(how.clone());
+                    if !FATAL_SIGNALS.contains(&how.as_str()) {
+                        continue;
+                    }
+                }
+                self.desk.add(id, node.generation(), death);
+            }
+        }
+        for node in lost {
+            self.network.lose(node);
+        }
+        if self.children.as_ref().is_some_and(|children| children.inherits_orphans) {
+            process::bury_orphans(&self.nodes);
+        }
+    }
+}
+
+#[doc(hidden)]
+pub const NO_MEMBERS: &str = "this system does not support membership changes";
+
+impl Environment for RealCluster {
+    fn nodes(&self) -> u8 {
+        self.nodes.len() as u8
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        let disk = match self.has_disks {
+            true => Ok(()),
+            false => self.capabilities.disk.clone().and_then(|()| Err(NO_DISKS.to_owned())),
+        };
+        let members = self.members.as_ref().map(drop).ok_or_else(|| NO_MEMBERS.to_owned());
+        Capabilities { disk, members, ..self.capabilities.clone() }
+    }
+
+    fn start(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {
+        // A node that has died by itself may be started again: its death is noticed first.
+        self.notice_deaths();
+        self.node(node)?;
+        self.hub().into_iter().for_each(|hub| hub.node_starts(node));
+        let seen = self.nodes[usize::from(node.0)].start(&self.desk)?;
+        self.locate(node)?;
+        Ok(seen)
+    }
+
+    fn start_together(&mut self, nodes: &[NodeId]) -> Vec<Result<ProcessSeen, EnvironmentError>> {
+        self.notice_deaths();
+        if let Some(hub) = self.hub() {
+            nodes.iter().for_each(|node| hub.node_starts(*node));
+        }
+        let desk = &self.desk;
+        let mut started =
+            at_once(chosen(&mut self.nodes, nodes), |(node, place)| (node, place.start(desk)));
+        started.shared_sort_by_key(|(node, _)| nodes.iter().position(|one| one == node));
+        let located = started.into_iter().map(|(node, seen)| {
+            let seen = seen?;
+            self.locate(node)?;
+            Ok(seen)
+        });
+        located.collect()
+    }
+
+    fn about_to_kill(&mut self, nodes: &[NodeId]) {
+        self.notice_deaths();
+        nodes.iter().for_each(|node| self.abandon_held_operation(*node));
+        // Whoever kills them learns what could not be done.
+        at_once(chosen(&mut self.nodes, nodes), |(_, place)| drop(place.kill()));
+    }
+
+    fn kill(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {
+        self.notice_deaths();
+        self.abandon_held_operation(node);
+        let seen = self.node(node)?.kill()?;
+        self.stopping.remove(&node);
+        self.network.lose(node);
+        Ok(seen)
+    }
+
+    fn begin_stop(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.notice_deaths();
+        self.node(node)?.terminate()?;
+        self.stopping.insert(node, None);
+        Ok(())
+    }
+
+    fn begin_delete(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.notice_deaths();
+        self.node(node)?.delete()?;
+        self.stopping.insert(node, None);
+        Ok(())
+    }
+
+    fn take_delete_refusal(&mut self, node: NodeId) -> Option<String> {
+        let why = self.node(node).ok()?.take_delete_refusal()?;
+        self.stopping.remove(&node);
+        Some(why)
+    }
+
+    fn is_unready(&self, node: NodeId) -> bool {
+        self.nodes.get(usize::from(node.0)).is_some_and(|place| place.is_unready())
+    }
+
+    fn other_replicas_down(&self) -> usize {
+        self.nodes.first().map_or(0, |place| place.other_replicas_down())
+    }
+
+    fn container_name(&self, node: NodeId) -> Option<String> {
+        self.nodes.get(usize::from(node.0))?.container_name()
+    }
+
+    fn has_stopped(&mut self, node: NodeId) -> Option<String> {
+        self.notice_deaths();
+        self.stopping.get(&node)?.as_ref()?;
+        self.stopping.remove(&node)?
+    }
+
+    fn mark_rejoined(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.node(node)?.mark_rejoined()
+    }
+
+    fn upgrade(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.node(node)?.upgrade()
+    }
+
+    fn wipe(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
+        self.notice_deaths();
+        self.node(node)?.wipe()
+    }
+
+    fn damage_file(
+        &mut self,
+        node: NodeId,
+        damage: FileDamage,
+        pattern: &str,
+        seed: u64,
+    ) -> Result<(String, u64), EnvironmentError> {
+        let failed = |reason| EnvironmentError::Failed { what: format!("damaging {node}"), reason };
+        let (mut disks, mut stream) = (self.node(node)?.node_disks(), Seed(seed).stream("damage"));
+        stream.shuffle(&mut disks);
+        let damaged = disks
+            .into_iter()
+            .find_map(|disk| disk.damage(damage, pattern, &mut stream).transpose());
+        damaged
+            .ok_or_else(|| failed("it has no such file".into()))?
+            .map_err(|e| failed(e.to_string()))
+    }
+
+    fn restore_file(&mut self, node: NodeId) {
+        for disk in self.node(node).into_iter().flat_map(|place| place.node_disks()) {
+            // A file that stays damaged shows in a node that does not return.
+            let _ = disk.restore();
+        }
+    }
+
+    fn events(&self) -> Option<Arc<EventHub>> {
+        self.events.as_ref().map(|(hub, _)| Arc::clone(hub))
+    }
+
+    fn pause(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {
+        self.notice_deaths();
+        // A thread that waits for the disk cannot be stopped.
+        self.hub().into_iter().for_each(|hub| hub.release(node));
+        self.node(node)?.pause()
+    }
+
+    fn resume(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {
+        self.notice_deaths();
+        self.node(node)?.resume()
+    }
+
+    fn set_links(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
+        self.has_link_faults.store(matrix.touched().next().is_some(), Ordering::Relaxed);
+        self.network.set(matrix)
+    }
+
+    fn begin_connection_fault(
+        &mut self,
+        id: u32,
+        fault: &ConnectionFault,
+    ) -> Result<(), EnvironmentError> {
+        Ok(self.network.switch()?.intercept(id, fault)?)
+    }
+
+    fn end_interception(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
+        Ok(self.network.switch()?.release(id)?)
+    }
+
+    fn set_clock(&mut self, node: NodeId, clock: &Clock) -> Result<(), EnvironmentError> {
+        self.notice_deaths();
+        self.node(node)?.set_clock(Which::All, clock)
+    }
+
+    fn set_wall_clock(&mut self, node: NodeId, clock: &Clock) -> Result<(), EnvironmentError> {
+        self.notice_deaths();
+        self.node(node)?.set_clock(Which::Wall, clock)
+    }
+
+    fn set_pace(&mut self, node: NodeId, step_us: u32) -> Result<(), EnvironmentError> {
+        self.notice_deaths();
+        self.node(node)?.set_pace(step_us)
+    }
+
+    fn set_disk(&mut self, node: NodeId, disk: &Disk) -> Result<(), EnvironmentError> {
+        self.notice_deaths();
+        self.node(node)?.set_disk(disk)
+    }
+
+    fn power_off(
+        &mut self,
+        node: NodeId,
+        torn: Option<u64>,
+    ) -> Result<ProcessSeen, EnvironmentError> {
+        self.power_off_keeping(node, &Survivors::of_seed(torn))
+    }
+
+    fn power_off_keeping(
+        &mut self,
+        node: NodeId,
+        survivors: &Survivors,
+    ) -> Result<ProcessSeen, EnvironmentError> {
+        self.notice_deaths();
+        self.node(node)?.node_disks().into_iter().for_each(|disk| disk.set_power(false));
+        self.abandon_held_operation(node);
+        let seen = self.node(node)?.power_off(survivors);
+        self.node(node)?.node_disks().into_iter().for_each(|disk| disk.set_power(true));
+        seen
+    }
+
+    fn ask_disks(
+        &mut self,
+        node: NodeId,
+        request: DiskRequest,
+    ) -> Result<Vec<DiskReply>, EnvironmentError> {
+        let replies =
+            self.node(node)?.node_disks().into_iter().enumerate().map(|(position, disk)| {
+                let mut request = request.clone();
+                if let (DiskRequest::Configure(options), 1..) = (&mut request, position) {
+                    options
+                        .image_prefix
+                        .iter_mut()
+                        .for_each(|it| it.push(format!("-volume{}", position + 1)));
+                }
+                disk.answer(request)
+            });
+        replies.collect::<std::io::Result<_>>().map_err(|error| EnvironmentError::Failed {
+            what: format!("accessing the disk of {node}"),
+            reason: error.to_string(),
+        })
+    }
+
+    fn clock_ahead_ns(&self, node: NodeId) -> Option<i64> {
+        self.nodes.get(usize::from(node.0))?.clock_ahead_ns(Which::All)
+    }
+
+    fn wall_clock_ahead_ns(&self, node: NodeId) -> Option<i64> {
+        self.nodes.get(usize::from(node.0))?.clock_ahead_ns(Which::Wall)
+    }
+
+    fn clock_remark(&self, node: NodeId) -> Option<String> {
+        self.nodes.get(usize::from(node.0))?.clock_remark()
+    }
+
+    fn change_members(
+        &mut self,
+        via: NodeId,
+        change: MemberChange,
+    ) -> Result<(), EnvironmentError> {
+        let what = "changing the members";
+        let reason = NO_MEMBERS.to_owned();
+        let asker = self.members.as_ref();
+        let asker = asker.ok_or(EnvironmentError::Unsupported { what, reason })?;
+        asker.ask(via, change).map_err(|error| EnvironmentError::Failed {
+            what: change.to_string(),
+            reason: error.to_string(),
+        })
+    }
+
+    fn probe_links(
+        &mut self,
+        count: u32,
+        wait: Duration,
+    ) -> Result<Vec<LinkSeen>, EnvironmentError> {
+        self.network.probe(count, wait)
+    }
+
+    fn counts_packets(&self) -> bool {
+        true
+    }
+
+    fn service_packets(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
+        self.network.service_packets(from, to)
+    }
+
+    fn link_traffic(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
+        self.network.link_traffic(from, to)
+    }
+
+    fn link_counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters {
+        self.network.counters(from, to)
+    }
+
+    fn news(&mut self) -> Vec<NodeNews> {
+        self.notice_deaths();
+        self.notice_others();
+        let news = self.desk.take();
+        if let Some(hub) = self.hub() {
+            let ready = news.iter().filter(|news| news.what == NodeEvent::Serving);
+            ready.for_each(|news| hub.node_is_ready(news.node));
+        }
+        news
+    }
+}
+
+impl Drop for RealCluster {
+    fn drop(&mut self) {
+        at_once(self.nodes.iter_mut().collect(), |node| node.let_go());
+    }
+}
+
+/// The places of these nodes, in the order of all.
+fn chosen<'a>(
+    places: &'a mut [Box<dyn Place>],
+    nodes: &[NodeId],
+) -> Vec<(NodeId, &'a mut Box<dyn Place>)> {
+    let all = (0..).map(NodeId).zip(places.iter_mut());
+    all.filter(|(node, _)| nodes.contains(node)).collect()
+}

@@ -1,0 +1,201 @@
+//! Commands on a node, beside its own processes: in its network and with its files. They are lists
+//! of words, and no shell of the operating system reads them.
+
+use crate::environments::linux::clock::{SyncTarget, follow};
+use crate::environments::linux::nursery::Nursery;
+use crate::environments::linux::sys;
+use crate::inspection::OUTPUT_BYTES_MAX;
+use nix::sched::{CloneFlags, setns};
+use nix::sys::signal::{SigSet, Signal, killpg};
+use nix::unistd::Pid;
+use std::ffi::OsString;
+use std::io::{self, Write};
+use std::os::fd::OwnedFd;
+use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::{Duration, Instant};
+
+const POLL_EVERY: Duration = Duration::from_millis(5);
+
+#[derive(Clone, Debug)]
+#[doc(hidden)]
+pub struct NodeCommand {
+    pub words: Vec<String>,
+    pub environment: Vec<(String, String)>,
+    /// The directory of the system's file, where it runs if the node has that.
+    pub directory: PathBuf,
+    pub timeout: Duration,
+}
+
+impl NodeCommand {
+    /// Polls until `poll` has the result, the timeout passes, or the command is `cancelled`.
+    pub fn await_result(
+        &self,
+        cancelled: &dyn Fn() -> bool,
+        mut poll: impl FnMut() -> Option<Result<(), String>>,
+    ) -> Result<Result<(), String>, String> {
+        let began = Instant::now();
+        loop {
+            match poll() {
+                Some(result) => return Ok(result),
+                None if cancelled() => return Err("interrupted".to_owned()),
+                None if began.elapsed() > self.timeout => {
+                    return Err(format!("timed out after {:?}", self.timeout));
+                }
+                None => std::thread::sleep(POLL_EVERY),
+            }
+        }
+    }
+}
+
+/// What an agent can confirm about a port of its node.
+#[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize)]
+#[doc(hidden)]
+pub enum PortCheck {
+    /// The processes that faults hit listen on it, or killing them has closed it.
+    Owned,
+    /// It accepts a connection and then ignores it, as a paused server does.
+    Unresponsive,
+}
+
+/// Runs commands on one node.
+#[doc(hidden)]
+pub trait NodeShell: std::fmt::Debug + Send + Sync {
+    /// Waits for the command. Gives why it failed, if it did, and what it printed.
+    fn run(
+        &self,
+        command: &NodeCommand,
+        cancelled: &dyn Fn() -> bool,
+    ) -> (Result<(), String>, String);
+
+    /// What `{data}` stands for there.
+    fn data_directory(&self) -> String;
+
+    /// Where the nodes are as seen from there, if clients reach them at other addresses.
+    fn addresses(&self) -> Option<Vec<std::net::SocketAddr>> {
+        None
+    }
+
+    /// Leaves the undo of a fault with a node that would outlive a dead controller. An empty one
+    /// withdraws it.
+    fn promise_undo(&self, _fault: &str, _undo: Vec<String>) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// The command of a fault begins or has ended.
+    fn note_fault(&self, _is_running: bool) {}
+
+    /// False also if the node has no agent, or that cannot tell.
+    fn confirms(&self, _port: u16, _check: PortCheck) -> bool {
+        false
+    }
+
+    /// The node's container, if that outlives the run.
+    fn lasting_container(&self) -> Option<String> {
+        None
+    }
+}
+
+/// The end of a command's output, shared with the thread that reads it.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct OutputTail(Arc<Mutex<Vec<u8>>>);
+
+impl OutputTail {
+    pub fn text(&self) -> String {
+        let bytes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        String::from_utf8_lossy(&bytes[bytes.len().saturating_sub(OUTPUT_BYTES_MAX)..]).into_owned()
+    }
+}
+
+impl Write for OutputTail {
+    fn write(&mut self, more: &[u8]) -> io::Result<usize> {
+        let mut bytes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        bytes.extend_from_slice(more);
+        if bytes.len() > 2 * OUTPUT_BYTES_MAX {
+            let excess = bytes.len() - OUTPUT_BYTES_MAX;
+            bytes.drain(..excess);
+        }
+        Ok(more.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Child processes in the network and the mounts of a local node.
+#[derive(Debug)]
+pub(super) struct LocalShell {
+    pub(super) directory: PathBuf,
+    pub(super) network: Option<Arc<OwnedFd>>,
+    pub(super) disk: Option<SyncTarget>,
+    /// Nodes end with the nursery, so a command must not keep it.
+    pub(super) nursery: Weak<Nursery>,
+    /// Marks processes as the run's.
+    pub(super) environment: Vec<(OsString, OsString)>,
+}
+
+impl LocalShell {
+    fn execute(
+        &self,
+        wanted: &NodeCommand,
+        cancelled: &dyn Fn() -> bool,
+        mut output: OutputTail,
+    ) -> Result<(), String> {
+        let (program, arguments) = wanted.words.split_first().ok_or("no command given")?;
+        let failed = |error: io::Error| format!("cannot start {program}: {error}");
+        let path =
+            if program.contains('/') { wanted.directory.join(program) } else { program.into() };
+        let (mut reader, writer) = io::pipe().map_err(failed)?;
+        let mut command = Command::new(path);
+        command.args(arguments).current_dir(&wanted.directory).process_group(0);
+        command.envs(self.environment.clone()).envs(wanted.environment.clone());
+        command.stdin(Stdio::null()).stdout(writer.try_clone().map_err(failed)?).stderr(writer);
+        let network = self.network.clone();
+        sys::between_fork_and_exec(&mut command, move || {
+            network.iter().try_for_each(|network| setns(network, CloneFlags::CLONE_NEWNET))?;
+            sys::drop_capabilities();
+            nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
+            Ok(SigSet::all().thread_unblock()?)
+        });
+        follow(&mut command, None, self.disk.clone()).map_err(failed)?;
+        let nursery = self.nursery.upgrade().ok_or("the cluster has shut down")?;
+        let mut child = nursery.run(move || command.spawn()).flatten().map_err(failed)?;
+        drop(nursery);
+        let copy = move || drop(io::copy(&mut reader, &mut output));
+        let copying = super::log::Copying::spawn("command", copy);
+        let ended = wanted.await_result(cancelled, || match child.try_wait() {
+            Ok(status) => status.map(|status| match (status.code(), status.signal()) {
+                (Some(0), _) => Ok(()),
+                (Some(code), _) => Err(format!("exit code {code}")),
+                (None, signal) => Err(format!("signal {}", signal.unwrap_or(0))),
+            }),
+            Err(error) => Some(Err(error.to_string())),
+        });
+        if ended.is_err() {
+            // It has not been waited for, so the id is still its own.
+            let _ = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
+            let _ = child.wait();
+        }
+        copying.map_err(failed)?.drain();
+        ended?
+    }
+}
+
+impl NodeShell for LocalShell {
+    fn run(
+        &self,
+        command: &NodeCommand,
+        cancelled: &dyn Fn() -> bool,
+    ) -> (Result<(), String>, String) {
+        let output = OutputTail::default();
+        (self.execute(command, cancelled, output.clone()), output.text())
+    }
+
+    fn data_directory(&self) -> String {
+        self.directory.join("data").to_string_lossy().into_owned()
+    }
+}

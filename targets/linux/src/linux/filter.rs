@@ -1,0 +1,213 @@
+//! Transactions with the kernel's packet filter: a table of ours, its sets, chains and rules.
+//!
+//! The kernel removes such a table with the socket that made it, so no rule outlives this process,
+//! however it ends. Nobody else's rules are read or changed, and nobody else can change these.
+//!
+//! Sources: Linux `include/uapi/linux/netfilter/{nfnetlink,nf_tables}.h`, nft(8).
+
+use super::netlink::{Batch, NetlinkError, NetlinkSocket, text};
+use libc::c_int;
+
+/// `NFT_TABLE_F_OWNER`: Linux 5.12.
+const OWNED: u32 = 2;
+pub(crate) const NESTED: u16 = 0x8000;
+/// Where an IPv4 header has its addresses.
+pub const SOURCE: u32 = 12;
+#[doc(hidden)]
+pub const DESTINATION: u32 = 16;
+/// How `nft` calls the type of an IPv4 address; it only matters to who lists the table.
+pub const IPV4_ADDRESS: u32 = 7;
+
+/// A table. Dropped, it is gone.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct Table {
+    socket: NetlinkSocket,
+    name: String,
+    family: u8,
+}
+
+/// A transaction: all of it happens, or nothing.
+#[doc(hidden)]
+pub struct Change<'a> {
+    table: &'a Table,
+    batch: Batch,
+}
+
+impl Table {
+    /// A table of this process in the network namespace of the calling thread, which exists with
+    /// the first [`Change`] that makes it.
+    pub fn new(family: u8) -> Result<Self, NetlinkError> {
+        Self::with_suffix(family, "")
+    }
+
+    /// The same for a further table of one family.
+    pub(crate) fn with_suffix(family: u8, suffix: &str) -> Result<Self, NetlinkError> {
+        let name = format!("tribunal-{}{suffix}", std::process::id());
+        Ok(Self { socket: NetlinkSocket::filters()?, name, family })
+    }
+
+    pub fn change(&self) -> Change<'_> {
+        let mut batch = Batch::default();
+        batch.frame(libc::NFNL_MSG_BATCH_BEGIN as u16, frame_of_filters);
+        Change { table: self, batch }
+    }
+}
+
+impl Change<'_> {
+    /// Makes the table.
+    pub fn table(&mut self) {
+        let name = text(&self.table.name);
+        self.request("the table", libc::NFT_MSG_NEWTABLE, libc::NLM_F_CREATE, |b| {
+            b.attribute(1, &name);
+            b.attribute(2, &OWNED.to_be_bytes());
+        });
+    }
+
+    /// Makes a set of keys of this kind and length.
+    pub fn set(&mut self, name: &str, id: u32, kind: u32, bytes: u32) {
+        let table = text(&self.table.name);
+        self.request("a set", libc::NFT_MSG_NEWSET, libc::NLM_F_CREATE, |b| {
+            b.attribute(1, &table);
+            b.attribute(2, &text(name));
+            b.attribute(3, &0_u32.to_be_bytes());
+            b.attribute(4, &kind.to_be_bytes());
+            b.attribute(5, &bytes.to_be_bytes());
+            b.attribute(10, &id.to_be_bytes());
+        });
+    }
+
+    /// Makes a chain that packets pass at this hook.
+    pub fn chain(&mut self, name: &str, hook: u32, priority: i32) {
+        let table = text(&self.table.name);
+        self.request("the chain", libc::NFT_MSG_NEWCHAIN, libc::NLM_F_CREATE, |b| {
+            b.attribute(1, &table);
+            b.attribute(3, &text(name));
+            b.nest(4 | NESTED, |b| {
+                b.attribute(1, &hook.to_be_bytes());
+                b.attribute(2, &priority.to_be_bytes());
+            });
+            b.attribute(7, &text("filter"));
+        });
+    }
+
+    /// Adds a rule at the end of a chain.
+    pub fn rule(&mut self, chain: &str, expressions: impl FnOnce(&mut Batch)) {
+        let table = text(&self.table.name);
+        let flags = libc::NLM_F_CREATE | libc::NLM_F_APPEND;
+        self.request("a rule", libc::NFT_MSG_NEWRULE, flags, |b| {
+            b.attribute(1, &table);
+            b.attribute(2, &text(chain));
+            b.nest(4 | NESTED, expressions);
+        });
+    }
+
+    /// Replaces what a set holds.
+    pub fn replace(&mut self, set: &str, keys: Vec<Vec<u8>>) {
+        let table = text(&self.table.name);
+        self.request("an empty set", libc::NFT_MSG_DELSETELEM, 0, |b| {
+            b.attribute(1, &table);
+            b.attribute(2, &text(set));
+        });
+        if keys.is_empty() {
+            return;
+        }
+        self.request("elements", libc::NFT_MSG_NEWSETELEM, libc::NLM_F_CREATE, |b| {
+            b.attribute(1, &table);
+            b.attribute(2, &text(set));
+            b.nest(3 | NESTED, |b| {
+                for key in keys {
+                    b.nest(1 | NESTED, |b| b.nest(1 | NESTED, |b| b.attribute(1, &key)));
+                }
+            });
+        });
+    }
+
+    pub fn commit(mut self) -> Result<(), NetlinkError> {
+        self.batch.frame(libc::NFNL_MSG_BATCH_END as u16, frame_of_filters);
+        self.table.socket.commit(&self.batch)
+    }
+
+    fn request(&mut self, object: &str, kind: c_int, flags: c_int, body: impl FnOnce(&mut Batch)) {
+        let kind = (libc::NFNL_SUBSYS_NFTABLES << 8 | kind) as u16;
+        let object = format!("{object} of the packet filter");
+        let family = self.table.family;
+        self.batch.request(object, kind, flags, |b| {
+            // struct nfgenmsg: family, version, resource
+            b.fixed(&[family, 0, 0, 0]);
+            body(b);
+        });
+    }
+}
+
+fn frame_of_filters(b: &mut Batch) {
+    // Its resource, in the network's byte order, is the part of the kernel that it is for.
+    b.fixed(&[0, 0, 0, libc::NFNL_SUBSYS_NFTABLES as u8]);
+}
+
+#[doc(hidden)]
+pub fn expression(b: &mut Batch, name: &str, data: impl FnOnce(&mut Batch)) {
+    b.nest(1 | NESTED, |b| {
+        b.attribute(1, &text(name));
+        b.nest(2 | NESTED, data);
+    });
+}
+
+fn number(b: &mut Batch, kind: u16, value: c_int) {
+    b.attribute(kind, &(value as u32).to_be_bytes());
+}
+
+#[doc(hidden)]
+pub fn meta(b: &mut Batch, key: c_int) {
+    expression(b, "meta", |b| {
+        number(b, 1, libc::NFT_REG_1);
+        number(b, 2, key);
+    });
+}
+
+#[doc(hidden)]
+pub fn compare(b: &mut Batch, operator: c_int, value: &[u8]) {
+    expression(b, "cmp", |b| {
+        number(b, 1, libc::NFT_REG_1);
+        number(b, 2, operator);
+        b.nest(3 | NESTED, |b| b.attribute(1, value));
+    });
+}
+
+/// Loads bytes of a header (`NFT_PAYLOAD_NETWORK_HEADER` or another one) into a register.
+pub fn load(b: &mut Batch, header: c_int, offset: u32, length: u32, register: c_int) {
+    expression(b, "payload", |b| {
+        number(b, 1, register);
+        number(b, 2, header);
+        b.attribute(3, &offset.to_be_bytes());
+        b.attribute(4, &length.to_be_bytes());
+    });
+}
+
+#[doc(hidden)]
+pub fn address(b: &mut Batch, offset: u32, register: c_int) {
+    load(b, libc::NFT_PAYLOAD_NETWORK_HEADER, offset, 4, register);
+}
+
+#[doc(hidden)]
+pub fn lookup(b: &mut Batch, set: &str, flags: c_int) {
+    expression(b, "lookup", |b| {
+        b.attribute(1, &text(set));
+        number(b, 2, libc::NFT_REG32_00);
+        number(b, 5, flags);
+    });
+}
+
+#[doc(hidden)]
+pub fn count(b: &mut Batch) {
+    expression(b, "counter", |b| b.attribute(1, &0_u64.to_be_bytes()));
+}
+
+/// Lets a packet pass, or drops it.
+pub fn decide(b: &mut Batch, passes: bool) {
+    expression(b, "immediate", |b| {
+        b.attribute(1, &(libc::NFT_REG_VERDICT as u32).to_be_bytes());
+        let verdict = |b: &mut Batch| b.attribute(1, &u32::from(passes).to_be_bytes());
+        b.nest(2 | NESTED, |b| b.nest(2 | NESTED, verdict));
+    });
+}

@@ -1,0 +1,332 @@
+//! netlink: requests that go to the kernel together, and the little of its routing part that joins
+//! namespaces: links, addresses, neighbours. What filters packets is in
+//! [`crate::environments::docker::bridge`].
+//!
+//! A [`Batch`] holds several requests, each with the name of its object. They go to the kernel in
+//! one message and every one is acknowledged, so that an error names what it is about.
+//!
+//! ```text
+//!   nlmsghdr | ifinfomsg  | IFLA_IFNAME | IFLA_LINKINFO { kind veth, data { peer ifinfomsg ... } }
+//!   nlmsghdr | ifaddrmsg  | IFA_LOCAL | IFA_ADDRESS
+//!   nlmsghdr | ndmsg      | NDA_DST | NDA_LLADDR
+//! ```
+//!
+//! Sources: netlink(7), rtnetlink(7), Linux `include/uapi/linux/{rtnetlink,if_link,veth}.h`.
+
+use nix::errno::Errno;
+use nix::sys::socket::{
+    AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, recv, send, socket,
+};
+use std::net::Ipv4Addr;
+use std::os::fd::{AsRawFd, BorrowedFd, OwnedFd};
+use std::time::{Duration, Instant};
+
+/// An Ethernet address.
+pub(crate) type Mac = [u8; 6];
+
+/// The loopback interface is the first of every network namespace.
+pub(crate) const LOOPBACK_INDEX: i32 = 1;
+
+const HEADER_BYTES: usize = 16;
+/// The size of struct ifinfomsg.
+const INTERFACE_BYTES: usize = 16;
+/// `IF_OPER_UP` of RFC 2863.
+const OPER_UP: u8 = 6;
+/// Attribute `IFLA_INFO_KIND`, `IFLA_INFO_DATA` of `IFLA_LINKINFO`; `VETH_INFO_PEER` of veth's
+/// data.
+const INFO_KIND: u16 = 1;
+const INFO_DATA: u16 = 2;
+const VETH_INFO_PEER: u16 = 1;
+/// Acknowledgements come at once; a kernel that takes longer than this is not going to answer.
+const ACK_WAIT: Duration = Duration::from_secs(10);
+
+/// The kernel refused to make or change something.
+#[derive(Debug, thiserror::Error)]
+#[error("{object}: {errno}")]
+#[doc(hidden)]
+pub struct NetlinkError {
+    /// What was to be made: `the veth pair of n1`.
+    pub(crate) object: String,
+    /// What the kernel said.
+    pub(crate) errno: Errno,
+}
+
+/// A socket to a part of the kernel, for the network namespace in which it was opened.
+#[derive(Debug)]
+pub(crate) struct NetlinkSocket(OwnedFd);
+
+impl NetlinkSocket {
+    /// To the part that routes, for the calling thread's network namespace.
+    pub(crate) fn routes() -> Result<Self, NetlinkError> {
+        Self::open(SockProtocol::NetlinkRoute)
+    }
+
+    /// To the part that filters.
+    pub(crate) fn filters() -> Result<Self, NetlinkError> {
+        Self::open(SockProtocol::NetlinkNetFilter)
+    }
+
+    fn open(protocol: SockProtocol) -> Result<Self, NetlinkError> {
+        let failed = |errno| NetlinkError { object: "a netlink socket".to_owned(), errno };
+        let flags = SockFlag::SOCK_CLOEXEC;
+        let fd = socket(AddressFamily::Netlink, SockType::Raw, flags, protocol).map_err(failed)?;
+        socket2::SockRef::from(&fd)
+            .set_read_timeout(Some(ACK_WAIT))
+            .map_err(|error| failed(Errno::from_raw(error.raw_os_error().unwrap_or(0))))?;
+        Ok(Self(fd))
+    }
+
+    /// Has all requests of a batch done. All are tried; the first failure is returned.
+    pub(crate) fn commit(&self, batch: &Batch) -> Result<(), NetlinkError> {
+        let whole = |errno| NetlinkError { object: "a netlink exchange".to_owned(), errno };
+        send(self.0.as_raw_fd(), &batch.bytes, MsgFlags::empty()).map_err(whole)?;
+        let mut failure = None;
+        let mut left = batch.objects.len();
+        let mut buffer = vec![0; 64 << 10];
+        while left > 0 {
+            let length = recv(self.0.as_raw_fd(), &mut buffer, MsgFlags::empty()).map_err(whole)?;
+            for (sequence, code) in acknowledgements(&buffer[..length]) {
+                let object = batch.objects.get(sequence as usize);
+                // The frame of a transaction is only answered if all of it failed.
+                left = left.saturating_sub(usize::from(object.is_some()));
+                if code != 0 && failure.is_none() {
+                    let object = object.cloned().unwrap_or_else(|| "a transaction".to_owned());
+                    failure = Some(NetlinkError { object, errno: Errno::from_raw(-code) });
+                }
+            }
+        }
+        failure.map_or(Ok(()), Err)
+    }
+
+    /// Waits until an interface is operational. The kernel activates the transmit queue of a link
+    /// some time after its carrier appears, and silently drops what is sent before.
+    pub(crate) fn await_link(&self, object: &str, index: i32) -> Result<(), NetlinkError> {
+        let failed = |errno| NetlinkError { object: object.to_owned(), errno };
+        let mut query = Batch::default();
+        query.frame(libc::RTM_GETLINK, |b| b.interface(index, false));
+        let mut buffer = vec![0; 64 << 10];
+        let deadline = Instant::now() + ACK_WAIT;
+        while Instant::now() < deadline {
+            send(self.0.as_raw_fd(), &query.bytes, MsgFlags::empty()).map_err(failed)?;
+            let length =
+                recv(self.0.as_raw_fd(), &mut buffer, MsgFlags::empty()).map_err(failed)?;
+            if let Some((_, code)) = acknowledgements(&buffer[..length]).next() {
+                return Err(failed(Errno::from_raw(-code)));
+            }
+            // Sandboxed kernels report no state, and have no such delay.
+            if operational_state(&buffer[..length]).is_none_or(|state| state == OPER_UP) {
+                return Ok(());
+            }
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        Err(failed(Errno::ENETDOWN))
+    }
+}
+
+/// The `IFLA_OPERSTATE` attribute of a message that describes a link.
+fn operational_state(message: &[u8]) -> Option<u8> {
+    let mut attributes = message.get(HEADER_BYTES + INTERFACE_BYTES..)?;
+    loop {
+        let field = |at: usize| Some(u16::from_ne_bytes(*attributes.get(at..)?.first_chunk()?));
+        if field(2)? == libc::IFLA_OPERSTATE {
+            return attributes.get(4).copied();
+        }
+        attributes = attributes.get(usize::from(field(0)?).max(4).next_multiple_of(4)..)?;
+    }
+}
+
+/// The (sequence number, negative error code or zero) of every acknowledgement in a datagram.
+fn acknowledgements(datagram: &[u8]) -> impl Iterator<Item = (u32, i32)> {
+    let number = |at: usize| Some(i32::from_ne_bytes(datagram.get(at..at + 4)?.try_into().ok()?));
+    let mut at = 0;
+    std::iter::from_fn(move || {
+        loop {
+            let start = at;
+            let length = usize::try_from(number(start)?).ok().filter(|n| *n >= HEADER_BYTES)?;
+            at += length.next_multiple_of(4);
+            let kind = u16::from_ne_bytes(datagram.get(start + 4..start + 6)?.try_into().ok()?);
+            if i32::from(kind) == libc::NLMSG_ERROR {
+                let sequence = number(start + 8)?;
+                return Some((sequence as u32, number(start + HEADER_BYTES)?));
+            }
+        }
+    })
+}
+
+/// Requests that go to the kernel together.
+#[derive(Debug, Default)]
+#[doc(hidden)]
+pub struct Batch {
+    bytes: Vec<u8>,
+    objects: Vec<String>,
+}
+
+impl Batch {
+    /// A veth pair. One end, up at once, stays in the socket's namespace; the other, still down, is
+    /// made straight in `peer_namespace`. Both indexes are chosen by the caller.
+    pub(crate) fn add_veth(&mut self, object: String, near: &NearEnd<'_>, far: &FarEnd<'_>) {
+        self.request(object, libc::RTM_NEWLINK, libc::NLM_F_CREATE | libc::NLM_F_EXCL, |b| {
+            b.interface(near.index, true);
+            b.attribute(libc::IFLA_IFNAME, &text(near.name));
+            b.nest(libc::IFLA_LINKINFO, |b| {
+                b.attribute(INFO_KIND, b"veth");
+                b.nest(INFO_DATA, |b| {
+                    b.nest(VETH_INFO_PEER, |b| {
+                        b.interface(far.index, false);
+                        b.attribute(libc::IFLA_IFNAME, &text(far.name));
+                        b.attribute(libc::IFLA_ADDRESS, &far.mac);
+                        let namespace = far.namespace.as_raw_fd();
+                        b.attribute(libc::IFLA_NET_NS_FD, &namespace.to_ne_bytes());
+                    });
+                });
+            });
+        });
+    }
+
+    /// Brings an interface up.
+    pub(crate) fn set_up(&mut self, object: String, index: i32) {
+        self.request(object, libc::RTM_NEWLINK, 0, |b| b.interface(index, true));
+    }
+
+    /// Gives an interface its address.
+    pub(crate) fn add_address(&mut self, object: String, index: i32, ip: Ipv4Addr, prefix: u8) {
+        self.request(object, libc::RTM_NEWADDR, libc::NLM_F_CREATE | libc::NLM_F_EXCL, |b| {
+            // struct ifaddrmsg: family, prefix length, flags, scope, index
+            b.bytes.extend([libc::AF_INET as u8, prefix, 0, 0]);
+            b.bytes.extend(index.to_ne_bytes());
+            b.attribute(libc::IFA_LOCAL, &ip.octets());
+            b.attribute(libc::IFA_ADDRESS, &ip.octets());
+        });
+    }
+
+    /// A neighbour that never has to be asked for. Without it a one-way cut would turn into a
+    /// two-way cut as soon as an ARP entry expires: the question passes, the answer does not.
+    pub(crate) fn add_neighbour(&mut self, object: String, index: i32, ip: Ipv4Addr, mac: Mac) {
+        self.request(object, libc::RTM_NEWNEIGH, libc::NLM_F_CREATE | libc::NLM_F_EXCL, |b| {
+            // struct ndmsg: family, padding, index, state, flags, type
+            b.bytes.extend([libc::AF_INET as u8, 0, 0, 0]);
+            b.bytes.extend(index.to_ne_bytes());
+            b.bytes.extend(libc::NUD_PERMANENT.to_ne_bytes());
+            b.bytes.extend([0, 0]);
+            b.attribute(libc::NDA_DST, &ip.octets());
+            b.attribute(libc::NDA_LLADDR, &mac);
+        });
+    }
+
+    /// A request that is acknowledged under the name of its object.
+    pub(crate) fn request(
+        &mut self,
+        object: String,
+        kind: u16,
+        flags: i32,
+        body: impl FnOnce(&mut Self),
+    ) {
+        self.message(self.objects.len() as u32, kind, libc::NLM_F_ACK | flags, body);
+        self.objects.push(object);
+    }
+
+    /// A message that nobody acknowledges: a query, or the beginning or end of a transaction.
+    pub(crate) fn frame(&mut self, kind: u16, body: impl FnOnce(&mut Self)) {
+        self.message(u32::MAX, kind, 0, body);
+    }
+
+    fn message(&mut self, sequence: u32, kind: u16, flags: i32, body: impl FnOnce(&mut Self)) {
+        let start = self.bytes.len();
+        self.bytes.extend(0_u32.to_ne_bytes());
+        self.bytes.extend(kind.to_ne_bytes());
+        self.bytes.extend(((libc::NLM_F_REQUEST | flags) as u16).to_ne_bytes());
+        self.bytes.extend(sequence.to_ne_bytes());
+        self.bytes.extend(0_u32.to_ne_bytes());
+        body(self);
+        let length = (self.bytes.len() - start) as u32;
+        self.bytes[start..start + 4].copy_from_slice(&length.to_ne_bytes());
+    }
+
+    /// What stands between a message's head and its attributes.
+    pub(crate) fn fixed(&mut self, bytes: &[u8]) {
+        self.bytes.extend(bytes);
+    }
+
+    /// struct ifinfomsg: family, padding, type, index, flags, change mask
+    fn interface(&mut self, index: i32, up: bool) {
+        let flags = if up { libc::IFF_UP as u32 } else { 0 };
+        self.bytes.extend(0_u32.to_ne_bytes());
+        self.bytes.extend(index.to_ne_bytes());
+        self.bytes.extend(flags.to_ne_bytes());
+        self.bytes.extend(flags.to_ne_bytes());
+    }
+
+    pub fn attribute(&mut self, kind: u16, value: &[u8]) {
+        self.bytes.extend((value.len() as u16 + 4).to_ne_bytes());
+        self.bytes.extend(kind.to_ne_bytes());
+        self.bytes.extend(value);
+        self.bytes.resize(self.bytes.len().next_multiple_of(4), 0);
+    }
+
+    pub(crate) fn nest(&mut self, kind: u16, body: impl FnOnce(&mut Self)) {
+        let start = self.bytes.len();
+        self.bytes.extend(0_u16.to_ne_bytes());
+        self.bytes.extend(kind.to_ne_bytes());
+        body(self);
+        let length = (self.bytes.len() - start) as u16;
+        self.bytes[start..start + 2].copy_from_slice(&length.to_ne_bytes());
+    }
+}
+
+/// The end of a veth pair that stays.
+#[derive(Debug)]
+pub(crate) struct NearEnd<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) index: i32,
+}
+
+/// The end of a veth pair that is made in another namespace.
+#[derive(Debug)]
+pub(crate) struct FarEnd<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) index: i32,
+    pub(crate) mac: Mac,
+    pub(crate) namespace: BorrowedFd<'a>,
+}
+
+/// A name as an attribute.
+pub(crate) fn text(name: &str) -> Vec<u8> {
+    [name.as_bytes(), &[0]].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Batch, acknowledgements};
+    use std::net::Ipv4Addr;
+
+    #[test]
+    fn a_neighbour_request_has_the_documented_bytes() {
+        let mut batch = Batch::default();
+        batch.add_neighbour("n2".to_owned(), 2, Ipv4Addr::new(10, 77, 0, 2), [2, 0, 0, 0, 0, 9]);
+        #[rustfmt::skip]
+        let expected = if cfg!(target_endian = "little") { vec![
+            48, 0, 0, 0,  28, 0, 5, 6,  0, 0, 0, 0,  0, 0, 0, 0,
+            2, 0, 0, 0,  2, 0, 0, 0,  0x80, 0, 0, 0,
+            8, 0, 1, 0,  10, 77, 0, 2,
+            10, 0, 2, 0,  2, 0, 0, 0,  0, 9, 0, 0,
+        ] } else { batch.bytes.clone() };
+        assert_eq!(batch.bytes, expected);
+    }
+
+    #[test]
+    fn acknowledgements_name_their_request_and_a_torn_one_ends_the_list() {
+        let mut datagram = Vec::new();
+        for (sequence, code) in [(0_u32, 0_i32), (1, -17)] {
+            datagram.extend(36_u32.to_ne_bytes());
+            datagram.extend((libc::NLMSG_ERROR as u16).to_ne_bytes());
+            datagram.extend([0; 2]);
+            datagram.extend(sequence.to_ne_bytes());
+            datagram.extend([0; 4]);
+            datagram.extend(code.to_ne_bytes());
+            datagram.extend([0; 16]);
+        }
+        assert_eq!(acknowledgements(&datagram).collect::<Vec<_>>(), [(0, 0), (1, -17)]);
+        assert_eq!(acknowledgements(&datagram[..50]).count(), 1);
+        assert_eq!(acknowledgements(&[0; 40]).count(), 0, "a length of zero is not a message");
+    }
+}

@@ -1,0 +1,123 @@
+//! What the engine of this machine grants, tried out and not guessed.
+
+use super::engine::{Engine, EngineError, copy_streams};
+use super::{bridge, end_run, image, outer};
+use crate::environments::linux::{clock, disk};
+use serde_json::{Value, json};
+
+/// One piece of what runs in containers need.
+#[derive(Debug)]
+pub struct Finding {
+    /// What it is.
+    pub piece: &'static str,
+    /// What needs it.
+    pub needed_for: &'static str,
+    /// What was seen, or why it cannot be had.
+    pub state: Result<String, String>,
+}
+
+/// Tries everything, and removes what it made. What stands behind a piece that is missing is not
+/// tried. The tag marks the containers as the caller's.
+pub fn examine(tag: &str) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut add = |piece, needed_for, state: Result<String, EngineError>| {
+        let state = state.map_err(|error| error.to_string());
+        let works = state.is_ok();
+        findings.push(Finding { piece, needed_for, state });
+        works
+    };
+    let engine = match Engine::find() {
+        Ok(engine) => engine,
+        Err(error) => {
+            add("engine", "everything", Err(error));
+            return findings;
+        }
+    };
+    let version = engine.call("report its version", "GET", "/version", &Value::Null);
+    let version = version.map(|known| {
+        let word = |name: &str| known[name].as_str().unwrap_or("unknown").to_owned();
+        format!("Docker {}, API {}, {}", word("Version"), word("ApiVersion"), word("Os"))
+    });
+    if !add("engine", "everything", version) {
+        return findings;
+    }
+    let image = image::ensure(&engine);
+    let name = image.as_ref().map(Clone::clone).unwrap_or_default();
+    if !add("image", "the controller and every node", image) {
+        return findings;
+    }
+    let made = sandbox(&engine, &name, tag);
+    let id = made.as_ref().map(Clone::clone).unwrap_or_default();
+    let namespace = made.and_then(|id| {
+        let known = engine.inspect(&id)?;
+        Ok(known["NetworkSettings"]["SandboxKey"].as_str().unwrap_or("not reported").to_owned())
+    });
+    if add("network sandbox", "link faults", namespace) {
+        let paused = engine.act(&id, "pause").and_then(|()| engine.act(&id, "unpause"));
+        add("pause", "pause faults", paused.map(|()| "pause and resume work".to_owned()));
+    }
+    let bridge = try_out(&engine, &name, tag, "bridge", &["NET_ADMIN", "NET_RAW"]);
+    add("bridge links", "Compose services", bridge);
+    let clock = try_out(&engine, &name, tag, "clock", &["SYS_PTRACE"]);
+    add("clocks", "clock faults", clock);
+    let disk = try_out(&engine, &name, tag, "disk", &["SYS_ADMIN"]);
+    add("disks", "disk faults and power failures", disk);
+    let removed = end_run(&engine, tag);
+    add("removal", "cleanup after a run", removed.map(|count| format!("{count} containers")));
+    findings
+}
+
+/// Has a container with rights of a controller try whether it could do something.
+fn try_out(
+    engine: &Engine,
+    image: &str,
+    tag: &str,
+    what: &str,
+    rights: &[&str],
+) -> Result<String, EngineError> {
+    let mut spec = outer::sandbox(image, tag, "host");
+    spec["Entrypoint"] = json!([image::PROGRAM, "attempt", what]);
+    spec["HostConfig"]["PidMode"] = "host".into();
+    spec["HostConfig"]["CapAdd"] = json!(rights);
+    // A run with somebody's services gets no disks, nor the rights that they take.
+    if what != "bridge" {
+        outer::let_mount_disks(engine, &mut spec);
+    }
+    let id = engine.create(&format!("tribunal-{}-{what}", outer::short(tag)), &spec)?;
+    let path = format!("/containers/{id}/attach?stream=1&stdout=1&stderr=1");
+    let output = engine.send("forward the output", "POST", &path, "text/plain", &[])?;
+    let exit = engine.wait_for_next_exit(&id)?;
+    engine.act(&id, "start")?;
+    let mut said = Vec::new();
+    // What was said before the connection broke will do.
+    let _ = copy_streams(output.body, &mut said, std::io::sink());
+    let said = String::from_utf8_lossy(&said).trim().to_owned();
+    match exit.exit_code() {
+        0 => Ok(said),
+        _ => Err(EngineError::Refused {
+            what: format!("grant the required privileges ({what})"),
+            complaint: said,
+        }),
+    }
+}
+
+fn sandbox(engine: &Engine, image: &str, tag: &str) -> Result<String, EngineError> {
+    let spec = outer::sandbox(image, tag, "none");
+    let id = engine.create(&format!("tribunal-{}", outer::short(tag)), &spec)?;
+    engine.act(&id, "start")?;
+    Ok(id)
+}
+
+/// Tries one thing that a controller in a container does: to be called in such a container, in a
+/// process that ends then. Says what works.
+///
+/// # Errors
+/// What is missing.
+pub fn attempt_inside(piece: &str) -> Result<&'static str, String> {
+    match piece {
+        "bridge" => bridge::try_out().map(|()| "nftables supports bridge tables"),
+        "clock" => clock::try_out().map(|()| "the clock of a process was set"),
+        "disk" => disk::try_out().map(|()| "a disk was mounted"),
+        other => Err(format!("unknown check {other:?}")),
+    }
+}

@@ -1,0 +1,119 @@
+//! Clusters whose nodes are on hosts, joined by the hosts' own network.
+
+use super::nodes::{self, Remote};
+use super::{Host, Hosts};
+use crate::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
+use crate::environments::cluster::network::Network;
+use crate::environments::cluster::process::{NO_PACE, Place};
+use crate::environments::cluster::{ClusterError, ClusterSpec, Deployment, Parts, RealCluster};
+use crate::links::{Endpoint, LinkMatrix, NodeId};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+const NO_DISKS: &str = "nodes write to their host's real disk, and Tribunal mounts nothing there";
+
+/// What hosts support if the inventory grants everything.
+pub fn supported() -> Capabilities {
+    Capabilities {
+        disk: Err(NO_DISKS.to_owned()),
+        pace: Err(NO_PACE.to_owned()),
+        ..Capabilities::ALL
+    }
+}
+
+/// A host cannot take its part.
+#[derive(Debug, thiserror::Error)]
+#[error("the host {name}: {why}")]
+#[doc(hidden)]
+pub struct HostError {
+    pub name: String,
+    pub why: String,
+}
+
+impl Deployment for &'static Hosts {
+    fn capabilities(&self) -> Capabilities {
+        let granted = |is_granted: bool, name: &str| match is_granted {
+            true => Ok(()),
+            false => Err(format!("the inventory does not grant \"{name}\" on every host")),
+        };
+        Capabilities {
+            process: granted(self.grants().kill, "kill"),
+            pause: granted(self.grants().pause, "pause"),
+            links: self.lacks_links().map_or(Ok(()), Err),
+            clock: self.lacks_clocks().map_or(Ok(()), Err),
+            ..supported()
+        }
+    }
+
+    fn build(&self, spec: ClusterSpec) -> Result<RealCluster, ClusterError> {
+        let desk = spec.begin()?;
+        let among_hosts: Vec<SocketAddr> =
+            self.hosts.iter().map(|host| (host.address, host.port).into()).collect();
+        let files = spec.write_node_files(&among_hosts)?;
+        let open = |(id, host): (NodeId, &Host)| match host.line.attach(
+            id,
+            Arc::clone(&desk),
+            spec.node_dir(id).join("stderr.log"),
+        ) {
+            true => Ok(Arc::clone(&host.line)),
+            false => {
+                let why = "it is already part of the run".to_owned();
+                Err(ClusterError::environment(HostError { name: host.name.clone(), why }))
+            }
+        };
+        let lines = (0..).map(NodeId).zip(&self.hosts).map(open);
+        let lines = lines.collect::<Result<Vec<_>, _>>()?;
+        let remote = |id: NodeId| {
+            let line = Arc::clone(&lines[usize::from(id.0)]);
+            let file = String::from_utf8_lossy(&files[usize::from(id.0)]).into_owned();
+            let part = self.part(id, file, spec.seed);
+            Box::new(Remote::new(line, part, &spec.node_dir(id))) as Box<dyn Place>
+        };
+        Ok(RealCluster::assemble(Parts {
+            nodes: spec.node_ids().map(remote).collect(),
+            network: Box::new(nodes::Network::new(lines, self).map_err(ClusterError::Thread)?),
+            desk,
+            addresses: self.for_clients(),
+            namespaces: Vec::new(),
+            children: None,
+            capabilities: self.capabilities(),
+        }))
+    }
+
+    fn outlives_run(&self) -> bool {
+        self.running.is_some()
+    }
+
+    fn runs_commands(&self) -> bool {
+        true
+    }
+
+    fn upgrades_nodes(&self) -> bool {
+        self.running.is_none()
+    }
+
+    fn translates_deadlines(&self) -> bool {
+        self.running.is_none()
+    }
+}
+
+impl Network for nodes::Network {
+    fn set(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
+        self.set(matrix)
+            .map_err(|reason| EnvironmentError::Failed { what: "setting links".into(), reason })
+    }
+
+    fn probe(&mut self, count: u32, wait: Duration) -> Result<Vec<LinkSeen>, EnvironmentError> {
+        self.probe(count, wait)
+            .map_err(|reason| EnvironmentError::Failed { what: "probing links".into(), reason })
+    }
+
+    fn counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters {
+        self.counters(from, to)
+    }
+
+    fn service_packets(&self, from: Endpoint, to: Endpoint) -> Option<u64> {
+        Some(self.service_packets(from, to))
+    }
+}

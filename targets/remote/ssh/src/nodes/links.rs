@@ -1,0 +1,656 @@
+//! What is done to the packets of one host, by a process that has the rights for it.
+//!
+//! ```text
+//!   from another host of the run  --in-->   table: SSH passes, the rest of the run's ports
+//!   to the clients                --out-->    |
+//!                                             v
+//!                                   queue --- late, lost, or at once ---> on its way
+//! ```
+//!
+//! In a Kubernetes pod, a Service hides the server's address from the client, but not the client's
+//! from the server. So the server's end of a connection decides about both directions. A cut is
+//! applied at both ends, so that it also holds while one pod has no agent.
+//!
+//! The table holds nothing while nothing is wrong. It belongs to this process, and the kernel
+//! passes the queue over when nobody listens, so that both end with it: packets go as before. The
+//! process ends when its input does.
+
+use super::discovery::{listening_ports, sockets};
+use super::probes::now_ns;
+use super::words::{Counted, Links, Part, say, write_line};
+use crate::environment::LinkCounters;
+use crate::environments::linux::filter::{
+    self, Change, DESTINATION, IPV4_ADDRESS, SOURCE, Table, address, compare, expression, load,
+    lookup, meta,
+};
+use crate::environments::linux::netlink::{Batch, NetlinkError};
+use crate::links::Link;
+use crate::links::course::{Course, Fate};
+use nfq::{Message, Queue, Verdict};
+use nix::poll::{PollFd, PollFlags, ppoll};
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, BinaryHeap};
+use std::io::{self, BufRead, BufReader};
+use std::net::Ipv4Addr;
+use std::os::fd::AsFd;
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+/// `NFPROTO_IPV4`, `NF_INET_LOCAL_IN`, `NF_INET_LOCAL_OUT`, and a place before everybody else.
+const FAMILY: u8 = 2;
+const LOCAL_IN: u32 = 1;
+const LOCAL_OUT: u32 = 3;
+const FIRST: i32 = -300;
+
+const PEERS: &str = "peers";
+const CLIENTS: &str = "clients";
+const IN: &str = "in";
+const OUT: &str = "out";
+
+/// The number of the queue: one that programs hardly take.
+const QUEUE: u16 = 7077;
+const PACKETS_MAX: u32 = 1 << 16;
+
+/// How long it may be before packets are looked after, while links are touched, and otherwise.
+const BUSY: Duration = Duration::from_micros(200);
+const IDLE: Duration = Duration::from_millis(50);
+
+/// In a pod, the helper's CPU time comes out of the workload's share.
+const BUSY_IN_POD: Duration = Duration::from_millis(1);
+
+/// What the process is told.
+#[derive(Debug, Serialize, Deserialize)]
+enum Order {
+    Guard(Box<Part>),
+    /// `pids` are the node's processes.
+    Set {
+        at_ns: u64,
+        links: Links,
+        pids: Vec<i32>,
+    },
+    Count,
+    Ports(Vec<i32>),
+}
+
+/// The counters and the ports, of which at most one was asked for.
+type Answer = Result<(Vec<Counted>, Vec<u16>), String>;
+
+/// The agent's end of it.
+#[derive(Debug)]
+pub(super) struct Helper {
+    child: Child,
+    orders: ChildStdin,
+    answers: BufReader<ChildStdout>,
+}
+
+impl Helper {
+    /// Starts it: as this user if that is root, and otherwise by `sudo`, which must not ask.
+    pub(super) fn start() -> Result<Self, String> {
+        let program = std::env::current_exe().map_err(|error| error.to_string())?;
+        let mut command = match nix::unistd::geteuid().is_root() {
+            true => Command::new(&program),
+            false => {
+                let mut command = Command::new("sudo");
+                command.arg("-n").arg(&program);
+                command
+            }
+        };
+        command.args(["host", "--packets"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let failed = |error: io::Error| format!("link faults need root or `sudo -n`: {error}");
+        let mut child = command.stderr(Stdio::piped()).spawn().map_err(failed)?;
+        let streams = child.stdin.take().zip(child.stdout.take()).ok_or("it has no pipes")?;
+        let mut helper = Self { child, orders: streams.0, answers: BufReader::new(streams.1) };
+        match helper.answer() {
+            Ok(_) => Ok(helper),
+            Err(why) => {
+                let _ = helper.child.kill();
+                let mut complaint = String::new();
+                if let Some(mut stderr) = helper.child.stderr.take() {
+                    let _ = io::Read::read_to_string(&mut stderr, &mut complaint);
+                }
+                let complaint = complaint.lines().next().unwrap_or_default();
+                let why = if complaint.is_empty() { &why } else { complaint };
+                Err(format!("link faults need root or `sudo -n`: {why}"))
+            }
+        }
+    }
+
+    /// Says whose packets may be touched.
+    pub(super) fn guard(&mut self, part: &Part) -> Result<(), String> {
+        self.ask(&Order::Guard(Box::new(part.clone()))).map(drop)
+    }
+
+    pub(super) fn set(&mut self, at_ns: u64, links: Links, pids: Vec<i32>) -> Result<(), String> {
+        self.ask(&Order::Set { at_ns, links, pids }).map(drop)
+    }
+
+    pub(super) fn count(&mut self) -> Result<Vec<Counted>, String> {
+        Ok(self.ask(&Order::Count)?.0)
+    }
+
+    /// The ports on which these processes listen, which only root sees of another user's.
+    pub(super) fn ports(&mut self, pids: &[i32]) -> Result<Vec<u16>, String> {
+        Ok(self.ask(&Order::Ports(pids.to_vec()))?.1)
+    }
+
+    fn ask(&mut self, order: &Order) -> Answer {
+        write_line(&self.orders, order).map_err(|error| error.to_string())?;
+        self.answer()
+    }
+
+    fn answer(&mut self) -> Answer {
+        let mut line = String::new();
+        let read = self.answers.read_line(&mut line).map_err(|error| error.to_string())?;
+        if read == 0 {
+            return Err("the packet helper has exited".to_owned());
+        }
+        serde_json::from_slice(line.as_bytes()).map_err(|error| error.to_string())?
+    }
+}
+
+impl Drop for Helper {
+    fn drop(&mut self) {
+        // Its rules go with it. One that was started by sudo ends with its input.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// Touches packets as it is told, until its input ends.
+///
+/// # Errors
+/// What the kernel does not grant.
+pub fn serve() -> Result<(), String> {
+    let packets = Packets::open();
+    let opened: Answer = packets.as_ref().map(|_| Default::default()).map_err(Clone::clone);
+    say(&opened);
+    let mut packets = packets?;
+    let mut input = BufReader::new(io::stdin());
+    loop {
+        packets.look_after();
+        let wait = match packets.is_busy() {
+            true if packets.part.as_ref().is_some_and(|part| part.pod.is_some()) => BUSY_IN_POD,
+            true => BUSY,
+            false => IDLE,
+        };
+        if input.buffer().is_empty() && !is_ready(wait) {
+            continue;
+        }
+        let mut line = String::new();
+        if !matches!(input.read_line(&mut line), Ok(1..)) {
+            return Ok(());
+        }
+        let counted = |way: &Way| Counted { all: way.counters, of_service: way.of_service };
+        let answer: Answer = match serde_json::from_slice(line.as_bytes()) {
+            Ok(Order::Guard(part)) => packets.guard(*part).map(|()| Default::default()),
+            Ok(Order::Set { at_ns, links, pids }) => {
+                packets.set(at_ns, links, &pids).map(|()| Default::default())
+            }
+            Ok(Order::Count) => Ok((packets.ways.iter().map(counted).collect(), Vec::new())),
+            Ok(Order::Ports(pids)) => {
+                Ok((Vec::new(), listening_ports(&pids).into_iter().collect()))
+            }
+            Err(error) => Err(error.to_string()),
+        };
+        say(&answer);
+    }
+}
+
+/// The TCP ports on which any container of this pod listens.
+fn ports_of_pod() -> Vec<u16> {
+    let listeners = sockets("self").into_iter().filter(|it| it.is_tcp && it.listens);
+    listeners.map(|socket| socket.local.port()).collect()
+}
+
+fn is_ready(wait: Duration) -> bool {
+    let input = io::stdin();
+    let mut fds = [PollFd::new(input.as_fd(), PollFlags::POLLIN)];
+    let timeout = nix::sys::time::TimeSpec::from_duration(wait);
+    // A wait of less than a millisecond needs the call that counts in nanoseconds.
+    ppoll(&mut fds, Some(timeout), None).unwrap_or(0) > 0
+}
+
+/// One directed link that ends or begins here.
+struct Way {
+    link: Link,
+    course: Course,
+    counters: LinkCounters,
+    /// The packets that were not probes, since the link was last changed.
+    of_service: u64,
+    held: Vec<Message>,
+}
+
+/// A packet that goes on later. Ordered by time, then by arrival.
+struct Flight {
+    at_ns: u64,
+    arrival: u64,
+    way: usize,
+    message: Message,
+}
+
+impl PartialEq for Flight {
+    fn eq(&self, other: &Self) -> bool {
+        (self.at_ns, self.arrival) == (other.at_ns, other.arrival)
+    }
+}
+
+impl Eq for Flight {}
+
+impl PartialOrd for Flight {
+    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for Flight {
+    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        (self.at_ns, self.arrival).cmp(&(other.at_ns, other.arrival))
+    }
+}
+
+struct Packets {
+    table: Table,
+    queue: Queue,
+    part: Option<Part>,
+    /// Where the node listens. Other programs' packets are never touched.
+    service_ports: BTreeSet<u16>,
+    /// Looks for new ports of a pod. The kernel walks the whole machine's connection table for
+    /// that, which must delay neither packets nor the nemesis.
+    port_scan: Option<JoinHandle<Vec<u16>>>,
+    /// From everybody, by position, and to the clients; of a pod, then to every node.
+    ways: Vec<Way>,
+    /// Of a pod: each node's addresses.
+    addresses: Vec<Vec<Ipv4Addr>>,
+    flights: BinaryHeap<Reverse<Flight>>,
+    arrivals: u64,
+}
+
+impl Packets {
+    /// Tries table and queue: a host that has none of them says so before the run.
+    fn open() -> Result<Self, String> {
+        let refused = |error: NetlinkError| format!("the packet filter rejected {error}");
+        let table = Table::new(FAMILY).map_err(refused)?;
+        let mut queue = Queue::open().map_err(|error| format!("a packet queue: {error}"))?;
+        let set_up = |queue: &mut Queue| -> io::Result<()> {
+            queue.bind(QUEUE)?;
+            queue.set_queue_max_len(QUEUE, PACKETS_MAX)?;
+            // Packets that do not fit pass: a busy host is no fault.
+            queue.set_fail_open(QUEUE, true)
+        };
+        set_up(&mut queue).map_err(|error| format!("a packet queue: {error}"))?;
+        queue.set_nonblocking(true);
+        let (ways, flights) = (Vec::new(), BinaryHeap::new());
+        Ok(Self {
+            table,
+            queue,
+            part: None,
+            service_ports: BTreeSet::new(),
+            port_scan: None,
+            ways,
+            addresses: Vec::new(),
+            flights,
+            arrivals: 0,
+        })
+    }
+
+    /// Makes the table. What is not of the run, and SSH, never comes into the queue.
+    fn guard(&mut self, part: Part) -> Result<(), String> {
+        let others = part.nodes.iter().map(|(address, _)| *address).chain(part.clients);
+        for address in others {
+            if part.never.contains(&address) {
+                return Err(format!("{address} is on the list of protected addresses"));
+            }
+        }
+        self.service_ports =
+            part.ports.get(usize::from(part.node.0)).into_iter().flatten().copied().collect();
+        if part.pod.is_some() {
+            self.service_ports.extend(ports_of_pod());
+        }
+        let make = |change: &mut Change<'_>, is_old: bool| {
+            change.table();
+            change.set(PEERS, 1, IPV4_ADDRESS, 4);
+            change.set(CLIENTS, 2, IPV4_ADDRESS, 4);
+            for (chain, hook, field, set) in
+                [(IN, LOCAL_IN, SOURCE, PEERS), (OUT, LOCAL_OUT, DESTINATION, CLIENTS)]
+            {
+                change.chain(chain, hook, FIRST);
+                // Where the port of SSH stands: our end of the connection.
+                let port = if chain == IN { 2 } else { 0 };
+                change.rule(chain, |b| {
+                    meta(b, libc::NFT_META_L4PROTO);
+                    compare(b, libc::NFT_CMP_EQ, &[libc::IPPROTO_TCP as u8]);
+                    load(b, libc::NFT_PAYLOAD_TRANSPORT_HEADER, port, 2, libc::NFT_REG_1);
+                    compare(b, libc::NFT_CMP_EQ, &part.ssh_port.to_be_bytes());
+                    filter::decide(b, true);
+                });
+                change.rule(chain, |b| {
+                    address(b, field, libc::NFT_REG32_00);
+                    lookup(b, set, 0);
+                    filter::count(b);
+                    if is_old { old_queue(b) } else { queue(b) }
+                });
+            }
+        };
+        let try_to_make = |is_old: bool| {
+            let mut change = self.table.change();
+            make(&mut change, is_old);
+            change.commit()
+        };
+        try_to_make(false)
+            .or_else(|_| try_to_make(true))
+            .map_err(|error| format!("the packet filter rejected {error}"))?;
+        let me = part.node;
+        let way = |name: String| Way {
+            link: Link::default(),
+            course: Course::new(part.seed.stream(&name)),
+            counters: LinkCounters::default(),
+            of_service: 0,
+            held: Vec::new(),
+        };
+        let from = (1..=part.nodes.len()).map(|n| format!("n{n}")).chain(["clients".to_owned()]);
+        let from = from.map(|from| way(format!("link {from}>{me}")));
+        let to = (1..=part.nodes.len()).filter(|_| part.pod.is_some());
+        let to = to.map(|number| way(format!("link {me}>n{number}")));
+        self.ways = from.chain([way(format!("link {me}>clients"))]).chain(to).collect();
+        self.part = Some(part);
+        Ok(())
+    }
+
+    fn is_busy(&self) -> bool {
+        !self.flights.is_empty() || self.ways.iter().any(|way| !way.link.is_clear())
+    }
+
+    /// Changes all links at this moment.
+    fn set(&mut self, at_ns: u64, links: Links, pids: &[i32]) -> Result<(), String> {
+        let part = self.part.as_ref().ok_or("the packet helper has not been configured")?;
+        // A moment that is far away would be a mistake.
+        let left = Duration::from_nanos(at_ns.saturating_sub(now_ns())).min(Duration::from_secs(1));
+        let to_clients = links.to_clients;
+        let is_touched = |at: usize| {
+            [&links.from, &links.to]
+                .iter()
+                .any(|it| it.get(at).is_some_and(|link| !link.is_clear()))
+        };
+        let pods = links.addresses.iter().enumerate().filter(|(at, _)| is_touched(*at));
+        let pods = pods.flat_map(|(_, addresses)| addresses).filter(|it| !it.is_unspecified());
+        let pods: BTreeSet<Vec<u8>> = pods.map(|address| address.octets().to_vec()).collect();
+        self.addresses = links.addresses;
+        let asked: Vec<Link> = links.from.into_iter().chain([to_clients]).chain(links.to).collect();
+        if asked.len() != self.ways.len() {
+            return Err(format!("got {} links, expected {}", asked.len(), self.ways.len()));
+        }
+        let addresses = part.nodes.iter().map(|(address, _)| Some(*address)).chain([part.clients]);
+        let touched = addresses.zip(&asked).filter(|(_, link)| !link.is_clear());
+        let peers: Vec<Vec<u8>> = touched.filter_map(|(a, _)| Some(a?.octets().to_vec())).collect();
+        let clients = part.clients.filter(|_| !to_clients.is_clear());
+        let clients: Vec<Vec<u8>> =
+            clients.iter().map(|a: &Ipv4Addr| a.octets().to_vec()).collect();
+        let (peers, clients) = match part.pod {
+            Some(_) => (Vec::from_iter(pods.clone()), Vec::from_iter(pods)),
+            None => (peers, clients),
+        };
+        std::thread::sleep(left);
+        let mut change = self.table.change();
+        change.replace(PEERS, peers);
+        change.replace(CLIENTS, clients);
+        change.commit().map_err(|error| format!("the packet filter rejected {error}"))?;
+        // A restart may have given it other ports. While it is down, the last ones stay.
+        let are_listed = part.running.as_ref().is_some_and(|service| !service.ports.is_empty());
+        if !are_listed && asked.iter().any(|link| !link.is_clear()) {
+            if part.pod.is_none() {
+                self.service_ports.extend(listening_ports(pids));
+            } else if self.port_scan.is_none() {
+                self.port_scan = std::thread::Builder::new().spawn(ports_of_pod).ok();
+            }
+        }
+        let now_ns = now_ns();
+        let mut flights = std::mem::take(&mut self.flights).into_vec();
+        for (at, (way, link)) in self.ways.iter_mut().zip(asked).enumerate() {
+            if way.link == link {
+                continue;
+            }
+            (way.link, way.of_service) = (link, 0);
+            // What is under way takes no longer than the new link would let it take.
+            let latest_ns = now_ns + (u64::from(link.delay_us) + u64::from(link.jitter_us)) * 1000;
+            way.course.shorten(latest_ns, now_ns);
+            for Reverse(flight) in flights.iter_mut().filter(|flight| flight.0.way == at) {
+                flight.at_ns = flight.at_ns.min(latest_ns);
+            }
+            if !link.hold {
+                let held = way.held.drain(..).zip(0..);
+                let held = held.map(|(message, arrival)| Flight {
+                    at_ns: now_ns,
+                    arrival,
+                    way: at,
+                    message,
+                });
+                flights.extend(held.map(Reverse));
+            }
+        }
+        self.flights = flights.into();
+        self.look_after();
+        Ok(())
+    }
+
+    /// Decides about what has come, and lets go what is due.
+    fn look_after(&mut self) {
+        if let Some(scan) = self.port_scan.take_if(|scan| scan.is_finished()) {
+            self.service_ports.extend(scan.join().unwrap_or_default());
+        }
+        while let Ok(message) = self.queue.recv() {
+            self.take(message);
+        }
+        let now_ns = now_ns();
+        while self.flights.peek().is_some_and(|flight| flight.0.at_ns <= now_ns) {
+            let Some(Reverse(flight)) = self.flights.pop() else { return };
+            let way = &mut self.ways[flight.way];
+            if way.link.hold && !way.link.drop {
+                way.held.push(flight.message);
+                continue;
+            }
+            let passes = !way.link.drop;
+            self.decide(flight.way, flight.message, passes);
+        }
+    }
+
+    fn take(&mut self, mut message: Message) {
+        let Some((at, is_probe)) = self.way_of(message.get_payload()) else {
+            message.set_verdict(Verdict::Accept);
+            let _ = self.queue.verdict(message);
+            return;
+        };
+        let now_ns = now_ns();
+        let way = &mut self.ways[at];
+        way.of_service += u64::from(!is_probe);
+        let length = message.get_payload().len();
+        let Fate::Goes { first, overtakes, .. } = way.course.admit(&way.link, now_ns, length)
+        else {
+            self.decide(at, message, false);
+            return;
+        };
+        way.counters.mangled += u64::from(overtakes);
+        if let Some(entropy) = first.flip
+            && flip(message.get_payload_mut(), entropy)
+        {
+            way.counters.mangled += 1;
+        }
+        if first.at_ns <= now_ns && !way.link.hold {
+            self.decide(at, message, true);
+            return;
+        }
+        way.counters.delayed += 1;
+        self.arrivals += 1;
+        let (at_ns, arrival) = (first.at_ns, self.arrivals);
+        self.flights.push(Reverse(Flight { at_ns, arrival, way: at, message }));
+    }
+
+    fn decide(&mut self, way: usize, mut message: Message, passes: bool) {
+        let counters = &mut self.ways[way].counters;
+        *(if passes { &mut counters.passed } else { &mut counters.dropped }) += 1;
+        message.set_verdict(if passes { Verdict::Accept } else { Verdict::Drop });
+        // A packet that the kernel has forgotten needs no verdict.
+        let _ = self.queue.verdict(message);
+    }
+
+    /// The link of a packet, and whether it is a probe; nothing for one that is not the run's.
+    fn way_of(&self, packet: &[u8]) -> Option<(usize, bool)> {
+        let part = self.part.as_ref()?;
+        let header = usize::from(packet.first()? & 0x0f) * 4;
+        let at = |from: usize| -> Option<Ipv4Addr> {
+            Some(<[u8; 4]>::try_from(packet.get(from..from + 4)?).ok()?.into())
+        };
+        let (from, to) = (at(12)?, at(16)?);
+        let port =
+            |from: usize| Some(u16::from_be_bytes(packet.get(from..from + 2)?.try_into().ok()?));
+        let protocol = i32::from(*packet.get(9)?);
+        let (nodes, me) = (part.nodes.len(), usize::from(part.node.0));
+        if part.pod.is_some() {
+            let is_tcp = protocol == libc::IPPROTO_TCP;
+            let ends = [(from, port(header)?), (to, port(header + 2)?)];
+            return self
+                .way_in_pod(part, is_tcp, ends)
+                .filter(|_| is_tcp || protocol == libc::IPPROTO_UDP);
+        }
+        let peer =
+            part.nodes.iter().position(|(address, _)| *address == from).filter(|it| *it != me);
+        let (way, [theirs, ours]) = match (peer, part.clients) {
+            _ if protocol != libc::IPPROTO_TCP && protocol != libc::IPPROTO_UDP => return None,
+            (Some(peer), _) => (peer, [port(header)?, port(header + 2)?]),
+            (_, Some(clients)) if clients == from => (nodes, [port(header)?, port(header + 2)?]),
+            (_, Some(clients)) if clients == to => (nodes + 1, [port(header + 2)?, port(header)?]),
+            _ => return None,
+        };
+        let own_port = part.nodes[me].1;
+        let is_probe = protocol == libc::IPPROTO_UDP && Some(ours) == own_port.checked_add(1);
+        // A connection belongs to the service at the end that listens. The peers of a node that the
+        // run has started were not surveyed, and are taken to listen where it does.
+        let is_of_peer = |peer: usize| {
+            theirs == part.nodes[peer].1
+                || part.ports.get(peer).is_some_and(|ports| ports.contains(&theirs))
+                || part.running.is_none() && self.service_ports.contains(&theirs)
+        };
+        let is_of_service =
+            ours == own_port || self.service_ports.contains(&ours) || peer.is_some_and(is_of_peer);
+        (is_probe || is_of_service).then_some((way, is_probe))
+    }
+
+    /// The same in a pod, for a packet's source and destination.
+    fn way_in_pod(
+        &self,
+        part: &Part,
+        is_tcp: bool,
+        [from, to]: [(Ipv4Addr, u16); 2],
+    ) -> Option<(usize, bool)> {
+        let me = usize::from(part.node.0);
+        let node_of = |address| self.addresses.iter().position(|it| it.contains(&address));
+        let is_inbound = node_of(to.0) == Some(me);
+        let (ours, theirs) = if is_inbound { (to, from) } else { (from, to) };
+        let peer = node_of(theirs.0).filter(|peer| *peer != me)?;
+        let way = if is_inbound { peer } else { part.nodes.len() + 2 + peer };
+        let is_decided_here =
+            if is_tcp { self.service_ports.contains(&ours.1) } else { is_inbound };
+        let is_probe = !is_tcp && Some(to.1) == part.nodes[me].1.checked_add(1);
+        // A probe has to show that the receiver's end holds.
+        (is_decided_here || self.ways.get(way)?.link.drop && !is_probe).then_some((way, is_probe))
+    }
+}
+
+/// To the queue, or on its way if nobody listens there.
+fn queue(b: &mut Batch) {
+    expression(b, "queue", |b| {
+        b.attribute(1, &QUEUE.to_be_bytes());
+        b.attribute(2, &1_u16.to_be_bytes());
+        b.attribute(3, &1_u16.to_be_bytes());
+    });
+}
+
+/// The same, for kernels that only know it as a target of iptables: `struct xt_NFQ_info_v3`.
+fn old_queue(b: &mut Batch) {
+    let info = [QUEUE.to_ne_bytes(), 1_u16.to_ne_bytes(), 1_u16.to_ne_bytes(), [0, 0]].concat();
+    expression(b, "target", |b| {
+        b.attribute(1, b"NFQUEUE\0");
+        b.attribute(2, &3_u32.to_be_bytes());
+        b.attribute(3, &info);
+    });
+}
+
+/// Flips a bit of the payload and sets the checksum right, so that nobody notices it on the way;
+/// says whether there was one.
+fn flip(packet: &mut [u8], entropy: u64) -> bool {
+    let Some((bit, word, checksum)) = places(packet, entropy) else { return false };
+    let read = |packet: &[u8]| {
+        u32::from(packet[word]) << 8 | u32::from(packet.get(word + 1).copied().unwrap_or(0))
+    };
+    let before = read(packet);
+    packet[bit / 8] ^= 1 << (bit % 8);
+    let after = read(packet);
+    let old = u32::from(u16::from_be_bytes([packet[checksum], packet[checksum + 1]]));
+    // RFC 1624: the new sum follows from the old one and the change.
+    let mut sum = (!old & 0xffff) + (!before & 0xffff) + after;
+    while sum > 0xffff {
+        sum = (sum & 0xffff) + (sum >> 16);
+    }
+    packet[checksum..checksum + 2].copy_from_slice(&(!sum as u16).to_be_bytes());
+    true
+}
+
+/// The bit of the payload that is drawn, where the sixteen bits begin that are summed up with it,
+/// and where the checksum stands.
+fn places(packet: &[u8], entropy: u64) -> Option<(usize, usize, usize)> {
+    let transport = usize::from(packet.first()? & 0x0f) * 4;
+    let (header, checksum) = match *packet.get(9)? {
+        6 => (usize::from(packet.get(transport + 12)? >> 4) * 4, transport + 16),
+        17 => (8, transport + 6),
+        _ => return None,
+    };
+    packet.get(checksum + 1)?;
+    let payload = packet.len().checked_sub(transport + header).filter(|length| *length > 0)?;
+    let bit = (transport + header) * 8 + (entropy % (payload as u64 * 8)) as usize;
+    let at = bit / 8;
+    let word = at - (at - transport) % 2;
+    // A header that is said to be shorter than it is would put the checksum into the payload.
+    (word > checksum).then_some((bit, word, checksum))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::flip;
+    use proptest::prelude::*;
+
+    fn sum(packet: &[u8]) -> u16 {
+        let words = packet[20..].chunks(2);
+        let words =
+            words.map(|pair| u32::from(pair[0]) << 8 | u32::from(*pair.get(1).unwrap_or(&0)));
+        let sum: u32 = words.sum();
+        let sum = (sum & 0xffff) + (sum >> 16);
+        !((sum & 0xffff) + (sum >> 16)) as u16
+    }
+
+    proptest! {
+        #[test]
+        fn a_flipped_bit_leaves_the_checksum_right(
+            payload in prop::collection::vec(any::<u8>(), 1..60), entropy: u64,
+        ) {
+            let mut packet = vec![0; 28];
+            (packet[0], packet[9]) = (0x45, 17);
+            packet.extend(&payload);
+            let right = sum(&packet);
+            packet[26..28].copy_from_slice(&right.to_be_bytes());
+            let before = packet.clone();
+            prop_assert!(flip(&mut packet, entropy));
+            prop_assert!([0, 0xffff].contains(&sum(&packet)));
+            let differing: u32 =
+                before[28..].iter().zip(&packet[28..]).map(|(a, b)| (a ^ b).count_ones()).sum();
+            prop_assert_eq!(differing, 1);
+        }
+
+        #[test]
+        fn hostile_packets_are_never_read_beyond_their_end(
+            mut packet in prop::collection::vec(any::<u8>(), 0..70), entropy: u64,
+        ) {
+            flip(&mut packet, entropy);
+        }
+    }
+}
