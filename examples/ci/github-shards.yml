@@ -25,8 +25,8 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       # Build or install the system under test here.
-      # For hunts with `corpus = "tribunal-corpus"`. It is saved if the job passes.
-      - uses: actions/cache@v5
+      # For hunts with `corpus = "tribunal-corpus"`.
+      - uses: actions/cache/restore@v5
         with:
           path: tribunal-corpus
           key: tribunal-corpus-${{ matrix.shard }}-${{ github.run_id }}
@@ -36,6 +36,12 @@ jobs:
           suite: suite.toml
           shard: ${{ matrix.shard }}/3
           artifact: part-${{ matrix.shard }}
+      # A job that fails has findings, which the next one has to know.
+      - uses: actions/cache/save@v5
+        if: ${{ !cancelled() && hashFiles('tribunal-corpus/*') != '' }}
+        with:
+          path: tribunal-corpus
+          key: tribunal-corpus-${{ matrix.shard }}-${{ github.run_id }}
 
   report:
     needs: test
