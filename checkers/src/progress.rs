@@ -139,6 +139,8 @@ struct Outage {
     /// The invocations of the first and the last attempt.
     attempts: [usize; 2],
     last_completion: usize,
+    /// Whether every attempt found a lock held.
+    is_contention: bool,
 }
 
 impl Outage {
@@ -237,7 +239,9 @@ impl Class {
             weight: 0,
             attempts: [invoke; 2],
             last_completion: complete,
+            is_contention: true,
         });
+        outage.is_contention &= is_contended;
         outage.span = (outage.span.0.min(from_ns), now_ns);
         outage.weight += match length((began_ns, now_ns)) >= SLOW_FAILURE_NS {
             true => SLOW_FAILURE_WEIGHT,
@@ -255,7 +259,8 @@ impl Class {
         let main_ns = length(timeline.main);
         let down_ns: u64 = outages().map(|outage| length(span(outage))).sum();
         let unexcused = outages().map(|outage| {
-            let follows_fault = outage.span.1 >= timeline.first_fault_ns;
+            // Holders stall and vanish on purpose, and a lock recovers from that as from a fault.
+            let follows_fault = outage.is_contention || outage.span.1 >= timeline.first_fault_ns;
             let allowance_ns = if follows_fault { RECOVERY_ALLOWANCE_NS } else { 0 };
             timeline.fault_free_ns(span(outage)).saturating_sub(allowance_ns)
         });
@@ -407,7 +412,7 @@ mod tests {
             check("db", &run.history, &[], 0, None).verdict.word()
         };
         assert_eq!([verdict("held", 500), verdict("overloaded", 500)], ["valid", "unknown"]);
-        assert_eq!(verdict("held", 30_000), "unknown");
+        assert_eq!([verdict("held", 3000), verdict("held", 30_000)], ["valid", "unknown"]);
     }
 
     #[test]
