@@ -98,6 +98,7 @@ fn shrink_to_finding(
     let is_minimized =
         Shrinker::new(runner, original, None, budget, listener).is_some_and(|mut it| it.run());
     finding.is_minimized = is_minimized;
+    finding.write_scenario(path)?;
     let finding = Reported::new(&[&finding], case.target.name);
     finding.write(path)?;
     runner.why_halted().iter().for_each(|(_, why)| tell(&format!("tribunal: {why}")));

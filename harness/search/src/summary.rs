@@ -471,6 +471,9 @@ impl Journal {
                 String::from_iter(findings.iter().map(Reported::to_toml)).as_bytes(),
             )?;
         }
+        for finding in self.new_findings().filter(|it| !it.scenario.is_empty()) {
+            finding.write_scenario(directory)?;
+        }
         for finding in findings {
             finding.write(directory)?;
             page.findings.push(finding.into_row(directory));
