@@ -27,14 +27,19 @@ impl Violation {
     }
 
     /// Whether the other violation of the same run only follows from this one, which is no milder.
-    pub fn explains(&self, other: &Self) -> bool {
+    pub fn explains(&self, other: &Self, history: &History) -> bool {
         let shares_evidence = || {
             self.ops
                 .iter()
                 .any(|one| other.ops.iter().any(|it| it.invoke_index == one.invoke_index))
         };
+        let key_of = |op: &EvidenceOp| history.events().get(op.invoke_index).map(|it| it.key);
         match (self.signature.anomaly, other.signature.anomaly) {
             _ if self.signature.covers(&other.signature) => true,
+            // Registers are independent, but a replica that stays behind is stale for any of them.
+            (cause, Anomaly::Stale) if cause.is_damage() && cause != Anomaly::Diverged => {
+                self.ops.iter().any(|one| other.ops.iter().any(|it| key_of(it) == key_of(one)))
+            }
             // Damaged data contradicts any consistency model, in whatever way it is read.
             (cause, Anomaly::Isolation | Anomaly::Stale | Anomaly::Inconsistent)
                 if cause.is_damage() =>

@@ -1,11 +1,13 @@
 //! Histories that fail the same check for different reasons.
 
-use super::{Anomaly, Signature, violations};
+use super::{Anomaly, Signature, Violation, violations};
 use crate::budget::Budget;
+use crate::evidence_ops::evidence_at;
 use crate::final_state::DataModel;
-use crate::history::notes::Note;
+use crate::history::notes::{FaultNote, FaultStep, Note};
 use crate::linearizable::{self, Object, Semantics};
 use crate::test_history::Builder;
+use crate::verdict::OrderEvidence;
 
 /// The worst signature of these steps on a register, after writes of 1 and 2 on the leader n1.
 fn signature(steps: &str) -> Signature {
@@ -15,6 +17,15 @@ fn signature(steps: &str) -> Signature {
         match step.split_once(' ').unwrap() {
             ("write", value) => run.ok("n1", "write", 0, value, value),
             ("reject", value) => run.fail("n1", "write", 0, value),
+            ("elect", node) => run.note(&Note::Leader { node: node.to_owned(), term: 2 }),
+            (kind @ ("crash" | "pause"), node) => {
+                for step in [FaultStep::Asked, FaultStep::Installed] {
+                    let seen =
+                        serde_json::json!({ "fault_action": { "kind": kind, "nodes": [node] } });
+                    let (fault, text) = Default::default();
+                    run.note(&Note::Fault(FaultNote { id: 1, fault, step, text, seen }));
+                }
+            }
             (node, value) => run.ok(node, "read", 0, "null", value),
         }
     }
@@ -47,4 +58,30 @@ fn a_loss_accounts_for_a_missed_write_only_if_that_is_never_seen_again() {
     let (lost, overwritten) = (Signature::new(Anomaly::Lost, None), signature("n1 1; write 3"));
     assert!(lost.covers(&overwritten) && !overwritten.covers(&lost));
     assert!(!lost.covers(&signature("n1 1; n1 2")));
+    assert!(lost.covers(&signature("n1 1; write 2; n1 2")), "it was written again");
+    assert!(lost.covers(&signature("write 3; n1 2; n1 1")), "even more was lost");
+}
+
+#[test]
+fn a_deposed_leader_is_a_follower_once_it_has_crashed() {
+    let role = |steps| signature(&format!("{steps}; n1 1")).role.unwrap();
+    let roles = ["pause n1; elect n2", "crash n1; elect n2", "crash n1"].map(role);
+    assert_eq!(roles, ["leader", "follower", "leader"]);
+}
+
+#[test]
+fn damage_explains_no_stale_read_of_another_key() {
+    let mut run = Builder::default();
+    for key in [0, 0, 1] {
+        run.ok("n1", "read", key, "null", "1");
+    }
+    let violation = |anomaly, invoked| {
+        let evidence =
+            OrderEvidence::of(None, evidence_at(&run.history, vec![invoked]), String::new());
+        Violation::new("", Signature::new(anomaly, None), evidence)
+    };
+    let is_explained = |invoked| {
+        violation(Anomaly::Lost, 0).explains(&violation(Anomaly::Stale, invoked), &run.history)
+    };
+    assert_eq!([2, 4].map(is_explained), [true, false]);
 }

@@ -3,6 +3,7 @@
 use super::{Anomaly, Signature};
 use crate::evidence_ops::evidence_at;
 use crate::final_state::DataModel;
+use crate::history::fault_action::{FaultAction, FaultKind};
 use crate::history::notes::{FaultStep, Note};
 use crate::history::{Datum, EventType, History, Symbol};
 use crate::verdict::{EvidenceOp, OrderEvidence};
@@ -109,12 +110,20 @@ pub(super) fn stale_read(history: &History, ops: &[EvidenceOp]) -> Option<Signat
     let is_evidence = |it: &Access| ops.iter().any(|op| op.invoke_index == it.invoked);
     let stale = accesses.iter().rfind(|it| it.observed.is_some() && is_evidence(it))?;
     let of_key = || accesses.iter().filter(|it| it.key == stale.key);
-    let earlier = of_key().filter(|it| it.acknowledged.is_some_and(|at| at < stale.invoked));
-    let earlier = FxHashSet::from_iter(earlier.filter_map(|it| it.written));
+    let source = of_key().find(|it| !it.has_failed && it.written.map(Datum::Int) == stale.observed);
+    let window = source.map_or(0, |it| it.invoked)..stale.invoked;
+    let is_missed = |it: &Access| it.acknowledged.is_some_and(|at| window.contains(&at));
+    let mut missed =
+        FxHashSet::from_iter(of_key().filter(|it| is_missed(it)).filter_map(|it| it.written));
+    // A value that another write has too does not show that the missed one has survived.
+    for other in of_key().filter(|it| !it.has_failed && !is_missed(it)).filter_map(|it| it.written)
+    {
+        missed.remove(&other);
+    }
     let is_seen_again = of_key().any(|later| {
         Some(later.invoked) > stale.acknowledged
             && later.observed != stale.observed
-            && matches!(later.observed, Some(Datum::Int(value)) if earlier.contains(&value))
+            && matches!(later.observed, Some(Datum::Int(value)) if missed.contains(&value))
     });
     Some(Signature {
         role: role_at(history, stale.invoked).map(String::from),
@@ -123,26 +132,38 @@ pub(super) fn stale_read(history: &History, ops: &[EvidenceOp]) -> Option<Signat
     })
 }
 
-/// The role of the node of an invocation, if the system has leaders. A node that led when a fault
-/// began counts as a leader until the next fault after that one, since it may not know better.
+/// The role of the node of an invocation, if the system has leaders. A deposed leader may not know
+/// better, so it counts as a leader until it crashes, or until the next separate fault.
 fn role_at(history: &History, invoked: usize) -> Option<&'static str> {
     let node = history.text(history.events()[invoked].node?);
-    let (mut leader, mut has_led, mut active) = (None, false, FxHashSet::default());
+    let crashes_node = |it: FaultAction| {
+        matches!(it.kind, FaultKind::Crash | FaultKind::Power)
+            && it.nodes.iter().any(|it| it == node)
+    };
+    let (mut is_leader, mut believes_it_leads) = (None, false);
+    // For each active fault, whether it crashes the node.
+    let mut active = FxHashMap::default();
     for event in &history.events()[..invoked] {
         match Note::from_event(history, event) {
-            Some(Note::Leader { node, .. }) => leader = Some(node),
-            Some(Note::Fault(note)) if note.step == FaultStep::Asked => {
-                has_led &= !active.is_empty();
-                active.insert(note.id);
+            Some(Note::Leader { node: leader, .. }) => {
+                is_leader = Some(leader == node);
+                believes_it_leads |= leader == node;
             }
-            Some(Note::Fault(note))
-                if matches!(note.step, FaultStep::Healed | FaultStep::Skipped) =>
-            {
-                active.remove(&note.id);
-            }
+            Some(Note::Fault(note)) => match (note.step, note.action().is_some_and(crashes_node)) {
+                (FaultStep::Asked, is_crash) => {
+                    if active.is_empty() {
+                        believes_it_leads = is_leader == Some(true);
+                    }
+                    active.insert(note.id, is_crash);
+                }
+                (FaultStep::Installed, is_crash) => {
+                    believes_it_leads &= !is_crash && active.get(&note.id) != Some(&true);
+                }
+                (FaultStep::Healed | FaultStep::Skipped, _) => _ = active.remove(&note.id),
+                _ => {}
+            },
             _ => {}
         }
-        has_led |= leader.as_deref() == Some(node);
     }
-    leader.map(|_| if has_led { "leader" } else { "follower" })
+    Some(if is_leader? || believes_it_leads { "leader" } else { "follower" })
 }

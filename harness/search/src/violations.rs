@@ -23,6 +23,7 @@ const MAIN_CHECKS: [&str; 3] = ["durability", "convergence", checkers::recovery:
 impl Observation {
     /// One for each symptom, the worst first, except those that only follow from another.
     pub(super) fn find_violations(&self) -> Vec<Violation> {
+        let Some(history) = &self.history else { return Vec::new() };
         let mut found =
             Vec::from_iter(self.judgements.iter().flat_map(|it| self.violations_of(it)));
         found.shared_sort_by_key(|(it, _)| {
@@ -34,7 +35,7 @@ impl Observation {
         for (new, message) in found {
             let anomaly = new.signature.anomaly;
             let is_explained = anomaly == Anomaly::Outage && has_lost_a_node
-                || distinct.iter().any(|it| it.0.explains(&new));
+                || distinct.iter().any(|it| it.0.explains(&new, history));
             if !is_explained
                 && distinct.iter().filter(|it| it.0.signature.anomaly == anomaly).count()
                     < PER_ANOMALY_MAX
