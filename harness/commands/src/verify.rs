@@ -34,6 +34,7 @@ pub(super) struct Task {
     file: PathBuf,
     position: usize,
     entry: KnownFinding,
+    is_further_case: bool,
     known: Vec<KnownFinding>,
     pub(super) draft: CaseDraft,
 }
@@ -81,7 +82,7 @@ fn locate(given: &Path) -> Result<PathBuf, Failure> {
 
 /// Validates all entries before anything starts.
 pub(super) fn tasks(flags: &VerifyFlags, files: &[FindingFile]) -> Result<Vec<Task>, Failure> {
-    let (overrides, mut tasks) = (PartialSpec::parse(&flags.run_flags)?, Vec::<Task>::new());
+    let (overrides, mut tasks) = (PartialSpec::parse(&flags.run_flags)?, Vec::new());
     if overrides.seed.is_some() {
         return Err(Failure::Usage("--seed: `verify` gives each run its own seed".to_owned()));
     }
@@ -99,13 +100,8 @@ pub(super) fn tasks(flags: &VerifyFlags, files: &[FindingFile]) -> Result<Vec<Ta
                 in_entry(&format!("{why}\nif the system file is elsewhere, name it with --target"))
             })?;
             file.validate(position, system.target.name, &own_faults(system))?;
-            let Some(own) = entry.all_settings()? else {
-                // It only lists further faults for the entry before it.
-                if entry.target.is_some() && tasks.last().is_some_and(|it| it.file == file.path) {
-                    continue;
-                }
-                return Err(in_entry(&"it has no scenario to repeat"));
-            };
+            let own =
+                entry.all_settings()?.ok_or_else(|| in_entry(&"it has no scenario to repeat"))?;
             let seed = own.seed.or(Some(None));
             let draft =
                 CaseDraft::merge(system, PartialSpec { seed, ..overrides.clone().over(own) });
@@ -117,6 +113,7 @@ pub(super) fn tasks(flags: &VerifyFlags, files: &[FindingFile]) -> Result<Vec<Ta
                 file: file.path.clone(),
                 position,
                 entry: entry.clone(),
+                is_further_case: file.entries.iter().any(|it| entry.is_unmeasured_case_of(it)),
                 known,
                 draft,
             });
@@ -182,8 +179,12 @@ fn run_task(
         case.environment
     ));
     let (mut progress, began) = (Progress::new(flags.progress), Instant::now());
-    let verifier =
-        Verifier { runner, known: &task.known, measured_runs: flags.measure.map(usize::from) };
+    let verifier = Verifier {
+        runner,
+        is_further_case: task.is_further_case,
+        known: &task.known,
+        measured_runs: flags.measure.map(usize::from),
+    };
     let result = verifier.verify(&task.entry, &task.draft, &mut |runs, planned| {
         progress
             .line(began.elapsed().as_nanos() as u64, || format!("{runs} of about {planned} runs"));

@@ -24,7 +24,11 @@ impl Journal {
         let earlier = self.earlier.iter().flatten().map(|it| {
             (it.fixed.is_none() && self.accepted_as(it).is_none()).then_some(&it.scenario)
         });
-        let all = self.known.iter().map(Some).chain(earlier).enumerate();
+        // Further cases of a finding are long, and would take the time of the search.
+        let is_main = |listed: &&Listed| {
+            self.known.iter().all(|it| !listed.entry.is_unmeasured_case_of(&it.entry))
+        };
+        let all = self.known.iter().map(|it| Some(it).filter(is_main)).chain(earlier).enumerate();
         all.filter_map(|(position, it)| Some((position, it?.entry.clone()))).collect()
     }
 

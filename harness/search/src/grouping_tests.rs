@@ -76,15 +76,16 @@ fn failing_cases_are_grouped_by_crash_message_or_by_the_faults_that_matter() {
     assert_eq!((journal.regroup().len(), journal.findings[0].similar_runs.len()), (1, 1));
     for (check, fault, is_new) in [
         ("crashes: bad index", "power-all", true),
-        ("crashes: bad index", "pause-one", false),
+        ("crashes: bad index", "pause-one", true),
+        ("crashes: bad index", "partition-node", false),
         ("crashes: bad term", "pause-one", true),
     ] {
         assert_eq!(journal.add(failing(check, &[fault])).is_none(), is_new, "{check}");
     }
     (0..100).for_each(|_| drop(journal.add(failing("durability", &["kill-one"]))));
-    assert_eq!(journal.findings.len(), 3 + PENDING_MAX);
+    assert_eq!(journal.findings.len(), 4 + PENDING_MAX);
     assert!(journal.kept_stores().len() < 2 * PENDING_MAX);
-    assert_eq!(Vec::from_iter(journal.reported().iter().map(|it| it.finding.cases)), [103, 2, 1]);
+    assert_eq!(Vec::from_iter(journal.reported().iter().map(|it| it.finding.cases)), [103, 3, 1]);
 }
 
 #[test]
@@ -100,9 +101,16 @@ fn a_known_finding_hides_no_other_symptom_and_no_other_cause() {
         minimized("crashes: c", &["kill"]),
         minimized("linearizable", &["kill"]),
         minimized("crashes: signal 11", &["pause"]),
+        minimized("crashes: checksum", &["flip-bit"]),
+        minimized("convergence", &[]),
     ];
     for (finding, ending) in [
         (at_event, Ending::Valid),
+        (failing("crashes: checksum", &["pause", "flip-bit"]), Ending::Valid),
+        (failing("crashes: checksum", &["pause"]), Ending::Invalid),
+        (failing("crashes: checksum", &["kill"]), Ending::Invalid),
+        (minimized("convergence", &[]), Ending::Valid),
+        (minimized("convergence", &["power"]), Ending::Invalid),
         (stronger_at_event, Ending::Invalid),
         (failing("crashes: a", &["kill"]), Ending::Valid),
         (failing("crashes: a", &[]), Ending::Invalid),
@@ -221,7 +229,7 @@ fn a_released_entry_excuses_no_more_than_it_names_and_gets_a_replacement() {
 #[test]
 fn the_entries_that_a_hunt_writes_accept_each_of_its_cases() {
     let checks = ["durability", "linearizable", "crashes: a", "crashes: signal 11"];
-    let faults = ["kill", "kill-all", "power", "restart", "pause", "delay"];
+    let faults = ["kill", "kill-all", "power", "restart", "pause", "delay", "flip-bit"];
     for seed in 0..300 {
         let (mut random, mut journal) = (targets::seed::Seed(seed).stream("findings"), hunt(&[]));
         let cases = Vec::from_iter((0..8).map(|_| {
@@ -233,6 +241,7 @@ fn the_entries_that_a_hunt_writes_accept_each_of_its_cases() {
             journal.add(case);
         }
         let entries = read(&String::from_iter(journal.reported().iter().map(Reported::to_toml)));
+        assert!(entries.iter().all(|it| !it.scenario.is_empty()), "`verify` has to run each");
         for case in cases {
             assert!(
                 entries.iter().any(|it| it.excuses(&case)),

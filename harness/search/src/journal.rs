@@ -192,12 +192,7 @@ impl Journal {
             *self.reason_codes.entry(Reason::DiskLimit).or_default() += 1;
         }
         self.scope.add(observed);
-        let settings = observed
-            .run
-            .iter()
-            .flat_map(crate::store::RunDir::record)
-            .flat_map(|it| it.facts.options);
-        self.origin.extend(settings.filter(|it| it.0 == origin::BUILD));
+        self.origin.extend(observed.build.clone().map(|it| (origin::BUILD.to_owned(), it)));
         let known = self.tally.reasons.clone();
         self.tally.add(&observed.tried);
         self.has_retried = self.has_retried.max(observed.has_retried);

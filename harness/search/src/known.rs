@@ -3,7 +3,7 @@
 use super::finding::Finding;
 use super::observation::Observation;
 use super::rate::{PASSES_MIN, Rate};
-use super::symptom::{Cause, Symptom, can_trigger};
+use super::symptom::{Cause, NO_FAULT, Symptom, can_trigger};
 use crate::config::PartialSpec;
 use crate::exit::Failure;
 use crate::run::executor::outcome::CaseOutcome;
@@ -127,9 +127,7 @@ impl KnownFinding {
         let Symptom { check, crash, signature } = finding.symptom.clone();
         let words = if finding.scenario.is_empty() { &finding.words } else { &finding.command };
         let causes = Vec::from_iter(finding.causes.iter().map(ListedCause::of));
-        let stronger =
-            finding.faults_of_cases.iter().filter(|it| it.exceeds(&finding.causes).is_some());
-        Self {
+        let mut entry = Self {
             name: format!("{}-{}", finding.symptom.identifier(system), short_hash(&causes)),
             title: Some(finding.title()),
             system: Some(system.to_owned()),
@@ -138,11 +136,20 @@ impl KnownFinding {
             message: crash.filter(|_| signature.is_none()),
             signature: signature.map(|it| Signature { may_be_lost: false, ..it }),
             causes,
-            also_under: stronger.map(ListedCause::of).collect(),
+            also_under: Vec::new(),
             flags: shell::command(words.get(3..).unwrap_or_default()),
             scenario: finding.scenario.clone(),
             rate: finding.rate,
-        }
+        };
+        let accepted = entry.strongest_faults();
+        let stronger = finding.faults_of_cases.iter().filter(|it| it.exceeds(&accepted).is_some());
+        entry.also_under.extend(stronger.map(ListedCause::of));
+        entry
+    }
+
+    /// Whether it is a further case of the other entry's finding, without a rate of its own.
+    pub fn is_unmeasured_case_of(&self, other: &Self) -> bool {
+        self.rate.failed == 0 && other.rate.failed > 0 && other.symptom().covers(&self.symptom())
     }
 
     pub(super) fn symptom(&self) -> Symptom {
@@ -160,7 +167,8 @@ impl KnownFinding {
 
     /// The faults whose stronger forms it does not excuse.
     pub(super) fn strongest_faults(&self) -> Vec<Cause> {
-        self.causes.iter().chain(&self.also_under).map(ListedCause::to_cause).collect()
+        let listed = self.causes.iter().chain(&self.also_under).map(ListedCause::to_cause);
+        listed.chain(self.causes.is_empty().then(|| Cause::new(NO_FAULT, false))).collect()
     }
 
     /// Whether a finding has its signature, and faults that can have triggered it.
@@ -203,7 +211,11 @@ impl KnownFinding {
                 Some(_) => {
                     !observed.tried.faults.is_empty() && observed.crash_states.doubt.is_none()
                 }
-                None => observed.steps.len() >= self.causes.len(),
+                // A case that was not minimized has random faults, which get in each other's way.
+                None if self.scenario.is_empty() || self.rate.failed == 0 => true,
+                None => {
+                    observed.steps.len() >= self.causes.len() && observed.missed_faults.is_none()
+                }
             }
             && self.occurs_in(observed).is_none()
     }

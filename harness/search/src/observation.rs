@@ -45,6 +45,8 @@ pub struct Observation {
     /// When the operations of the evidence ended. Times count from the main phase.
     pub(crate) evidence_ms: Vec<u64>,
     pub(crate) steps: Vec<TimedStep>,
+    /// Which faults had no effect, if others had.
+    pub(super) missed_faults: Option<String>,
     pub events: EventsFile,
     /// Empty unless events were watched.
     pub(super) features: BTreeSet<Feature>,
@@ -66,6 +68,8 @@ pub struct Observation {
     pub(super) has_abandoned_removal: bool,
     /// Whether a request was retried, if any may be.
     pub(super) has_retried: Option<bool>,
+    /// The image or the program that it tested.
+    pub(super) build: Option<String>,
     store: Option<PathBuf>,
 }
 
@@ -83,6 +87,7 @@ impl Observation {
             history: None,
             evidence_ms: Vec::new(),
             steps: Vec::new(),
+            missed_faults: None,
             events: EventsFile::default(),
             features: BTreeSet::new(),
             features_ms: BTreeMap::new(),
@@ -96,6 +101,7 @@ impl Observation {
             longest_recovery_ms: 0,
             has_abandoned_removal: false,
             has_retried: None,
+            build: None,
             store: None,
         }
     }
@@ -141,6 +147,12 @@ impl Observation {
         (observed.steps, observed.events) = (steps, events);
         observed.features.extend(features::of_events(&observed.events));
         (observed.warnings, observed.crash_states) = (warnings, crash_states);
+        observed.build = record
+            .facts
+            .options
+            .into_iter()
+            .find(|it| it.0 == crate::store::origin::BUILD)
+            .map(|it| it.1);
         // The history has at most the branch that failed.
         let counts = observed.crash_states.counts;
         if observed.case.spec.crash_states.is_some() && counts.tried > 2 * counts.inconclusive {
@@ -186,8 +198,9 @@ impl Observation {
         // Random faults get in each other's way. A case counts if one of them took effect.
         if !observed.tried.faults.is_empty()
             && let Some(vacuity) = judgements.iter_mut().find(|it| it.checker == "vacuity")
-            && vacuity.verdict != Verdict::Valid
+            && let Verdict::Unknown { why } = &vacuity.verdict
         {
+            observed.missed_faults = Some(why.clone());
             *vacuity = crate::verdict::judge::workload_vacuity(&observed.case, &history);
         }
         observed.tried.outcome = outcome(&judgements);

@@ -137,19 +137,15 @@ impl Reported {
                 continue;
             }
             finding.similar_runs.extend(other.runs().cloned());
-            let mut entry = KnownFinding::of(other, system);
+            let entry = KnownFinding::of(other, system);
             if let Some(same) = entries.iter_mut().find(|it| it.name == entry.name) {
                 same.also_under.extend(entry.also_under);
                 continue;
             } else if other.cases == 1 && entries.iter().any(|it| it.excuses(other)) {
                 continue;
             }
-            match other.circumstances().filter(|_| other.rate.failed > 0) {
-                Some(when) => {
-                    remarks.push(format!("It also occurs {when}, which may be a different bug."));
-                }
-                // Passing a scenario without a rate would say nothing.
-                None => (entry.scenario, entry.flags) = Default::default(),
+            if let Some(when) = other.circumstances().filter(|_| other.rate.failed > 0) {
+                remarks.push(format!("It also occurs {when}, which may be a different bug."));
             }
             entries.push(entry);
         }
@@ -182,13 +178,10 @@ impl Reported {
         )
     }
 
-    /// Writes its file, and its scenario for `tribunal run`.
+    /// Writes its file.
     pub fn write(&self, directory: &Path) -> Result<(), Failure> {
         std::fs::create_dir_all(directory.join(FINDINGS))
             .map_err(|error| super::directory::cannot_use(directory, &error))?;
-        if !self.finding.scenario.is_empty() {
-            self.finding.write_scenario(directory)?;
-        }
         write_whole(&self.file_in(directory), self.to_toml().as_bytes())
     }
 

@@ -3,12 +3,16 @@
 use crate::verdict::injected::TimedStep;
 use crate::verdict::judge::with_article;
 use checkers::signature::{Anomaly, Signature};
-use nemesis::registry::{self, Verb};
+use nemesis::fault::Need;
+use nemesis::registry::{self, FaultType, Feature, Verb};
 use serde::{Deserialize, Serialize};
 use targets::events::Event;
 
 pub(super) const CRASHES: &str = "crashes";
 pub(super) const ASSERTIONS: &str = "assertions";
+
+/// The class of the cause of a bug that needs no fault. Every fault is a stronger form of it.
+pub(super) const NO_FAULT: &str = "none";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
@@ -104,9 +108,9 @@ impl Cause {
 
     /// Whether this fault does all that the other does, at whatever moment.
     fn is_as_strong_as(&self, other: &Self) -> bool {
-        let is_restart = registry::members(&other.class).any(registry::FaultType::is_shutdown);
+        let is_restart = registry::members(&other.class).any(FaultType::is_shutdown);
         let implies = |class| registry::implies(&self.class, class);
-        (implies(&other.class) || is_restart && implies(Verb::KILL.name))
+        (other.class == NO_FAULT || implies(&other.class) || is_restart && implies(Verb::KILL.name))
             && self.hits_most >= other.hits_most
     }
 
@@ -119,6 +123,23 @@ impl Cause {
             self.is_as_strong_as(it) || it.event.is_some() && crashes(self) && !crashes(it)
         };
         accepted.iter().find(is_weaker).filter(|_| !is_accepted)
+    }
+
+    /// The faults of the registry that it may stand for; none for a user's command.
+    fn fault_types(&self) -> impl Iterator<Item = &'static FaultType> {
+        let name = registry::verb(&self.class).map_or(&*self.class, |verb| verb.on_one);
+        registry::all().iter().filter(move |it| [it.name, it.class].contains(&name))
+    }
+
+    /// Whether it only interrupts nodes or links, as almost any other fault can. It leaves data,
+    /// clocks, versions and members as they are.
+    fn is_interruption(&self) -> bool {
+        let changes_state = |it: &FaultType| {
+            it.may_need_repair
+                || matches!(it.feature, Some(Feature::Upgrade | Feature::Membership))
+                || it.needs.iter().any(|it| matches!(it, Need::Disk | Need::Clock | Need::Members))
+        };
+        self.fault_types().map(changes_state).max() == Some(false)
     }
 
     /// Whether it is this fault or a weaker form of it.
@@ -179,9 +200,13 @@ pub(super) fn rarest(causes: &[Cause]) -> Option<&Cause> {
 /// Whether a bug that needs these causes can have given this symptom under these faults.
 pub(super) fn can_trigger(needed: &[Cause], symptom: &Symptom, faults: &[Cause]) -> bool {
     // The message identifies the bug, and almost any fault can make a node restart or fail over.
-    let is_identified = symptom.has_message() && !faults.is_empty();
-    // Damage under a weaker fault is a worse bug.
+    let is_identified = symptom.has_message()
+        && needed.iter().all(|cause| {
+            faults.iter().any(|it| cause.is_interruption() || it.class == cause.class)
+        });
+    // Damage under a weaker fault is a worse bug. So is a checksum error if the disk is intact.
     let has_weaker_forms = !symptom.anomaly().is_damage()
+        && !needed.iter().flat_map(Cause::fault_types).any(|it| it.may_need_repair)
         && needed.iter().all(|cause| faults.iter().any(|it| it.is_within(cause)));
     is_identified || has_weaker_forms || includes_all(faults, needed)
 }

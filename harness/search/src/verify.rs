@@ -69,6 +69,8 @@ pub struct Verifier<'a> {
     pub known: &'a [KnownFinding],
     /// So many runs are done whatever they show, to measure a rate.
     pub measured_runs: Option<usize>,
+    /// Whether another scenario has the rate of the finding, so that this one needs none.
+    pub is_further_case: bool,
 }
 
 impl Verifier<'_> {
@@ -118,7 +120,7 @@ impl Verifier<'_> {
                 break;
             }
         }
-        Ok(conclude(&listed, failed, worst))
+        Ok(conclude(&listed, self.is_further_case, failed, worst))
     }
 
     /// Nothing if the run was stopped.
@@ -148,7 +150,11 @@ impl Verifier<'_> {
 
     fn classify(&self, entry: &KnownFinding, observed: &Observation) -> (RunResult, String) {
         let outcome = match &observed.tried.outcome {
-            CaseOutcome::Valid => "not all of its faults took effect".to_owned(),
+            CaseOutcome::Valid => observed
+                .missed_faults
+                .as_deref()
+                .unwrap_or("not all of its faults took effect")
+                .to_owned(),
             CaseOutcome::Vacuous(why) | CaseOutcome::Unknown(why) => why.clone(),
             CaseOutcome::Violation(it) => format!("a known finding ended the run: {}", it.sentence),
             CaseOutcome::Panicked(it) => format!("panicked at {}: {}", it.place, it.message),
@@ -179,10 +185,16 @@ impl Verifier<'_> {
     }
 }
 
-fn conclude(listed: &Listed, failed: usize, (result, detail, observed): Attempt) -> Verification {
+fn conclude(
+    listed: &Listed,
+    is_further_case: bool,
+    failed: usize,
+    (result, detail, observed): Attempt,
+) -> Verification {
     let Listed { entry, runs, passes } = listed;
     let chance = entry.rate.chance_of_passing(*passes);
-    let (answer, why) = match (result, entry.rate.passes_needed()) {
+    let needed = entry.rate.passes_needed().or(is_further_case.then_some(PASSES_MIN));
+    let (answer, why) = match (result, needed) {
         (RunResult::Occurred, _) => {
             (Answer::StillOccurs, format!("in {failed} of {runs} runs: {detail}"))
         }
@@ -198,14 +210,16 @@ fn conclude(listed: &Listed, failed: usize, (result, detail, observed): Attempt)
                 ),
             )
         }
+        _ if is_further_case && *passes >= PASSES_MIN => (
+            Answer::Fixed,
+            format!("{passes} runs of this further case passed; it has no rate of its own"),
+        ),
         (RunResult::Inconclusive, _) if 2 * passes < *runs => {
             (Answer::Undecided, format!("{} of {runs} runs had no result: {detail}", runs - passes))
         }
         (_, Some(needed)) => (
             Answer::Undecided,
-            format!(
-                "it was stopped after {passes} of the {needed} passing runs that its rate requires"
-            ),
+            format!("it was stopped after {passes} of the {needed} passing runs that it needs"),
         ),
         (_, None) => (
             Answer::Undecided,
@@ -227,7 +241,7 @@ fn conclude(listed: &Listed, failed: usize, (result, detail, observed): Attempt)
         answer,
         why,
         rate: Rate { failed, runs: failed + passes },
-        chance: (answer == Answer::Fixed).then_some(chance),
+        chance: (answer == Answer::Fixed && !is_further_case).then_some(chance),
         command: observed
             .filter(|_| report.is_none())
             .map(|it| shell::command(&it.case.portable_words())),

@@ -103,3 +103,24 @@ fn every_command_of_a_report_works_in_a_fresh_checkout_with_a_moved_artifact() {
     }
     assert_eq!(Vec::from_iter(verbs), ["check", "replay", "run", "verify"]);
 }
+
+#[test]
+fn a_finding_is_not_fixed_if_a_further_case_fails_or_a_fault_has_no_effect() {
+    let directory = tempfile::tempdir().unwrap();
+    let entry = |flags: &str, steps: &str, failed: u8| {
+        format!(
+            "[[finding]]\nname = '{failed}'\ntarget = 'raft'\ncheck = 'linearizable'\ncauses = []\n\
+             signature = {{ anomaly = 'stale' }}\nflags = '--on sim --rate 50 {flags}'\n\
+             scenario = ['wait 2s; {steps}; wait 5s; end']\nrate = {{ failed = {failed}, runs = 10 }}\n"
+        )
+    };
+    let (fault, impossible) = ("isolate the leader for 3s", "kill n1 for 2s; pause n1 for 1s");
+    for (text, code, phrase) in [
+        (entry("", fault, 10) + &entry("", fault, 0), 0, "runs of this further case passed"),
+        (entry("", fault, 10) + &entry("--bug stale-read", fault, 0), 1, "still occurs"),
+        (entry("", impossible, 10), 2, "runs had no result"),
+    ] {
+        fs::write(directory.path().join("a.toml"), text).unwrap();
+        expect(directory.path(), "verify a.toml", code, phrase);
+    }
+}
