@@ -255,7 +255,7 @@ impl Settings {
                 "--scenario: a hunt generates its own scenarios; use `tribunal run`".into(),
             );
         } else if given.branch.is_some() {
-            return refuse("--branch: a hunt chooses its own branches; use `tribunal run`".into());
+            return refuse("--branch is not supported in a hunt; use `tribunal run`".into());
         } else if given.antithesis.is_some() {
             return refuse("--antithesis is not supported in a hunt; use `tribunal run`".into());
         } else if let Some(time) = given.time.filter(|it| *it < Duration::from_millis(least_ms)) {

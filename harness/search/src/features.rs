@@ -9,7 +9,7 @@ use checkers::history::fault_action::FaultAction;
 use checkers::history::notes::{FaultStep, Note};
 use checkers::history::{History, Process};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use targets::events::{Event, mask_line};
 
 /// Each source has so many bits of features, so random text in one cannot crowd out the others.
@@ -60,15 +60,14 @@ pub(super) fn of_events(seen: &EventsFile) -> impl Iterator<Item = Feature> {
 }
 
 /// The errors of clients, and for each election what had happened to the old and the new leader.
-/// Each comes with the time at which it was first seen.
-pub(super) fn of_history(history: &History) -> BTreeMap<Feature, u64> {
-    let (mut features, mut errors) = (BTreeMap::new(), BTreeMap::new());
+pub(super) fn of_history(history: &History) -> BTreeSet<Feature> {
+    let (mut features, mut errors) = (BTreeSet::new(), BTreeSet::new());
     // By node, the kind of its last fault and the number of elections before that.
     let mut last_faults = BTreeMap::<String, (String, usize)>::new();
     let mut leaders = Vec::<String>::new();
     for event in history.events() {
         if event.process != Process::NEMESIS {
-            event.error.into_iter().for_each(|it| _ = errors.entry(it).or_insert(event.time_ns));
+            errors.extend(event.error);
             continue;
         }
         match Note::from_event(history, event) {
@@ -89,13 +88,13 @@ pub(super) fn of_history(history: &History) -> BTreeMap<Feature, u64> {
                 let change = (recent_fault(leaders.last()), recent_fault(Some(&node)), led_before);
                 let feature =
                     Feature::of_text(Source::Leaders, &serde_json::json!(change).to_string());
-                features.entry(feature).or_insert(event.time_ns);
+                features.insert(feature);
                 leaders.push(node);
             }
             _ => {}
         }
     }
-    let errors = errors.into_iter().map(|(error, ns)| (mask_line(history.text(error)), ns));
-    features.extend(errors.map(|(text, ns)| (Feature::of_text(Source::ClientErrors, &text), ns)));
+    let errors = errors.into_iter().map(|error| mask_line(history.text(error)));
+    features.extend(errors.map(|text| Feature::of_text(Source::ClientErrors, &text)));
     features
 }

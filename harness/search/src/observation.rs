@@ -50,8 +50,6 @@ pub struct Observation {
     pub events: EventsFile,
     /// Empty unless events were watched.
     pub(super) features: BTreeSet<Feature>,
-    /// When those of the history were first seen.
-    pub(super) features_ms: BTreeMap<Feature, u64>,
     /// Of the acknowledged operations, if events were watched.
     pub(super) slowest_operation_ms: Option<u64>,
     pub(crate) crash_states: CrashStatesFile,
@@ -90,7 +88,6 @@ impl Observation {
             missed_faults: None,
             events: EventsFile::default(),
             features: BTreeSet::new(),
-            features_ms: BTreeMap::new(),
             main_start_ns: 0,
             slowest_operation_ms: None,
             crash_states: CrashStatesFile::default(),
@@ -176,12 +173,7 @@ impl Observation {
         observed.has_retried =
             (!observed.case.retry_limits().is_empty()).then(|| Attempt::has_retry(&history));
         if observed.case.spec.events {
-            observed.features_ms = features::of_history(&history);
-            observed
-                .features_ms
-                .values_mut()
-                .for_each(|it| *it = it.saturating_sub(main_ns) / 1_000_000);
-            observed.features = observed.features_ms.keys().copied().collect();
+            observed.features = features::of_history(&history);
             observed.slowest_operation_ms = slowest_operation_ms(&history);
         }
         let is_invalid = judgements.iter().any(|it| matches!(it.verdict, Verdict::Invalid { .. }));

@@ -69,10 +69,6 @@ impl Corpus {
         (self.entries.len(), self.cases.len())
     }
 
-    pub(super) fn has_seen(&self, feature: Feature) -> bool {
-        self.cases.contains_key(&feature)
-    }
-
     /// Counts the features of a case, and says whether one of them is new.
     pub(super) fn count(&mut self, features: &BTreeSet<Feature>) -> bool {
         let known = self.cases.len();

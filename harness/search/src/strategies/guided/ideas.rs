@@ -4,7 +4,7 @@ use clap::ValueEnum;
 
 #[derive(Clone, Copy, ValueEnum)]
 pub(super) enum Idea {
-    /// In simulation, new faults from the instant of a rare state.
+    /// No case has one, but released command lines may name it.
     Branches,
     /// A light load with bursts, instead of a steady heavy one.
     Bursts,

@@ -15,7 +15,6 @@ mod link;
 mod load;
 mod patterns;
 mod quorum_swap;
-mod rare_states;
 mod steps;
 #[cfg(test)]
 mod tests;
@@ -36,7 +35,6 @@ use generate::Generator;
 use ideas::{Idea, Ideas};
 use link::Chain;
 use patterns::{CATCH_UPS, LIVE_CATCH_UP};
-use rare_states::RareStates;
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use steps::Writer;
@@ -58,9 +56,6 @@ const MUTATED_PERCENT: u64 = 40;
 /// The share of those others that also wait for infrequent file events.
 const BACKGROUND_PERCENT: u64 = 25;
 
-/// In simulation, the share of cases that continue from a rare state, if there is one.
-const BRANCHED_PERCENT: u64 = 20;
-
 /// After so many cases, one in so many is long and heavy. It can cost as much as 20 others.
 const HEAVY_EVERY: u64 = 60;
 
@@ -76,7 +71,6 @@ pub(super) struct Guided {
     has_subscriptions: bool,
     /// The inputs of the cases that are under way.
     pending: Mutex<VecDeque<(Seed, Input)>>,
-    rare_states: Mutex<RareStates>,
 }
 
 pub(super) fn create(
@@ -98,16 +92,11 @@ impl Guided {
             ideas: Ideas::default(),
             has_subscriptions: case.workload.functions.contains(&checkers::watch::WATCH),
             pending: Mutex::default(),
-            rare_states: Mutex::default(),
         })
     }
 
     fn pending(&self) -> MutexGuard<'_, VecDeque<(Seed, Input)>> {
         self.pending.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn rare_states(&self) -> MutexGuard<'_, RareStates> {
-        self.rare_states.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A new input, or a mutation of one in the corpus, and faults that only this case gets.
@@ -186,13 +175,6 @@ impl Guided {
             (&self.events.template, self.ideas, seed.stream("chains"));
         let avoided = if stream.below(10) == 0 { &[] } else { known };
         let generator = &mut Generator { stream, profile, coverage, avoided, ideas };
-        if ideas.has(Idea::Branches)
-            && template.run_time.is_none()
-            && seed.stream("branch").below(100) < BRANCHED_PERCENT
-            && let Some(case) = self.rare_states().continuation(seed, generator)
-        {
-            return Ok(Some(case));
-        }
         let (input, crashes) = match generator.pursue(corpus, pursued_events) {
             Some(input) => (input, Chain::new()),
             None => self.input(generator, corpus),
@@ -265,7 +247,6 @@ impl Strategy for Guided {
         if !self.ideas.has(Idea::Feedback) || seen.has_failed() || seen.has_stayed_down() {
             return;
         }
-        self.rare_states().observe(seen, input.load, &knowledge.corpus);
         let features = &seen.features;
         if knowledge.corpus.count(features) {
             let coverage = &knowledge.coverage;

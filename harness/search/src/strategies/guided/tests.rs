@@ -136,26 +136,6 @@ fn rare_events_do_not_crowd_out_the_write_path_of_a_single_node() {
 }
 
 #[test]
-fn a_rare_state_is_reached_again_and_gets_other_faults() {
-    let (guided, mut knowledge) = calibrated("raft", "--nodes 3");
-    let (mut faults, mut continuations) = (std::collections::BTreeMap::new(), 0);
-    for seed in 0..60 {
-        let case = guided.propose(Seed(seed), &mut knowledge, &[]).unwrap();
-        let seen = Observation::simulate(case, &|| false).unwrap().unwrap();
-        assert!(!seen.has_failed(), "{:?}", seen.case.words());
-        guided.observe(&seen, &mut knowledge);
-        let own = Vec::from_iter(seen.steps.iter().map(|it| (it.start_ms, it.victims.clone())));
-        let parent = faults.entry(seen.case.seed.0).or_insert_with(|| own.clone());
-        if let Some(branch) = seen.case.spec.branch.last() {
-            let shared = parent.partition_point(|it| it.0 < branch.at_ms);
-            assert_eq!(own[..shared], parent[..shared]);
-            continuations += usize::from(own.len() > shared && own != *parent);
-        }
-    }
-    assert!(continuations >= 3, "{continuations}");
-}
-
-#[test]
 fn a_node_with_subscribers_catches_up_without_a_crash() {
     let (mut guided, mut knowledge) = calibrated("raft", "--nodes 3");
     add_rename_at_startup(&mut knowledge);
