@@ -10,6 +10,9 @@
 #![allow(missing_debug_implementations, reason = "for types that only inner crates share")]
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
+mod admission;
+#[cfg(test)]
+mod admission_tests;
 mod capacity;
 mod confirm;
 pub mod corpus_directory;

@@ -295,9 +295,18 @@ impl Observation {
         Recipe { warm_up_ms, ..Recipe::new(&self.case, &self.steps, self.main_ms) }
     }
 
-    /// Makes a valid case vacuous if none of its faults took effect.
+    /// Makes a valid case vacuous if no fault took effect, unless its scenario is only about load.
     pub(super) fn require_faults(&mut self) {
-        if self.tried.faults.is_empty() && self.tried.outcome == CaseOutcome::Valid {
+        let spec = &self.case.spec;
+        let is_only_load = || {
+            spec.scenario.is_some()
+                && spec.crash_states.is_none()
+                && self.case.scenarios().iter().all(|it| it.fault_names().is_empty())
+        };
+        if self.tried.faults.is_empty()
+            && !is_only_load()
+            && self.tried.outcome == CaseOutcome::Valid
+        {
             self.tried.outcome = CaseOutcome::Vacuous("no fault took effect".to_owned());
         }
     }

@@ -1,5 +1,6 @@
 //! A failing run as a scenario that can be made smaller, or more likely to fail. Pure.
 
+use super::admission::Admission;
 use super::relative_targets::relative_words;
 use crate::case::{CaseDraft, TestCase};
 use crate::config::values::StopOn;
@@ -23,6 +24,7 @@ const STEADY_RATE_MIN: u32 = 200;
 pub struct Recipe {
     /// The run without its faults.
     pub(crate) options: CaseDraft,
+    pub(crate) admission: Admission,
     pub(crate) steps: Vec<TimedStep>,
     /// How often the steps are taken.
     pub(crate) rounds: usize,
@@ -59,6 +61,7 @@ impl Recipe {
             && roster.labels.len() > 1;
         Self {
             options,
+            admission: Admission::default(),
             steps: steps.to_vec(),
             rounds: 1,
             is_compact: false,
@@ -218,6 +221,7 @@ impl Recipe {
         let (mut options, script) = (self.options.clone(), self.script());
         options.spec.time = Duration::from_secs((script.longest_ms + SPARE_MS).div_ceil(1000));
         options.spec.scenario = Some(script.lines.join("\n"));
+        self.admission.limit_load(&mut options.spec);
         options.resolve()
     }
 

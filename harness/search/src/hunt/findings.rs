@@ -215,6 +215,7 @@ impl Search<'_> {
         let mut shrinker = Shrinker::new(self.runner, original, None, budget, listener)?;
         shrinker.on_other_symptom = &add_if_unseen;
         shrinker.profile.clone_from(&self.journal().knowledge.profile);
+        shrinker.recipe.admission = self.hunt.strategy.admission();
         shrinker.run();
         Some(!self.runner.is_aborted() && !shrinker.needs_more_time)
     }

@@ -124,7 +124,7 @@ pub struct Shrinker<'a> {
     /// The smallest failing case so far.
     pub(super) best: Found,
     /// Its faults as steps, for a run of processes.
-    pub(super) recipe: Recipe,
+    pub(crate) recipe: Recipe,
     pub(super) changes: Vec<String>,
     /// How much harder than at first candidates are tried.
     pub(super) effort: u64,

@@ -13,6 +13,7 @@ use crate::config::PartialSpec;
 use crate::config::checks::{CheckSetting, FIRST_START};
 use crate::exit::Failure;
 use crate::run::executor::outcome::CaseOutcome;
+use crate::search::admission::Admission;
 use crate::search::observation::Observation;
 use crate::search::profile::Profile;
 use crate::search::symptom::Cause;
@@ -144,11 +145,10 @@ impl CrashStates {
         };
         let length_ms = template.run_time.map_or(drawn_ms, |time| time.as_millis() as u64);
         template.set_steps(&mut draft, &format!("wait {length_ms}ms; end"), length_ms + 1000);
-        let (spec, is_free) = (&mut draft.spec, |flag| !template.pinned.contains(flag));
+        let spec = &mut draft.spec;
         (spec.crash_states, spec.events) = (Some(states), false);
         if !self.is_cluster() {
-            spec.rate = if is_free("rate") { Some(RECORDED_RATE) } else { spec.rate };
-            spec.settle = if is_free("settle") { Duration::ZERO } else { spec.settle };
+            (spec.rate, spec.settle) = (Some(RECORDED_RATE), Duration::ZERO);
         }
         if draft.clone().resolve().is_err() {
             let base = &template.options.spec;
@@ -157,7 +157,7 @@ impl CrashStates {
         // Only writes lead to compactions and new files.
         let mut writing = draft.clone();
         writing.spec.mix = (1, 3, 1);
-        if is_free("mix") && writing.clone().resolve().is_ok() {
+        if writing.clone().resolve().is_ok() {
             return writing;
         }
         draft
@@ -203,17 +203,17 @@ impl Strategy for CrashStates {
             return self.guided.propose(seed, knowledge, known);
         }
         let states = self.states_per_case.or(knowledge.crash_states.states_per_case);
+        let template = &self.guided.events.template;
         let case = match turn {
             Turn::Live(focus) => {
-                let template = &self.guided.events.template;
                 let mut draft =
                     template.draw(seed, profile, &mut knowledge.coverage, known, focus)?.draft();
-                if self.is_cluster() && !template.pinned.contains("rate") {
+                if self.is_cluster() {
                     draft.spec.idle_rate.get_or_insert(CLUSTER_IDLE_RATE);
                     draft.spec.rate =
                         draft.spec.rate.map(|rate| rate.clamp(CLUSTER_IDLE_RATE, CLUSTER_RATE_MAX));
                 }
-                draft.resolve()?
+                template.admission.admit(draft)?
             }
             _ => {
                 let states = states.unwrap_or(affordable_states(1, profile.startup_ms + STATE_MS));
@@ -221,7 +221,7 @@ impl Strategy for CrashStates {
                 if knowledge.crash_states.has_failed_first_start {
                     draft.spec.checks.push(CheckSetting::Disable(FIRST_START.to_owned()));
                 }
-                draft.resolve()?
+                template.admission.admit(draft)?
             }
         };
         let is_padded = case.supports_value_size() && stream.below(2) == 0;
@@ -250,6 +250,14 @@ impl Strategy for CrashStates {
 
     fn keeps_corpus(&self) -> bool {
         !self.is_alone
+    }
+
+    fn disable(&mut self, part: &str) -> bool {
+        !self.is_alone && self.guided.disable(part)
+    }
+
+    fn admission(&self) -> Admission {
+        self.guided.admission()
     }
 
     fn overridden_settings(&self) -> &'static [&'static str] {

@@ -10,12 +10,13 @@ use super::variety::{vary_sql, vary_workload};
 use crate::case::{CaseDraft, TestCase};
 use crate::config::PartialSpec;
 use crate::exit::Failure;
+use crate::search::admission::Admission;
 use crate::search::coverage::{Coverage, EventStats, LONG_OUTAGE_MS};
 use crate::search::profile::{Profile, is_damage};
 use crate::search::strategies::swarm::{self, weighted};
 use crate::search::symptom::Cause;
 use nemesis::registry::{self, Verb};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use targets::events::{Event, FileOperation};
 use targets::seed::{Seed, Stream};
@@ -78,8 +79,7 @@ impl Focus {
 #[derive(Clone, Debug)]
 pub(crate) struct CaseTemplate {
     pub(crate) options: CaseDraft,
-    /// The flags that the user or the system's file has set, by their long names.
-    pub(crate) pinned: BTreeSet<String>,
+    pub(crate) admission: Admission,
     pub(crate) run_time: Option<Duration>,
     /// `--settle` after a scenario, which ends with a cluster that has healed.
     pub(crate) settle_after_steps: Duration,
@@ -91,7 +91,7 @@ impl CaseTemplate {
         let mut options = self.options.clone();
         options.spec.rate = options.spec.rate.or(Some(self.scaled(200)));
         self.set_steps(&mut options, steps, SPARE_MS);
-        options.resolve()
+        self.admission.admit(options)
     }
 
     /// `known` are causes of findings, which most cases avoid so that they can find something else.
@@ -114,7 +114,7 @@ impl CaseTemplate {
         let length_ms = self.run_time.map(|time| time.as_millis() as u64);
         if let Some(faults) = draw.overdue_faults() {
             draw.plan(&mut options, faults, length_ms);
-            return options.resolve();
+            return self.admission.admit(options);
         }
         let rest_ms = if self.simulates_programs() { SIMULATED_UPTIME_MS } else { 500 };
         if focus == Focus::FailedSyncs
@@ -125,7 +125,7 @@ impl CaseTemplate {
                 &steps,
                 FAILED_SYNCS as u64 * (rest_ms + profile.startup_ms) + SPARE_MS,
             );
-            return options.resolve();
+            return self.admission.admit(options);
         }
         let kind = draw.stream.below(10);
         let may_lag = profile.victims > 2 && !profile.is_exclusive && length_ms.is_none();
@@ -133,7 +133,8 @@ impl CaseTemplate {
             .then(|| draw.long_outage())
             .flatten();
         if outage.is_some() {
-            self.raise_load(&mut options);
+            (options.spec.rate, options.spec.clients) =
+                (Some(self.scaled(HEAVY_RATE)), HEAVY_CLIENTS);
         }
         let needs_steps =
             focus != Focus::AllFaults || profile.faults.iter().all(|name| is_damage(name));
@@ -147,7 +148,7 @@ impl CaseTemplate {
                 draw.plan(&mut options, faults, length_ms);
             }
         }
-        options.resolve()
+        self.admission.admit(options)
     }
 
     fn simulates_programs(&self) -> bool {
@@ -162,15 +163,10 @@ impl CaseTemplate {
 
     pub(super) fn draw_load(&self, seed: Seed, focus: Focus) -> CaseDraft {
         let (mut options, mut stream) = (self.options.clone(), seed.stream("load"));
-        let is_free = |flag: &str| !self.pinned.contains(flag);
         let (system, args) = (options.system, &mut options.spec);
         args.seed = Some(seed.0);
-        if is_free("rate") {
-            args.rate = Some(self.scaled(stream.spread(100, 800) as u32));
-        }
-        if is_free("clients") {
-            args.clients = stream.between(3, 10) as u32;
-        }
+        args.rate = Some(self.scaled(stream.spread(100, 800) as u32));
+        args.clients = stream.between(3, 10) as u32;
         for (name, values) in system.configuration.iter().flat_map(|it| it.description.settings()) {
             if let Some(value) = stream.pick(&values) {
                 args.vary.entry(name).or_insert_with(|| value.clone());
@@ -181,39 +177,27 @@ impl CaseTemplate {
                 PartialSpec { options: Some(args.options.clone()), ..PartialSpec::default() };
             let bug = args.bug.as_ref().and_then(|it| crate::case::bug(system.target, it).ok());
             args.options = swarm::draw(system.target, bug, &pinned, seed.0).options;
-            args.nodes =
-                if is_free("nodes") { [3, 3, 5][stream.below(3) as usize] } else { args.nodes };
+            args.nodes = [3, 3, 5][stream.below(3) as usize];
         }
+        options = self.admission.apply(options);
         // Another workload may not take the flags of the first, which shows most.
         let mut other = options.clone();
         let mut workloads = that_fit(system.target);
         workloads.retain(|it| it.name != options.spec.workload);
-        let workload =
-            stream.pick(&workloads).filter(|_| is_free("workload") && stream.below(3) == 0);
+        let workload = stream.pick(&workloads).filter(|_| stream.below(3) == 0);
         other.spec.workload = workload.map_or(other.spec.workload.clone(), |it| it.name.to_owned());
+        other = self.admission.apply(other);
         options = if other.clone().resolve().is_ok() { other } else { options };
         // Few keys make clients contend; among many, a lost write is seldom overwritten.
         let (mut spread, needs_many) = (options.clone(), focus == Focus::FailedSyncs);
         spread.spec.keys = Some(stream.spread(if needs_many { 48 } else { 8 }, 64) as u32);
-        let has_many_keys = is_free("keys") && (needs_many || stream.below(2) == 0);
+        let has_many_keys = needs_many || stream.below(2) == 0;
         let options =
             if has_many_keys && spread.clone().resolve().is_ok() { spread } else { options };
         // Crash states need long-lived keys, each of which is seldom overwritten.
-        let options = if focus == Focus::AllFaults {
-            vary_workload(options, seed, &self.pinned)
-        } else {
-            options
-        };
-        vary_sql(options, seed)
-    }
-
-    fn raise_load(&self, options: &mut CaseDraft) {
-        if !self.pinned.contains("rate") {
-            options.spec.rate = Some(self.scaled(HEAVY_RATE));
-        }
-        if !self.pinned.contains("clients") {
-            options.spec.clients = HEAVY_CLIENTS;
-        }
+        let options =
+            if focus == Focus::AllFaults { vary_workload(options, seed) } else { options };
+        self.admission.apply(vary_sql(options, seed))
     }
 
     pub(super) fn set_steps(&self, options: &mut CaseDraft, steps: &str, time_ms: u64) {
@@ -481,8 +465,9 @@ impl Draw<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::{BTreeSet, CaseDraft, CaseTemplate, Cause, Coverage, Focus, Profile, Seed};
+    use super::{CaseDraft, CaseTemplate, Cause, Coverage, Focus, Profile, Seed};
     use serde_json::json;
+    use std::collections::BTreeSet;
 
     /// The scenarios of 200 cases of a system with a million appends and one rename.
     fn scenarios(known: &[Cause]) -> Vec<String> {
@@ -578,7 +563,7 @@ mod tests {
         let options = CaseDraft::parse(["raft", "--faults", "none"]).unwrap();
         let template = CaseTemplate {
             options,
-            pinned: BTreeSet::new(),
+            admission: Default::default(),
             run_time: None,
             settle_after_steps: Default::default(),
         };

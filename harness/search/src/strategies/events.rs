@@ -6,11 +6,11 @@ use crate::case::{CaseDraft, TestCase};
 use crate::config::PartialSpec;
 use crate::config::values::StopOn;
 use crate::exit::Failure;
+use crate::search::admission::Admission;
 use crate::search::observation::Observation;
 use crate::search::profile::{DEFAULT_FAULTS, FAILOVER_MS_MAX, Profile, validate_faults};
 use crate::search::symptom::Cause;
 use crate::verdict::run_checks;
-use std::collections::BTreeSet;
 use std::time::Duration;
 use targets::seed::Seed;
 
@@ -41,24 +41,13 @@ impl Events {
         let mut options = base.clone();
         options.spec.crash_states = None;
         (options.spec.events, options.spec.stop_on) = (true, Some(StopOn::Violation));
-        let of_file = base.system.configuration.iter().flat_map(|it| it.description.test.keys());
-        // A service has a rate of its own, above which it would only build a backlog.
-        let own_rate =
-            workloads::submissions::are_used_by(case.workload).then(|| "rate".to_owned());
-        let pinned: BTreeSet<String> = of_file
-            .cloned()
-            .chain(own_rate)
-            .chain(given.names().into_iter().map(|it| it.replace('_', "-")))
-            .collect();
+        let admission = Admission::new(base, case, given)?;
         // Final reads that are repeated until the nodes agree need no fixed wait before them.
         let awaits_nodes = run_checks::requirements(case, &[], &case.checks())
             .is_some_and(|it| it.awaits_convergence && it.awaits_durability);
-        let settle_after_steps = if awaits_nodes && !pinned.contains("settle") {
-            SHORT_SETTLE
-        } else {
-            base.spec.settle
-        };
-        let template = CaseTemplate { options, pinned, run_time: given.time, settle_after_steps };
+        let settle_after_steps = if awaits_nodes { SHORT_SETTLE } else { base.spec.settle };
+        let template =
+            CaseTemplate { options, admission, run_time: given.time, settle_after_steps };
         Ok(Self { template, faults })
     }
 }
@@ -116,6 +105,10 @@ impl Strategy for Events {
         if seen.tried.events > 0 {
             knowledge.coverage.add(&seen.events.events, &seen.steps, seen.main_ms);
         }
+    }
+
+    fn admission(&self) -> Admission {
+        self.template.admission.clone()
     }
 
     fn overridden_settings(&self) -> &'static [&'static str] {

@@ -40,20 +40,18 @@ pub(super) fn propose(
 }
 
 fn contention(template: &CaseTemplate, seed: Seed) -> Option<TestCase> {
-    if template.pinned.contains("rate") {
+    if template.admission.has_fixed_rate() {
         return None;
     }
     let mut draft = template.draw_load(seed, Focus::AllFaults);
     draft.spec.rate = Some(template.scaled(CONTENTION_RATE));
-    if !template.pinned.contains("keys") {
-        draft.spec.keys = Some(seed.stream("contention").between(3, 8) as u32);
-    }
+    draft.spec.keys = Some(seed.stream("contention").between(3, 8) as u32);
     template.set_steps(
         &mut draft,
         &format!("wait {CONTENTION_MS}ms; end"),
         CONTENTION_MS + SPARE_MS,
     );
-    draft.resolve().ok()
+    template.admission.admit(draft).ok()
 }
 
 /// Unlike a pause, a sync that hangs leaves the node's timers running.
@@ -97,13 +95,9 @@ fn hanging_disk(
     let steps =
         format!("wait {before_ms}ms; {step}; wait {length_ms}ms; heal; wait {after_ms}ms; end");
     let mut draft = template.draw_load(seed, Focus::AllFaults);
-    if !template.pinned.contains("rate") {
-        draft.spec.rate = Some(HANG_RATE);
-    }
-    if !template.pinned.contains("clients") {
-        // Many clients wait for the node that hangs.
-        draft.spec.clients *= 2;
-    }
+    draft.spec.rate = Some(HANG_RATE);
+    // Many clients wait for the node that hangs.
+    draft.spec.clients *= 2;
     template.set_steps(&mut draft, &steps, before_ms + length_ms + after_ms + SPARE_MS);
-    draft.resolve().ok()
+    template.admission.admit(draft).ok()
 }

@@ -12,6 +12,7 @@ mod sweeps;
 mod toy;
 mod variety;
 
+use super::admission::Admission;
 use super::coverage::Coverage;
 use super::observation::Observation;
 use super::profile::Profile;
@@ -92,6 +93,11 @@ pub trait Strategy: Send + Sync {
     /// Disables a part of it, to measure what that contributes. Returns false for an unknown one.
     fn disable(&mut self, _part: &str) -> bool {
         false
+    }
+
+    /// What also holds when its findings are minimized.
+    fn admission(&self) -> Admission {
+        Admission::default()
     }
 
     /// The settings that it overrides even if the user gives them.

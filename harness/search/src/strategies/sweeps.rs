@@ -39,5 +39,5 @@ pub(super) fn propose(
         profile.warm_up_ms
     );
     template.set_steps(&mut draft, &steps, profile.warm_up_ms + length_ms + SPARE_MS);
-    draft.resolve().ok()
+    template.admission.admit(draft).ok()
 }

@@ -3,17 +3,12 @@
 use super::swarm::weighted;
 use crate::case::CaseDraft;
 use crate::config::CaseSpec;
-use std::collections::BTreeSet;
 use targets::catalogue::Interface;
 use targets::external::clients::SqlForms;
 use targets::seed::Seed;
 use workloads::catalogue::WorkloadOption;
 
-pub(super) fn vary_workload(
-    mut draft: CaseDraft,
-    seed: Seed,
-    pinned: &BTreeSet<String>,
-) -> CaseDraft {
+pub(super) fn vary_workload(mut draft: CaseDraft, seed: Seed) -> CaseDraft {
     if draft.system.configuration.is_none() {
         return draft;
     }
@@ -35,7 +30,6 @@ pub(super) fn vary_workload(
     let lifetime = WorkloadOption::OPS_PER_KEY.name;
     if case.workload.interface == Interface::Txn
         && case.workload.has(lifetime)
-        && !pinned.contains(lifetime)
         && stream.below(2) == 0
     {
         let shortest = stream.spread(4, 32) as u32;

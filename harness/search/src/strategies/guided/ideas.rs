@@ -12,10 +12,14 @@ pub(super) enum Idea {
     Chains,
     /// Faults at events.
     Events,
+    /// Heavy contention, and disks that hang.
+    Extremes,
     /// The corpus and its mutations.
     Feedback,
     /// Chains from patterns, beside random ones.
     Patterns,
+    /// One fault that hits each kind of request in turn.
+    Sweeps,
 }
 
 /// By default, all are enabled.

@@ -24,17 +24,17 @@ pub(super) fn apply(
     let [system, rates, clients, requests, values, nodes] = input.load.map(|it| Seed(it.into()));
     let usual = template.draw_load(system, Focus::AllFaults).resolve()?;
     let mut draft = usual.draft();
-    let (spec, is_free) = (&mut draft.spec, |flag| !template.pinned.contains(flag));
+    let spec = &mut draft.spec;
 
     let mut stream = rates.stream("rates");
-    if is_free("rate") && (input.is_catch_up || input.swaps_quorum()) {
+    if input.is_catch_up || input.swaps_quorum() {
         spec.rate = Some(stream.spread(120, 400) as u32);
-    } else if is_free("rate") && ideas.has(Idea::Bursts) {
+    } else if ideas.has(Idea::Bursts) {
         // Operations take most of the CPU time of a cluster, so few cases get many.
         let (low, high) = weighted(&mut stream, &[(3, (40, 120)), (1, (120, 400))]);
         let rate = stream.spread(low, high) as u32;
         spec.rate = Some(rate);
-        spec.idle_rate = spec.idle_rate.or(Some(10 + rate / 8));
+        spec.idle_rate = Some(10 + rate / 8);
     }
     // Clients that wait for a node that is away observe nothing.
     let mut stream = clients.stream("clients");
@@ -42,20 +42,16 @@ pub(super) fn apply(
     let usual_ms = spec.op_timeout.as_millis() as u64;
     if let Some(shortest_ms) = shortest_ms.filter(|ms| *ms < usual_ms && has_cheap_clients(&usual))
     {
-        if is_free("clients") {
-            spec.clients = stream.spread(8, 32) as u32;
-        }
-        if is_free("op-timeout") {
-            spec.op_timeout = Duration::from_millis(stream.spread(shortest_ms, usual_ms));
-        }
+        spec.clients = stream.spread(8, 32) as u32;
+        spec.op_timeout = Duration::from_millis(stream.spread(shortest_ms, usual_ms));
     }
     let mut stream = requests.stream("requests");
-    if is_free("keys") && usual.workload.has("keys") {
+    if usual.workload.has("keys") {
         // Among few keys, a lost write is soon overwritten.
         let fewest = if input.swaps_quorum() { 16 } else { 1 };
         spec.keys = Some(stream.spread(fewest, 24) as u32);
     }
-    if is_free("mix") && usual.workload.has("mix") {
+    if usual.workload.has("mix") {
         let mostly_writes = (1, 2, 1);
         let mixes = [(2, spec.mix), (2, (6, 1, 1)), (1, mostly_writes)];
         if input.is_catch_up {
@@ -74,14 +70,14 @@ pub(super) fn apply(
     }
     let mut stream = values.stream("values");
     if stream.below(4) == 0 && usual.supports_value_size() {
-        spec.value_size = profile.draw_value_sizes(&mut stream).or(spec.value_size);
+        spec.value_size = profile.draw_value_sizes(&mut stream);
     }
     let sizes = usual.system.node_counts();
-    if let Some(size) = nodes.stream("nodes").pick(&sizes).filter(|_| is_free("nodes")) {
+    if let Some(size) = nodes.stream("nodes").pick(&sizes) {
         spec.nodes = *size;
     }
     // A workload may need more keys or other operations.
-    Ok(draft.resolve().unwrap_or(usual))
+    Ok(template.admission.admit(draft).unwrap_or(usual))
 }
 
 /// A client program is a process, and the other workloads of a user's system may block by design.

@@ -25,6 +25,7 @@ use super::{Knowledge, Measure, Strategy};
 use crate::case::{CaseDraft, TestCase};
 use crate::config::PartialSpec;
 use crate::exit::Failure;
+use crate::search::admission::Admission;
 use crate::search::observation::Observation;
 use crate::search::profile::Profile;
 use crate::search::symptom::Cause;
@@ -194,7 +195,7 @@ impl Guided {
         draft.spec.seed = Some(seed.0);
         template.set_steps(&mut draft, &steps.lines.join("; "), 2 * steps.expected_ms + SPARE_MS);
         // A step may not suit this cluster, for example if it is from another version's corpus.
-        let Ok(case) = draft.resolve() else {
+        let Ok(case) = template.admission.admit(draft) else {
             return Ok(None);
         };
         let mut pending = self.pending();
@@ -215,7 +216,10 @@ impl Strategy for Guided {
         knowledge: &mut Knowledge,
         known: &[Cause],
     ) -> Result<TestCase, Failure> {
-        if let Some(case) = super::sweeps::propose(&self.events.template, seed, knowledge, known) {
+        if self.ideas.has(Idea::Sweeps)
+            && let Some(case) =
+                super::sweeps::propose(&self.events.template, seed, knowledge, known)
+        {
             return Ok(case);
         }
         let profile = knowledge.profile.as_ref().expect("calibration comes first");
@@ -229,6 +233,7 @@ impl Strategy for Guided {
             return self.events.template.draw(seed, profile, coverage, known, Focus::LongOutages);
         }
         if !needs_plain_case
+            && self.ideas.has(Idea::Extremes)
             && let Some(case) =
                 super::extremes::propose(&self.events.template, seed, knowledge, known)
         {
@@ -269,6 +274,10 @@ impl Strategy for Guided {
 
     fn disable(&mut self, idea: &str) -> bool {
         self.ideas.disable(idea)
+    }
+
+    fn admission(&self) -> Admission {
+        self.events.admission()
     }
 
     fn overridden_settings(&self) -> &'static [&'static str] {

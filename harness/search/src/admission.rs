@@ -1,0 +1,84 @@
+//! The settings that a user has given, which hold whatever a strategy draws. Pure.
+
+use crate::case::{CaseDraft, TestCase};
+use crate::config::{CaseSpec, PartialSpec};
+use crate::exit::Failure;
+
+/// The settings that strategies vary, each with the flags that pin it.
+const DRAWN_SETTINGS: [(&str, &[&str]); 12] = [
+    ("workload", &["workload"]),
+    ("nodes", &["nodes"]),
+    ("clients", &["clients"]),
+    ("clients_per_node", &["clients"]),
+    ("rate", &["rate"]),
+    ("idle_rate", &["idle-rate", "rate"]),
+    ("keys", &["keys"]),
+    ("ops_per_key", &["ops-per-key"]),
+    ("mix", &["mix"]),
+    ("value_size", &["value-size"]),
+    ("op_timeout", &["op-timeout"]),
+    ("settle", &["settle"]),
+];
+
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct Admission {
+    pinned: PartialSpec,
+    /// The rate of the command line or of the system file, unless it is unlimited.
+    rate_max: Option<u32>,
+    clients_max: Option<u32>,
+}
+
+impl Admission {
+    /// From the merged settings, their case, and the settings of the command line.
+    pub(crate) fn new(
+        base: &CaseDraft,
+        case: &TestCase,
+        given: &PartialSpec,
+    ) -> Result<Self, Failure> {
+        let of_file = base.system.configuration.iter().flat_map(|it| it.description.test.keys());
+        let mut flags = Vec::from_iter(of_file.cloned());
+        // The file's rate is only a ceiling, since lighter cases are cheaper and allow bursts.
+        let has_ceiling = flags.extract_if(.., |it| it == "rate").count() > 0;
+        // A service has a rate of its own, above which it would only build a backlog.
+        flags.extend(workloads::submissions::are_used_by(case.workload).then(|| "rate".to_owned()));
+        flags.extend(given.names().into_iter().map(|it| it.replace('_', "-")));
+        let options = base.spec.options.iter().filter_map(|it| Some(it.split_once('=')?.0));
+        flags.extend(options.filter(|it| case.workload.has(it)).map(String::from));
+
+        let mut spec = base.spec.clone();
+        spec.take_flags_from_options(|name| case.workload.has(name))?;
+        let pinned = PartialSpec::select(spec, |setting| {
+            let mut pins = DRAWN_SETTINGS.iter().filter(|it| it.0 == setting).flat_map(|it| it.1);
+            pins.any(|pin| flags.iter().any(|it| it == pin))
+        });
+        let rate_max =
+            base.spec.rate.filter(|it| *it > 0 && (has_ceiling || pinned.rate.is_some()));
+        let clients_max = pinned.clients.filter(|_| !base.spec.clients_per_node);
+        Ok(Self { pinned, rate_max, clients_max })
+    }
+
+    pub(crate) fn has_fixed_rate(&self) -> bool {
+        self.pinned.rate.is_some()
+    }
+
+    /// The case of a draft, with the user's settings in place of those that were drawn.
+    pub(crate) fn admit(&self, draft: CaseDraft) -> Result<TestCase, Failure> {
+        self.apply(draft).resolve()
+    }
+
+    /// The same for a draft that is not finished.
+    pub(crate) fn apply(&self, mut draft: CaseDraft) -> CaseDraft {
+        draft.spec = self.pinned.clone().over(draft.spec.into()).complete();
+        self.limit_load(&mut draft.spec);
+        draft
+    }
+
+    /// Minimization may use less load than the user has given, but never more.
+    pub(crate) fn limit_load(&self, spec: &mut CaseSpec) {
+        for rate in spec.rate.iter_mut().chain(&mut spec.idle_rate) {
+            *rate = self.rate_max.unwrap_or(u32::MAX).min(*rate);
+        }
+        spec.clients = self.clients_max.unwrap_or(u32::MAX).min(spec.clients);
+    }
+}
