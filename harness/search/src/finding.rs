@@ -49,6 +49,8 @@ pub struct Finding {
     pub is_attributed: bool,
     pub scenario: Vec<String>,
     pub faults: usize,
+    /// How often its scenario injects them, so that it fails more reliably.
+    pub rounds: usize,
     pub causes: Vec<Cause>,
     /// The classes of the faults of the cases that are counted with it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -162,7 +164,8 @@ impl Finding {
         rate: Rate,
         directory: &Path,
     ) -> Option<String> {
-        (self.scenario, self.faults, self.rate) = (recipe.lines(), recipe.faults(), rate);
+        (self.scenario, self.faults, self.rate) = (recipe.lines(), recipe.steps.len(), rate);
+        self.rounds = recipe.rounds;
         self.causes = recipe.steps.iter().map(Cause::of).collect();
         self.command = recipe.command().unwrap_or_default();
         let observed = observed?;
@@ -171,7 +174,7 @@ impl Finding {
             .crash_states
             .explanation
             .iter()
-            .filter(|_| self.faults <= EXPLAINED_FAULTS_MAX);
+            .filter(|_| recipe.faults() <= EXPLAINED_FAULTS_MAX);
         self.crash_states = lines.cloned().collect();
         self.operations = observed.case.operations.as_ref().map(Vec::len);
         (self.symptom, self.sentence) = observed.violation.clone()?;

@@ -60,7 +60,8 @@ impl Finding {
                 self.index, self.seed, self.claim
             );
         }
-        let faults = count(self.faults as u64, "fault");
+        let rounds = (self.rounds > 1).then(|| format!(" in each of {} rounds", self.rounds));
+        let faults = count(self.faults as u64, "fault") + &rounds.unwrap_or_default();
         let state = if self.is_minimized { "minimized to" } else { "not fully minimized, with" };
         let size = self.operations.map(|it| format!(", with {}", count(it as u64, "operation")));
         match self.rate.runs {

@@ -101,8 +101,8 @@ impl Search<'_> {
         }
     }
 
-    /// Minimizes findings for as long as more may come. Those of one kind take turns, since the
-    /// first may explain the others.
+    /// Minimizes findings, the worst first, for as long as more may come. Those of one kind take
+    /// turns, since the first may explain the others.
     pub(super) fn minimize_findings(&self, is_searching: &AtomicBool) {
         std::thread::scope(|scope| {
             let mut running: Vec<(Symptom, ScopedJoinHandle<'_, ()>)> = Vec::new();
@@ -117,7 +117,13 @@ impl Search<'_> {
                         && running.len() < SHRINKERS_MAX
                         && running.iter().all(|(symptom, _)| !symptom.is_like(&finding.symptom))
                 };
-                let next = self.journal().findings.iter().find(is_due).cloned();
+                let next = self
+                    .journal()
+                    .findings
+                    .iter()
+                    .filter(is_due)
+                    .min_by_key(|it| it.symptom.signature().severity())
+                    .cloned();
                 match next {
                     Some(finding) => {
                         begun.insert(finding.number);
