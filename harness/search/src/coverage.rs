@@ -117,6 +117,9 @@ impl Coverage {
     }
 }
 
-pub(super) fn add_counts<K: Ord>(sum: &mut BTreeMap<K, u64>, more: BTreeMap<K, u64>) {
+pub(super) fn add_counts<K: Ord, V: Default + std::ops::AddAssign>(
+    sum: &mut BTreeMap<K, V>,
+    more: BTreeMap<K, V>,
+) {
     more.into_iter().for_each(|(name, count)| *sum.entry(name).or_default() += count);
 }

@@ -8,10 +8,12 @@ use super::finding_record::{FindingRecord, join_records};
 use super::known::Listed;
 use super::migrate;
 use super::observation::Observation;
+use super::runner::Phase;
 use super::scope::Scope;
 use super::strategies::Knowledge;
 use super::suspicious::SuspiciousLines;
 use crate::exit::Failure;
+use crate::run::executor::Cost;
 use crate::search::tally::Tally;
 use crate::store::origin;
 use crate::store::write_whole;
@@ -43,6 +45,8 @@ pub struct Journal {
     pub wall_ms: u64,
     pub(crate) repetitions: u64,
     pub(crate) parallel_runs: usize,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) costs: BTreeMap<Phase, Cost>,
     #[serde(flatten)]
     pub(crate) knowledge: Knowledge,
     /// How many cases of the tally were those of the calibration.
@@ -109,6 +113,7 @@ impl Journal {
             wall_ms: 0,
             repetitions: 0,
             parallel_runs: 0,
+            costs: BTreeMap::new(),
             knowledge: Knowledge::default(),
             calibration_inconclusive: 0,
             incomplete: None,
@@ -269,6 +274,7 @@ impl Journal {
         self.calibration_cases += other.calibration_cases;
         self.unrecovered += other.unrecovered;
         self.repetitions += other.repetitions;
+        add_counts(&mut self.costs, other.costs);
         self.parallel_runs += other.parallel_runs;
         match (&mut self.knowledge.profile, other.knowledge.profile) {
             (Some(ours), Some(theirs)) => ours.requested.extend(theirs.requested),

@@ -5,7 +5,7 @@ use super::observation::Observation;
 use crate::backends::Selection;
 use crate::case::TestCase;
 use crate::exit::{Ending, Failure};
-use crate::run::executor::{self, ExecutionError, Output};
+use crate::run::executor::{self, Cost, ExecutionError, Output};
 use crate::run::shortcuts::Shortcuts;
 use crate::run::trial::events::{self};
 use crate::store::RunDir;
@@ -13,10 +13,12 @@ use crate::store::crash_states::STALLED;
 use crate::store::history_file::{self, ReadAs};
 use crate::terminal::screen::harmless_sentence;
 use checkers::reason::Reason;
+use serde::{Deserialize, Serialize};
 use std::cell::OnceCell;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The directory below a hunt's that holds its runs.
@@ -30,6 +32,36 @@ const UNCACHED_ONE_IN: u64 = 8;
 
 /// A case that has been down for so long without a fault is finished even if the time is up.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
+
+/// The part of a hunt that a run belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Phase {
+    Calibration,
+    Search,
+    CrashStates,
+    Repetitions,
+}
+
+impl Phase {
+    /// How the directories of its runs begin.
+    pub(super) fn prefix(self) -> &'static str {
+        match self {
+            Self::Calibration => "calibration-",
+            Self::Search | Self::CrashStates => "case-",
+            Self::Repetitions => "repeat-",
+        }
+    }
+
+    pub(super) fn words(self) -> &'static str {
+        match self {
+            Self::Calibration => "calibration",
+            Self::Search => "search",
+            Self::CrashStates => "crash states",
+            Self::Repetitions => "repetitions",
+        }
+    }
+}
 
 /// Executes the runs of a hunt, or of `shrink`.
 #[doc(hidden)]
@@ -45,6 +77,7 @@ pub struct Runner<'a> {
     halt: OnceLock<(Ending, String)>,
     has_shared_nodes: AtomicBool,
     repetitions: AtomicU64,
+    costs: Mutex<BTreeMap<Phase, Cost>>,
     /// Set once a run may have created it.
     data_cache: OnceLock<PathBuf>,
 }
@@ -81,6 +114,7 @@ impl<'a> Runner<'a> {
             halt,
             has_shared_nodes: AtomicBool::new(false),
             repetitions: AtomicU64::new(0),
+            costs: Mutex::default(),
             data_cache: OnceLock::new(),
         }
     }
@@ -118,6 +152,15 @@ impl<'a> Runner<'a> {
         self.repetitions.load(Ordering::Relaxed)
     }
 
+    /// Those of the runs of processes that no journal has taken yet.
+    pub(super) fn costs(&self) -> MutexGuard<'_, BTreeMap<Phase, Cost>> {
+        self.costs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn store_of(&self, phase: Phase, name: &str) -> PathBuf {
+        self.directory.join(RUNS).join(format!("{}{name}", phase.prefix()))
+    }
+
     /// Executes a repetition; the caller has a slot.
     pub(crate) fn repeat(
         &self,
@@ -125,28 +168,30 @@ impl<'a> Runner<'a> {
         stop: &dyn Fn() -> bool,
     ) -> Result<Observation, AttemptError> {
         let number = self.repetitions.fetch_add(1, Ordering::Relaxed);
-        self.run(case, &format!("repeat-{}-{number}", case.seed.0), stop)
+        self.run(case, Phase::Repetitions, &format!("{}-{number}", case.seed.0), stop)
     }
 
     /// Executes a repetition even after the deadline.
     pub(super) fn repeat_to_the_end(&self, case: &TestCase) -> Result<Observation, AttemptError> {
         let number = self.repetitions.fetch_add(1, Ordering::Relaxed);
-        self.run_to_the_end(case, &format!("repeat-{}-{number}", case.seed.0))
+        self.run_to_the_end(case, Phase::Repetitions, &format!("{}-{number}", case.seed.0))
     }
 
     /// As [`Self::run`], for processes that go on after the deadline.
     pub(super) fn run_to_the_end(
         &self,
         case: &TestCase,
+        phase: Phase,
         name: &str,
     ) -> Result<Observation, AttemptError> {
-        self.run_in(case, self.directory.join(RUNS).join(name), &|| self.is_aborted())
+        self.run_in(case, phase, self.store_of(phase, name), &|| self.is_aborted())
     }
 
     /// Executes a run in the directory of this name; the caller has a slot.
     pub(crate) fn run(
         &self,
         case: &TestCase,
+        phase: Phase,
         name: &str,
         stop: &dyn Fn() -> bool,
     ) -> Result<Observation, AttemptError> {
@@ -154,7 +199,7 @@ impl<'a> Runner<'a> {
             let observed = Observation::simulate(case.clone(), &|| self.is_stopped() || stop());
             return observed.map_err(AttemptError::Broken)?.ok_or(AttemptError::Interrupted);
         }
-        let store = self.directory.join(RUNS).join(name);
+        let store = self.store_of(phase, name);
         let is_spared = OnceCell::new();
         let is_recovering = || RunDir::all(&store).iter().any(|run| run.file(STALLED).exists());
         let is_late = || {
@@ -162,19 +207,19 @@ impl<'a> Runner<'a> {
                 && !is_recovering()
                 && !is_spared.get_or_init(|| is_stalled(case, &store))
         };
-        self.run_in(case, store.clone(), &|| self.is_aborted() || stop() || is_late())
+        self.run_in(case, phase, store.clone(), &|| self.is_aborted() || stop() || is_late())
     }
 
     fn run_in(
         &self,
         case: &TestCase,
+        phase: Phase,
         store: PathBuf,
         stop: &dyn Fn() -> bool,
     ) -> Result<Observation, AttemptError> {
         // Repetitions show that a finding does not depend on the cache.
-        let is_repetition =
-            store.file_name().is_some_and(|it| it.as_encoded_bytes().starts_with(b"repeat-"));
-        let uses_cache = !is_repetition && !case.seed.0.is_multiple_of(UNCACHED_ONE_IN);
+        let uses_cache =
+            phase != Phase::Repetitions && !case.seed.0.is_multiple_of(UNCACHED_ONE_IN);
         let data_cache = uses_cache.then(|| {
             self.data_cache.get_or_init(|| self.directory.join(RUNS).join(DATA_CACHE)).clone()
         });
@@ -183,6 +228,7 @@ impl<'a> Runner<'a> {
         let output = Output::Searched { store: &store, log: "log.txt", shortcuts };
         let observed = match executor::execute(case, output, stop) {
             Ok(execution) => {
+                *self.costs().entry(phase).or_default() += execution.cost;
                 let observed = execution.run.clone().and_then(|run| Observation::read(run).ok());
                 if let Some(run) = execution.run.filter(|run| events::read(run).is_exclusive)
                     && self.protect_service(&run, execution.ending)

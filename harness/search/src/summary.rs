@@ -332,6 +332,13 @@ impl Journal {
             count(self.parallel_runs as u64, "cluster"),
             count(self.repetitions, "further run")
         ));
+        let costs = Vec::from_iter(self.costs.iter().map(|(phase, cost)| {
+            format!("{} {}", phase.words(), duration(cost.own_cpu_ms + cost.children_cpu_ms))
+        }));
+        lines.extend(
+            (!costs.is_empty())
+                .then(|| format!("CPU time of local processes: {}", costs.join(", "))),
+        );
         lines
     }
 

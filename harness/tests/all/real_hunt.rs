@@ -156,6 +156,12 @@ fn the_warnings_of_a_hunt_are_merged_and_can_be_denied() {
     assert_eq!(tribunal(directory.path(), &words("merge store --out a --deny-warnings")).0, 0);
     let hunt = directory.path().join("store/hunts/crashes-real-1");
     let mut stored = journal(&hunt);
+    let cost = &stored["costs"]["search"];
+    assert!(cost["runs"] == 1 && cost["wall_ms"].as_u64() > Some(1000), "{cost}");
+    assert!(
+        ["own_cpu_ms", "children_cpu_ms"].iter().all(|it| cost[it].as_u64() > Some(0)),
+        "{cost}"
+    );
     stored["warnings"] = ["no <disks>"].as_slice().into();
     fs::write(hunt.join("findings.json"), stored.to_string()).unwrap();
     let (code, text) = tribunal(directory.path(), &words("merge store --out b --deny-warnings"));

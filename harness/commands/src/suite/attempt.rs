@@ -41,7 +41,7 @@ pub(super) fn attempt(options: &CaseDraft, store: &Path, cancelled: &dyn Fn() ->
         }
     };
     let output = Output::Logged { store, log: LOG };
-    let Execution { ending, tried, run, last_lines } =
+    let Execution { ending, tried, run, last_lines, .. } =
         match executor::execute(&case, output, cancelled) {
             Ok(execution) => execution,
             Err(ExecutionError::Exited { code, last_lines }) => {

@@ -9,11 +9,12 @@ mod recheck;
 use super::capacity::Purpose;
 use super::confirm::{Confirmation, confirm};
 use super::corpus_directory::CorpusDirectory;
+use super::coverage::add_counts;
 use super::finding::{Finding, PANIC};
 use super::journal::Journal;
 use super::observation::Observation;
 use super::pool::Pool;
-use super::runner::{AttemptError, RUNS, Runner};
+use super::runner::{AttemptError, Phase, RUNS, Runner};
 use super::strategies::swarm::case_seed;
 use super::strategies::{Calibration, Strategy};
 use super::suspicious;
@@ -139,6 +140,7 @@ impl Search<'_> {
         let mut journal = self.journal.lock().unwrap_or_else(PoisonError::into_inner);
         journal.wall_ms = self.before.0 + self.began.elapsed().as_millis() as u64;
         journal.repetitions = self.before.1 + self.runner.repetitions();
+        add_counts(&mut journal.costs, std::mem::take(&mut *self.runner.costs()));
         journal.parallel_runs = journal.parallel_runs.max(self.runner.capacity.peak());
         journal
     }
@@ -211,7 +213,8 @@ impl Search<'_> {
                 continue;
             }
             let run = RunDir::all(&store).pop();
-            let is_case = !entry.file_name().to_string_lossy().starts_with("repeat-");
+            let is_case =
+                !entry.file_name().to_string_lossy().starts_with(Phase::Repetitions.prefix());
             match run.filter(|_| is_case).and_then(|run| Observation::read(run).ok()) {
                 Some(observed) if observed.has_failed() || observed.has_stayed_down() => {
                     let mut observed = self.follow_up(observed.owning(store));
@@ -240,7 +243,8 @@ impl Search<'_> {
             let limit = is_tentative.then(|| *counted_time.get_or_init(|| self.began.elapsed()));
             let is_late = || limit.is_some_and(|limit| began.elapsed() > limit.max(TENTATIVE_MIN));
             let mut observed =
-                match self.runner.run(case, &format!("calibration-{}", case.seed.0), &is_late) {
+                match self.runner.run(case, Phase::Calibration, &case.seed.0.to_string(), &is_late)
+                {
                     result if is_tentative && !stop() => return Ok(result.ok()),
                     Ok(_) if is_tentative => return Ok(None),
                     Ok(observed) => self.follow_up(observed),
@@ -326,11 +330,14 @@ impl Search<'_> {
         }
         drop(journal);
         let case = self.continuing(case);
-        let name = &format!("case-{index}");
+        let (phase, name) = (
+            case.spec.crash_states.map_or(Phase::Search, |_| Phase::CrashStates),
+            &index.to_string(),
+        );
         // Otherwise a short hunt could pass on the cases that do not wait.
         let result = match position == 0 && case.awaits_late_duplicates() {
-            true => self.runner.run_to_the_end(&case, name),
-            false => self.runner.run(&case, name, stop),
+            true => self.runner.run_to_the_end(&case, phase, name),
+            false => self.runner.run(&case, phase, name, stop),
         };
         match result {
             Ok(mut observed) => {

@@ -1,7 +1,7 @@
 //! Runs as child processes of this program, because an enclosure belongs to a process.
 
 use super::outcome::{TriedCase, outcome};
-use super::{Execution, ExecutionError, Output};
+use super::{Cost, Execution, ExecutionError, Output};
 use crate::case::TestCase;
 use crate::config::CaseSpec;
 use crate::exit::Ending;
@@ -17,7 +17,7 @@ use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// How often the caller is asked whether a run should end.
 const POLL: Duration = Duration::from_millis(100);
@@ -109,18 +109,20 @@ fn await_ending(
     log: Option<&Path>,
     stop: &dyn Fn() -> bool,
 ) -> Result<Execution, ExecutionError> {
-    let status = command.spawn().and_then(|child| end_of(child, stop));
-    let code = status.map_err(ExecutionError::Spawn)?.code();
+    let (status, cost) =
+        command.spawn().and_then(|child| end_of(child, stop)).map_err(ExecutionError::Spawn)?;
+    let code = status.code();
     let last_lines = log.and_then(|log| last_lines(log).ok()).unwrap_or_default();
     match code.and_then(Ending::of_code) {
-        Some(ending) => Ok(Execution { ending, tried: None, run: None, last_lines }),
+        Some(ending) => Ok(Execution { ending, tried: None, run: None, last_lines, cost }),
         None => Err(ExecutionError::Exited { code, last_lines }),
     }
 }
 
 /// Waits for a run. Who ends this program ends the run too, which a signal to this process alone
 /// would not do.
-fn end_of(mut run: Child, cancelled: &dyn Fn() -> bool) -> std::io::Result<ExitStatus> {
+fn end_of(mut run: Child, cancelled: &dyn Fn() -> bool) -> std::io::Result<(ExitStatus, Cost)> {
+    let began = Instant::now();
     let (pid, (running, ended)) = (Pid::from_raw(run.id().cast_signed()), channel::<()>());
     // The thread does not reap the process, so the id stays its own.
     std::thread::Builder::new().name("run".into()).spawn(move || {
@@ -134,7 +136,9 @@ fn end_of(mut run: Child, cancelled: &dyn Fn() -> bool) -> std::io::Result<ExitS
             break;
         }
     }
-    run.wait()
+    let _ = ended.recv();
+    let cost = Cost::of_process(pid, began.elapsed()).unwrap_or_default();
+    Ok((run.wait()?, cost))
 }
 
 fn stored_outcome(run: &RunDir) -> Option<TriedCase> {

@@ -1,9 +1,11 @@
 //! Executes a case in a child process, for commands that make many runs.
 
 mod child_process;
+mod cost;
 pub mod outcome;
 
 pub use child_process::{execute, execute_words};
+pub use cost::Cost;
 
 use crate::backends::Selection;
 use crate::exit::{Ending, Failure};
@@ -35,6 +37,7 @@ pub struct Execution {
     pub run: Option<RunDir>,
     /// The last lines that it printed, with [`Output::Logged`].
     pub last_lines: Vec<String>,
+    pub cost: Cost,
 }
 
 /// Why a run came to no ending.
