@@ -53,6 +53,9 @@ pub struct Journal {
     pub(crate) calibration_cases: u64,
     #[serde(default)]
     pub(crate) calibration_inconclusive: u64,
+    /// By their scenarios, the runs of a calibration that is not finished.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) calibration_runs: BTreeMap<String, String>,
     pub tally: Tally,
     /// How many cases were inconclusive for each reason.
     #[serde(default)]
@@ -118,6 +121,7 @@ impl Journal {
             calibration_inconclusive: 0,
             incomplete: None,
             calibration_cases: 0,
+            calibration_runs: BTreeMap::new(),
             tally: Tally::default(),
             reason_codes: BTreeMap::new(),
             has_retried: None,
@@ -218,7 +222,10 @@ impl Journal {
     pub(crate) fn kept_stores(&self) -> Vec<PathBuf> {
         let runs = self.findings.iter().flat_map(Finding::runs).chain(self.examples.values());
         let of_traces = self.suspicious_lines.new.values().flat_map(|line| &line.run);
-        runs.chain(of_traces).filter_map(|run| store_of(run)).collect()
+        runs.chain(of_traces)
+            .chain(self.calibration_runs.values())
+            .filter_map(|run| store_of(run))
+            .collect()
     }
 
     /// Removes those of these runs that no finding needs.

@@ -318,8 +318,12 @@ impl Observation {
 
     /// Lets the directory stay, and gives the run's path below `directory`.
     pub(crate) fn keep(&mut self, directory: &Path) -> Option<String> {
-        self.store = None;
         self.run.iter().for_each(crate::verdict::report_page::write_if_missing);
+        self.keep_without_report(directory)
+    }
+
+    pub(super) fn keep_without_report(&mut self, directory: &Path) -> Option<String> {
+        self.store = None;
         let path = self.run.as_ref()?.path();
         Some(path.strip_prefix(directory).unwrap_or(path).display().to_string())
     }

@@ -184,3 +184,21 @@ fn a_case_without_a_result_keeps_its_run() {
     assert!(code == 2 && hunt.join(run).join("report.html").exists(), "{text}");
     assert!(fs::read_to_string(hunt.join("index.html")).unwrap().contains(run));
 }
+
+#[test]
+fn a_resumed_hunt_does_not_repeat_the_finished_runs_of_its_calibration() {
+    let Some(directory) = crash_store("none") else { return };
+    let (path, flags) = (directory.path(), "hunt --seeds 1 --run-time 3s --faults kill");
+    let hunt = path.join("store/hunts/crashes-real-7");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+    command.args(words(&format!("{flags} --seed 7"))).current_dir(path).stdout(Stdio::null());
+    let mut child = command.spawn().unwrap();
+    let has_begun = within_two_minutes(|| journal(&hunt)["calibration_runs"].is_object());
+    child.kill().unwrap();
+    child.wait().unwrap();
+    assert!(has_begun && within_two_minutes(|| !is_used(path)));
+
+    let (_, text) = tribunal(path, &words(&format!("{flags} --resume")));
+    assert_eq!(journal(&hunt)["calibration_cases"], 2, "{text}");
+    assert!(journal(&hunt)["calibration_runs"].is_null());
+}

@@ -3,6 +3,7 @@
 //! Cases that run in memory repeat exactly. They are counted in order of their numbers, so a seed
 //! gives the same hunt on any number of threads, and those lost in a crash simply run again.
 
+mod calibration;
 mod findings;
 mod recheck;
 
@@ -15,8 +16,8 @@ use super::journal::Journal;
 use super::observation::Observation;
 use super::pool::Pool;
 use super::runner::{AttemptError, Phase, RUNS, Runner};
+use super::strategies::Strategy;
 use super::strategies::swarm::case_seed;
-use super::strategies::{Calibration, Strategy};
 use super::suspicious;
 use super::symptom::{CRASHES, Cause, Symptom, includes_all};
 use crate::case::{CaseDraft, TestCase};
@@ -43,9 +44,6 @@ const STORED_MAX: usize = 20;
 /// The hunt waits while it stores a finding, whose verdict it has already. A check that was
 /// undecided in the search would otherwise use the whole default budget of five minutes.
 const STORED_CHECK_BUDGET: Duration = Duration::from_secs(30);
-
-/// A tentative run may take as long as the rest of the calibration, or this long.
-const TENTATIVE_MIN: Duration = Duration::from_secs(5);
 
 /// One case in so many waits for duplicates as long as a run does.
 const LATE_DUPLICATES_EVERY: u64 = 3;
@@ -224,48 +222,6 @@ impl Search<'_> {
                 _ => drop(std::fs::remove_dir_all(store)),
             }
         }
-    }
-
-    fn calibrate(&self) -> Result<(), Failure> {
-        if self.journal().knowledge.profile.is_some() {
-            return Ok(());
-        }
-        let counted_time = OnceLock::new();
-        let profile = self.hunt.strategy.calibrate(&|case, calibration| {
-            let stop = || self.runner.is_stopped();
-            let Some(_slot) = self.runner.capacity.acquire(Purpose::Case, &stop) else {
-                return Ok(None);
-            };
-            let case = &mut self.continuing(case.clone());
-            case.shorten_wait_for_duplicates();
-            // A system that rejects a setting would use up every timeout of the run.
-            let (began, is_tentative) = (Instant::now(), calibration == Calibration::Tentative);
-            let limit = is_tentative.then(|| *counted_time.get_or_init(|| self.began.elapsed()));
-            let is_late = || limit.is_some_and(|limit| began.elapsed() > limit.max(TENTATIVE_MIN));
-            let mut observed =
-                match self.runner.run(case, Phase::Calibration, &case.seed.0.to_string(), &is_late)
-                {
-                    result if is_tentative && !stop() => return Ok(result.ok()),
-                    Ok(_) if is_tentative => return Ok(None),
-                    Ok(observed) => self.follow_up(observed),
-                    Err(AttemptError::Interrupted) => {
-                        self.runner.halt(Ending::Interrupted, String::new());
-                        return Ok(None);
-                    }
-                    Err(error) => return Err(Failure::SetUp(error.to_string())),
-                };
-            self.record(None, self.examine(&mut observed), &mut observed);
-            let mut journal = self.journal();
-            journal.calibration_cases = journal.tally.cases;
-            journal.calibration_inconclusive = journal.tally.cases - journal.conclusive_cases();
-            Ok(Some(observed))
-        })?;
-        let mut journal = self.journal();
-        for text in profile.iter().flat_map(|profile| &profile.warnings) {
-            journal.add_warning(Reason::Unsupported, text);
-        }
-        journal.knowledge.profile = profile.filter(|_| !self.runner.is_stopped());
-        Ok(())
     }
 
     fn search(&self) {
