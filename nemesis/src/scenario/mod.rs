@@ -11,6 +11,7 @@
 
 mod describe;
 pub(crate) mod directed;
+mod parameters;
 mod parse;
 mod schedule;
 

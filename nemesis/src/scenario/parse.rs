@@ -9,6 +9,7 @@
 //! ```
 
 mod event;
+mod parameters;
 mod service;
 
 use super::{Action, Audit, Relative, Roster, Scenario, Step, StepKind, Target, implicit_target};
@@ -227,6 +228,16 @@ impl<'a> Words<'a> {
     fn injection(&mut self, name: &'a str) -> Parsed<StepKind> {
         if self.rest.contains('{') {
             return self.exact(name);
+        } else if self.has_parameters() {
+            let action = Action::Exact(
+                registry::stored_name(name).to_owned(),
+                self.fault_with_parameters(name)?,
+            );
+            return Ok(StepKind::Inject {
+                length_ms: self.length_ms(&action)?,
+                action,
+                target: Target::Nodes(Vec::new()),
+            });
         }
         let mut action = self.action(name)?;
         self.file_pattern(&mut action)?;
@@ -527,6 +538,12 @@ mod tests {
             ("truncate db-1 in", "", "expected a path"),
             ("flip-bit the others", "flip-bit", "only one node"),
             ("wait for a leader within 1s or not", "not", "expected `or skip`"),
+            ("slow-node on dcs with dealy 1s", "dealy", "did you mean \"delay\"?"),
+            ("slow-node on dcs with loss 101%", "101%", "from 0% to 100%"),
+            ("slow-node on db with loss 1%", "db", "one node"),
+            ("slow-node with loss 1%", "slow-node", "needs `on NODE`"),
+            ("slow-all with loss 1%, loss 2%", "loss", "twice"),
+            ("restart dcs with delay 1s", "restart", "no parameters"),
             ("# nothing", "", "no steps"),
         ] {
             let error = Scenario::parse(text, &roster()).unwrap_err();
@@ -538,6 +555,19 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn any_parameters_are_a_fault_or_an_error_inside_the_text(
+            fault in select(Vec::from_iter(crate::catalogue::names())),
+            rest in "( on (db|dcs|all|the leader))? with\
+                ( (and on|delay|loss|offset|strobe|period|seed|crash|full|ring-order|for|é)\
+                ( (dcs|yes|last|-?[0-9.e]{1,25}(ms|h|%)?))?){0,4}",
+        ) {
+            let text = format!("{fault}{rest}");
+            if let Err(error) = Scenario::parse(&text, &roster()) {
+                assert!(text.get(error.span).is_some());
+            }
+        }
+
         #[test]
         fn any_fault_between_services_is_a_step_or_an_error_inside_the_text(
             verb in select(&["delay", "throttle", "reset", "cut", "drop", "hold", "assert"][..]),

@@ -168,12 +168,7 @@ fn faults_at(steps: &[TimedStep], from_ms: u64, to_ms: u64) -> Vec<String> {
             _ if step.healed_ms >= from_ms => "active",
             _ => "ended",
         };
-        // A fault with all its parameters as JSON has them in words as a comment.
-        let text = step.text();
-        match text.split_once(" as {").zip(text.rsplit_once("  # ")) {
-            Some(((name, _), (_, words))) => format!("{state}: {name} ({words})"),
-            None => format!("{state}: {text}"),
-        }
+        format!("{state}: {}", step.text())
     };
     let mut faults = Vec::from_iter(begun().filter(|it| it.healed_ms >= from_ms).map(describe));
     if faults.is_empty() {
