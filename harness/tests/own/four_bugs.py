@@ -10,6 +10,7 @@ epoch       it never starts again after its second crash, and stale-lock comes f
 
 import os
 import selectors
+import signal
 import socket
 import sys
 import time
@@ -58,10 +59,13 @@ values = {record[0]: record[1] for record in records if record[2:] == ["."]}
 
 listener, selector = socket.create_server((host, 8080)), selectors.DefaultSelector()
 selector.register(listener, selectors.EVENT_READ)
+# The signal stays pending, and tells a pause from a stall of a busy machine.
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCONT])
 while True:
     before = time.monotonic()
     ready = selector.select(0.1)
-    if "watchdog" in bugs and time.monotonic() > before + 0.4:
+    is_late = "watchdog" in bugs and time.monotonic() > before + 0.4
+    if is_late and signal.SIGCONT in signal.sigpending():
         panic("the watchdog has expired")
     for entry, _ in ready:
         connection = entry.fileobj
