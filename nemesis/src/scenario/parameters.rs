@@ -44,11 +44,9 @@ pub(super) struct Quantity {
 const MILLISECONDS: &[(&str, f64)] = &[("ms", 1.0), ("s", 1e3), ("m", 6e4), ("h", 3.6e6)];
 const PERCENT: &[(&str, f64)] = &[("%", 1e4)];
 
-const DELAY: Kind = quantity(
-    &[("us", 1.0), ("ms", 1e3), ("s", 1e6), ("m", 6e7)],
-    0.0..=3.6e9,
-    "a duration of up to 60m, such as 50ms",
-);
+/// Probes wait for a delay, and no other step is taken meanwhile.
+const DELAY: Kind =
+    quantity(&[("us", 1.0), ("ms", 1e3), ("s", 1e6)], 0.0..=1e7, "a duration of up to 10s");
 const OFFSET: Kind = quantity(
     MILLISECONDS,
     -OFFSET_MS_MAX..=OFFSET_MS_MAX,

@@ -544,6 +544,9 @@ mod tests {
             ("slow-node with loss 1%", "slow-node", "needs `on NODE`"),
             ("slow-all with loss 1%, loss 2%", "loss", "twice"),
             ("restart dcs with delay 1s", "restart", "no parameters"),
+            ("slow-all with delay 11s", "11s", "up to 10s"),
+            ("slow-all with loss 0%", "slow-all", "as they are"),
+            ("partition-ring with ring-order db", "partition-ring", "three different"),
             ("# nothing", "", "no steps"),
         ] {
             let error = Scenario::parse(text, &roster()).unwrap_err();

@@ -7,9 +7,11 @@
 use super::{Parsed, Words, is_separator};
 use crate::fault::Fault;
 use crate::scenario::parameters::{Kind, PARTS, Parameter, parts, template};
+use crate::shape::Shape;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use targets::links::NodeId;
+use std::collections::BTreeSet;
+use targets::links::{Link, NodeId};
 use targets::user_input::unknown_name;
 
 impl Words<'_> {
@@ -29,7 +31,17 @@ impl Words<'_> {
         {
             clocks.extend_from_slice(parts(&self.part(name, &template)?));
         }
-        Fault::deserialize(&fault).map_err(|error| self.error(name, error.to_string()))
+        match Fault::deserialize(&fault).map_err(|error| self.error(name, error.to_string()))? {
+            Fault::Links { link, .. } if link == Link::default() => {
+                Err(self.error(name, "these parameters leave the links as they are"))
+            }
+            fault @ Fault::Partition(Shape::Ring { .. } | Shape::Bridge { .. })
+                if BTreeSet::from_iter(fault.named_nodes()).len() < 3 =>
+            {
+                Err(self.error(name, format!("{name} needs three different nodes")))
+            }
+            fault => Ok(fault),
+        }
     }
 
     /// The template with the parameters up to the next `and`.
