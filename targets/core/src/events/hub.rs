@@ -1,6 +1,6 @@
 //! Counts the events of a cluster, and fires the triggers that wait for them.
 
-use super::Event;
+use super::{Context, Event, FileOperation};
 use crate::links::NodeId;
 use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
@@ -52,6 +52,14 @@ impl State {
     fn now(&self) -> Instant {
         self.virtual_now.unwrap_or_else(Instant::now)
     }
+
+    fn enter_context(&mut self, node: NodeId, context: Context) {
+        for armed in self.armed.values_mut().filter(|it| it.trigger.context == Some(context)) {
+            let nodes =
+                self.phases.keys().filter(|it| **it == node || context == Context::Election);
+            armed.countdowns.extend(nodes.map(|it| (*it, armed.trigger.skipped)));
+        }
+    }
 }
 
 /// Events that are closer together than this count as one burst.
@@ -79,6 +87,10 @@ impl Occurrences {
 #[derive(Debug)]
 struct Armed {
     trigger: Trigger,
+    /// For each node that has entered the trigger's context, how many events still pass.
+    countdowns: BTreeMap<NodeId, u32>,
+    /// It is unparked when the trigger fires, so that it need not poll.
+    owner: std::thread::Thread,
     fired_on: Option<NodeId>,
     /// The thread whose operation is held. Dropping the sender lets the operation go on.
     held: Option<(i32, Sender<Release>)>,
@@ -96,12 +108,15 @@ pub struct Trigger {
     pub while_starting: bool,
     /// How many such events pass first.
     pub skipped: u32,
+    /// If it has one, each node's events count only from there.
+    #[doc(hidden)]
+    pub context: Option<Context>,
 }
 
 impl Trigger {
     /// The next such event of these nodes, once they are ready.
     pub fn new(event: Event, nodes: Vec<NodeId>) -> Self {
-        Self { event, nodes, while_starting: false, skipped: 0 }
+        Self { event, nodes, while_starting: false, skipped: 0, context: None }
     }
 }
 
@@ -197,13 +212,39 @@ impl EventHub {
         let mut state = self.state();
         state.last_id += 1;
         let id = state.last_id;
-        state.armed.insert(id, Armed { trigger, fired_on: None, held: None });
+        state.armed.insert(
+            id,
+            Armed {
+                trigger,
+                countdowns: BTreeMap::new(),
+                owner: std::thread::current(),
+                fired_on: None,
+                held: None,
+            },
+        );
         ArmedTrigger { hub: Arc::clone(self), id }
     }
 
     /// Reports an event that cannot be held.
     pub fn observe(&self, node: NodeId, event: &Event) {
         self.observe_held(node, event, None);
+        match event {
+            Event::Election => self.state().enter_context(node, Context::Election),
+            Event::Connection { .. } => self.node_reconnects(node),
+            _ => {}
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn node_reconnects(&self, node: NodeId) {
+        self.state().enter_context(node, Context::Reconnection);
+    }
+
+    /// Whether a trigger waits for a read, which a cache would hide.
+    #[doc(hidden)]
+    pub fn awaits_read(&self) -> bool {
+        let is_read = |it: &Event| matches!(it, Event::File { operation: FileOperation::Read, .. });
+        self.state().armed.values().any(|armed| is_read(&armed.trigger.event))
     }
 
     /// Reports an event for which `thread` waits. If it fires a trigger, it has to be held.
@@ -235,7 +276,10 @@ impl EventHub {
             return None;
         }
         let armed = state.armed.values_mut().find_map(|armed| {
-            let Trigger { event: pattern, nodes, while_starting, skipped } = &mut armed.trigger;
+            let Trigger { event: pattern, nodes, while_starting, skipped, context } =
+                &mut armed.trigger;
+            let skipped =
+                if context.is_some() { armed.countdowns.get_mut(&node)? } else { skipped };
             let is_meant = armed.fired_on.is_none()
                 && *while_starting == is_starting
                 && nodes.contains(&node)
@@ -245,6 +289,7 @@ impl EventHub {
             is_due.then_some(armed)
         })?;
         armed.fired_on = Some(node);
+        armed.owner.unpark();
         let (sender, receiver) = channel();
         armed.held = Some((thread?, sender));
         Some(HeldOperation(receiver.into()))
@@ -266,6 +311,7 @@ impl EventHub {
         let mut state = self.state();
         let starting = Phase::Starting { since: state.now(), last_file_use: None };
         state.phases.entry(node).and_modify(|phase| *phase = starting);
+        state.enter_context(node, Context::Restart);
     }
 
     /// Reports that a node serves. Its events count from the first such report.
@@ -356,7 +402,7 @@ impl Drop for ArmedTrigger {
 
 #[cfg(test)]
 mod tests {
-    use super::{Event, EventHub, NodeId, Trigger};
+    use super::{Context, Event, EventHub, NodeId, Trigger};
     use crate::core::events::FileOperation;
     use std::sync::Arc;
 
@@ -385,6 +431,25 @@ mod tests {
         assert!(held.wait() == super::Release::Proceed);
         let counts: Vec<_> = hub.counts().iter().map(|it| (it.while_starting, it.times)).collect();
         assert_eq!(counts, [(false, 1), (false, 4), (true, 1)]);
+    }
+
+    #[test]
+    fn a_trigger_with_a_context_counts_the_events_of_each_node_from_there() {
+        for context in Context::ALL {
+            let (hub, [n1, n2]) = (Arc::new(EventHub::default()), [0, 1].map(NodeId));
+            [n1, n2].into_iter().for_each(|node| hub.node_is_ready(node));
+            let trigger = Trigger::new(write("wal"), vec![n1, n2]);
+            let _armed = hub.arm(Trigger { skipped: 1, context: Some(context), ..trigger });
+            let fires = |node| hub.observe_held(node, &write("wal"), Some(7)).is_some();
+            assert_eq!([n1, n1, n1].map(fires), [false; 3]);
+            match context {
+                Context::Election => hub.observe(n2, &Event::Election),
+                Context::Reconnection => hub.observe(n1, &Event::Connection { port: 1 }),
+                Context::Restart => hub.node_starts(n1),
+            }
+            hub.node_is_ready(n1);
+            assert_eq!([n2, n1, n1].map(fires), [false, false, true], "{context:?}");
+        }
     }
 
     #[test]

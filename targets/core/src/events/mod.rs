@@ -61,10 +61,11 @@ pub enum FileOperation {
     Rename,
     Unlink,
     Truncate,
+    Read,
 }
 
 impl FileOperation {
-    /// Every operation.
+    /// Every operation that changes the disk.
     pub const ALL: [Self; 5] =
         [Self::Write, Self::Fsync, Self::Rename, Self::Unlink, Self::Truncate];
 
@@ -76,6 +77,34 @@ impl FileOperation {
             Self::Rename => "rename",
             Self::Unlink => "unlink",
             Self::Truncate => "truncate",
+            Self::Read => "read",
+        }
+    }
+}
+
+/// A change in the life of a node, from which a trigger counts its events. It tells the rare syncs
+/// of a failover, for example, from the ordinary ones of the same file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum Context {
+    /// Any node has become the leader.
+    Election,
+    /// It has connected to another node, or a fault of its links has ended.
+    Reconnection,
+    /// It has started again.
+    Restart,
+}
+
+impl Context {
+    pub const ALL: [Self; 3] = [Self::Election, Self::Reconnection, Self::Restart];
+
+    /// As a scenario names it after `since`.
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Election => "an election",
+            Self::Reconnection => "a reconnection",
+            Self::Restart => "a restart",
         }
     }
 }

@@ -46,6 +46,9 @@ struct Known {
     open: HashMap<u64, Arc<File>>,
     /// The handles for reading and writing. `msync` ignores a mapping of any other.
     mappable: HashSet<u64>,
+    /// By handle, the offset of a read that a step has failed. The kernel retries a read that it
+    /// did ahead, so one error would never reach the program.
+    failed_reads: HashMap<u64, u64>,
     /// The names of each open directory, as of the start of its listing.
     listings: HashMap<u64, Vec<OsString>>,
     /// The files of `O_TMPFILE`. They report one link, or the kernel would refuse to name them.
@@ -509,7 +512,9 @@ impl Filesystem for Server {
             let file = if reads { File::open(path(&file))? } else { writable(&file)? };
             Ok::<_, io::Error>(self.open_as(file, flags.0))
         };
-        answer!(reply, open(), it => reply.opened(it, FopenFlags::FOPEN_KEEP_CACHE));
+        let awaits_read = self.watch.as_ref().is_some_and(|it| it.hub.awaits_read());
+        let caching = if awaits_read { FopenFlags::empty() } else { FopenFlags::FOPEN_KEEP_CACHE };
+        answer!(reply, open(), it => reply.opened(it, caching));
     }
 
     fn create(
@@ -550,7 +555,7 @@ impl Filesystem for Server {
 
     fn read(
         &self,
-        _: &Request,
+        request: &Request,
         _: INodeNo,
         handle: FileHandle,
         offset: u64,
@@ -559,10 +564,15 @@ impl Filesystem for Server {
         _: Option<LockOwner>,
         reply: ReplyData,
     ) {
-        let read = || {
-            let file = self.opened(handle)?;
-            if self.disk()?.is_unreadable(number(&file)?, offset, size.into())
-                && !self.is_launcher_file(number(&file)?)
+        let watched =
+            self.watched_path(self.opened(handle), None).filter(|it| it != super::NODE_FILE);
+        let read = move |server: &Self, must_fail: bool| {
+            let file = server.opened(handle)?;
+            server.known().failed_reads.extend(must_fail.then_some((handle.0, offset)));
+            let has_failed = server.known().failed_reads.get(&handle.0) == Some(&offset);
+            if has_failed
+                || server.disk()?.is_unreadable(number(&file)?, offset, size.into())
+                    && !server.is_launcher_file(number(&file)?)
             {
                 return Err(system(UNPLUGGED));
             }
@@ -576,7 +586,9 @@ impl Filesystem for Server {
             bytes.truncate(length);
             Ok::<_, io::Error>(bytes)
         };
-        answer!(reply, read(), it => reply.data(&it));
+        self.intercept_failing(request.pid(), FileOperation::Read, watched, read, |result| {
+            answer!(reply, result, it => reply.data(&it));
+        });
     }
 
     fn write(
@@ -628,6 +640,7 @@ impl Filesystem for Server {
     ) {
         self.known().open.remove(&handle.0);
         self.known().mappable.remove(&handle.0);
+        self.known().failed_reads.remove(&handle.0);
         reply.ok();
     }
 

@@ -92,6 +92,11 @@ impl Program {
         }
         if status.st_mode & libc::S_IFMT == libc::S_IFREG {
             self.thread(call.thread).busy_calls = 0;
+            if status.st_dev == self.device
+                && let Some(held) = self.hold_read(call, &copy)?
+            {
+                return Ok(held);
+            }
             if self.disk.does.corrupt_ppm > 0 {
                 let length =
                     buffers(call, name)?.iter().fold(0, |sum, it| it[1].saturating_add(sum));

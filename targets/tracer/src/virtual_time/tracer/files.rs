@@ -154,6 +154,21 @@ impl Program {
         }
     }
 
+    /// Reports a read of the disk as an event. Nothing if the read goes on.
+    pub(super) fn hold_read(
+        &mut self,
+        call: &Call,
+        file: &impl AsFd,
+    ) -> Result<Option<Handled>, CallError> {
+        if !self.watches_files || self.thread(call.thread).file_progress != FileProgress::Begun {
+            return Ok(None);
+        }
+        self.thread(call.thread).file_progress = FileProgress::Admitted;
+        let path = event_path(&fs::read_link(handle_path(file))?);
+        let held = Handled::Later(Wait { on: Awaited::Release, until_ns: NEVER }, Next::Call);
+        Ok(self.is_held(false, FileOperation::Read, path)?.then_some(held))
+    }
+
     fn is_held(
         &mut self,
         is_after: bool,

@@ -80,7 +80,11 @@ impl Server {
                 Release::Abandon => Err(system(UNPLUGGED)),
                 _ => perform(server, release == Release::Fail),
             };
-            match result.is_ok().then(|| observe(true)).flatten() {
+            // A read changes nothing, so the moment after it is like the one before.
+            match (result.is_ok() && operation != FileOperation::Read)
+                .then(|| observe(true))
+                .flatten()
+            {
                 None => respond(result),
                 // Also for a thread that is killed: after an error, the kernel would go on caching
                 // names and sizes as they were before.
