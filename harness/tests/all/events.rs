@@ -75,6 +75,31 @@ fn the_correct_store_survives_every_action_and_an_event_that_never_comes_is_unkn
 }
 
 #[test]
+fn a_failed_read_finds_a_recovery_that_takes_an_error_for_an_empty_log() {
+    for (ignored, expected) in [("FileNotFoundError", 0), ("OSError", 1)] {
+        let Some(directory) = crash_store("none") else { return };
+        fs::write(directory.path().join("store.py"), SERVER.replace("FileNotFoundError", ignored))
+            .unwrap();
+        let steps = "meanwhile before read log while starting: fail for 5s; \
+                     after 50th fsync: kill for 50ms; wait 5s; heal";
+        let (code, text) = run(&directory, steps, 9999);
+        assert!(code == expected && text.contains("2 observed"), "{ignored}: {text}");
+    }
+}
+
+#[test]
+fn a_step_waits_for_its_context_and_a_long_hold_is_a_fault_of_its_own() {
+    let Some(directory) = crash_store("none") else { return };
+    let steps = "meanwhile before 2nd fsync log since a restart: hold 600ms then fail for 100ms; \
+                 wait 1s; kill n1; heal; before 200th fsync log: hold 1ms; heal";
+    let (code, text) = run(&directory, steps, 9999);
+    let faults = Vec::from_iter(
+        fault_notes(directory.path(), "asked").into_iter().map(|it| it["fault"].clone()),
+    );
+    assert!(code == 0 && faults == ["kill", "hold", "fail", "hold"], "{faults:?}: {text}");
+}
+
+#[test]
 fn a_kill_after_an_operation_leaves_the_files_as_that_operation_did() {
     let Some(directory) = crash_store("none") else { return };
     let probe = "open('probe', 'w').close()\nos.unlink('probe')\nserve(Store(";

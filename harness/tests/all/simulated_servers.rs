@@ -103,6 +103,9 @@ fn a_hunt_finds_an_early_acknowledgement_at_a_file_event_and_minimizes_it() {
     let with_bug = |bug| describe(&format!("{system}\n[system.environment]\nBUG = '{bug}'"));
     let steps = "wait 500ms; before write: hold 50ms then kill; heal; ".repeat(6) + "end";
     scenario(&with_bug("none"), &steps, 0, "VALID");
+    let failed_read =
+        "wait 1s; kill n1 for 50ms; before read while starting: fail for 1s; wait 2s; heal; end";
+    scenario(&with_bug("none"), failed_read, 0, "2 observed");
     let broken = with_bug("early-ack");
     scenario(&broken, &steps, 1, "is repeatable");
     expect(&broken, "shrink latest --runs 200", 1, "minimized to 1 fault; a replay was identical");

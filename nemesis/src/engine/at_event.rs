@@ -49,11 +49,17 @@ pub(super) struct Waiting {
     since_ms: u64,
     /// When the event was noticed.
     fired_ms: Option<u64>,
-    /// The fault of a step that only holds.
+    /// The fault of a step that stalls its node.
     holding: Option<u32>,
 }
 
 impl Waiting {
+    /// When it next needs a poll. The event itself wakes the engine's thread.
+    pub(super) fn due_ms(&self) -> u64 {
+        let timeout_ms = self.since_ms.saturating_add(self.step.within_ms);
+        self.fired_ms.map_or(timeout_ms, |ms| ms + self.step.hold_ms)
+    }
+
     /// The node that its fault has singled out, if any.
     pub(super) fn victim(&self) -> Option<NodeId> {
         self.trigger
@@ -82,6 +88,7 @@ impl<E: Environment> Engine<E> {
         let hub = self.environment.events().ok_or("events are not watched in this environment")?;
         let mut trigger = Trigger::new(step.event.clone(), self.watched_nodes(&step.target));
         (trigger.while_starting, trigger.skipped) = (step.while_starting, step.skipped);
+        trigger.context = step.context;
         let (step, trigger) = (step.clone(), hub.arm(trigger));
         Ok(Waiting { step, trigger, since_ms: self.now_ms, fired_ms: None, holding: None })
     }
@@ -118,9 +125,11 @@ impl<E: Environment> Engine<E> {
             return if is_over { Outcome::Missed } else { Outcome::Pending };
         };
         let fired_ms = *waiting.fired_ms.get_or_insert(self.now_ms);
-        if matches!(waiting.step.action, Action::Hold) && waiting.holding.is_none() {
-            let (id, text) = (self.next_id(), format!("hold {node} {}", waiting.step.when));
-            let mut seen = self.evidence(waiting, node);
+        if waiting.step.stalls() && waiting.holding.is_none() {
+            let (id, text) = (self.next_id(), format!("hold {node} {}", waiting.step.when.0));
+            // If an action follows, the step is recorded with that.
+            let is_whole_step = waiting.step.action == Action::Hold;
+            let mut seen = if is_whole_step { self.evidence(waiting, node) } else { json!({}) };
             super::action::record(&super::action::of_hold(node), &mut seen);
             self.report_command(id, "hold", Step::Asked, text, seen);
             let text = format!("the operation of {node} is held");
@@ -130,10 +139,11 @@ impl<E: Environment> Engine<E> {
         if self.now_ms < fired_ms + waiting.step.hold_ms {
             return Outcome::Pending;
         }
-        Outcome::Injected(self.end_hold(waiting).unwrap_or_else(|| self.react(waiting, node)))
+        let hold = self.end_hold(waiting).filter(|_| waiting.step.action == Action::Hold);
+        Outcome::Injected(hold.unwrap_or_else(|| self.react(waiting, node)))
     }
 
-    /// Reports the end of a step that only holds, and gives the id of its fault.
+    /// Reports the end of a stall, and gives the id of its fault.
     pub(super) fn end_hold(&mut self, waiting: &mut Waiting) -> Option<u32> {
         let id = waiting.holding.take()?;
         let text = "the operation is released".to_owned();
@@ -153,7 +163,7 @@ impl<E: Environment> Engine<E> {
         let trigger = FiredTrigger {
             event: step.event.clone(),
             while_starting: step.while_starting,
-            when: step.when.clone(),
+            when: step.when.0.clone(),
             waited_ms: self.now_ms - waiting.since_ms,
             hold_ms: step.hold_ms,
             action: match &step.action {
@@ -180,7 +190,7 @@ impl<E: Environment> Engine<E> {
             seen["does"] = json!(does);
             let fault = step.action.name().to_owned();
             let planned = PlannedFault { id, start_ms: self.now_ms, stop_ms, fault, does };
-            let text = format!("I/O error on {node} {}", step.when);
+            let text = format!("I/O error on {node} {}", step.when.0);
             self.report_step(&planned, Step::Asked, text, seen);
             self.activate(planned, Stage::Holding);
             if let Some(index) = self.index_of(id) {

@@ -7,7 +7,7 @@ use super::observe::Observation;
 use super::{Engine, Stage, Step, action, vanishes};
 use crate::fault::{Fault, Scope};
 use crate::plan::PlannedFault;
-use crate::scenario::directed::{Directed, Effect};
+use crate::scenario::directed::{Directed, Effect, Wording};
 use crate::shape::list;
 use serde_json::{Value, json};
 use targets::connections::{ConnectionEffect, ConnectionFault, Replies};
@@ -23,7 +23,10 @@ impl<E: Environment> Engine<E> {
         nodes: &[NodeId],
     ) -> Directed {
         let fault = ConnectionFault::new(effect, Replies::EachKind(self.stream.draw()));
-        Directed { effect: Effect::Connections(fault), text: format!("{name} on {}", list(nodes)) }
+        Directed {
+            effect: Effect::Connections(fault),
+            text: Wording(format!("{name} on {}", list(nodes))),
+        }
     }
 
     pub(super) fn begin_directed(
@@ -33,7 +36,7 @@ impl<E: Environment> Engine<E> {
         (senders, receivers): (&[NodeId], Option<&[NodeId]>),
         mut seen: Value,
     ) {
-        let (links, text) = (self.links_between(senders, receivers), &directed.text);
+        let (links, text) = (self.links_between(senders, receivers), &directed.text.0);
         action::record(&describe(&directed.effect, senders, &links), &mut seen);
         let Some(index) =
             self.open_fault((id, stop_ms), (directed.name(), text), !links.is_empty(), seen)

@@ -102,12 +102,12 @@ impl Progress {
 
     /// See [`Engine::idle_until`].
     pub(super) fn idle_until_ms(&self) -> u64 {
-        match self.scenario.steps.get(self.position).map(|step| &step.kind) {
-            _ if self.waiting.is_some() || !self.background.is_empty() => 0,
+        let step_ms = match self.step().map(|step| &step.kind) {
             Some(StepKind::Wait { ms }) => self.since_ms.saturating_add(*ms),
             Some(StepKind::At { ms }) => *ms,
             _ => u64::MAX,
-        }
+        };
+        self.waiting.iter().chain(&self.background).map(Waiting::due_ms).fold(step_ms, u64::min)
     }
 }
 

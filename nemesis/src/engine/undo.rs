@@ -13,7 +13,7 @@ use crate::shape::list;
 use serde_json::{Value, json};
 use std::time::Duration;
 use targets::environment::{Environment, ProcessSeen, Reason};
-use targets::links::{LinkMatrix, NodeId};
+use targets::links::{Endpoint, LinkMatrix, NodeId};
 
 /// A node that keeps using its files is waited for so long.
 const RECOVERY_MAX: Duration = Duration::from_secs(300);
@@ -182,6 +182,13 @@ impl<E: Environment> Engine<E> {
         let touched: LinkMatrix = self.active[index].touched.clone()?;
         let looks = self.active[index].looks;
         self.active[index].looks += 1;
+        if let Some(hub) = self.environment.events().filter(|_| looks == 0) {
+            for (_, receiver, _) in touched.touched() {
+                if let Endpoint::Node(node) = receiver {
+                    hub.node_reconnects(node);
+                }
+            }
+        }
         match self.apply_links() {
             Ok(()) => Some(self.observe(&touched, When::Undone, looks)),
             Err(error) => {

@@ -42,7 +42,7 @@ impl<E: Environment> Engine<E> {
     }
 
     /// The time of the main phase before which a real cluster needs a poll only for news or a
-    /// timeout. It is zero while a plan, a script, a command or an event has to be watched.
+    /// timeout. It is zero while a plan, a script or a command has to be watched.
     pub fn idle_until(&self) -> Duration {
         let is_watching = self.stirred
             || self.requests.is_waiting()

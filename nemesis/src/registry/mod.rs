@@ -138,6 +138,13 @@ pub(crate) enum Mechanism {
     Stalls,
 }
 
+/// Names are unique in the registry.
+impl PartialEq for FaultType {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name
+    }
+}
+
 impl FaultType {
     /// A fault made of the engine's primitives, in a class of its own.
     pub const fn new(

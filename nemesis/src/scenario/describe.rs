@@ -26,7 +26,7 @@ pub fn describe(name: &str, fault: &Fault, length_ms: u64) -> String {
     format!("{words} {length}")
 }
 
-fn in_words(name: &str, fault: &Value) -> Option<String> {
+pub(super) fn in_words(name: &str, fault: &Value) -> Option<String> {
     let template =
         template(name).filter(|it| ["kind", "shape"].iter().all(|tag| it[tag] == fault[tag]))?;
     let blank = &parts(&template)[0];

@@ -3,18 +3,32 @@
 use targets::connections::{ConnectionEffect, ConnectionFault};
 use targets::links::Link;
 
-#[derive(Clone, Debug)]
-pub(crate) enum Effect {
+#[derive(Clone, Debug, PartialEq)]
+#[doc(hidden)]
+pub enum Effect {
     Link(Link),
     Connections(ConnectionFault),
 }
 
 /// In its step, a target without nodes stands for the clients.
-#[derive(Clone, Debug)]
-pub(crate) struct Directed {
-    pub(crate) effect: Effect,
+#[derive(Clone, Debug, PartialEq)]
+#[doc(hidden)]
+pub struct Directed {
+    pub effect: Effect,
     /// Its step, without the length.
-    pub(crate) text: String,
+    pub text: Wording,
+}
+
+/// The user's own words for a part of a step, which the history repeats. They are no part of the
+/// step's value, and only a step that was parsed has any.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct Wording(pub(crate) String);
+
+impl PartialEq for Wording {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
 }
 
 impl Directed {

@@ -3,6 +3,7 @@
 //!
 //! ```text
 //!   parse      from text to steps            schedule   steps for `--faults kill-one@sentinel`
+//!   print      from steps to text            step       the steps as values
 //!   describe   from a fault to a step         directed   faults from one service to another
 //! ```
 //!
@@ -13,17 +14,27 @@ mod describe;
 pub(crate) mod directed;
 mod parameters;
 mod parse;
+mod print;
 mod schedule;
+#[doc(hidden)]
+pub mod step;
 
 pub use describe::describe;
+#[doc(hidden)]
+pub use parse::QUIET_MS;
 pub use parse::ScenarioError;
+#[doc(hidden)]
+pub use print::seconds;
 pub use schedule::{is_scheduled_as_scenario, schedule};
+#[doc(hidden)]
+pub use step::Audit;
+pub(crate) use step::{Action, EventStep, Relative, StepKind, Target, implicit_target};
 
-use crate::fault::{Fault, Need};
-use crate::registry::{self, FaultSelection, FaultType, Feature, Mechanism, SelectionError, Verb};
+use crate::fault::Need;
+use crate::registry::{FaultSelection, FaultType, Feature, SelectionError};
 use std::collections::BTreeMap;
 use targets::environment::Capabilities;
-use targets::events::Event;
+use targets::events::{Context, Event};
 use targets::links::NodeId;
 use targets::node_names::NodeLabel;
 use targets::persistence::Survivors;
@@ -86,6 +97,12 @@ impl Roster {
         FaultSelection::parse(values, &Vec::from_iter(self.commands.keys().map(String::as_str)))
     }
 
+    /// The target of a command whose step gives it none.
+    #[doc(hidden)]
+    pub fn target_of_command(&self, name: &str) -> Option<Target> {
+        parse::default_target(name, self).ok()
+    }
+
     /// The nodes that faults may choose.
     pub fn victims(&self) -> Vec<NodeId> {
         (0..self.labels.len() as u8).map(NodeId).filter(|it| !self.spared.contains(it)).collect()
@@ -112,278 +129,9 @@ pub(crate) struct Step {
     pub(crate) kind: StepKind,
 }
 
-#[derive(Clone, Debug)]
-pub(crate) enum StepKind {
-    /// Without a length, the fault lasts until the next `heal`.
-    Inject {
-        action: Action,
-        target: Target,
-        length_ms: Option<u64>,
-    },
-    Wait {
-        ms: u64,
-    },
-    /// Waits until so long after the main phase began.
-    At {
-        ms: u64,
-    },
-    /// A new leader is another one than at the last fault.
-    AwaitLeader {
-        is_new: bool,
-        within_ms: u64,
-        is_optional: bool,
-    },
-    Heal,
-    /// Ends the main phase before `--time` does.
-    End,
-    AtEvent(EventStep),
-    /// Evaluates an invariant, by default on its own nodes.
-    Assert {
-        name: Option<String>,
-        target: Option<Target>,
-    },
-    Audit {
-        audit: Audit,
-        /// The fault that it injects itself.
-        fault: Option<(Action, Target)>,
-    },
-}
-
-/// A step that collects evidence. Each ends when the clients are served.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
-pub enum Audit {
-    /// A quorum serves while the other members stay away.
-    Quorum { is_optional: bool },
-    /// No faults and no requests, so that timers fire.
-    Quiet { ms: u64 },
-    /// Every node starts again from its disk.
-    Restart,
-}
-
-/// A fault that waits for an event, and hits the node on which that occurs.
-#[derive(Clone, Debug)]
-pub(crate) struct EventStep {
-    pub(crate) event: Event,
-    /// The event with its ordinal, its target and its phase, as they are written.
-    pub(crate) when: String,
-    /// How many such events pass first.
-    pub(crate) skipped: u32,
-    pub(crate) target: Target,
-    pub(crate) while_starting: bool,
-    pub(crate) within_ms: u64,
-    /// Whether the scenario goes on if the event does not come.
-    pub(crate) is_optional: bool,
-    /// Whether the next step begins while this one waits.
-    pub(crate) is_in_background: bool,
-    /// How long after the event the action comes. A file operation is held meanwhile.
-    pub(crate) hold_ms: u64,
-    pub(crate) action: Action,
-    pub(crate) hits_all: bool,
-    pub(crate) length_ms: Option<u64>,
-}
-
-/// What is done to a target.
-#[derive(Clone, Debug)]
-pub(crate) enum Action {
-    /// Cuts it off from these nodes; by default from all others.
-    Isolate(Option<Target>),
-    Kill,
-    Pause,
-    /// By default, nothing that was not synced survives.
-    PowerOff(Option<Survivors>),
-    Wipe,
-    /// A fault of the registry, drawn as if the target were the whole cluster. If it damages a
-    /// file, the pattern says which ones it may choose.
-    Named(&'static FaultType, String),
-    Command(String),
-    /// A fault with all its parameters, which needs no target.
-    Exact(String, Fault),
-    /// Returns an error for the file operation that is held, and restarts the node at the end.
-    FailOperation,
-    /// Only holds a file operation.
-    Hold,
-    /// A fault of what the target sends to the receivers; by default to everyone.
-    Directed(directed::Directed, Option<Target>),
-}
-
-/// Which nodes a step is about.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Target {
-    Leader,
-    /// A random one that runs.
-    Follower,
-    /// A random one of these that runs.
-    OneOf(Vec<NodeId>),
-    Nodes(Vec<NodeId>),
-    Relative(Relative),
-}
-
-/// Nodes that are known by their relation to the leader, or to the scenario's previous fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Relative {
-    Same,
-    /// Those that neither the previous fault nor another active one has hit.
-    Others,
-    /// A random one of the others.
-    Another,
-    OldLeader,
-    Followers,
-    /// The largest minority, without the leader.
-    Minority,
-    LeadersMinority,
-}
-
-impl Relative {
-    const ALL: [Self; 7] = [
-        Self::Same,
-        Self::Others,
-        Self::Another,
-        Self::OldLeader,
-        Self::Followers,
-        Self::Minority,
-        Self::LeadersMinority,
-    ];
-
-    fn words(self) -> &'static str {
-        match self {
-            Self::Same => "the same nodes",
-            Self::Others => "the others",
-            Self::Another => "another node",
-            Self::OldLeader => "the old leader",
-            Self::Followers => "the followers",
-            Self::Minority => "a minority",
-            Self::LeadersMinority => "the leader's minority",
-        }
-    }
-}
-
-impl Target {
-    /// Its text, if it stands for other nodes in another run.
-    pub(crate) fn symbolic(&self) -> Option<&'static str> {
-        match self {
-            Self::Leader => Some("the leader"),
-            Self::Follower => Some("a follower"),
-            Self::Relative(relative) => Some(relative.words()),
-            Self::OneOf(_) | Self::Nodes(_) => None,
-        }
-    }
-
-    fn needs_leader(&self) -> bool {
-        use Relative::{Followers, LeadersMinority, OldLeader};
-        matches!(
-            self,
-            Self::Leader | Self::Follower | Self::Relative(OldLeader | Followers | LeadersMinority)
-        )
-    }
-}
-
-impl Action {
-    pub(crate) fn named(fault: &'static FaultType) -> Self {
-        Self::Named(fault, String::new())
-    }
-
-    fn as_verb(&self) -> Option<&'static Verb> {
-        match self {
-            Self::Isolate(_) => Some(&Verb::ISOLATE),
-            Self::Kill => Some(&Verb::KILL),
-            Self::Pause => Some(&Verb::PAUSE),
-            Self::PowerOff(_) => Some(&Verb::POWER_OFF),
-            Self::FailOperation => Some(&Verb::FAIL),
-            Self::Hold => Some(&Verb::HOLD),
-            _ => None,
-        }
-    }
-
-    /// The name of its fault in the history.
-    pub(crate) fn name(&self) -> &str {
-        match self {
-            Self::Named(fault, _) => fault.name,
-            Self::Directed(directed, _) => directed.name(),
-            Self::Command(name) | Self::Exact(name, _) => name,
-            _ => self.as_verb().map_or("wipe", |verb| verb.name),
-        }
-    }
-
-    /// The word of its step.
-    pub(crate) fn verb(&self) -> &str {
-        self.as_verb().map_or_else(|| self.name(), |verb| verb.word)
-    }
-
-    /// The words of its step that follow the target.
-    pub(crate) fn keeping(&self) -> String {
-        match self {
-            Self::PowerOff(Some(survivors)) => format!(" keeping {survivors}"),
-            _ => String::new(),
-        }
-    }
-
-    /// Whether it is a fault of the registry with this property.
-    pub(crate) fn is(&self, property: impl Fn(&FaultType) -> bool) -> bool {
-        matches!(self, Self::Named(fault, _) if property(fault))
-    }
-
-    pub(crate) fn uses(&self, feature: Feature) -> bool {
-        self.is(|fault| fault.feature == Some(feature))
-    }
-
-    /// Whether it chooses its own nodes, even at an event.
-    pub(crate) fn is_cluster_wide(&self) -> bool {
-        self.is(|fault| fault.entry().is_some_and(|entry| !entry.fits_one_node()))
-    }
-
-    /// The entry of the registry that says what it needs.
-    fn fault_type(&self) -> Option<&'static FaultType> {
-        registry::find(match self {
-            Self::Command(_) | Self::Hold => return None,
-            Self::Directed(directed, _) => directed.equivalent_fault(),
-            // Its name is only a label, so guard rails have to go by its parameters.
-            Self::Exact(name, fault) => match fault {
-                Fault::Wipe { .. } => "wipe",
-                Fault::Links { link, .. } if link.corrupt_ppm > 0 => "corrupt-node",
-                Fault::ClientsCut { .. } => "clients-cut",
-                Fault::AnswersLost { .. } => "answers-node",
-                Fault::Rejoin { .. } => "rejoin",
-                Fault::ElectionStorm { .. } => "election-storm",
-                Fault::DeposedLeaders { .. } => "deposed-leaders",
-                _ => name,
-            },
-            _ => self.as_verb().map_or_else(|| self.name(), |verb| verb.on_one),
-        })
-    }
-
-    fn needs(&self) -> &'static [Need] {
-        match self {
-            Self::Hold => &[Need::Disk],
-            Self::Exact(_, fault) => fault.needs(),
-            _ => self.fault_type().map_or(&[], |fault| fault.needs),
-        }
-    }
-}
-
-/// The target of a fault of the registry that is given none.
-fn implicit_target(fault: &FaultType, roster: &Roster) -> Target {
-    match fault.mechanism {
-        Mechanism::Planned(_) | Mechanism::Stalls => Target::Nodes(roster.victims()),
-        Mechanism::Connections(effect)
-            if effect != targets::connections::ConnectionEffect::Reset =>
-        {
-            Target::Nodes(roster.victims())
-        }
-        Mechanism::Removal => Target::OneOf(roster.members.clone()),
-        _ if fault.feature == Some(Feature::Upgrade) => Target::Nodes(roster.upgradable.clone()),
-        _ => Target::OneOf(roster.victims()),
-    }
-}
-
 impl Step {
     fn action(&self) -> Option<(&Action, &Target)> {
-        match &self.kind {
-            StepKind::Inject { action, target, .. }
-            | StepKind::AtEvent(EventStep { action, target, .. }) => Some((action, target)),
-            StepKind::Audit { fault: Some((action, target)), .. } => Some((action, target)),
-            _ => None,
-        }
+        self.kind.action()
     }
 
     fn needs(&self) -> impl Iterator<Item = Need> {
@@ -391,26 +139,14 @@ impl Step {
         let of_action = self.action().into_iter().flat_map(|(action, _)| action.needs());
         of_action.copied().chain(watches_files.then_some(Need::Disk))
     }
-
-    /// The value of `--faults` that does the same.
-    fn equivalent_fault(&self, roster: &Roster) -> Option<&str> {
-        let (action, target) = self.action()?;
-        if let Action::Directed(directed, _) = action {
-            return Some(directed.equivalent_fault());
-        }
-        let Some(verb) = action.as_verb() else { return Some(action.name()) };
-        let hits_all = match &self.kind {
-            StepKind::AtEvent(step) => step.hits_all,
-            _ => *target == Target::Nodes(roster.victims()),
-        };
-        let hits_leader =
-            matches!(target, Target::Leader | Target::Relative(Relative::LeadersMinority));
-        let on_some = if hits_leader { verb.on_leader } else { verb.on_one };
-        Some(verb.on_all.filter(|_| hits_all).unwrap_or(on_some))
-    }
 }
 
 impl Scenario {
+    #[doc(hidden)]
+    pub fn into_steps(self) -> impl Iterator<Item = StepKind> {
+        self.steps.into_iter().map(|step| step.kind)
+    }
+
     fn actions(&self) -> impl Iterator<Item = &Action> {
         self.steps.iter().filter_map(|step| Some(step.action()?.0))
     }
@@ -433,7 +169,9 @@ impl Scenario {
 
     /// The text of each step that injects a fault, with the value of `--faults` that does the same.
     pub fn equivalent_faults(&self, roster: &Roster) -> impl Iterator<Item = (&str, &str)> {
-        self.steps.iter().filter_map(|it| Some((it.text.as_str(), it.equivalent_fault(roster)?)))
+        self.steps
+            .iter()
+            .filter_map(|it| Some((it.text.as_str(), it.kind.equivalent_fault(roster)?)))
     }
 
     /// The first step that needs a missing primitive, and why that is missing.
@@ -515,7 +253,10 @@ impl Scenario {
                 ..
             }
             | StepKind::Assert { target: Some(from), .. } => from.needs_leader(),
-            StepKind::AtEvent(EventStep { event: Event::Election, .. })
+            StepKind::AtEvent(
+                EventStep { event: Event::Election, .. }
+                | EventStep { context: Some(Context::Election), .. },
+            )
             | StepKind::AwaitLeader { .. } => true,
             StepKind::Inject { action: Action::Exact(_, fault), .. } => fault.needs_leader(),
             _ => step.action().is_some_and(|(action, _)| action.is(FaultType::needs_leader)),

@@ -26,7 +26,7 @@ use targets::user_input::{nearest, parse_duration, unknown_name};
 const LEADER_WITHIN_MS: u64 = 60_000;
 
 /// Many periodic jobs run once a minute.
-const QUIET_MS: u64 = 65_000;
+pub const QUIET_MS: u64 = 65_000;
 
 const STEPS_MAX: usize = 100_000;
 
@@ -53,7 +53,8 @@ const RESERVED_WORDS: [&str; 18] = [
 ];
 
 /// The words that end a list of nodes.
-const AFTER_NODES: [&str; 9] = ["", "for", "keeping", "from", "|", "in", "while", "within", "or"];
+const AFTER_NODES: [&str; 10] =
+    ["", "since", "for", "keeping", "from", "|", "in", "while", "within", "or"];
 
 /// Why a text is not a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -95,6 +96,13 @@ impl Scenario {
             }
             false => Ok(Self { steps, ..Self::default() }),
         }
+    }
+}
+
+impl StepKind {
+    /// Reads the first step of a text.
+    pub fn parse(text: &str, roster: &Roster) -> Option<Self> {
+        Scenario::parse(text, roster).ok()?.into_steps().next()
     }
 }
 
@@ -529,6 +537,8 @@ mod tests {
             ("after rename a: fail", "fail", "before a file operation"),
             ("before election: kill", "before", "only for file operations"),
             ("after log \"a: kill", "", "expected `:`"),
+            ("after read a: kill", "after", "use `before`"),
+            ("before write since lunch: kill", "lunch", "`a restart`"),
             ("before 0th write: kill", "0th", "unknown event"),
             ("after election: restrat", "restrat", "did you mean \"restart\"?"),
             ("after election: restart for 1s", "for", "takes no length"),

@@ -1,14 +1,16 @@
 //! The text of a step that waits for an event.
 //!
 //! ```text
-//!   [meanwhile] before|after [3rd] EVENT [on TARGET] [while starting] [within DURATION [or skip]]:
+//!   [meanwhile] before|after [3rd] EVENT [on TARGET] [since CONTEXT] [while starting]
+//!       [within DURATION [or skip]]:
 //!       [hold DURATION [then]] [FAULT [all] [in PATH] [keeping SURVIVORS] [for DURATION]]
 //! ```
 
 use super::{Parsed, Words, check};
 use crate::registry::{FaultType, Feature};
+use crate::scenario::step::Wording;
 use crate::scenario::{Action, EventStep, Target};
-use targets::events::{Event, FileOperation};
+use targets::events::{Context, Event, FileOperation};
 use targets::user_input::unknown_name;
 
 /// How long a step waits for its event by default.
@@ -52,6 +54,7 @@ impl<'a> Words<'a> {
             true => self.target()?,
             false => Target::OneOf(self.roster.victims()),
         };
+        let context = self.take(&["since"]).then(|| self.context()).transpose()?;
         let while_starting = self.take(&["while"]);
         if while_starting && !self.take(&["starting"]) {
             return Err(self.error(self.peek(), "expected `while starting`"));
@@ -61,10 +64,9 @@ impl<'a> Words<'a> {
         let within_ms = self.take(&["within"]).then(|| self.duration_ms()).transpose()?;
         let is_optional = self.or_skip()?;
         Ok(EventStep {
-            event,
-            when,
+            when: Wording(when),
             skipped: skipped.unwrap_or(0),
-            target,
+            context,
             while_starting,
             within_ms: within_ms.unwrap_or(if is_in_background {
                 u64::MAX
@@ -73,17 +75,28 @@ impl<'a> Words<'a> {
             }),
             is_optional: is_optional || is_in_background,
             is_in_background,
-            hold_ms: 0,
-            action: Action::Hold,
-            hits_all: false,
-            length_ms: None,
+            ..EventStep::new(event, target, Action::Hold)
+        })
+    }
+
+    fn context(&mut self) -> Parsed<Context> {
+        self.take(&["a", "an"]);
+        let word = self.next();
+        let context =
+            Context::ALL.into_iter().find(|it| it.words().split(' ').nth(1) == Some(word));
+        context.ok_or_else(|| {
+            self.error(word, "expected `an election`, `a reconnection` or `a restart`")
         })
     }
 
     fn event(&mut self, moment: &str) -> Parsed<Event> {
         let name = self.next();
-        if let Some(operation) = FileOperation::ALL.into_iter().find(|it| it.name() == name) {
-            let has_path = !["on", "while", "within"].contains(&self.peek());
+        let operations = FileOperation::ALL.into_iter().chain([FileOperation::Read]);
+        if let Some(operation) = operations.clone().find(|it| it.name() == name) {
+            if operation == FileOperation::Read && moment == "after" {
+                return Err(self.error(moment, "`after` is not supported for reads; use `before`"));
+            }
+            let has_path = !["on", "since", "while", "within"].contains(&self.peek());
             let path = if has_path { self.next().to_owned() } else { String::new() };
             return Ok(Event::File { is_after: moment == "after", operation, path });
         }
@@ -97,7 +110,7 @@ impl<'a> Words<'a> {
             "transfer" => Event::Transfer,
             "election" => Event::Election,
             _ => {
-                let known = FileOperation::ALL.map(FileOperation::name).into_iter();
+                let known = operations.map(FileOperation::name);
                 let known: Vec<String> = known.chain(OTHER_EVENTS).map(String::from).collect();
                 return Err(self.error(name, unknown_name("event", name, &known)));
             }

@@ -8,7 +8,7 @@
 //! ```
 
 use super::{Parsed, Words};
-use crate::scenario::directed::{Directed, Effect};
+use crate::scenario::directed::{Directed, Effect, Wording};
 use crate::scenario::{Action, StepKind, Target};
 use targets::connections::{ConnectionEffect, ConnectionFault, Replies};
 use targets::links::Link;
@@ -52,7 +52,7 @@ impl Words<'_> {
         }
         let effect = self.effect(verb, replies)?;
         let text = written[..written.len() - self.rest.len()].trim().to_owned();
-        let action = Action::Directed(Directed { effect, text }, receivers);
+        let action = Action::Directed(Directed { effect, text: Wording(text) }, receivers);
         Ok(Some(StepKind::Inject { length_ms: self.length_ms(&action)?, action, target }))
     }
 
@@ -154,7 +154,7 @@ impl Words<'_> {
             Some(lowercase.strip_suffix(unit)?.parse::<f64>().ok()? * bytes)
         };
         let rate = RATE_UNITS.iter().find_map(scaled).filter(|rate| (1e3..=1e9).contains(rate));
-        rate.map(|rate| rate as u32)
+        rate.map(|rate| rate.round() as u32)
             .ok_or_else(|| self.error(word, "expected a rate from 1KB/s to 1000MB/s"))
     }
 }
