@@ -12,9 +12,9 @@ use crate::store::RunDir;
 use crate::terminal::output::{say_json, tell};
 use crate::terminal::progress::Progress;
 use crate::terminal::screen::{harmless_lines, listing, say};
-use crate::verdict::injected::seconds;
 use crate::verdict::report_page::EXPLANATION_FILE;
 use harness_run::run::runner::interrupt::Interrupts;
+use nemesis::scenario::seconds;
 use reports::explanation::{Explanation, Sample};
 use std::time::Instant;
 

@@ -26,7 +26,7 @@ pub(super) fn scenario(name: &str, store: &Path) -> Result<Ending, Failure> {
         None => {
             case.spec.crash_states = None;
             let loaded = history_file::load(&run.history()?, ReadAs::default())?;
-            injected::as_steps(&loaded.reading.history, &record.plan, &case.node_names())
+            injected::as_steps(&loaded.reading.history, &record.plan, &case.roster())
         }
     };
     if steps.is_empty() {

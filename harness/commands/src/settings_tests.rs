@@ -115,10 +115,10 @@ fn hunted_cases(words: &[String], name: &str) -> Result<Vec<TestCase>, Failure> 
     let profile = knowledge.profile.insert(Profile::default());
     profile.faults = vec![if name == "crash-states" { "power-all" } else { "pause-one" }.into()];
     (profile.victims, profile.failover_ms) = (3, 500);
-    // Only the rare heavy cases have a plan, and a hunt does not begin with them.
-    knowledge.coverage.cases = 100;
-    let count = if ["faults", "time"].contains(&name) { 600 } else { 12 };
-    let cases = (0..count).map(|seed| hunt.strategy.propose(Seed(seed), &mut knowledge, &[]));
+    // Plans and recordings are rare, and a hunt does not begin with them.
+    let count = if ["faults", "time", "crash-states"].contains(&name) { 100 } else { 12 };
+    let cases = (0..count)
+        .map(|seed| hunt.strategy.propose(Seed(seed), &mut knowledge, &[]).map(|it| it.case));
     let mut cases = cases.collect::<Result<Vec<_>, _>>()?;
     // Only the cases without faults are recorded.
     cases.retain(|case| name != "crash-states" || !case.spec.events);

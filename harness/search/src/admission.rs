@@ -1,8 +1,11 @@
 //! The settings that a user has given, which hold whatever a strategy draws. Pure.
 
+use super::profile::Profile;
 use crate::case::{CaseDraft, TestCase};
 use crate::config::{CaseSpec, PartialSpec};
 use crate::exit::Failure;
+use nemesis::scenario::Roster;
+use nemesis::scenario::step::StepKind;
 
 /// The settings that strategies vary, each with the flags that pin it.
 const DRAWN_SETTINGS: [(&str, &[&str]); 12] = [
@@ -27,6 +30,8 @@ pub struct Admission {
     /// The rate of the command line or of the system file, unless it is unlimited.
     rate_max: Option<u32>,
     clients_max: Option<u32>,
+    /// Once it is calibrated, it has the faults that the hunt allows.
+    pub(crate) profile: Option<Profile>,
 }
 
 impl Admission {
@@ -55,23 +60,38 @@ impl Admission {
         let rate_max =
             base.spec.rate.filter(|it| *it > 0 && (has_ceiling || pinned.rate.is_some()));
         let clients_max = pinned.clients.filter(|_| !base.spec.clients_per_node);
-        Ok(Self { pinned, rate_max, clients_max })
-    }
-
-    pub(crate) fn has_fixed_rate(&self) -> bool {
-        self.pinned.rate.is_some()
+        Ok(Self { pinned, rate_max, clients_max, profile: None })
     }
 
     /// The case of a draft, with the user's settings in place of those that were drawn.
     pub(crate) fn admit(&self, draft: CaseDraft) -> Result<TestCase, Failure> {
-        self.apply(draft).resolve()
+        self.admit_within(draft, None)
     }
 
-    /// The same for a draft that is not finished.
-    pub(crate) fn apply(&self, mut draft: CaseDraft) -> CaseDraft {
+    /// The same with drawn values no larger than this disk space allows.
+    pub(crate) fn admit_within(
+        &self,
+        mut draft: CaseDraft,
+        free_bytes: Option<u64>,
+    ) -> Result<TestCase, Failure> {
         draft.spec = self.pinned.clone().over(draft.spec.into()).complete();
-        self.limit_load(&mut draft.spec);
-        draft
+        let spec = &mut draft.spec;
+        self.limit_load(spec);
+        if let Some((bytes, (smallest, largest))) =
+            free_bytes.zip(spec.value_size).filter(|_| self.pinned.value_size.is_none())
+        {
+            // Each node may keep a value in its log, its tables and a snapshot.
+            let copies =
+                3 * u64::from(spec.nodes) * u64::from(spec.rate.unwrap_or(0)) * spec.time.as_secs();
+            let limit = bytes.checked_div(copies).unwrap_or(0).min(largest.into()) as u32;
+            spec.value_size = (limit >= smallest).then_some((smallest, limit));
+        }
+        draft.resolve()
+    }
+
+    /// Whether the hunt allows this step. Outside a hunt, any step is allowed.
+    pub(crate) fn permits(&self, step: &StepKind, roster: &Roster) -> bool {
+        self.profile.as_ref().is_none_or(|it| it.permits(step, roster))
     }
 
     /// Minimization may use less load than the user has given, but never more.

@@ -38,10 +38,10 @@ fn cases(test_table: &str, flags: &str) -> Vec<[TestCase; 2]> {
                 .unwrap();
         let mut knowledge = Knowledge { profile: Some(profile.clone()), ..Knowledge::default() };
         for seed in 0..20 {
-            let case = strategy.propose(Seed(seed), &mut knowledge, &[]).unwrap();
+            let case = strategy.propose(Seed(seed), &mut knowledge, &[]).unwrap().case;
             let recipe =
                 Recipe { admission: strategy.admission(), ..Recipe::new(&case, &[], 1000) };
-            cases.push([case, recipe.stronger().spec().unwrap()]);
+            cases.push([case, recipe.with_more_load().spec().unwrap()]);
         }
     }
     cases

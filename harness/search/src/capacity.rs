@@ -1,7 +1,9 @@
 //! How many clusters run at once. A starved node misses its time-outs, so another run is admitted
 //! only while the machine has CPU time and memory to spare.
 
+use super::scheduler::Scheduler;
 use super::workers::Workers;
+use crate::run::executor::Cost;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -10,12 +12,6 @@ const RUNS_PER_CORE_MAX: usize = 12;
 
 /// The share of CPU time up to which runs are admitted.
 const BUSY_MAX: f64 = 0.7;
-
-/// Repetitions are about half as long as cases.
-const REPETITIONS_IN_A_ROW_MAX: usize = 4;
-
-/// For so long after a repetition has begun, more are expected.
-const ROUND: Duration = Duration::from_secs(20);
 
 const FREE_MEMORY_KIB_MIN: u64 = 1 << 20;
 
@@ -33,14 +29,14 @@ pub struct Capacity {
 struct State {
     /// A number of runs that is admitted whatever the load.
     fixed: Option<usize>,
-    cases: usize,
-    repetitions: usize,
-    waiting_repetitions: usize,
-    waiting_cases: usize,
-    repetitions_in_a_row: usize,
+    running: usize,
+    /// By purpose, the threads that wait for a slot.
+    waiting: [usize; 2],
+    /// It decides between the purposes while both wait.
+    scheduler: Scheduler,
     are_cases_suspended: bool,
-    /// When the last repetition began.
-    repeated: Instant,
+    /// Of all runs that have ended.
+    cost: Cost,
     peak: usize,
     sampled: Instant,
     /// Idle and total clock ticks at that time.
@@ -49,7 +45,7 @@ struct State {
     busy: Option<f64>,
 }
 
-/// What a run is for. Repetitions of a finding come before new cases.
+/// What a run is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Purpose {
@@ -57,21 +53,33 @@ pub enum Purpose {
     Repetition,
 }
 
+impl Purpose {
+    /// Its account and its share. The search keeps a part, so that one finding cannot hide others.
+    fn account(self) -> (&'static str, u64, Self) {
+        match self {
+            Self::Case => ("search", 1, self),
+            Self::Repetition => ("minimization", 3, self),
+        }
+    }
+}
+
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
+}
+
 /// The right to one run, until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Slot<'a>(&'a Capacity, Purpose);
+pub(crate) struct Slot<'a>(&'a Capacity);
 
 impl Capacity {
     pub fn new(fixed: Option<usize>) -> Self {
         let state = Mutex::new(State {
             fixed,
-            cases: 0,
-            repetitions: 0,
-            waiting_repetitions: 0,
-            waiting_cases: 0,
-            repetitions_in_a_row: 0,
+            running: 0,
+            waiting: [0; 2],
+            scheduler: Scheduler::default(),
             are_cases_suspended: false,
-            repeated: Instant::now(),
+            cost: Cost::default(),
             peak: 0,
             sampled: Instant::now(),
             ticks: cpu_ticks().unwrap_or_default(),
@@ -95,8 +103,18 @@ impl Capacity {
 
     /// The most runs that it may admit at once.
     pub fn limit(&self) -> usize {
-        let cores = || std::thread::available_parallelism().map_or(1, usize::from);
         self.state().fixed.unwrap_or_else(|| RUNS_PER_CORE_MAX * cores())
+    }
+
+    /// Counts a run that has ended, and returns its cost in microseconds of CPU time. A run that
+    /// only waits, or whose nodes are elsewhere, costs the part of the machine that its slot holds.
+    pub(super) fn charge(&self, purpose: Purpose, cost: Cost) -> u64 {
+        let slot_us = 1000 * cost.wall_ms * cores() as u64 / self.limit() as u64;
+        let cost_us = slot_us.max(1000 * (cost.own_cpu_ms + cost.children_cpu_ms));
+        let mut state = self.state();
+        state.cost += cost;
+        state.scheduler.charge(purpose.account().0, cost_us);
+        cost_us
     }
 
     /// The most runs that went on at once.
@@ -106,75 +124,45 @@ impl Capacity {
 
     /// Waits for a slot; nothing if `stop` came first.
     pub(crate) fn acquire(&self, purpose: Purpose, stop: &dyn Fn() -> bool) -> Option<Slot<'_>> {
-        *self.state().waiting(purpose) += 1;
+        self.state().waiting[purpose as usize] += 1;
         let slot = loop {
             if stop() {
                 break None;
             }
             if self.state().admit(purpose) {
-                break Some(Slot(self, purpose));
+                break Some(Slot(self));
             }
             std::thread::sleep(Duration::from_millis(10));
         };
-        *self.state().waiting(purpose) -= 1;
+        self.state().waiting[purpose as usize] -= 1;
         slot
     }
 }
 
 impl State {
-    fn count(&mut self, purpose: Purpose) -> &mut usize {
-        match purpose {
-            Purpose::Case => &mut self.cases,
-            Purpose::Repetition => &mut self.repetitions,
-        }
-    }
-
-    fn waiting(&mut self, purpose: Purpose) -> &mut usize {
-        match purpose {
-            Purpose::Case => &mut self.waiting_cases,
-            Purpose::Repetition => &mut self.waiting_repetitions,
-        }
-    }
-
     fn admit(&mut self, purpose: Purpose) -> bool {
-        let running = self.cases + self.repetitions;
-        // The search keeps a third of the runs, so that one finding cannot hide the others.
-        // Where fewer than three go on at once, it takes turns instead.
-        let is_search_due =
-            self.cases == 0 && self.repetitions_in_a_row >= REPETITIONS_IN_A_ROW_MAX;
-        // Cases that fill the gaps between rounds of repetitions would delay the next round.
-        let is_between_rounds = self.fixed.is_none()
-            && self.repetitions > 0
-            && self.cases >= (self.peak / 3).max(1)
-            && self.repeated.elapsed() < ROUND;
-        let yields = match purpose {
-            _ if self.are_cases_suspended => purpose == Purpose::Case,
-            Purpose::Case => {
-                self.waiting_repetitions > 0 && 3 * (self.cases + 1) > running + 1 && !is_search_due
-                    || is_between_rounds
-            }
-            Purpose::Repetition => self.waiting_cases > 0 && is_search_due,
-        };
-        let is_admitted = !yields
-            && self.fixed.map_or_else(|| running == 0 || self.has_room(running), |it| running < it);
-        *self.count(purpose) += usize::from(is_admitted);
-        if is_admitted {
-            let is_repetition = purpose == Purpose::Repetition;
-            if is_repetition {
-                self.repeated = Instant::now();
-            }
-            self.repetitions_in_a_row =
-                if is_repetition { self.repetitions_in_a_row + 1 } else { 0 };
+        let (running, is_contested) =
+            (self.running, !self.waiting.contains(&0) && !self.are_cases_suspended);
+        let accounts = [Purpose::Repetition, Purpose::Case].map(Purpose::account);
+        if self.are_cases_suspended && purpose == Purpose::Case
+            || is_contested && self.scheduler.most_due_first(accounts)[0] != purpose
+            || !self.fixed.map_or_else(|| running == 0 || self.has_room(running), |it| running < it)
+        {
+            return false;
         }
-        self.peak = self.peak.max(self.cases + self.repetitions);
-        is_admitted
+        if is_contested {
+            self.scheduler.take_turn(purpose.account().0, true);
+        }
+        self.running += 1;
+        self.peak = self.peak.max(self.running);
+        true
     }
 
     fn has_room(&mut self, running: usize) -> bool {
         if self.sampled.elapsed() < SAMPLE_EVERY {
             return false;
         }
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let cores = cores();
         let Some(ticks) = cpu_ticks() else { return running < cores };
         let (idle, total) =
             (ticks.0.saturating_sub(self.ticks.0), ticks.1.saturating_sub(self.ticks.1));
@@ -183,7 +171,11 @@ impl State {
         let busy = self.busy.map_or(sample, |busy| busy + (sample - busy) / 3.0);
         self.busy = Some(busy);
         (self.sampled, self.ticks) = (Instant::now(), ticks);
+        // Clusters that are still starting or electing use little CPU time now, and much later.
+        let Cost { wall_ms, own_cpu_ms, children_cpu_ms, .. } = self.cost;
+        let cores_per_run = (own_cpu_ms + children_cpu_ms) as f64 / wall_ms.max(1) as f64;
         running < RUNS_PER_CORE_MAX * cores
+            && running as f64 * cores_per_run < BUSY_MAX * cores as f64
             && busy.max(sample) < BUSY_MAX
             && free_memory_kib().is_none_or(|free| free > FREE_MEMORY_KIB_MIN)
     }
@@ -191,7 +183,7 @@ impl State {
 
 impl Drop for Slot<'_> {
     fn drop(&mut self) {
-        *self.0.state().count(self.1) -= 1;
+        self.0.state().running -= 1;
     }
 }
 
@@ -209,34 +201,23 @@ fn free_memory_kib() -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Capacity, Purpose};
+    use super::{Capacity, Cost, Purpose};
 
     #[test]
-    fn repetitions_come_first_but_leave_a_third_to_the_search() {
-        let capacity = Capacity::new(Some(3));
-        let mut state = capacity.state();
-        state.waiting_repetitions = 1;
-        let order = [
-            Purpose::Case,
-            Purpose::Repetition,
-            Purpose::Repetition,
-            Purpose::Case,
-            Purpose::Repetition,
-        ];
-        assert_eq!(order.map(|purpose| state.admit(purpose)), [false, true, true, true, false]);
-    }
-
-    #[test]
-    fn with_one_run_at_a_time_the_search_still_gets_turns() {
-        let capacity = Capacity::new(Some(1));
-        let mut state = capacity.state();
-        (state.waiting_repetitions, state.waiting_cases) = (1, 1);
-        let mut cases = 0;
-        for _ in 0..10 {
-            assert!(state.admit(Purpose::Repetition) || state.admit(Purpose::Case));
-            cases += std::mem::take(&mut state.cases);
-            state.repetitions = 0;
+    fn minimization_gets_three_quarters_of_the_time_however_long_its_runs_are() {
+        for (case_ms, expected_cases) in [(1000, 25), (3000, 10)] {
+            let (capacity, mut cases) = (Capacity::new(Some(1)), 0_u64);
+            capacity.state().waiting = [1, 1];
+            for _ in 0..100 {
+                let is_case = capacity.state().admit(Purpose::Case);
+                assert_ne!(is_case, capacity.state().admit(Purpose::Repetition));
+                let (purpose, wall_ms) =
+                    if is_case { (Purpose::Case, case_ms) } else { (Purpose::Repetition, 1000) };
+                capacity.charge(purpose, Cost { wall_ms, ..Cost::default() });
+                capacity.state().running = 0;
+                cases += u64::from(is_case);
+            }
+            assert!(cases.abs_diff(expected_cases) <= 1, "{cases}");
         }
-        assert_eq!(cases, 2);
     }
 }

@@ -4,9 +4,9 @@
 //! Each shard writes one file of each and reads all. So shards need no lock, and the directories of
 //! a CI matrix can simply be copied together.
 
+use super::corpus::Corpus;
 use super::finding_record::{FindingRecord, join_records};
 use super::journal::Journal;
-use super::strategies::guided::corpus::Corpus;
 use super::subject::Subject;
 use crate::exit::Failure;
 use crate::terminal::screen::{harmless, harmless_sentence};
@@ -15,7 +15,8 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-const FORMAT: u32 = 1;
+/// Format 1 differs only in the entries of a corpus, which are migrated as they are read.
+const FORMAT: u32 = 2;
 const SUFFIX: &str = ".corpus.json";
 const RECORD_SUFFIX: &str = ".findings.json";
 
@@ -59,7 +60,7 @@ enum SkipReason {
     Damaged(#[from] serde_json::Error),
     #[error("it exceeds the limits of a corpus")]
     TooLarge,
-    #[error("it has format {0}, and this version reads {FORMAT}")]
+    #[error("it has format {0}, and this version reads up to {FORMAT}")]
     OtherFormat(u32),
     #[error("it belongs to another system, {0}")]
     OtherSystem(String),
@@ -135,7 +136,7 @@ impl CorpusDirectory {
         }
         let text = text.trim_start_matches('\u{feff}');
         let header: Header = serde_json::from_slice(text.as_bytes())?;
-        if header.format != FORMAT {
+        if !(1..=FORMAT).contains(&header.format) {
             return Err(SkipReason::OtherFormat(header.format));
         } else if header.system != self.system {
             return Err(SkipReason::OtherSystem(harmless(&header.system)));

@@ -1,28 +1,27 @@
 //! The events that a hunt has seen, and how often each action was tried at them. Pure.
 
-use crate::verdict::injected::{TimedStep, split_survivors};
+use crate::verdict::injected::TimedStep;
+use nemesis::scenario::step::{Action, EventStep};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use targets::events::{Event, EventCount};
 
 /// So many events are kept. Log lines get only half of them, since they vary most.
 const EVENTS_MAX: usize = 2000;
-
-/// A node that is away so long may have to catch up in another way, such as from a snapshot.
-pub(super) const LONG_OUTAGE_MS: u64 = 15_000;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct Coverage {
     /// By the event as a step names it.
     pub(crate) events: BTreeMap<String, EventStats>,
-    /// How often each fault without an event was drawn, by its step.
+    /// How often each fault was drawn by its name.
     pub(crate) drawn_faults: BTreeMap<String, u64>,
     pub cases: u64,
     /// The main phases of those cases together.
     pub(crate) watched_ms: u64,
-    /// Their faults, of which most restart a node.
-    faults: u64,
+    /// The values of `--faults` that have had a plan of their own.
+    #[serde(default)]
+    pub(crate) planned_values: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -31,8 +30,6 @@ pub(crate) struct EventStats {
     pub(crate) while_starting: bool,
     pub(crate) times: u64,
     bursts: u64,
-    /// Whether every case in which it was seen had a long outage.
-    pub(crate) needs_long_outage: bool,
     /// The cases in which it was seen, and how many came before the first.
     pub(crate) cases: u64,
     pub(crate) first_case: u64,
@@ -54,7 +51,6 @@ impl EventStats {
 impl Coverage {
     /// Counts what a case has seen and injected.
     pub(crate) fn add(&mut self, seen: &[EventCount], steps: &[TimedStep], main_ms: u64) {
-        let has_long_outage = steps.iter().any(|step| step.length_ms >= Some(LONG_OUTAGE_MS));
         for EventCount { event, while_starting, times, bursts, .. } in seen {
             let name = event.in_step(*while_starting);
             let events_max = if event.is_of_file() { EVENTS_MAX } else { EVENTS_MAX / 2 };
@@ -66,7 +62,6 @@ impl Coverage {
                 while_starting: *while_starting,
                 times: 0,
                 bursts: 0,
-                needs_long_outage: true,
                 cases: 0,
                 first_case: self.cases,
                 armed: BTreeMap::new(),
@@ -74,15 +69,12 @@ impl Coverage {
             });
             (stats.times, stats.cases) = (stats.times + times, stats.cases + 1);
             stats.bursts += bursts;
-            stats.needs_long_outage &= has_long_outage;
         }
-        for trigger in steps.iter().filter_map(|step| step.trigger.as_ref()) {
-            let name = trigger.event.in_step(trigger.while_starting);
-            if let Some(stats) = self.events.get_mut(&name) {
-                *stats.fired.entry(split_survivors(&trigger.action).0.to_owned()).or_default() += 1;
+        for step in steps.iter().filter_map(|step| step.kind.event_step()) {
+            if let Some(stats) = self.events.get_mut(&step.event.in_step(step.while_starting)) {
+                *stats.fired.entry(action_label(&step.action, step.hits_all)).or_default() += 1;
             }
         }
-        self.faults += steps.len() as u64;
         (self.cases, self.watched_ms) = (self.cases + 1, self.watched_ms + main_ms);
     }
 
@@ -93,9 +85,10 @@ impl Coverage {
         Some(self.watched_ms / stats.bursts.max(1)).filter(|ms| comes_by_itself && *ms <= 1000)
     }
 
-    /// Whether one start of a node seems to have this event several times.
-    pub(crate) fn repeats_in_startup(&self, stats: &EventStats) -> bool {
-        2 * stats.times > 3 * self.faults
+    pub(crate) fn count_armed(&mut self, step: &EventStep) {
+        if let Some(stats) = self.events.get_mut(&step.event.in_step(step.while_starting)) {
+            *stats.armed.entry(action_label(&step.action, step.hits_all)).or_default() += 1;
+        }
     }
 
     /// Adds the coverage of another shard, which ran at the same time.
@@ -107,7 +100,6 @@ impl Coverage {
             };
             (ours.times, ours.cases) = (ours.times + theirs.times, ours.cases + theirs.cases);
             ours.bursts += theirs.bursts;
-            ours.needs_long_outage &= theirs.needs_long_outage;
             ours.first_case = ours.first_case.min(theirs.first_case);
             add_counts(&mut ours.armed, theirs.armed);
             add_counts(&mut ours.fired, theirs.fired);
@@ -115,6 +107,11 @@ impl Coverage {
         (self.cases, self.watched_ms) =
             (self.cases + other.cases, self.watched_ms + other.watched_ms);
     }
+}
+
+/// How the counts of an event name an action.
+pub(crate) fn action_label(action: &Action, hits_all: bool) -> String {
+    format!("{}{}", action.verb(), if hits_all { " all" } else { "" })
 }
 
 pub(super) fn add_counts<K: Ord, V: Default + std::ops::AddAssign>(

@@ -72,6 +72,9 @@ pub struct Finding {
     pub index: u64,
     pub seed: u64,
     pub words: Vec<String>,
+    /// The row of the grammar that the case was drawn from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub row: Option<String>,
     /// The first check that failed in that case, its claim, and the size of its evidence.
     pub checker: String,
     pub claim: String,
@@ -114,7 +117,7 @@ impl Finding {
         let case = &observed.case;
         let mut new = Self::of_outcome(&observed.tried.outcome, case.target.name)?;
         (new.seed, new.words, new.faults) = (case.seed.0, case.portable_words(), case.plan.len());
-        new.replays = observed.replays();
+        (new.replays, new.row) = (observed.replays(), observed.row.map(String::from));
         if observed.run.is_some() {
             new.improve(&observed.recipe(), Some(observed), Rate::default(), directory);
         } else if let Some((symptom, sentence)) = observed.violation.clone() {

@@ -9,7 +9,6 @@ use super::journal::Journal;
 use super::known::{KnownFinding, KnownStatus, Listed};
 use super::symptom::{Cause, Symptom, rarest};
 use checkers::sorting::SharedSort;
-use std::collections::BTreeSet;
 
 /// So many failing cases of a kind wait to be minimized, and so many new findings have a run.
 /// Further cases are counted with a new finding, which bounds the disk space.
@@ -21,9 +20,6 @@ const CASES_MAX: usize = 1000;
 
 /// So few faults are taken for a finding's causes before it is minimized.
 const EARLY_CAUSES_MAX: usize = 3;
-
-/// For so long after it was found, the search aims at a crash that rarely reproduces.
-const PURSUIT_MS: u64 = 8 * 60_000;
 
 impl Journal {
     /// Adds a failing case or the finding of another shard. Returns it if it is a duplicate.
@@ -151,27 +147,11 @@ impl Journal {
         entries.map(KnownFinding::causes).chain(findings.map(|it| it.causes.clone())).collect()
     }
 
-    /// Whether the search should bring a finding about again, since its case was a lucky one.
-    fn is_pursued(&self, finding: &Finding) -> bool {
-        finding.wants_another_case()
-            && self.wall_ms < finding.found_after_ms + PURSUIT_MS
-            && !self.new_findings().any(|it| it.is_pending() && finding.may_explain(it))
-    }
-
-    /// The events at which such findings had faults, by their names in the coverage.
-    pub(crate) fn pursued_events(&self) -> BTreeSet<String> {
-        let causes = self.new_findings().filter(|it| self.is_pursued(it)).flat_map(|it| &it.causes);
-        causes
-            .flat_map(|it| &it.event)
-            .map(|(event, is_starting)| event.in_step(*is_starting))
-            .collect()
-    }
-
     /// For the case with this position, one cause of each finding, without which it should not come
     /// again.
     pub(crate) fn known_causes(&self, position: u64) -> Vec<Cause> {
         let found = self.new_findings().filter(|it| match it.is_minimized {
-            true => (it.rate.failed > 0 || it.replays) && !self.is_pursued(it),
+            true => (it.rate.failed > 0 || it.replays) && !it.wants_another_case(),
             false => it.causes.len() <= EARLY_CAUSES_MAX,
         });
         // The cause of a bug that seems fixed has to be tested again.

@@ -178,16 +178,16 @@ fn a_hunt_does_not_pass_if_a_membership_change_was_given_up() {
 }
 
 #[test]
-fn a_crash_that_rarely_reproduces_is_pursued_until_a_better_case_replaces_it() {
+fn a_crash_that_rarely_reproduces_is_not_avoided_until_a_better_case_replaces_it() {
     let mut lucky =
         Finding { rate: Rate { failed: 1, runs: 10 }, ..minimized("crashes: a", &["kill"]) };
     lucky.causes[0].event = Some((targets::events::Event::Transfer, true));
     let mut journal = hunt(&[]);
     journal.add(lucky);
     for (failed, best) in [(0, 1), (8, 8)] {
-        assert_eq!((journal.pursued_events().len(), journal.known_causes(0).len()), (1, 0));
+        assert_eq!(journal.known_causes(0), []);
         assert!(journal.add(failing("crashes: a", &["kill", "pause"])).is_none());
-        assert_eq!((journal.distinct().len(), journal.pursued_events().len()), (1, 0));
+        assert_eq!(journal.distinct().len(), 1);
         (journal.findings[1].is_minimized, journal.findings[1].rate) =
             (true, Rate { failed, runs: 10 });
         assert_eq!((journal.regroup().len(), journal.findings[0].rate.failed), (1, best));

@@ -201,6 +201,7 @@ impl Journal {
             *self.reason_codes.entry(Reason::DiskLimit).or_default() += 1;
         }
         self.scope.add(observed);
+        self.knowledge.rows.count_case(observed);
         self.origin.extend(observed.build.clone().map(|it| (origin::BUILD.to_owned(), it)));
         let known = self.tally.reasons.clone();
         self.tally.add(&observed.tried);
@@ -272,6 +273,7 @@ impl Journal {
             self.add_warning(other.warning_codes.get(text).copied().unwrap_or(Reason::Other), text);
         }
         self.knowledge.coverage.merge(other.knowledge.coverage);
+        add_counts(&mut self.knowledge.rows.0, other.knowledge.rows.0);
         self.knowledge.corpus.merge(other.knowledge.corpus);
         self.knowledge.crash_states.counts += other.knowledge.crash_states.counts;
         self.knowledge.crash_states.model = other.knowledge.crash_states.model;

@@ -1,6 +1,5 @@
 //! What a search learns from one run.
 
-use super::features::{self, Feature};
 use super::recipe::Recipe;
 use super::symptom::{Symptom, Violation};
 use crate::backends::Site;
@@ -24,7 +23,7 @@ use checkers::verdict::Judgement;
 use checkers::verdict::Verdict;
 use reports::Warnings;
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// What a run has shown. Its directory is removed with it, unless it is kept.
@@ -48,8 +47,10 @@ pub struct Observation {
     /// Which faults had no effect, if others had.
     pub(super) missed_faults: Option<String>,
     pub events: EventsFile,
-    /// Empty unless events were watched.
-    pub(super) features: BTreeSet<Feature>,
+    /// The row of the grammar that its case was drawn from.
+    pub(super) row: Option<&'static str>,
+    /// What the scheduler charges for it, in CPU time.
+    pub(super) cost_us: u64,
     /// Of the acknowledged operations, if events were watched.
     pub(super) slowest_operation_ms: Option<u64>,
     pub(crate) crash_states: CrashStatesFile,
@@ -87,7 +88,8 @@ impl Observation {
             steps: Vec::new(),
             missed_faults: None,
             events: EventsFile::default(),
-            features: BTreeSet::new(),
+            row: None,
+            cost_us: 0,
             main_start_ns: 0,
             slowest_operation_ms: None,
             crash_states: CrashStatesFile::default(),
@@ -118,12 +120,13 @@ impl Observation {
             let history = simulated.recorded.history;
             let watched = hub.get().map(|hub| {
                 let events = EventsFile::new(&Warnings::default(), &Site::simulated(), Some(hub));
-                (timed_steps(&history, &case.plan, &case.node_names()), events)
+                (timed_steps(&history, &case.plan, &case.roster()), events)
             });
             let mut observed = Self::new(case, None, history, checked.judgements);
             (observed.steps, observed.events) = watched.unwrap_or_default();
-            observed.features.extend(features::of_events(&observed.events));
             observed.tried.simulated_ns = simulated.simulated_ns;
+            // An estimate, since a measured time would keep a seed from repeating its hunt.
+            observed.cost_us = 5 * observed.tried.events + simulated.simulated_ns / 2_000_000;
             observed.tried.places = simulated.places;
             observed
         }))
@@ -137,12 +140,11 @@ impl Observation {
             Failure::Nothing(format!("{} has no verdict: tribunal check {0}", run.name()))
         })?;
         let history = history_file::load(&run.history()?, ReadAs::default())?.reading.history;
-        let steps = timed_steps(&history, &case.plan, &case.node_names());
+        let steps = timed_steps(&history, &case.plan, &case.roster());
         let (events, warnings) = (events::read(&run), crate::run::trial::warnings::read(&run));
         let crash_states = CrashStatesFile::read(&run).unwrap_or_default();
         let mut observed = Self::new(case, Some(run), history, judgements);
         (observed.steps, observed.events) = (steps, events);
-        observed.features.extend(features::of_events(&observed.events));
         (observed.warnings, observed.crash_states) = (warnings, crash_states);
         observed.build = record
             .facts
@@ -173,7 +175,6 @@ impl Observation {
         observed.has_retried =
             (!observed.case.retry_limits().is_empty()).then(|| Attempt::has_retry(&history));
         if observed.case.spec.events {
-            observed.features = features::of_history(&history);
             observed.slowest_operation_ms = slowest_operation_ms(&history);
         }
         let is_invalid = judgements.iter().any(|it| matches!(it.verdict, Verdict::Invalid { .. }));

@@ -1,5 +1,6 @@
 //! What calibration finds out about a system, and the faults that follow from it. Pure.
 
+use super::coverage::action_label;
 use crate::backends::not_injected;
 use crate::case::TestCase;
 use crate::exit::Failure;
@@ -7,10 +8,10 @@ use crate::run::trial::events::EventsFile;
 use nemesis::fault::Need;
 pub(crate) use nemesis::registry::DEFAULT as DEFAULT_FAULTS;
 use nemesis::registry::{self, FaultSelection, FaultType, Feature, Hunted, VERBS, Verb};
+use nemesis::scenario::step::Action;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use targets::events::Event;
-use targets::seed::Stream;
 
 /// No election is assumed to be quicker.
 const FAILOVER_MS_MIN: u64 = 500;
@@ -19,9 +20,6 @@ const FAILOVER_MS_MIN: u64 = 500;
 const ELECTION_MS_MIN: u64 = 300;
 
 const WARM_UP_MS: u64 = 1000;
-
-/// Calibration waits so long for a new leader.
-pub(super) const FAILOVER_MS_MAX: u64 = 45_000;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[doc(hidden)]
@@ -217,27 +215,6 @@ impl Profile {
         Some(self.allows(widest) && !self.selection.excludes("kill-majority"))
     }
 
-    /// The steps of the run that measures failover; nothing if no fault can cause one.
-    pub(crate) fn failover_steps(&self) -> Option<String> {
-        let verb = self.verbs().find(|verb| self.allows_step(verb.on_leader));
-        let verb = verb.filter(|_| self.has_leader && self.victims > 1)?.word;
-        Some(format!(
-            "wait {}ms; {verb} the leader; wait for a new leader within {FAILOVER_MS_MAX}ms; \
-             heal; wait 2s; end",
-            self.warm_up_ms
-        ))
-    }
-
-    /// The same for start-up.
-    pub(crate) fn startup_steps(&self) -> Option<String> {
-        // Without a known leader, only a restart of all nodes is sure to cause an election.
-        let all = !self.has_leader && self.allows_on_all(&Verb::KILL);
-        let (victim, rest_s) = if all { ("all", 6) } else { ("any", 2) };
-        (all || self.allows_step(Verb::KILL.on_one)).then(|| {
-            format!("wait {}ms; kill {victim}; heal; wait {rest_s}s; end", self.warm_up_ms)
-        })
-    }
-
     pub(crate) fn set_failover_ms(&mut self, measured_ms: u64) {
         self.failover_ms = measured_ms.max(FAILOVER_MS_MIN);
         self.election_ms = Some(measured_ms);
@@ -245,12 +222,6 @@ impl Profile {
 
     pub(super) fn measured_failover_ms(&self) -> u64 {
         self.election_ms.unwrap_or(self.failover_ms).max(ELECTION_MS_MIN)
-    }
-
-    /// A random `--value-size`; nothing if the system accepts no padded values.
-    pub(super) fn draw_value_sizes(&self, stream: &mut Stream) -> Option<(u32, u32)> {
-        let largest = stream.spread(256, self.value_bytes_max?.into()) as u32;
-        Some((largest / 16, largest))
     }
 
     /// How long the system takes to acknowledge its first write.
@@ -263,34 +234,55 @@ impl Profile {
         VERBS.iter().filter(|it| !it.needs_file_event && (self.victims > 1 || **it != Verb::PAUSE))
     }
 
-    fn allows_on_all(&self, verb: &Verb) -> bool {
-        self.victims > 1 && verb.on_all.is_some_and(|fault| self.allows(fault))
-    }
-
-    /// What steps can do to every node at once.
-    pub(super) fn actions_on_all(&self) -> impl Iterator<Item = String> {
-        self.verbs().filter(|it| self.allows_on_all(it)).map(|it| format!("{} all", it.word))
-    }
-
-    /// What can be done at an event.
-    pub(crate) fn actions_at(&self, event: &Event, while_starting: bool) -> Vec<String> {
-        // A simulated system may report elections, although steps cannot refer to its leader.
-        if *event == Event::Election && !self.has_leader {
-            return Vec::new();
-        }
-
-        let fault =
-            |verb: &Verb| if *event == Event::Election { verb.on_leader } else { verb.on_one };
+    /// Whether an action makes sense at an event.
+    pub(crate) fn supports_at(
+        &self,
+        event: &Event,
+        while_starting: bool,
+        action: &Action,
+        hits_all: bool,
+    ) -> bool {
         // A node that is not ready has no traffic to lose.
-        let verbs = self
-            .verbs()
-            .filter(|it| self.allows_step(fault(it)) && (it.crashes || !while_starting));
-        let verbs =
-            verbs.map(|it| if *it == Verb::PAUSE && event.is_of_file() { &Verb::HOLD } else { it });
-        let mut actions: Vec<String> = verbs.map(|verb| verb.word.to_owned()).collect();
-        actions.extend(self.actions_on_all().filter(|_| !while_starting));
-        let may_fail = event.can_fail() && self.allows(Verb::FAIL.on_one);
-        actions.extend(may_fail.then(|| Verb::FAIL.word.to_owned()));
-        actions
+        let suits_phase =
+            !while_starting || !hits_all && action.as_verb().is_some_and(|it| it.crashes);
+        // A simulated system may report elections, although steps cannot refer to its leader.
+        suits_phase
+            && (*event != Event::Election || self.has_leader)
+            && match action {
+                Action::Hold => event.is_of_file(),
+                Action::FailOperation => event.can_fail(),
+                _ => true,
+            }
+    }
+
+    /// The basic actions that a hunt can try at an event, as its coverage names them.
+    pub(crate) fn actions_at(&self, event: &Event, while_starting: bool) -> Vec<String> {
+        let pause = if event.is_of_file() { Action::Hold } else { Action::Pause };
+        let mut labels = Vec::new();
+        for action in [
+            Action::Kill,
+            Action::Isolate(None),
+            pause,
+            Action::PowerOff(None),
+            Action::FailOperation,
+        ] {
+            let Some(verb) = action.as_verb() else { continue };
+            let on_one = if *verb == Verb::FAIL {
+                self.allows(verb.on_one)
+            } else {
+                self.allows_step(verb.on_one)
+            };
+            let on_all = verb.on_all.is_some_and(|it| self.allows(it));
+            for (hits_all, is_allowed) in [(false, on_one), (true, on_all)] {
+                let has_nodes = self.victims > 1 || verb.crashes && !hits_all;
+                if is_allowed
+                    && has_nodes
+                    && self.supports_at(event, while_starting, &action, hits_all)
+                {
+                    labels.push(action_label(&action, hits_all));
+                }
+            }
+        }
+        labels
     }
 }

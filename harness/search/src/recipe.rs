@@ -1,11 +1,14 @@
 //! A failing run as a scenario that can be made smaller, or more likely to fail. Pure.
 
 use super::admission::Admission;
-use super::relative_targets::relative_words;
+use super::relative_targets::with_relative_target;
 use crate::case::{CaseDraft, TestCase};
 use crate::config::values::StopOn;
 use crate::exit::Failure;
-use crate::verdict::injected::{TimedStep, seconds};
+use crate::verdict::injected::TimedStep;
+use checkers::sorting::SharedSort;
+use nemesis::scenario::step::{Action, Relative, StepKind, Target};
+use nemesis::scenario::{Roster, Scenario};
 use std::time::Duration;
 
 /// In a compact scenario, the longest wait before a fault. Clients also go on so long at the end.
@@ -14,10 +17,8 @@ const REST_MS: u64 = 1000;
 /// `--time` leaves so much for nodes to return, since `end` stops the run earlier.
 const SPARE_MS: u64 = 60_000;
 
-const RATE_MAX: u32 = 3000;
-
-/// The least rate of a steady load that replaces bursts.
-const STEADY_RATE_MIN: u32 = 200;
+/// Each further try of a simulated run is so much later: a prime, to fall between periodic events.
+const SHIFT_MS: u64 = 37;
 
 #[derive(Clone, Debug)]
 #[doc(hidden)]
@@ -40,8 +41,9 @@ pub struct Recipe {
     pub(crate) shift_ms: u64,
     /// Whether the later steps are taken even if an event does not come.
     pub(crate) skips_missing_events: bool,
-    /// The names of all nodes, if steps refer to them by their relations instead.
-    pub(crate) equal_nodes: Option<Vec<String>>,
+    /// Whether steps refer to nodes by their relations, and not by their names.
+    pub(crate) is_relative: bool,
+    pub(crate) roster: Roster,
 }
 
 impl Recipe {
@@ -62,7 +64,7 @@ impl Recipe {
         Self {
             options,
             admission: Admission::default(),
-            steps: steps.to_vec(),
+            steps: with_overlapping_holds(steps),
             rounds: 1,
             is_compact: false,
             ends_at_once: false,
@@ -70,7 +72,8 @@ impl Recipe {
             warm_up_ms: 0,
             shift_ms: 0,
             skips_missing_events: false,
-            equal_nodes: is_relative.then(|| case.node_names()),
+            is_relative,
+            roster,
         }
     }
 
@@ -87,33 +90,34 @@ impl Recipe {
         self.steps.len() * self.rounds
     }
 
-    /// Replaces bursts by a steady load, and says whether it had bursts.
-    pub(crate) fn use_steady_load(&mut self) -> bool {
-        let spec = &mut self.options.spec;
-        if spec.idle_rate.is_some() {
-            spec.rate = spec.rate.map(|rate| rate.max(STEADY_RATE_MIN));
-        }
-        spec.idle_rate.take().is_some()
+    /// The order in which shrinking proceeds: a simpler recipe has a smaller key.
+    pub(crate) fn complexity(&self) -> impl Ord + use<> {
+        let events = self.steps.iter().filter_map(|it| it.kind.event_step()).count();
+        let length_ms: u64 = self.steps.iter().filter_map(|it| it.kind.length_ms()).sum();
+        (self.steps.len(), events, !self.is_compact, length_ms, !self.ends_at_once)
     }
 
-    /// The same with longer faults under more load.
-    pub(crate) fn stronger(mut self) -> Self {
-        let args = &mut self.options.spec;
-        args.clients = args.clients.max(10);
-        args.idle_rate = None;
-        args.rate = args.rate.map(|rate| rate.max(RATE_MAX.min(rate.saturating_mul(3))));
-        for step in &mut self.steps {
-            step.length_ms = step.length_ms.map(|ms| 2 * ms);
-            if let Some(trigger) = step.trigger.as_mut().filter(|it| it.event.is_of_file()) {
-                trigger.hold_ms = (2 * trigger.hold_ms).max(50);
-            }
-        }
+    pub(crate) fn with_steps(&self, steps: &[TimedStep]) -> Self {
+        Self { steps: steps.to_vec(), ..self.clone() }
+    }
+
+    /// The recipe in the try of this number. A simulated one would otherwise be the same each time.
+    pub(crate) fn in_try(&self, number: usize) -> Self {
+        let later_ms = if self.is_simulated() { number as u64 * SHIFT_MS } else { 0 };
+        Self { shift_ms: self.shift_ms + later_ms, ..self.clone() }
+    }
+
+    /// The same under a steady and heavier load, which depends less on timing.
+    pub(crate) fn with_more_load(mut self) -> Self {
+        let spec = &mut self.options.spec;
+        (spec.clients, spec.idle_rate) = (spec.clients.max(10), None);
+        spec.rate = spec.rate.map(|rate| rate.saturating_mul(2).clamp(200, 2000).max(rate));
         self
     }
 
     /// The lines of its scenario.
     pub(crate) fn lines(&self) -> Vec<String> {
-        self.script().lines
+        self.script().steps.iter().map(|it| it.print(&self.roster)).collect()
     }
 
     /// For a step at start-up, the step after which it is armed, before its node starts. That
@@ -129,39 +133,41 @@ impl Recipe {
         }
     }
 
-    fn text_of(&self, position: usize) -> String {
-        let (mut step, earlier) = (self.steps[position].clone(), &self.steps[..position]);
-        if let Some(words) =
-            self.equal_nodes.as_ref().and_then(|it| relative_words(&step, earlier, it))
-        {
-            step.words.0 = words;
-        }
-        // It may now follow another fault than the one that it referred to.
-        let previous = self
-            .armed_after(position)
-            .or_else(|| earlier.iter().rposition(|it| !it.is_at_startup()));
-        if let Some(trigger) = &mut step.trigger
-            && previous.is_none_or(|at| earlier[at].victims.is_disjoint(&step.victims))
-        {
-            trigger.when = trigger.when.replace(" on the same nodes", "");
-        }
-
-        let within = format!(" within {}", seconds(step.within_ms()));
-        match step.text() {
-            text if step.is_at_startup() => format!("meanwhile {}", text.replace(&within, "")),
-            text if self.skips_missing_events => {
-                text.replace(&within, &format!("{within} or skip"))
+    /// The step of this position, adapted to the steps that are left before it.
+    fn step_at(&self, position: usize) -> StepKind {
+        let (step, earlier) = (&self.steps[position], &self.steps[..position]);
+        let relative =
+            self.is_relative.then(|| with_relative_target(step, earlier, &self.roster)).flatten();
+        let mut kind = relative
+            .filter(|it| self.admission.permits(it, &self.roster))
+            .unwrap_or_else(|| step.kind.clone());
+        if let StepKind::AtEvent(at_event) = &mut kind {
+            // It may now follow another fault than the one that it referred to.
+            let previous = self
+                .armed_after(position)
+                .or_else(|| earlier.iter().rposition(|it| !it.is_at_startup()));
+            if at_event.target == Target::Relative(Relative::Same)
+                && previous.is_none_or(|at| earlier[at].victims.is_disjoint(&step.victims))
+            {
+                at_event.target = Target::OneOf(self.roster.victims());
             }
-            text => text,
+            at_event.is_in_background |= at_event.while_starting;
+            at_event.is_optional = at_event.is_in_background || self.skips_missing_events;
+            if at_event.is_in_background {
+                at_event.within_ms = u64::MAX;
+            }
         }
+        kind
     }
 
     fn script(&self) -> Script {
         if self.is_rewound() {
-            let longest_ms = self.options.spec.time.as_millis() as u64;
-            let steps =
-                self.options.spec.scenario.clone().unwrap_or(format!("wait {longest_ms}ms; end"));
-            return Script { lines: steps.split("; ").map(String::from).collect(), longest_ms };
+            let (spec, ms) = (&self.options.spec, self.options.spec.time.as_millis() as u64);
+            let written =
+                spec.scenario.as_ref().and_then(|it| Scenario::parse(it, &self.roster).ok());
+            let steps = written
+                .map_or(vec![StepKind::Wait { ms }, StepKind::End], |it| it.into_steps().collect());
+            return Script { steps, longest_ms: ms };
         }
         let mut script = Script::default();
         let limit = |ms: u64| if self.is_compact { ms.min(REST_MS) } else { ms };
@@ -172,7 +178,7 @@ impl Recipe {
                 if self.armed_after(position).is_some() {
                     // Its own time says little once earlier steps have been removed.
                     let fired_ms = step.start_ms.min(healed_ms);
-                    ended_ms = ended_ms.max(fired_ms + step.length_ms.unwrap_or(0));
+                    ended_ms = ended_ms.max(fired_ms + time_after_step_ms(&step.kind));
                     healed_ms =
                         healed_ms.max(fired_ms + step.healed_ms.saturating_sub(step.start_ms));
                     continue;
@@ -189,14 +195,15 @@ impl Recipe {
                     script.heal_after(ended_ms - began_ms);
                     script.wait(limit(armed_ms - healed_ms));
                 }
-                script.lines.push(self.text_of(position));
+                script.steps.push(self.step_at(position));
                 let armed =
                     (0..self.steps.len()).filter(|it| self.armed_after(*it) == Some(position));
-                script.lines.extend(armed.map(|it| self.text_of(it)));
+                script.steps.extend(armed.map(|it| self.step_at(it)));
                 script.longest_ms +=
-                    step.within_ms() + step.healed_ms.saturating_sub(step.start_ms);
+                    step.kind.event_step().map_or(0, |it| it.within_ms + it.hold_ms)
+                        + step.healed_ms.saturating_sub(step.start_ms);
                 began_ms = step.start_ms;
-                ended_ms = ended_ms.max(began_ms + step.length_ms.unwrap_or(0));
+                ended_ms = ended_ms.max(began_ms + time_after_step_ms(&step.kind));
                 healed_ms = healed_ms.max(step.healed_ms);
             }
             if !self.steps.is_empty() {
@@ -204,7 +211,7 @@ impl Recipe {
             }
         }
         let last_ms = self.steps.iter().map(|step| step.healed_ms).max();
-        script.lines.pop_if(|last| self.ends_at_once && last == "heal");
+        script.steps.pop_if(|last| self.ends_at_once && *last == StepKind::Heal);
         script.wait(match (last_ms, self.is_compact) {
             (Some(_), _) if self.ends_at_once => 0,
             (None, true) => self.warm_up_ms + 3 * REST_MS,
@@ -212,7 +219,7 @@ impl Recipe {
             (Some(_), true) => REST_MS,
             (Some(ms), false) => self.main_ms.saturating_sub(ms).clamp(REST_MS, 5 * REST_MS),
         });
-        script.lines.push("end".to_owned());
+        script.steps.push(StepKind::End);
         script
     }
 
@@ -220,7 +227,7 @@ impl Recipe {
     pub(crate) fn spec(&self) -> Result<TestCase, Failure> {
         let (mut options, script) = (self.options.clone(), self.script());
         options.spec.time = Duration::from_secs((script.longest_ms + SPARE_MS).div_ceil(1000));
-        options.spec.scenario = Some(script.lines.join("\n"));
+        options.spec.scenario = Some(self.lines().join("\n"));
         self.admission.limit_load(&mut options.spec);
         options.resolve()
     }
@@ -237,46 +244,78 @@ impl Recipe {
     }
 }
 
+/// How long a fault goes on after the scenario has taken its step.
+fn time_after_step_ms(step: &StepKind) -> u64 {
+    let in_background = step.event_step().filter(|it| it.is_in_background);
+    in_background.map_or(0, |it| it.hold_ms) + step.length_ms().unwrap_or(0)
+}
+
+/// A scenario waits while a step holds its operation. So a step during whose hold another one began
+/// moves to the background, and to the beginning of its hold.
+fn with_overlapping_holds(recorded: &[TimedStep]) -> Vec<TimedStep> {
+    let mut steps = recorded.to_vec();
+    for TimedStep { kind, start_ms, waited_ms, .. } in &mut steps {
+        let StepKind::AtEvent(step) = kind else { continue };
+        let earlier_ms = if step.action == Action::Hold { 0 } else { step.hold_ms.min(*start_ms) };
+        let held_ms = *start_ms - earlier_ms;
+        if step.stalls()
+            && recorded
+                .iter()
+                .any(|it| (held_ms + 1..held_ms + step.hold_ms).contains(&it.start_ms))
+        {
+            (step.is_in_background, *start_ms, *waited_ms) = (true, held_ms, 0);
+        }
+    }
+    steps.shared_sort_by_key(|it| it.start_ms);
+    steps
+}
+
 #[derive(Default)]
 struct Script {
-    lines: Vec<String>,
+    steps: Vec<StepKind>,
     longest_ms: u64,
 }
 
 impl Script {
     fn wait(&mut self, ms: u64) {
         self.longest_ms += ms;
-        self.lines.extend((ms > 0).then(|| format!("wait {}", seconds(ms))));
+        self.steps.extend((ms > 0).then_some(StepKind::Wait { ms }));
     }
 
     fn heal_after(&mut self, ms: u64) {
         self.wait(ms);
-        self.lines.push("heal".to_owned());
+        self.steps.push(StepKind::Heal);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{CaseDraft, Recipe, TimedStep};
-    use nemesis::engine::FiredTrigger;
-    use targets::events::Event;
+    use super::{CaseDraft, Recipe, StepKind, TimedStep};
+    use targets::links::NodeId;
+
+    /// Each step has its start, its heal and its victims. The leader is n1.
+    fn recipe(steps: &[(&str, u64, u64, &[u8])]) -> Recipe {
+        let case = CaseDraft::parse(["raft", "--nodes=3"]).unwrap().resolve().unwrap();
+        let steps = steps.iter().map(|&(text, start_ms, healed_ms, victims)| {
+            let kind = StepKind::parse(text, &case.roster()).unwrap();
+            TimedStep {
+                victims: victims.iter().map(|it| NodeId(it - 1)).collect(),
+                leader: Some(NodeId(0)),
+                waited_ms: kind.event_step().map_or(0, |_| start_ms),
+                ..TimedStep::new("", kind, start_ms, healed_ms)
+            }
+        });
+        Recipe::new(&case, &Vec::from_iter(steps), 3000)
+    }
 
     #[test]
     fn a_compact_scenario_keeps_overlaps_and_shortens_the_rest() {
-        let step = |text: &str, start_ms, length_ms| TimedStep {
-            words: (text.to_owned(), String::new()),
-            start_ms,
-            length_ms: Some(length_ms),
-            healed_ms: start_ms + length_ms + 100,
-            ..TimedStep::default()
-        };
-        let steps = [
-            step("isolate n1", 5000, 3000),
-            step("kill n2", 6000, 500),
-            step("kill n3", 20_000, 200),
-        ];
-        let case = CaseDraft::parse(["raft"]).unwrap().resolve().unwrap();
-        let recipe = Recipe { is_compact: true, ..Recipe::new(&case, &steps, 30_000) };
+        let mut recipe = recipe(&[
+            ("isolate n1 for 3s", 5000, 8100, &[]),
+            ("kill n2 for 0.5s", 6000, 6600, &[]),
+            ("kill n3 for 0.2s", 20_000, 20_300, &[]),
+        ]);
+        recipe.is_compact = true;
         assert_eq!(
             recipe.lines().join("; "),
             "wait 1s; isolate n1 for 3s; wait 1s; kill n2 for 0.5s; wait 2s; heal; wait 1s; \
@@ -287,47 +326,56 @@ mod tests {
 
     #[test]
     fn an_event_counts_on_any_node_once_the_previous_fault_has_other_victims() {
-        let kill = |node: &str| TimedStep {
-            words: (format!("kill {node}"), String::new()),
-            victims: [node.to_owned()].into(),
-            ..TimedStep::default()
-        };
-        let mut trigger = FiredTrigger::new(Event::Transfer, 0, "kill".to_owned());
-        trigger.when += " on the same nodes";
-        let at_event = TimedStep { trigger: Some(trigger), ..kill("n1") };
-        let case = CaseDraft::parse(["raft"]).unwrap().resolve().unwrap();
-        for (previous, is_kept) in [("n1", true), ("n2", false)] {
-            let steps =
-                Recipe::new(&case, &[kill(previous), at_event.clone()], 0).lines().join("; ");
-            assert_eq!(steps.contains("on the same nodes"), is_kept, "{steps}");
+        for (previous, is_kept) in [(1, true), (2, false)] {
+            let at_event = "after transfer on the same nodes: kill";
+            let steps = recipe(&[("kill any", 0, 0, &[previous]), (at_event, 0, 0, &[1])]).lines();
+            assert_eq!(steps.concat().contains("on the same nodes"), is_kept, "{steps:?}");
         }
     }
 
     #[test]
     fn a_step_at_startup_is_armed_before_its_node_starts_inside_an_overlap() {
-        let step = |text: &str, start_ms, length_ms, healed_ms| TimedStep {
-            words: (text.to_owned(), String::new()),
-            start_ms,
-            length_ms: Some(length_ms),
-            healed_ms,
-            ..TimedStep::default()
-        };
-        let mut trigger = FiredTrigger::new(Event::Transfer, 0, "kill".to_owned());
-        (trigger.while_starting, trigger.waited_ms) = (true, 1500);
-        trigger.when += " while starting";
-        let at_startup = TimedStep { trigger: Some(trigger), ..step("", 1500, 50, 1900) };
-        let steps = [
-            step("kill n1", 1000, 100, 1500),
-            step("pause n2", 1400, 900, 2300),
-            at_startup,
-            step("kill n3", 1800, 100, 2000),
-        ];
-        let case = CaseDraft::parse(["raft"]).unwrap().resolve().unwrap();
+        let recipe = recipe(&[
+            ("kill n1 for 0.1s", 1000, 1500, &[]),
+            ("pause n2 for 0.9s", 1400, 2300, &[]),
+            ("after transfer while starting: kill for 50ms", 1500, 1900, &[]),
+            ("kill n3 for 0.1s", 1800, 2000, &[]),
+        ]);
         assert_eq!(
-            Recipe::new(&case, &steps, 3000).lines().join("; "),
+            recipe.lines().join("; "),
             "wait 1s; kill n1 for 0.1s; meanwhile after transfer while starting: kill for 0.05s; \
              wait 0.4s; pause n2 for 0.9s; wait 0.4s; kill n3 for 0.1s; wait 0.5s; heal; wait 1s; \
              end"
         );
+    }
+
+    #[test]
+    fn a_fault_that_began_during_a_hold_does_so_again() {
+        let held = "before fsync: hold 2s then fail for 1s";
+        assert_eq!(
+            recipe(&[("kill n1 for 1s", 1500, 2600, &[]), (held, 3000, 4100, &[])])
+                .lines()
+                .join("; "),
+            "wait 1s; meanwhile before fsync: hold 2000ms then fail for 1s; wait 0.5s; \
+             kill n1 for 1s; wait 2.5s; heal; wait 1s; end"
+        );
+    }
+
+    #[test]
+    fn a_target_depends_on_the_faults_that_are_left_before_it() {
+        for (text, victims, after, alone) in [
+            ("kill n3", &[3][..], "kill the same nodes", "kill a follower"),
+            ("power-off n1 n2", &[1, 2], "power-off the others", "power-off n1 n2"),
+            ("cut n1 from n2 n3", &[1], "isolate the leader", "isolate the leader"),
+            ("kill n1 n3", &[1, 2, 3], "kill all", "kill all"),
+            ("cut n1 from n2", &[1], "cut n1 from n2", "cut n1 from n2"),
+            ("wipe n3", &[3], "wipe n3", "wipe n3"),
+        ] {
+            let steps = [("pause a follower", 0, 0, &[3][..]), (text, 0, 0, victims)];
+            for (steps, expected) in [(&steps[..], after), (&steps[1..], alone)] {
+                let lines = Recipe { is_relative: true, ..recipe(steps) }.lines();
+                assert!(lines.iter().any(|it| it == expected), "{lines:?}");
+            }
+        }
     }
 }

@@ -2,29 +2,42 @@
 //!
 //! Each real run elects another leader, so `kill the leader; kill n2` is a different chain in each.
 
-use crate::verdict::injected::{TimedStep, split_survivors};
-use nemesis::registry::{self, Verb};
+use crate::verdict::injected::TimedStep;
+use nemesis::registry::FaultType;
+use nemesis::scenario::Roster;
+use nemesis::scenario::step::{Action, Relative, StepKind, Target};
 use std::collections::BTreeSet;
 
-/// The words of a step that follows these others, among equal `nodes`; nothing to keep its own.
-pub(super) fn relative_words(
+/// For a step that follows these others, among equal nodes; nothing if it keeps its own target.
+pub(super) fn with_relative_target(
     step: &TimedStep,
     earlier: &[TimedStep],
-    nodes: &[String],
-) -> Option<String> {
-    let (action, keeping) = split_survivors(&step.words.0);
-    let (verb, target) = action.split_once(' ').filter(|_| step.trigger.is_none())?;
-    let names = target.split([' ', ',']).filter(|word| nodes.iter().any(|it| it == word)).count();
-    let verb = match verb {
-        "cut" if names == nodes.len() => Verb::ISOLATE.word,
-        _ if names == 0 && target != "a follower" => return None,
-        _ if registry::verb(verb).is_some() || registry::find(verb)?.is_shutdown() => verb,
+    roster: &Roster,
+) -> Option<StepKind> {
+    let StepKind::Inject { action, target, length_ms } = &step.kind else { return None };
+    let action = match (action, target) {
+        (Action::Isolate(Some(Target::Nodes(other))), Target::Nodes(one))
+            if one.len() + other.len() == roster.labels.len() =>
+        {
+            Action::Isolate(None)
+        }
+        (Action::Isolate(Some(_)), _) => return None,
+        (_, Target::Nodes(_) | Target::Follower)
+            if action.as_verb().is_some() || action.is(FaultType::is_shutdown) =>
+        {
+            action.clone()
+        }
         _ => return None,
     };
-    Some(format!("{verb} {}{keeping}", relative_target(step, earlier, nodes.len())?))
+    Some(StepKind::Inject {
+        action,
+        target: relative_target(step, earlier, roster)?,
+        length_ms: *length_ms,
+    })
 }
 
-fn relative_target(step: &TimedStep, earlier: &[TimedStep], nodes: usize) -> Option<&'static str> {
+fn relative_target(step: &TimedStep, earlier: &[TimedStep], roster: &Roster) -> Option<Target> {
+    let nodes = roster.labels.len();
     // These are the faults that the steps of a scenario can refer to.
     let earlier =
         earlier.iter().filter(|it| !it.is_at_startup() && (1..nodes).contains(&it.victims.len()));
@@ -35,49 +48,19 @@ fn relative_target(step: &TimedStep, earlier: &[TimedStep], nodes: usize) -> Opt
     let has_leader = step.leader.as_ref().map(|it| step.victims.contains(it));
     Some(match (step.victims.len(), has_leader) {
         (0, _) => return None,
-        (count, _) if count == nodes => "all",
-        (1, Some(true)) => "the leader",
-        _ if previous.is_some_and(|it| it.victims == step.victims) => "the same nodes",
+        (count, _) if count == nodes => Target::Nodes(roster.victims()),
+        (1, Some(true)) => Target::Leader,
+        _ if previous.is_some_and(|it| it.victims == step.victims) => {
+            Target::Relative(Relative::Same)
+        }
         // If earlier faults end sooner in a repetition, `the others` would be more nodes.
-        (1, _) if are_new && 1 + affected.len() == nodes => "another node",
-        (count, _) if are_new && count + affected.len() == nodes => "the others",
-        (1, Some(false)) => "a follower",
-        (1, None) if are_new => "another node",
-        (count, Some(false)) if count + 1 == nodes => "the followers",
+        (1, _) if are_new && 1 + affected.len() == nodes => Target::Relative(Relative::Another),
+        (count, _) if are_new && count + affected.len() == nodes => {
+            Target::Relative(Relative::Others)
+        }
+        (1, Some(false)) => Target::Follower,
+        (1, None) if are_new => Target::Relative(Relative::Another),
+        (count, Some(false)) if count + 1 == nodes => Target::Relative(Relative::Followers),
         _ => return None,
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{TimedStep, relative_words};
-
-    #[test]
-    fn a_target_depends_on_the_faults_that_are_left_before_it() {
-        let nodes = ["n1", "n2", "n3"].map(String::from);
-        let step = |words: &str, victims: &str| TimedStep {
-            words: (words.to_owned(), String::new()),
-            victims: victims.split(' ').map(String::from).collect(),
-            leader: Some("n1".to_owned()),
-            ..TimedStep::default()
-        };
-        let earlier = [step("pause a follower", "n3")];
-        for (words, victims, after, alone) in [
-            ("kill n3", "n3", Some("kill the same nodes"), Some("kill a follower")),
-            (
-                "power-off n1 n2 keeping all",
-                "n1 n2",
-                Some("power-off the others keeping all"),
-                None,
-            ),
-            ("cut n1 from n2 n3", "n1", Some("isolate the leader"), Some("isolate the leader")),
-            ("kill n1 n3", "n1 n2 n3", Some("kill all"), Some("kill all")),
-            ("cut n1 from n2", "n1", None, None),
-            ("wipe n3", "n3", None, None),
-        ] {
-            let step = step(words, victims);
-            assert_eq!(relative_words(&step, &earlier, &nodes).as_deref(), after);
-            assert_eq!(relative_words(&step, &[], &nodes).as_deref(), alone);
-        }
-    }
 }

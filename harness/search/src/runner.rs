@@ -1,6 +1,6 @@
 //! Executes the runs of a search: in memory, or in a child process with a directory of its own.
 
-use super::capacity::Capacity;
+use super::capacity::{Capacity, Purpose};
 use super::observation::Observation;
 use crate::backends::Selection;
 use crate::case::TestCase;
@@ -80,6 +80,9 @@ pub struct Runner<'a> {
     costs: Mutex<BTreeMap<Phase, Cost>>,
     /// Set once a run may have created it.
     data_cache: OnceLock<PathBuf>,
+    /// It stands in for the child processes.
+    #[cfg(test)]
+    pub(crate) fake_executor: Option<&'a (dyn Fn(&TestCase) -> Observation + Sync)>,
 }
 
 /// Why a run has no verdict.
@@ -116,6 +119,8 @@ impl<'a> Runner<'a> {
             repetitions: AtomicU64::new(0),
             costs: Mutex::default(),
             data_cache: OnceLock::new(),
+            #[cfg(test)]
+            fake_executor: None,
         }
     }
 
@@ -155,6 +160,12 @@ impl<'a> Runner<'a> {
     /// Those of the runs of processes that no journal has taken yet.
     pub(super) fn costs(&self) -> MutexGuard<'_, BTreeMap<Phase, Cost>> {
         self.costs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The runs that may go on at once share half of the free disk space.
+    pub(super) fn free_bytes_per_run(&self) -> Option<u64> {
+        let disk = nix::sys::statvfs::statvfs(&self.directory).ok()?;
+        Some(disk.blocks_available() * disk.fragment_size() / 2 / self.capacity.limit() as u64)
     }
 
     fn store_of(&self, phase: Phase, name: &str) -> PathBuf {
@@ -217,6 +228,10 @@ impl<'a> Runner<'a> {
         store: PathBuf,
         stop: &dyn Fn() -> bool,
     ) -> Result<Observation, AttemptError> {
+        #[cfg(test)]
+        if let Some(execute) = self.fake_executor {
+            return Ok(execute(case));
+        }
         // Repetitions show that a finding does not depend on the cache.
         let uses_cache =
             phase != Phase::Repetitions && !case.seed.0.is_multiple_of(UNCACHED_ONE_IN);
@@ -228,8 +243,14 @@ impl<'a> Runner<'a> {
         let output = Output::Searched { store: &store, log: "log.txt", shortcuts };
         let observed = match executor::execute(case, output, stop) {
             Ok(execution) => {
-                *self.costs().entry(phase).or_default() += execution.cost;
-                let observed = execution.run.clone().and_then(|run| Observation::read(run).ok());
+                let cost = execution.run.iter().fold(execution.cost, Cost::with_own_time_of);
+                *self.costs().entry(phase).or_default() += cost;
+                let purpose =
+                    if phase == Phase::Repetitions { Purpose::Repetition } else { Purpose::Case };
+                let cost_us = self.capacity.charge(purpose, cost);
+                let mut observed =
+                    execution.run.clone().and_then(|run| Observation::read(run).ok());
+                observed.iter_mut().for_each(|it| it.cost_us = cost_us);
                 if let Some(run) = execution.run.filter(|run| events::read(run).is_exclusive)
                     && self.protect_service(&run, execution.ending)
                 {

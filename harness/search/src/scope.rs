@@ -94,7 +94,7 @@ fn additions(case: &TestCase) -> Vec<String> {
     let is_cluster = has_peers && !is_service;
     let all = [
         (
-            is_cluster && file.leader.is_none(),
+            is_cluster && !case.finds_leader(),
             "[leader], so that faults can aim at the leader and at elections",
         ),
         (

@@ -287,10 +287,8 @@ impl Journal {
                 count(tally.acknowledged, "operation")
             ),
         ];
-        let (kept, features) = self.knowledge.corpus.size();
-        lines.extend((kept > 0).then(|| {
-            format!("{features} features seen; the corpus has {}", count(kept as u64, "case"))
-        }));
+        let kept = self.knowledge.corpus.entries.len() as u64;
+        lines.extend((kept > 0).then(|| format!("the corpus has {}", count(kept, "case"))));
         lines.extend(self.incomplete.iter().flat_map(|why| why.lines()).map(harmless_sentence));
         if let Some(last) = self.earlier_hunts.last() {
             lines.push(format!(
@@ -429,7 +427,7 @@ impl Journal {
         }));
         json!({
             "earlier_findings": absent, "origin": self.origin,
-            "known": known, "log_lines": self.log_lines(),
+            "known": known, "log_lines": self.log_lines(), "rows": self.knowledge.rows,
             "target": self.subject.system, "seed": self.seed, "shard": self.subject.shard.to_string(),
             "directory": directory.display().to_string(), "wall_ms": self.wall_ms, "tally": self.tally,
             "events": self.knowledge.coverage.events.len(), "pairs": pairs, "pairs_tried": tried,

@@ -5,6 +5,8 @@ use crate::verdict::judge::with_article;
 use checkers::signature::{Anomaly, Signature};
 use nemesis::fault::Need;
 use nemesis::registry::{self, FaultType, Feature, Verb};
+use nemesis::scenario::Roster;
+use nemesis::scenario::step::{Relative, StepKind, Target};
 use serde::{Deserialize, Serialize};
 use targets::events::Event;
 
@@ -102,8 +104,25 @@ impl Cause {
     }
 
     pub(crate) fn of(step: &TimedStep) -> Self {
-        let event = step.trigger.as_ref().map(|it| (it.event.clone(), it.while_starting));
+        let event = step.kind.event_step().map(|it| (it.event.clone(), it.while_starting));
         Self { event, ..Self::new(&step.fault, step.hits_most) }
+    }
+
+    /// Of a step that has not been taken yet.
+    pub(crate) fn expected_of(step: &StepKind, roster: &Roster) -> Option<Self> {
+        let ((action, target), at_event) = (step.action()?, step.event_step());
+        let hits_most = at_event.map_or_else(
+            || match target {
+                _ if action.as_verb().is_none() => {
+                    ["-all", "-majority"].iter().any(|it| action.name().ends_with(it))
+                }
+                Target::Nodes(nodes) => nodes.len() > 1 && 2 * nodes.len() > roster.labels.len(),
+                _ => matches!(target, Target::Relative(Relative::Followers | Relative::Others)),
+            },
+            |it| it.hits_all,
+        );
+        let event = at_event.map(|it| (it.event.clone(), it.while_starting));
+        Some(Self { event, ..Self::new(action.name(), hits_most) })
     }
 
     /// Whether this fault does all that the other does, at whatever moment.

@@ -5,12 +5,9 @@ use super::runner::{AttemptError, Runner};
 use super::symptom::{Cause, Symptom, rarest};
 use crate::run::executor::outcome::CaseOutcome;
 use crate::verdict::injected::TimedStep;
-use nemesis::registry::Verb;
+use nemesis::scenario::step::{Action, StepKind, Target};
 
-const REPETITIONS: u64 = 2;
-
-/// A simulated repetition is the same each time, unless its steps are moved.
-const SHIFT_MS: u64 = 37;
+const REPETITIONS: usize = 2;
 
 pub(super) enum Triage {
     /// The case does not fail without the suspected causes.
@@ -43,8 +40,7 @@ pub(super) fn triage(
     recipe.skips_missing_events = true;
     let mut result = Triage::Undecided;
     for number in 0..REPETITIONS {
-        recipe.shift_ms = number * SHIFT_MS;
-        let Ok(case) = recipe.spec() else { break };
+        let Ok(case) = recipe.in_try(number).spec() else { break };
         let repeated = match decides_verdict {
             true => runner.repeat_to_the_end(&case),
             false => runner.repeat(&case, &|| false),
@@ -77,29 +73,28 @@ pub(super) fn repeat_with_weaker_faults(
     recipe
         .steps
         .retain_mut(|step| Cause::of(step).exceeds(accepted).is_none_or(|it| weaken(step, it)));
-    (recipe.steps != observed.steps).then_some(())?;
+    (recipe.steps != observed.recipe().steps).then_some(())?;
     (recipe.options.spec.crash_states, recipe.skips_missing_events) = (None, true);
     (0..REPETITIONS).find_map(|number| {
-        recipe.shift_ms = number * SHIFT_MS;
-        let mut repeated = runner.repeat_to_the_end(&recipe.spec().ok()?).ok()?;
+        let mut repeated = runner.repeat_to_the_end(&recipe.in_try(number).spec().ok()?).ok()?;
         repeated.focus_on(symptom).then_some(repeated)
     })
 }
 
 /// Gives a step the class and the reach of a cause, and says whether that is possible.
 fn weaken(step: &mut TimedStep, cause: &Cause) -> bool {
-    let verbs = [Verb::KILL, Verb::POWER_OFF, Verb::PAUSE];
-    let Some(verb) = verbs.iter().find(|it| it.name == cause.class) else { return false };
-    (step.fault, step.hits_most) = (verb.name.to_owned(), cause.hits_most);
+    let mut actions = [Action::Kill, Action::PowerOff(None), Action::Pause].into_iter();
+    let Some(weaker) = actions.find(|it| it.name() == cause.class) else { return false };
+    (step.fault, step.hits_most) = (cause.class.clone(), cause.hits_most);
     while step.victims.len() > 1 && !cause.hits_most {
         step.victims.pop_last();
     }
-    step.words = (
-        format!("{} {}", verb.word, Vec::from_iter(step.victims.clone()).join(", ")),
-        String::new(),
-    );
-    if let Some(trigger) = &mut step.trigger {
-        trigger.action = format!("{}{}", verb.word, if cause.hits_most { " all" } else { "" });
+    match &mut step.kind {
+        StepKind::AtEvent(step) => (step.action, step.hits_all) = (weaker, cause.hits_most),
+        StepKind::Inject { action, target, .. } => {
+            (*action, *target) = (weaker, Target::Nodes(step.victims.iter().copied().collect()));
+        }
+        _ => return false,
     }
     true
 }

@@ -77,7 +77,7 @@ pub struct HuntFlags {
     /// other shards
     #[arg(long, value_name = "DIR", value_hint = clap::ValueHint::DirPath)]
     pub corpus: Option<PathBuf>,
-    /// How cases are generated: guided, crash-states, mixed for both in turns, or events [default:
+    /// Which cases are generated: guided, crash-states, mixed for both, or events [default:
     /// mixed; swarm for a simulated bundled system]
     #[arg(long, value_name = "NAME")]
     pub strategy: Option<String>,

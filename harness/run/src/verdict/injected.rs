@@ -12,8 +12,9 @@ use checkers::sorting::SharedSort;
 use nemesis::engine::FiredTrigger;
 use nemesis::fault::{Fault, Victims};
 use nemesis::plan::PlannedFault;
-use nemesis::registry::{self, FaultType, Verb};
-use nemesis::scenario::describe;
+use nemesis::registry::{self, Verb};
+use nemesis::scenario::step::{Action, StepKind, Target};
+use nemesis::scenario::{Roster, describe};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use targets::links::NodeId;
@@ -67,84 +68,64 @@ struct Injected {
 
 /// A fault of a run, as the step that injects it again. Times count from the start of the main
 /// phase.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 #[doc(hidden)]
 pub struct TimedStep {
+    pub kind: StepKind,
     /// The name of its fault.
     pub fault: String,
     pub start_ms: u64,
+    /// How long it had waited for its event by then.
+    pub waited_ms: u64,
     /// When it was seen to be healed.
     pub healed_ms: u64,
-    /// Nothing if the step takes no length.
-    pub length_ms: Option<u64>,
-    /// Its text before and after the length; unused if it has a trigger.
-    pub words: (String, String),
-    pub trigger: Option<FiredTrigger>,
     /// Whether it stopped most nodes at once.
     pub hits_most: bool,
-    /// The names of its nodes; of a partition, those of the first side.
-    pub victims: BTreeSet<String>,
+    /// Its nodes; of a partition, those of the first side.
+    pub victims: BTreeSet<NodeId>,
     /// The leader when it began, unless that had crashed.
-    pub leader: Option<String>,
+    pub leader: Option<NodeId>,
 }
 
 /// A step waits for its event at least so long.
-const EVENT_WITHIN_MS_MIN: u64 = 10_000;
-
-/// A duration as steps write it.
-pub fn seconds(ms: u64) -> String {
-    format!("{}s", ms as f64 / 1e3)
-}
-
-/// Splits the action of a step before the words that say what survives it.
-pub fn split_survivors(action: &str) -> (&str, &str) {
-    action.split_at(action.find(" keeping ").unwrap_or(action.len()))
-}
-
-fn takes_length(fault: &str) -> bool {
-    fault != Verb::HOLD.name && !registry::find(fault).is_some_and(FaultType::is_rolling)
-}
+pub const EVENT_WITHIN_MS_MIN: u64 = 10_000;
 
 impl TimedStep {
+    pub fn new(fault: &str, kind: StepKind, start_ms: u64, healed_ms: u64) -> Self {
+        let (fault, victims) = (fault.to_owned(), BTreeSet::new());
+        Self {
+            kind,
+            fault,
+            start_ms,
+            waited_ms: 0,
+            healed_ms,
+            hits_most: false,
+            victims,
+            leader: None,
+        }
+    }
+
     /// Whether it waited for an event of a node that was starting.
     pub fn is_at_startup(&self) -> bool {
-        self.trigger.as_ref().is_some_and(|it| it.while_starting)
+        self.kind.event_step().is_some_and(|it| it.while_starting)
     }
 
     /// When it began to wait for its event, or else to act.
     pub fn armed_ms(&self) -> u64 {
-        self.start_ms.saturating_sub(self.trigger.as_ref().map_or(0, |it| it.waited_ms))
-    }
-
-    /// How long it waits for its event at most.
-    pub fn within_ms(&self) -> u64 {
-        let within_ms = (2 * self.start_ms).max(EVENT_WITHIN_MS_MIN).next_multiple_of(1000);
-        self.trigger.as_ref().map_or(0, |_| within_ms)
-    }
-
-    pub fn text(&self) -> String {
-        let length_ms = self.length_ms.filter(|_| takes_length(&self.fault));
-        let length = length_ms.map(|ms| format!(" for {}", seconds(ms))).unwrap_or_default();
-        let Some(FiredTrigger { when, hold_ms, action, .. }) = &self.trigger else {
-            return format!("{}{length}{}", self.words.0, self.words.1);
-        };
-        let reaction = match (action.as_str(), *hold_ms) {
-            ("hold", ms) => format!("hold {}", seconds(ms)),
-            (_, 0) => format!("{action}{length}"),
-            (_, ms) => format!("hold {ms}ms then {action}{length}"),
-        };
-        format!("{when} within {}: {reaction}", seconds(self.within_ms()))
+        self.start_ms.saturating_sub(self.waited_ms)
     }
 }
 
-/// The steps that inject the faults of a run again, at the same times. `names` are its nodes.
-pub fn as_steps(history: &History, plan: &[PlannedFault], names: &[String]) -> Vec<String> {
-    let line = |step: &TimedStep| format!("at {}; {}", seconds(step.armed_ms()), step.text());
-    timed_steps(history, plan, names).iter().map(line).collect()
+/// The steps that inject the faults of a run again, at the same times.
+pub fn as_steps(history: &History, plan: &[PlannedFault], roster: &Roster) -> Vec<String> {
+    let line = |step: TimedStep| {
+        [StepKind::At { ms: step.armed_ms() }, step.kind].map(|it| it.print(roster)).join("; ")
+    };
+    timed_steps(history, plan, roster).into_iter().map(line).collect()
 }
 
 /// The faults that a run has injected, in order.
-pub fn timed_steps(history: &History, plan: &[PlannedFault], names: &[String]) -> Vec<TimedStep> {
+pub fn timed_steps(history: &History, plan: &[PlannedFault], roster: &Roster) -> Vec<TimedStep> {
     let (mut faults, mut main_ns) = (BTreeMap::<u32, Injected>::new(), 0);
     let mut leader = None;
     for event in history.events() {
@@ -184,87 +165,76 @@ pub fn timed_steps(history: &History, plan: &[PlannedFault], names: &[String]) -
     }
     let mut faults: Vec<Injected> = faults.into_values().filter(|it| it.effect.is_some()).collect();
     faults.shared_sort_by_key(|fault| fault.start_ms);
-    let mut steps = Vec::from_iter(faults.iter().filter_map(|fault| step(fault, plan, names)));
+    let mut steps = Vec::from_iter(faults.iter().filter_map(|fault| step(fault, plan, roster)));
     // A repetition can only fail an `assert` that it has.
     steps.extend(Evaluation::all_in(history).filter_map(|(_, it)| {
-        let (start_ms, words) =
-            (it.time_ns.saturating_sub(main_ns) / 1_000_000, (it.step?, String::new()));
-        Some(TimedStep {
-            fault: "assert".to_owned(),
-            start_ms,
-            healed_ms: start_ms,
-            words,
-            ..TimedStep::default()
-        })
+        let start_ms = it.time_ns.saturating_sub(main_ns) / 1_000_000;
+        Some(TimedStep::new("assert", StepKind::parse(&it.step?, roster)?, start_ms, start_ms))
     }));
-    steps.extend(AuditStep::all_in(history).filter(|(_, it)| it.failure.is_none()).map(
-        |(_, it)| TimedStep {
-            fault: AuditStep::NAME.to_owned(),
-            start_ms: it.start_ms,
-            healed_ms: it.end_ms,
-            words: (it.step, String::new()),
-            ..TimedStep::default()
-        },
-    ));
+    steps.extend(AuditStep::all_in(history).filter_map(|(_, it)| {
+        let kind = StepKind::parse(&it.step, roster).filter(|_| it.failure.is_none())?;
+        Some(TimedStep::new(AuditStep::NAME, kind, it.start_ms, it.end_ms))
+    }));
     steps.shared_sort_by_key(|step| step.start_ms);
     steps
 }
 
 /// See [`TimedStep::victims`].
-pub fn victims(note: &FaultNote) -> BTreeSet<String> {
+fn victims(note: &FaultNote) -> BTreeSet<String> {
     let FaultAction { sides, nodes, .. } = note.action().unwrap_or_default();
     sides.map_or(nodes, |[first, _]| first).into_iter().collect()
 }
 
-fn step(fault: &Injected, plan: &[PlannedFault], names: &[String]) -> Option<TimedStep> {
+fn step(fault: &Injected, plan: &[PlannedFault], roster: &Roster) -> Option<TimedStep> {
     let FaultNote { id, fault: name, seen, .. } = &fault.asked;
     let planned = plan.iter().find(|planned| planned.id == *id);
     let lasted_ms = fault.end_ms.map(|end_ms| end_ms.saturating_sub(fault.start_ms));
     let length_ms = planned.map(|it| it.stop_ms - it.start_ms).or(seen["length_ms"].as_u64());
     let length_ms = length_ms.into_iter().chain(fault.held_ms).min();
     let length_ms = length_ms.or(lasted_ms).unwrap_or(1000).max(1);
-    let mut step = TimedStep {
-        fault: name.clone(),
-        start_ms: fault.start_ms,
-        healed_ms: fault.end_ms.unwrap_or(fault.start_ms + length_ms),
-        length_ms: takes_length(name).then_some(length_ms),
-        trigger: FiredTrigger::deserialize(&seen["trigger"]).ok(),
-        victims: victims(&fault.asked),
-        leader: fault.leader.clone(),
-        ..TimedStep::default()
+    let named = |is_meant: &dyn Fn(&String) -> bool| {
+        let nodes = (0..).map(NodeId).zip(&roster.labels);
+        Vec::from_iter(nodes.filter(|it| is_meant(&it.1.name)).map(|it| it.0))
     };
-    if let Some(trigger) = &step.trigger {
-        step.hits_most = trigger.victim == "all";
-        return Some(step);
-    }
-    let are_most = |nodes: &[NodeId]| nodes.len() > 1 && 2 * nodes.len() > names.len();
-    if let Some(text) = seen["step"].as_str() {
-        step.words.0 = text.to_owned();
-        if let Ok(Fault::Kill { on } | Fault::Pause { on } | Fault::Power { on, .. }) =
-            Fault::deserialize(&seen["does"])
-            && let Victims::Nodes(nodes) = on
-        {
-            step.hits_most = are_most(&nodes);
-        }
-        return Some(step);
-    }
     let mut does =
-        planned.map(|it| it.does.clone()).or_else(|| Fault::deserialize(&seen["does"]).ok())?;
-    if let Fault::Kill { on } | Fault::Pause { on } | Fault::Power { on, .. } = &mut does
+        planned.map(|it| it.does.clone()).or_else(|| Fault::deserialize(&seen["does"]).ok());
+    let mut hits_most = false;
+    if let Some(Fault::Kill { on } | Fault::Pause { on } | Fault::Power { on, .. }) = &mut does
         && let Victims::Nodes(nodes) = on
     {
         // A victim that another fault had was replaced.
         let effect = &fault.effect.as_ref()?.seen;
-        let was_taken = |(_, name): &(NodeId, &String)| effect[name.as_str()]["seen"].is_string();
-        let taken: Vec<NodeId> =
-            (0..).map(NodeId).zip(names).filter(was_taken).map(|it| it.0).collect();
-        if !taken.is_empty() {
+        let taken = named(&|name| effect[name]["seen"].is_string());
+        if !taken.is_empty() && seen["step"].is_null() {
             *nodes = taken;
         }
-        step.hits_most = are_most(nodes);
+        hits_most = nodes.len() > 1 && 2 * nodes.len() > roster.labels.len();
     }
-    let text = describe(name, &does, length_ms);
-    let (before, after) = text.split_once(&format!(" for {}", seconds(length_ms)))?;
-    step.words = (before.to_owned(), after.to_owned());
-    Some(step)
+    // Histories store a step in its printed form.
+    let trigger = FiredTrigger::deserialize(&seen["trigger"]).ok();
+    let text = match (&trigger, seen["step"].as_str()) {
+        (Some(FiredTrigger { when, hold_ms, action, .. }), _) => {
+            let within_s = (2 * fault.start_ms).max(EVENT_WITHIN_MS_MIN).div_ceil(1000);
+            let action = if action == Verb::HOLD.word { "" } else { action };
+            format!("{when} within {within_s}s: hold {hold_ms}ms {action}")
+        }
+        (None, Some(text)) => text.to_owned(),
+        (None, None) => describe(name, &does?, length_ms),
+    };
+    let hit = victims(&fault.asked);
+    // A fault that cannot be injected again still counts among the causes of a finding.
+    let mut kind = StepKind::parse(&text, roster).unwrap_or_else(|| StepKind::Inject {
+        action: Action::Command(name.clone()),
+        target: Target::OneOf(roster.victims()),
+        length_ms: None,
+    });
+    kind.set_length_ms(length_ms);
+    let healed_ms = fault.end_ms.unwrap_or(fault.start_ms + length_ms);
+    Some(TimedStep {
+        waited_ms: trigger.as_ref().map_or(0, |it| it.waited_ms),
+        hits_most: trigger.map_or(hits_most, |it| it.victim == "all"),
+        victims: named(&|name| hit.contains(name)).into_iter().collect(),
+        leader: named(&|name| fault.leader.as_ref() == Some(name)).pop(),
+        ..TimedStep::new(name, kind, fault.start_ms, healed_ms)
+    })
 }

@@ -141,7 +141,7 @@ impl Explainer<'_> {
     fn moment(&self, [from, to]: [Point; 2]) -> Result<Moment, Failure> {
         let mut moment = Moment::default();
         (moment.before, moment.after) = (self.sample(from), self.sample(to));
-        moment.faults = faults_at(&self.original.steps, from.0, to.0);
+        moment.faults = faults_at(&self.original, from.0, to.0);
         moment.trace = self.trace(moment.before.time_ns, moment.after.time_ns + TRACED_AFTER_NS)?;
         Ok(moment)
     }
@@ -160,7 +160,8 @@ impl Explainer<'_> {
 }
 
 /// The faults that begin in a span, those that are active, or else the last one before it.
-fn faults_at(steps: &[TimedStep], from_ms: u64, to_ms: u64) -> Vec<String> {
+fn faults_at(run: &Observation, from_ms: u64, to_ms: u64) -> Vec<String> {
+    let (steps, roster) = (&run.steps, run.case.roster());
     let begun = || steps.iter().rev().filter(|it| it.start_ms < to_ms);
     let describe = |step: &TimedStep| {
         let state = match step {
@@ -168,7 +169,7 @@ fn faults_at(steps: &[TimedStep], from_ms: u64, to_ms: u64) -> Vec<String> {
             _ if step.healed_ms >= from_ms => "active",
             _ => "ended",
         };
-        format!("{state}: {}", step.text())
+        format!("{state}: {}", step.kind.print(&roster))
     };
     let mut faults = Vec::from_iter(begun().filter(|it| it.healed_ms >= from_ms).map(describe));
     if faults.is_empty() {

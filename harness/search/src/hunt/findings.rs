@@ -13,7 +13,6 @@ use crate::search::triage::{Triage, repeat_with_weaker_faults, triage};
 use crate::store::RunDir;
 use crate::terminal::screen::harmless_sentence;
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::ScopedJoinHandle;
 use std::time::Instant;
 
@@ -103,12 +102,12 @@ impl Search<'_> {
 
     /// Minimizes findings, the worst first, for as long as more may come. Those of one kind take
     /// turns, since the first may explain the others.
-    pub(super) fn minimize_findings(&self, is_searching: &AtomicBool) {
+    pub(super) fn minimize_findings(&self, is_searching: &dyn Fn() -> bool) {
         std::thread::scope(|scope| {
             let mut running: Vec<(Symptom, ScopedJoinHandle<'_, ()>)> = Vec::new();
             let mut begun = BTreeSet::new();
             while !self.runner.is_stopped() {
-                let may_come = is_searching.load(Ordering::Relaxed);
+                let may_come = is_searching();
                 running.retain(|(_, thread)| !thread.is_finished());
                 self.runner.capacity.suspend_cases(!running.is_empty() && self.is_in_last_third());
                 let is_due = |finding: &&Finding| {
@@ -220,8 +219,8 @@ impl Search<'_> {
         let budget = ShrinkBudget::runs(SHRINK_RUNS_MAX);
         let mut shrinker = Shrinker::new(self.runner, original, None, budget, listener)?;
         shrinker.on_other_symptom = &add_if_unseen;
-        shrinker.profile.clone_from(&self.journal().knowledge.profile);
         shrinker.recipe.admission = self.hunt.strategy.admission();
+        shrinker.recipe.admission.profile.clone_from(&self.journal().knowledge.profile);
         shrinker.run();
         Some(!self.runner.is_aborted() && !shrinker.needs_more_time)
     }

@@ -16,8 +16,8 @@ use super::journal::Journal;
 use super::observation::Observation;
 use super::pool::Pool;
 use super::runner::{AttemptError, Phase, RUNS, Runner};
-use super::strategies::Strategy;
 use super::strategies::swarm::case_seed;
+use super::strategies::{Proposal, Strategy};
 use super::suspicious;
 use super::symptom::{CRASHES, Cause, Symptom, includes_all};
 use crate::case::{CaseDraft, TestCase};
@@ -28,7 +28,7 @@ use crate::store::RunDir;
 use crate::terminal::progress::Progress;
 use checkers::reason::Reason;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
@@ -148,17 +148,12 @@ impl Search<'_> {
         if let Err(failure) = self.calibrate() {
             return self.fail(failure);
         }
-        let is_searching = AtomicBool::new(true);
         std::thread::scope(|scope| {
+            let threads = [scope.spawn(|| self.recheck_known()), scope.spawn(|| self.search())];
             // Minimizing would take most of the time of a hunt whose cases take milliseconds.
             if !self.is_in_memory {
-                scope.spawn(|| self.minimize_findings(&is_searching));
+                self.minimize_findings(&|| !threads.iter().all(|it| it.is_finished()));
             }
-            std::thread::scope(|scope| {
-                scope.spawn(|| self.recheck_known());
-                self.search();
-            });
-            is_searching.store(false, Ordering::Relaxed);
         });
     }
 
@@ -167,8 +162,9 @@ impl Search<'_> {
         let Some(directory) = self.hunt.corpus else { return };
         let (stored, notes) = directory.read();
         notes.iter().for_each(|note| announce(&format!("NOTE: {note}")));
-        announce(&format!("cases read from the corpus: {}", stored.size().0));
+        announce(&format!("cases read from the corpus: {}", stored.entries.len()));
         let mut journal = self.journal();
+        journal.knowledge.uses_corpus = true;
         journal.knowledge.corpus.merge(stored);
         if let Err(failure) = directory.write(&journal.knowledge.corpus) {
             journal.add_warning(Reason::Other, &format!("the corpus was not saved: {failure}"));
@@ -272,8 +268,11 @@ impl Search<'_> {
         let mut journal = self.journal();
         let index = journal.subject.shard.index(position);
         let (seed, known) = (Seed(case_seed(journal.seed, index)), journal.known_causes(position));
-        journal.knowledge.pursued_events = journal.pursued_events();
-        let mut case = self.hunt.strategy.propose(seed, &mut journal.knowledge, &known)?;
+        if !self.is_in_memory {
+            journal.knowledge.free_bytes = self.runner.free_bytes_per_run();
+        }
+        let Proposal { mut case, row } =
+            self.hunt.strategy.propose(seed, &mut journal.knowledge, &known)?;
         if !position.is_multiple_of(LATE_DUPLICATES_EVERY) {
             case.shorten_wait_for_duplicates();
         }
@@ -295,16 +294,16 @@ impl Search<'_> {
             true => self.runner.run_to_the_end(&case, phase, name),
             false => self.runner.run(&case, phase, name, stop),
         };
-        match result {
+        let mut observed = match result {
             Ok(mut observed) => {
                 self.failures_in_a_row.store(0, Ordering::Relaxed);
                 if needs_faults {
                     observed.require_faults();
                 }
-                Ok(Some(self.follow_up(observed)))
+                self.follow_up(observed)
             }
-            Err(AttemptError::Interrupted) => Ok(None),
-            Err(AttemptError::Broken(failure)) => Err(failure),
+            Err(AttemptError::Interrupted) => return Ok(None),
+            Err(AttemptError::Broken(failure)) => return Err(failure),
             Err(AttemptError::Failed(why)) => {
                 if self.failures_in_a_row.fetch_add(1, Ordering::Relaxed) + 1 >= FAILURES_MAX {
                     let text = format!("{FAILURES_MAX} cases in a row could not run: {why}");
@@ -315,9 +314,14 @@ impl Search<'_> {
                     self.runner.halt(Ending::Unknown, why.clone());
                 }
                 let why = why.lines().next().unwrap_or_default().to_owned();
-                Ok(Some(Observation::without_history(case, CaseOutcome::Unknown(why))))
+                // Without a cost, its row would get every turn.
+                let mut observed = Observation::without_history(case, CaseOutcome::Unknown(why));
+                observed.cost_us = observed.case.spec.time.as_micros() as u64;
+                observed
             }
-        }
+        };
+        observed.row = row;
+        Ok(Some(observed))
     }
 
     /// Decides what it means if the system did not recover. A failing repetition replaces the case.

@@ -56,10 +56,9 @@ impl Search<'_> {
     /// Whether `--faults` permits every step.
     fn is_allowed(&self, case: &TestCase) -> bool {
         let Some(profile) = self.journal().knowledge.profile.clone() else { return false };
-        let is_allowed = |scenario: &nemesis::scenario::Scenario| {
-            scenario.equivalent_faults(&case.roster()).all(|(_, fault)| profile.allows_step(fault))
-        };
-        case.scenarios().iter().all(is_allowed)
+        let mut steps =
+            case.scenarios().into_iter().flat_map(nemesis::scenario::Scenario::into_steps);
+        steps.all(|step| profile.permits(&step, &case.roster()))
             && (case.spec.crash_states.is_none()
                 || profile.allows_step(nemesis::registry::Verb::POWER_OFF.on_one))
     }

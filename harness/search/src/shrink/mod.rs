@@ -6,17 +6,17 @@
 //!            '------------------------- yes: go on with this one -----'            no: try another
 //! ```
 //!
-//! [`Shrinker`] keeps the best of the candidates that passes propose. [`steps`] edits the faults
+//! [`stages`] lists the passes, and [`oracle`] judges their candidates. [`steps`] edits the faults
 //! of processes as a scenario. Where runs repeat exactly, [`passes`] removes single operations.
 
-mod control;
 mod ddmin;
 mod done;
 mod edit;
+mod oracle;
 mod passes;
-mod recoveries;
+mod reliability;
 mod search;
-mod simulated;
+mod stages;
 mod steps;
 
 pub(crate) use search::Found;

@@ -45,112 +45,33 @@ const TIMING_OPTIONS: [&str; 2] = ["election-timeout", "heartbeat"];
 /// Settling times that are tried, in milliseconds, the least first.
 const SETTLES_MS: [u64; 3] = [0, 200, 1000];
 
-/// Rounds over all passes, at most.
-const ROUNDS_MAX: u64 = 16;
-
 /// What everything together should come down to: more than this a person does not want to read.
 pub(super) const OPERATIONS_GOAL: usize = 10;
 /// Faults likewise.
 pub(super) const FAULTS_GOAL: usize = 3;
 
-/// How hard candidates are tried in the end, compared to the beginning.
-const EFFORT_MAX: u64 = 64;
-
 impl Shrinker<'_> {
-    /// Runs the passes that the case allows, and says whether they have all finished.
-    pub fn run(&mut self) -> bool {
-        if self.best.case.runs_in_memory() {
-            self.all_passes();
-            return !self.is_over();
-        }
-        self.minimize_steps();
-        if self.best.case.is_simulated() {
-            self.measure_other_seeds();
-        }
-        if self.best.case.is_simulated() && !self.recipe.is_rewound() {
-            self.passes_for_programs();
-        }
-        !self.is_over() && !self.needs_more_time
-    }
-
-    /// A run of a program takes seconds, so it gets only the passes that remove most.
-    fn passes_for_programs(&mut self) {
+    /// Fewer operations and clients for a simulated program, or else a lighter load.
+    pub(super) fn reduce_requests(&mut self) {
         if can_be_scripted(&self.best.case, &self.best.judgement.checker) {
-            self.pass(Self::script);
+            self.script();
         }
         if self.best.case.operations.is_none() {
             self.effort = 3;
-            return self.pass(Self::load);
+            return self.load();
         }
-        self.pass(Self::operations);
-        self.pass(Self::clients);
+        self.operations();
+        self.clients();
     }
 
-    fn all_passes(&mut self) {
-        if self.best.case.operations.is_none() {
-            self.drawn();
-        }
-        self.pass(Self::script);
-        for _ in 0..ROUNDS_MAX {
-            let before = self.changes.len();
-            self.pass(Self::operations);
-            self.pass(Self::faults);
-            self.pass(Self::nodes);
-            if self.best.done.len() > OPERATIONS_GOAL {
-                self.pass(Self::count_less);
-            }
-            self.pass(Self::simpler_faults);
-            self.pass(Self::windows);
-            self.pass(Self::gaps);
-            self.pass(Self::calm);
-            self.pass(Self::clients);
-            if self.is_over() {
-                break;
-            }
-            if self.changes.len() > before {
-                continue;
-            }
-            let readable =
-                self.best.done.len() <= OPERATIONS_GOAL && self.best.case.plan.len() <= FAULTS_GOAL;
-            if self.effort >= if readable { 2 } else { EFFORT_MAX } {
-                break;
-            }
-            self.effort *= 2;
-        }
-        self.reserve_percent = 0;
-        self.pass(Self::plain);
-    }
-
-    /// What is done while a generator draws the operations.
-    fn drawn(&mut self) {
-        for _ in 0..2 {
-            let before = self.changes.len();
-            self.pass(Self::shorten);
-            self.pass(Self::faults);
-            self.pass(Self::options);
-            self.pass(Self::nodes);
-            self.pass(Self::load);
-            if self.changes.len() == before || self.is_over() {
-                return;
-            }
-        }
-    }
-
-    /// One pass; says what it has changed.
-    fn pass(&mut self, pass: fn(&mut Self)) {
-        if self.is_over() {
-            return;
-        }
-        let before = Size::of(&self.best);
-        pass(self);
-        let after = Size::of(&self.best);
-        if let Some(step) = before.compared_with(&after) {
-            self.changes.push(step);
+    pub(super) fn count_less_if_large(&mut self) {
+        if self.best.done.len() > OPERATIONS_GOAL {
+            self.count_less();
         }
     }
 
     /// A shorter main phase, and one that begins later.
-    fn shorten(&mut self) {
+    pub(super) fn shorten(&mut self) {
         while let Some(end_ns) = evidence_ends_ns(&self.best) {
             let end_ms = end_ns.div_ceil(MS) + 1;
             if end_ms >= time_ms(&self.best.case) {
@@ -181,7 +102,7 @@ impl Shrinker<'_> {
     }
 
     /// Fewer faults.
-    fn faults(&mut self) {
+    pub(super) fn faults(&mut self) {
         let plan = self.best.case.plan.clone();
         minimize(&plan, |removals: &Removals<'_, PlannedFault>| {
             self.first(removals.count(), |best, number| {
@@ -191,7 +112,7 @@ impl Shrinker<'_> {
     }
 
     /// No options but those that are needed, and those that count as low as possible.
-    fn options(&mut self) {
+    pub(super) fn options(&mut self) {
         let names: Vec<&str> = self.best.case.target.options.iter().map(|o| o.name).collect();
         let alone = names.iter().filter(|name| !TIMING_OPTIONS.contains(name));
         let groups = std::iter::once(TIMING_OPTIONS.to_vec()).chain(alone.map(|name| vec![*name]));
@@ -230,7 +151,7 @@ impl Shrinker<'_> {
     }
 
     /// Fewer nodes, of which any may stay.
-    fn nodes(&mut self) {
+    pub(super) fn nodes(&mut self) {
         for fewer in 1..self.best.case.spec.nodes {
             let subsets = subsets(self.best.case.spec.nodes, fewer);
             let tried = self
@@ -242,7 +163,7 @@ impl Shrinker<'_> {
     }
 
     /// Fewer operations a second, on fewer keys, by fewer clients.
-    fn load(&mut self) {
+    pub(super) fn load(&mut self) {
         let rate = self.best.case.rate_per_s();
         let rates = RATES_PER_S.into_iter().filter(|lower| *lower < rate || rate == 0);
         self.with_each(rates, |args, rate| args.rate = Some(rate));
@@ -267,14 +188,14 @@ impl Shrinker<'_> {
     }
 
     /// What was drawn is written down.
-    fn script(&mut self) {
+    pub(super) fn script(&mut self) {
         let case = edit::with_operations(&self.best.case, self.best.operations());
         self.first_of(&[case]);
     }
 
     /// Fewer operations: those of the evidence alone, or of its keys; then one after the other,
     /// those of the evidence last.
-    fn operations(&mut self) {
+    pub(super) fn operations(&mut self) {
         if self.best.case.operations.is_none() {
             return;
         }
@@ -335,7 +256,7 @@ impl Shrinker<'_> {
     }
 
     /// As few clients as can do what is left.
-    fn clients(&mut self) {
+    pub(super) fn clients(&mut self) {
         if self.best.case.operations.is_none() {
             return;
         }
@@ -347,7 +268,7 @@ impl Shrinker<'_> {
     }
 
     /// Faults that do less.
-    fn simpler_faults(&mut self) {
+    pub(super) fn simpler_faults(&mut self) {
         let mut place = 0;
         while place < self.best.case.plan.len() {
             let case = &self.best.case;
@@ -364,7 +285,7 @@ impl Shrinker<'_> {
     }
 
     /// Faults that begin later or end earlier.
-    fn windows(&mut self) {
+    pub(super) fn windows(&mut self) {
         let mut place = 0;
         while place < self.best.case.plan.len() {
             let case = &self.best.case;
@@ -388,7 +309,7 @@ impl Shrinker<'_> {
     }
 
     /// Less time in which nothing begins or ends.
-    fn gaps(&mut self) {
+    pub(super) fn gaps(&mut self) {
         let mut place = 0;
         let mut moments = moments(&self.best.case);
         while let Some(pair) = moments.get(place..place + 2) {
@@ -410,7 +331,7 @@ impl Shrinker<'_> {
 
     /// No waiting before the final reads, and links and disks that always take as long. Nodes that
     /// only have to agree in the end keep the time that they have for it.
-    fn calm(&mut self) {
+    pub(super) fn calm(&mut self) {
         let case = &self.best.case;
         let (settle, has_to_wait) = (case.spec.settle, case.claim == EVENTUAL);
         let settles = SETTLES_MS.map(Duration::from_millis).into_iter();
@@ -442,7 +363,8 @@ impl Shrinker<'_> {
     }
 
     /// Numbers that are easy to read.
-    fn plain(&mut self) {
+    pub(super) fn plain(&mut self) {
+        self.reserve_percent = 0;
         for step_ms in [100, 50, 10, 1] {
             let case = edit::with_round_times(&self.best.case, step_ms);
             if self.first_of(&[case]).is_some() {
@@ -487,7 +409,7 @@ fn subsets(nodes: u8, size: u8) -> Vec<Vec<NodeId>> {
 
 /// What a person sees of a case.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Size {
+pub(super) struct Size {
     operations: usize,
     faults: usize,
     nodes: u8,
@@ -496,7 +418,7 @@ struct Size {
 }
 
 impl Size {
-    fn of(found: &Found) -> Self {
+    pub(super) fn of(found: &Found) -> Self {
         let args = &found.case.spec;
         Self {
             operations: found.done.len(),
@@ -508,7 +430,7 @@ impl Size {
     }
 
     /// What has become less, in words.
-    fn compared_with(&self, after: &Self) -> Option<String> {
+    pub(super) fn compared_with(&self, after: &Self) -> Option<String> {
         let changes = [
             ("operations", self.operations as u64, after.operations as u64),
             ("faults", self.faults as u64, after.faults as u64),

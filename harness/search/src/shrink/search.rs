@@ -17,7 +17,6 @@ use crate::config::checks::CheckSetting;
 use crate::search::capacity::Purpose;
 use crate::search::observation::Observation;
 use crate::search::pool::Pool;
-use crate::search::profile::Profile;
 use crate::search::rate::Rate;
 use crate::search::recipe::Recipe;
 use crate::search::runner::{AttemptError, Runner};
@@ -144,8 +143,10 @@ pub struct Shrinker<'a> {
     pub(crate) needs_more_time: bool,
     /// Hears of each symptom of a candidate that the original is not minimized for.
     pub(crate) on_other_symptom: &'a (dyn Fn(&mut Observation, &Symptom) + Sync),
-    /// In a hunt, it limits the faults that a candidate may add.
-    pub(crate) profile: Option<Profile>,
+    /// Whether time ran out during some candidates.
+    pub(super) was_cut_short: bool,
+    /// Whether a scenario has failed like the original.
+    pub(super) is_reproduced: bool,
     budget: ShrinkBudget,
     began: Instant,
     /// How often candidates were offered, which names the random streams.
@@ -189,7 +190,8 @@ impl<'a> Shrinker<'a> {
             best_rounds: 1,
             best_main_ms: original.main_ms,
             on_other_symptom: &|_, _| {},
-            profile: None,
+            was_cut_short: false,
+            is_reproduced: false,
             reserve_percent: if is_in_memory { RESERVE_PERCENT } else { 0 },
             runs: u64::from(is_in_memory),
             runner,
@@ -292,6 +294,7 @@ impl<'a> Shrinker<'a> {
         let late = pool.run(work, &mut record);
         late.into_iter().for_each(|(number, failed)| record(number, failed));
         self.runs += ended as u64;
+        self.was_cut_short |= (ended as u64) < count && is_late();
         self.report_progress();
         (ended, failures)
     }
@@ -316,6 +319,9 @@ impl<'a> Shrinker<'a> {
         count: usize,
         candidate: impl Fn(&Found, usize) -> Option<TestCase> + Sync,
     ) -> Option<usize> {
+        if self.is_over() {
+            return None;
+        }
         self.rounds += 1;
         let (round, count, is_in_memory) =
             (self.rounds, count as u64, self.best.case.runs_in_memory());

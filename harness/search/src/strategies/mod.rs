@@ -1,44 +1,32 @@
-//! Strategies propose the cases of a hunt. To add one, write a module and add it to [`STRATEGIES`].
+//! Strategies propose the cases of a hunt. All but `swarm`, whose seeds are released, are
+//! selections of the rows of one grammar.
 
-mod at_event;
-mod crash_states;
-pub(crate) mod draw;
-mod events;
-mod extremes;
-pub(crate) mod guided;
+mod grammar;
 pub mod swarm;
-mod sweeps;
-#[cfg(test)]
-mod toy;
-mod variety;
 
 use super::admission::Admission;
+use super::corpus::Corpus;
 use super::coverage::Coverage;
 use super::observation::Observation;
 use super::profile::Profile;
+use super::scheduler::Scheduler;
 use super::symptom::Cause;
 use crate::case::{CaseDraft, TestCase};
 use crate::config::PartialSpec;
 use crate::exit::Failure;
 use crate::terminal::suggest;
+use grammar::{CrashKnowledge, Grammar};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use targets::seed::Seed;
 
-/// By default, a hunt uses the first strategy that supports its system and environment.
-const STRATEGIES: &[(&str, Create)] = &[
-    ("swarm", swarm::create),
-    ("mixed", crash_states::create::<false>),
-    ("crash-states", crash_states::create::<true>),
-    ("events", events::create),
-    ("guided", guided::create),
-    #[cfg(test)]
-    ("toy", toy::create),
-];
+const STRATEGIES: [&str; 5] = ["swarm", "mixed", "crash-states", "events", "guided"];
 
-/// Gets the merged settings, their case, and the settings that the user has given, which hold for
-/// every case. Returns nothing for a system or an environment that the strategy does not support.
-type Create = fn(&CaseDraft, &TestCase, &PartialSpec) -> Result<Option<Box<dyn Strategy>>, Failure>;
+#[doc(hidden)]
+pub struct Proposal {
+    pub case: TestCase,
+    /// The row of the grammar that it was drawn from.
+    pub row: Option<&'static str>,
+}
 
 /// What a run of the calibration means for the hunt.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -61,12 +49,17 @@ pub struct Knowledge {
     pub profile: Option<Profile>,
     pub coverage: Coverage,
     #[serde(default)]
-    pub(crate) crash_states: crash_states::CrashKnowledge,
+    pub(crate) crash_states: CrashKnowledge,
     #[serde(default)]
-    pub(crate) corpus: guided::corpus::Corpus,
-    /// The events of the findings that need a case that reproduces better.
+    pub(crate) corpus: Corpus,
+    #[serde(default)]
+    pub(crate) rows: Scheduler,
+    /// Whether the hunt has `--corpus`.
     #[serde(skip)]
-    pub(crate) pursued_events: BTreeSet<String>,
+    pub(crate) uses_corpus: bool,
+    /// The disk space that one case may use, if that is known.
+    #[serde(skip)]
+    pub(crate) free_bytes: Option<u64>,
 }
 
 #[doc(hidden)]
@@ -82,7 +75,7 @@ pub trait Strategy: Send + Sync {
         seed: Seed,
         knowledge: &mut Knowledge,
         known: &[Cause],
-    ) -> Result<TestCase, Failure>;
+    ) -> Result<Proposal, Failure>;
 
     fn observe(&self, _observation: &Observation, _knowledge: &mut Knowledge) {}
 
@@ -115,17 +108,25 @@ pub fn create(
 ) -> Result<Box<dyn Strategy>, Failure> {
     if let Some((name, part)) = name.and_then(|it| it.rsplit_once(",-")) {
         let mut strategy = create(Some(name), base, case, given)?;
-        let unknown = format!("--strategy {name} has no part {part:?}; see docs/detection.md");
+        let unknown = format!("--strategy {name} has no part {part:?}; see docs/search.md");
         return strategy.disable(part).then_some(strategy).ok_or(Failure::Usage(unknown));
     }
-    let mut wanted = STRATEGIES.iter().filter(|it| name.is_none_or(|name| name == it.0)).peekable();
-    let name = name.unwrap_or_default();
-    if wanted.peek().is_none() {
-        let known = STRATEGIES.iter().map(|it| it.0);
-        return Err(Failure::Usage(suggest::unknown("strategy", name, known, "docs/hunting.md")));
+    let is_in_memory = case.runs_in_memory();
+    let name = name.unwrap_or(if is_in_memory { "swarm" } else { "mixed" });
+    match (STRATEGIES.into_iter().find(|it| *it == name), is_in_memory) {
+        (None, _) => Err(Failure::Usage(suggest::unknown(
+            "strategy",
+            name,
+            STRATEGIES.into_iter(),
+            "docs/search.md",
+        ))),
+        (Some("swarm"), true) => swarm::create(base, given),
+        (Some("swarm"), false) | (Some("mixed" | "crash-states"), true) => {
+            let (system, on) = (base.system.argument, &base.spec.on);
+            Err(Failure::Usage(format!(
+                "--strategy {name} does not support {system} with --on {on}"
+            )))
+        }
+        (Some(name), _) => Ok(Box::new(Grammar::new(name, base, case, given)?)),
     }
-    wanted.find_map(|(_, create)| create(base, case, given).transpose()).unwrap_or_else(|| {
-        let (system, on) = (base.system.argument, &base.spec.on);
-        Err(Failure::Usage(format!("--strategy {name} does not support {system} with --on {on}")))
-    })
 }

@@ -17,7 +17,7 @@
 //!
 //! Pure: the same seed and pins give the same words on every machine; no floating point.
 
-use super::{Knowledge, Measure, Strategy};
+use super::{Knowledge, Measure, Proposal, Strategy};
 use crate::backends::Selection;
 use crate::case::{CaseDraft, TestCase};
 use crate::config::CaseSpec;
@@ -43,17 +43,10 @@ struct Swarm {
     given: PartialSpec,
 }
 
-pub(super) fn create(
-    base: &CaseDraft,
-    case: &TestCase,
-    given: &PartialSpec,
-) -> Result<Option<Box<dyn Strategy>>, Failure> {
-    if !case.runs_in_memory() {
-        return Ok(None);
-    }
+pub(super) fn create(base: &CaseDraft, given: &PartialSpec) -> Result<Box<dyn Strategy>, Failure> {
     // One case is not enough: whether there is time for faults matters only to one that has some.
     (0..CHECKED_FIRST).try_for_each(|seed| draw_case(base.system, given, seed).map(drop))?;
-    Ok(Some(Box::new(Swarm { system: base.system, given: given.clone() })))
+    Ok(Box::new(Swarm { system: base.system, given: given.clone() }))
 }
 
 impl Strategy for Swarm {
@@ -71,8 +64,8 @@ impl Strategy for Swarm {
         Ok(Some(profile))
     }
 
-    fn propose(&self, seed: Seed, _: &mut Knowledge, _: &[Cause]) -> Result<TestCase, Failure> {
-        draw_case(self.system, &self.given, seed.0)
+    fn propose(&self, seed: Seed, _: &mut Knowledge, _: &[Cause]) -> Result<Proposal, Failure> {
+        Ok(Proposal { case: draw_case(self.system, &self.given, seed.0)?, row: None })
     }
 }
 

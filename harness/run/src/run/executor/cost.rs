@@ -1,6 +1,7 @@
 //! The time that runs have taken.
 
-use nix::unistd::{Pid, SysconfVar, sysconf};
+use crate::store::RunDir;
+use nix::unistd::{SysconfVar, sysconf};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -18,9 +19,29 @@ pub struct Cost {
     pub children_cpu_ms: u64,
 }
 
+/// The file of a run in which its controller records its CPU time.
+const OWN_TIME_FILE: &str = "controller-cpu-ms.txt";
+
 impl Cost {
+    /// A local controller is a child of the run's process, whose times count it with the nodes.
+    pub(crate) fn record_own_time(run: &RunDir) {
+        if let Some(cost) = Self::of_process("self", Duration::ZERO) {
+            // Without the file, only the division of the total is wrong.
+            let _ = std::fs::write(run.file(OWN_TIME_FILE), cost.own_cpu_ms.to_string());
+        }
+    }
+
+    /// The same total, with the time that the run's controller has recorded as its own.
+    #[must_use]
+    pub fn with_own_time_of(self, run: &RunDir) -> Self {
+        let recorded = std::fs::read_to_string(run.file(OWN_TIME_FILE)).ok();
+        let own_cpu_ms = recorded.and_then(|it| it.parse().ok()).unwrap_or(0).max(self.own_cpu_ms);
+        let children_cpu_ms = self.children_cpu_ms.saturating_sub(own_cpu_ms - self.own_cpu_ms);
+        Self { own_cpu_ms, children_cpu_ms, ..self }
+    }
+
     /// Of a run whose process has exited, but has not been reaped.
-    pub(super) fn of_process(pid: Pid, wall: Duration) -> Option<Self> {
+    pub(super) fn of_process(pid: impl std::fmt::Display, wall: Duration) -> Option<Self> {
         let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
         let ticks_per_second = u64::try_from(sysconf(SysconfVar::CLK_TCK).ok()??).ok()?;
         let mut fields = stat.rsplit_once(')')?.1.split_whitespace().skip(FIELDS_BEFORE_TIMES);

@@ -433,6 +433,9 @@ fn store(
     };
     failures.extend(run.write_record(record).err());
     failures.extend(trace.and_then(|trace| simulated::write_trace(run, trace).err()));
+    if shortcuts.defers_report {
+        crate::run::executor::Cost::record_own_time(run);
+    }
     Stored { ending, report, failures }
 }
 

@@ -1,0 +1,139 @@
+//! The search loop and the shrink loop, against an executor that starts no process.
+
+use crate::case::{CaseDraft, TestCase};
+use crate::config::PartialSpec;
+use crate::exit::Ending;
+use crate::hunt::Hunt;
+use crate::journal::{Journal, Subject};
+use crate::observation::Observation;
+use crate::recipe::Recipe;
+use crate::run::executor::outcome::CaseOutcome;
+use crate::runner::Runner;
+use crate::shrink::{Listener, ShrinkBudget, Shrinker};
+use crate::terminal::{self, progress::Progress};
+use crate::verdict::injected::TimedStep;
+use nemesis::scenario::Scenario;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// A run in which every fault takes effect, a second after the previous one.
+fn observation(case: &TestCase, fails: bool) -> Observation {
+    let mut observed = Observation::without_history(case.clone(), CaseOutcome::Valid);
+    if fails {
+        let flags = "raft --on sim --seed 1 --nodes 1 --rate 50 --scenario".split(' ');
+        let broken = CaseDraft::parse(flags.chain(["wait 1s; wipe n1; heal; end"])).unwrap();
+        observed = Observation::simulate(broken.resolve().unwrap(), &|| false).unwrap().unwrap();
+        assert!(observed.has_failed());
+        observed.case = case.clone();
+    }
+    for kind in case.scenarios().into_iter().flat_map(Scenario::into_steps) {
+        let Some(fault) = kind.action().map(|it| it.0.name().to_owned()) else { continue };
+        let start_ms = 1000 * (observed.steps.len() as u64 + 1);
+        observed.steps.push(TimedStep::new(&fault, kind, start_ms, start_ms + 100));
+        observed.tried.faults.insert(fault, 1);
+    }
+    let supported = nemesis::registry::all().iter().filter(|it| case.why_never(it).is_none());
+    observed.events.supported_faults = supported.map(|it| it.name.to_owned()).collect();
+    (observed.first_write_ms, observed.elections_ms) = (Some(0), vec![0]);
+    observed
+}
+
+#[test]
+fn rows_share_the_cpu_time_across_a_resume_and_a_finding_names_its_row() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path();
+    let draft = CaseDraft::parse("raft --on local --faults none".split(' ')).unwrap();
+    let base = draft.clone().resolve().unwrap();
+    let subject = Subject {
+        system: "raft".to_owned(),
+        flags: Vec::new(),
+        checksum: 0,
+        shard: "1/1".parse().unwrap(),
+        build: None,
+    };
+    Journal::new(subject, 1).write(path).unwrap();
+    let resume = |cases_max, fails| {
+        let execute = |case: &TestCase| {
+            let mut observed = observation(case, fails);
+            observed.cost_us = if case.spec.scenario.is_some() { 1000 } else { 5000 };
+            observed
+        };
+        let mut runner = Runner::new(path.to_owned(), &base.environment, Some(1), &|| false);
+        runner.fake_executor = Some(&execute);
+        let hunt = Hunt {
+            strategy: &*crate::strategies::create(None, &draft, &base, &PartialSpec::default())
+                .unwrap(),
+            runner: &runner,
+            cases_max,
+            stops_on_violation: true,
+            known_cases: &[],
+            store: None,
+            corpus: None,
+        };
+        let (journal, failure) = hunt.run(
+            Journal::read(path).unwrap(),
+            Progress::new(terminal::Progress::None),
+            &|_| (),
+        );
+        assert!(failure.is_none(), "{failure:?}");
+        journal.write(path).unwrap();
+        journal
+    };
+    assert_eq!(resume(100, false).conclude(false).unwrap(), Ending::Valid);
+    let rows = resume(400, false).knowledge.rows.0;
+    assert_eq!(rows.values().map(|it| it.cases).sum::<u64>(), 400);
+    // These have the same share, and a plan costs five times as much.
+    let (plan, single) = (rows["plan"], rows["single"]);
+    assert!(
+        plan.cost_us.abs_diff(single.cost_us) <= 5000 && 2 * plan.cases < single.cases,
+        "{rows:?}"
+    );
+
+    let journal = resume(500, true);
+    assert_eq!(journal.conclude(false).unwrap(), Ending::Invalid);
+    assert_eq!(journal.knowledge.rows.0[journal.findings[0].row.as_ref().unwrap()].failed, 1);
+}
+
+/// The result for a bug that needs these steps, and then fails one run in so many.
+fn shrink(scenario: &str, needed: &[&str], one_in: u64) -> Recipe {
+    let case = CaseDraft::parse(["raft", "--scenario", scenario]).unwrap().resolve().unwrap();
+    let chances = AtomicU64::new(0);
+    let execute = |case: &TestCase| {
+        let has_steps = needed.iter().all(|it| case.spec.scenario.as_ref().unwrap().contains(it));
+        observation(
+            case,
+            has_steps && chances.fetch_add(1, Ordering::Relaxed).is_multiple_of(one_in),
+        )
+    };
+    let mut runner = Runner::new(Default::default(), &case.environment, Some(1), &|| false);
+    runner.fake_executor = Some(&execute);
+    let (original, mut best) = (observation(&case, true), None);
+    let faults = original.steps.len();
+    let mut improved = |recipe: &Recipe, _: Option<&mut _>, _| {
+        assert!(recipe.faults() <= faults, "{:?}", recipe.lines());
+        best = Some(recipe.clone());
+    };
+    let listener = Listener { improved: &mut improved, progress: &mut |_| {} };
+    assert!(
+        Shrinker::new(&runner, original, None, ShrinkBudget::runs(150), listener).unwrap().run()
+    );
+    best.unwrap()
+}
+
+#[test]
+fn a_shrink_keeps_the_needed_steps_and_never_has_more_faults_than_its_input() {
+    let many = "pause n1; kill n2; pause n3; isolate n4; pause n5; kill n1; isolate n2; pause n4";
+    for one_in in [1, 2] {
+        for (scenario, needed) in [
+            (many, &["kill n2", "isolate n2"][..]),
+            (many, &["pause n4"]),
+            (many, &[]),
+            ("kill n2", &["kill n2"]),
+        ] {
+            let recipe = shrink(scenario, needed, one_in);
+            assert_eq!(
+                Vec::from_iter(recipe.steps.iter().map(|it| it.kind.print(&recipe.roster))),
+                needed
+            );
+        }
+    }
+}

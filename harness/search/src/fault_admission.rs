@@ -1,0 +1,150 @@
+//! Which steps a hunt may take: the faults of `--faults`, within the limits of a quorum. Pure.
+
+use super::profile::Profile;
+use nemesis::fault::Need;
+use nemesis::registry::{self, FaultType, Feature, Verb};
+use nemesis::scenario::step::{Action, Relative, StepKind, Target};
+use nemesis::scenario::{Audit, Roster};
+use std::collections::BTreeSet;
+use targets::events::{Context, Event};
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    NotAllowed,
+    /// It must not overlap with an earlier step.
+    UntilHealed,
+}
+
+/// Admits the steps of one scenario in turn.
+pub(crate) struct FaultAdmission<'a> {
+    profile: &'a Profile,
+    /// Since the last heal, the classes whose faults would add up, as two skewed clocks do.
+    active_classes: BTreeSet<String>,
+    /// Whether a node is away, of a cluster that need not survive the loss of two.
+    is_at_quorum_limit: bool,
+    has_upgraded: bool,
+    /// The only node that may lose data.
+    damaged: Option<Target>,
+}
+
+pub(crate) fn destroys_data(action: &Action) -> bool {
+    *action == Action::Wipe || action.is(FaultType::damages_files)
+}
+
+fn is_one_node(target: &Target) -> bool {
+    match target {
+        Target::Nodes(nodes) => nodes.len() == 1,
+        Target::Relative(relative) => matches!(relative, Relative::Another | Relative::OldLeader),
+        Target::Leader | Target::Follower | Target::OneOf(_) => true,
+    }
+}
+
+impl Profile {
+    /// Whether `--faults` allows this step by itself.
+    pub(crate) fn permits(&self, step: &StepKind, roster: &Roster) -> bool {
+        let Some(((action, _), fault)) = step.action().zip(step.equivalent_fault(roster)) else {
+            return true;
+        };
+        let stalls = step.event_step().is_some_and(|it| it.stalls());
+        let is_allowed = match action.as_verb() {
+            Some(verb) if verb.on_all == Some(fault) && roster.victims().len() > 1 => {
+                self.allows(fault)
+            }
+            Some(verb) if *verb != Verb::FAIL => self.allows_step(fault),
+            _ => self.allows(fault),
+        };
+        is_allowed && (!stalls || self.allows_step(Verb::HOLD.on_one))
+    }
+}
+
+impl<'a> FaultAdmission<'a> {
+    pub(crate) fn new(profile: &'a Profile) -> Self {
+        Self {
+            profile,
+            active_classes: BTreeSet::new(),
+            is_at_quorum_limit: false,
+            has_upgraded: false,
+            damaged: None,
+        }
+    }
+
+    /// Says whether a node has to catch up before the next fault.
+    pub(crate) fn heal(&mut self) -> bool {
+        self.active_classes.clear();
+        std::mem::take(&mut self.is_at_quorum_limit)
+    }
+
+    pub(crate) fn admit(&mut self, step: &StepKind, roster: &Roster) -> Result<(), Refusal> {
+        let require = |holds: bool| holds.then_some(()).ok_or(Refusal::NotAllowed);
+        let profile = self.profile;
+        if let StepKind::Audit { audit, .. } = step {
+            // A damaged node may stay down, which leaves no quorum if another is away.
+            let lacks_quorum = matches!(audit, Audit::Quorum { .. }) && self.damaged.is_some();
+            require(!profile.is_exclusive && !lacks_quorum)?;
+        }
+        let Some((action, target)) = step.action() else { return Ok(()) };
+        require(profile.permits(step, roster) && self.respects_leader(step, action, target))?;
+        let is_upgrade = action.uses(Feature::Upgrade);
+        require(!(is_upgrade && self.has_upgraded))?;
+        if destroys_data(action) {
+            let is_named = matches!(target, Target::Nodes(nodes) if nodes.len() == 1);
+            require(is_named && self.damaged.as_ref().is_none_or(|it| it == target))?;
+        }
+
+        let class = action.fault_type().map_or(action.name(), |it| it.class);
+        let adds_up = matches!(action, Action::Command(_) | Action::Wipe)
+            || action.is(|it| {
+                it.is_script || it.needs != [Need::Links] && registry::verb(class).is_none()
+            });
+        // Nodes that others use get one fault at a time.
+        let is_limited = profile.is_exclusive
+            || roster.victims().len() > 1
+                && profile.allows_on_majority(action.name()) == Some(false);
+        let at_event = step.event_step();
+        if let Some(step) = at_event.filter(|it| it.is_in_background) {
+            // It could fire during any other fault, unless it hits the one node that is away.
+            let starts_alone =
+                step.while_starting && profile.allows_on_majority(Verb::KILL.word) == Some(false);
+            return require(!adds_up && (!is_limited || starts_alone));
+        }
+        // The registry keeps a fault that chooses its own nodes within its limits.
+        let chooses_nodes = action.is(|it| !it.fits_one_node()) || is_upgrade;
+        let hits_one = at_event.map_or(is_one_node(target), |it| !it.hits_all);
+        let intercepts = action.uses(Feature::Connections) || action.uses(Feature::Threads);
+        require(
+            hits_one
+                || chooses_nodes
+                || !is_limited && (!adds_up || intercepts || action.is(FaultType::is_shutdown)),
+        )?;
+        if is_limited && self.is_at_quorum_limit
+            || adds_up && !self.active_classes.insert(class.to_owned())
+        {
+            return Err(Refusal::UntilHealed);
+        }
+        self.is_at_quorum_limit |= is_limited;
+        self.has_upgraded |= is_upgrade;
+        if destroys_data(action) {
+            self.damaged = Some(target.clone());
+        }
+        Ok(())
+    }
+
+    /// Whether the leader is known if the step needs it, and spared if its fault is excluded.
+    fn respects_leader(&self, step: &StepKind, action: &Action, target: &Target) -> bool {
+        let profile = self.profile;
+        if !profile.has_leader {
+            let awaits_election = step.event_step().is_some_and(|it| {
+                it.event == Event::Election || it.context == Some(Context::Election)
+            });
+            return !target.needs_leader() && !awaits_election;
+        }
+        let class = action.as_verb().map(|it| it.on_one).or(action.fault_type().map(|it| it.name));
+        let mut faults = class.map(registry::class_of).into_iter().flat_map(registry::members);
+        profile.victims == 1
+            || !faults.any(|it| it.needs_leader() && profile.selection.excludes(it.name))
+            || matches!(
+                target,
+                Target::Follower | Target::Relative(Relative::Followers | Relative::Minority)
+            )
+    }
+}

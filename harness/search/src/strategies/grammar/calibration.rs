@@ -1,0 +1,114 @@
+//! The runs that measure a system before its first case.
+
+use super::Grammar;
+use super::rows::Form;
+use crate::case::{CaseDraft, TestCase};
+use crate::exit::Failure;
+use crate::run::executor::outcome::CaseOutcome;
+use crate::search::profile::Profile;
+use crate::search::strategies::{Calibration, Measure};
+use nemesis::registry::Verb;
+use nemesis::scenario::Roster;
+use nemesis::scenario::step::StepKind::{self, AwaitLeader, Heal, Inject, Wait};
+use nemesis::scenario::step::{Action, Target};
+
+/// Calibration waits so long for a new leader.
+const FAILOVER_MS_MAX: u64 = 45_000;
+/// The first of these that the system accepts is the size of its largest value.
+const VALUE_BYTES: [u32; 2] = [16 << 10, 1 << 10];
+
+impl Grammar {
+    fn calibration_draft(&self, steps: &[StepKind]) -> CaseDraft {
+        let mut draft = self.base.clone();
+        draft.spec.rate = draft.spec.rate.or(Some(self.scaled(200)));
+        self.set_steps(&mut draft.spec, steps, &self.roster, FAILOVER_MS_MAX);
+        draft
+    }
+
+    /// Runs the system without faults, and then measures its startup and its failover.
+    pub(super) fn measure_profile(
+        &self,
+        measure: &Measure<'_>,
+    ) -> Result<Option<Profile>, Failure> {
+        let run = |steps: &[StepKind]| {
+            measure(&self.admission.admit(self.calibration_draft(steps))?, Calibration::Counted)
+        };
+        let Some(mut calm) = run(&[Wait { ms: 2000 }])? else { return Ok(None) };
+        // Some systems create their streams or tables at the first request.
+        if calm.first_write_ms.is_none() && calm.violation.is_none() {
+            let Some(longer) = run(&[Wait { ms: 15_000 }])? else { return Ok(None) };
+            calm = longer;
+        }
+        let has_leader = !calm.elections_ms.is_empty() && calm.case.finds_leader();
+        let mut profile = Profile::new(&calm.case, &self.faults, &calm.events, has_leader)?;
+        profile.warm_up_ms += calm.first_write_ms.unwrap_or(0);
+        profile.slowest_operation_ms = calm.slowest_operation_ms;
+        let has_power_failures = profile.allows_step(Verb::POWER_OFF.on_one);
+        if self.name == "crash-states" && !has_power_failures {
+            let why = "--faults excludes them, or the environment lacks them (tribunal doctor)";
+            return Err(Failure::SetUp(format!(
+                "--strategy crash-states needs power failures: {why}"
+            )));
+        }
+
+        // The system has started once, so a run that fails now only leaves an estimate in place.
+        let try_run = |steps: Option<Vec<StepKind>>| run(&steps?).ok()?;
+        let (restart, failover) = std::thread::scope(|scope| {
+            let failover = scope.spawn(|| try_run(failover_steps(&profile, &self.roster)));
+            (try_run(startup_steps(&profile, &self.roster)), failover.join().unwrap_or(None))
+        });
+        if let Some(observed) = restart {
+            let kill = observed.steps.first();
+            profile.startup_ms = kill.map_or(profile.startup_ms, |it| it.healed_ms - it.start_ms);
+            profile.set_failover_ms(observed.outage_ms.saturating_sub(profile.startup_ms));
+        }
+        if let Some(observed) = failover
+            && let Some(fault) = observed.steps.first()
+            && let Some(elected_ms) = observed.elections_ms.iter().find(|ms| **ms > fault.start_ms)
+            // A leader that only returns has no successor.
+            && (*elected_ms..fault.start_ms + FAILOVER_MS_MAX).contains(&fault.healed_ms)
+        {
+            profile.set_failover_ms(elected_ms - fault.start_ms);
+        }
+        if self.has_form(Form::Recording) && !profile.faults.is_empty() && !profile.is_exclusive {
+            profile.value_bytes_max = self.largest_value(&calm.case, &profile, measure);
+        }
+        Ok(Some(profile))
+    }
+
+    fn largest_value(
+        &self,
+        case: &TestCase,
+        profile: &Profile,
+        measure: &Measure<'_>,
+    ) -> Option<u32> {
+        (case.supports_value_size() && case.spec.value_size.is_none()).then_some(())?;
+        VALUE_BYTES.into_iter().find_map(|bytes| {
+            let mut draft = self.calibration_draft(&[Wait { ms: profile.warm_up_ms }]);
+            draft.spec.value_size = Some((bytes, bytes));
+            let observed =
+                measure(&self.admission.admit(draft).ok()?, Calibration::Tentative).ok()??;
+            (observed.tried.outcome == CaseOutcome::Valid).then_some(bytes)
+        })
+    }
+}
+
+/// Nothing if no fault can cause a failover.
+fn failover_steps(profile: &Profile, roster: &Roster) -> Option<Vec<StepKind>> {
+    (profile.has_leader && profile.victims > 1).then_some(())?;
+    let faults = [Action::Kill, Action::Isolate(None), Action::Pause, Action::PowerOff(None)]
+        .map(|action| Inject { action, target: Target::Leader, length_ms: None });
+    let fault = faults.into_iter().find(|it| profile.permits(it, roster))?;
+    let election = AwaitLeader { is_new: true, within_ms: FAILOVER_MS_MAX, is_optional: false };
+    Some(vec![Wait { ms: profile.warm_up_ms }, fault, election, Heal, Wait { ms: 2000 }])
+}
+
+fn startup_steps(profile: &Profile, roster: &Roster) -> Option<Vec<StepKind>> {
+    let kill = |target| Inject { action: Action::Kill, target, length_ms: None };
+    // Without a known leader, only a restart of all nodes is sure to cause an election.
+    let all = (!profile.has_leader && profile.victims > 1)
+        .then(|| (kill(Target::Nodes(roster.victims())), 6000));
+    let mut kills = all.into_iter().chain([(kill(Target::OneOf(roster.victims())), 2000)]);
+    let (kill, ms) = kills.find(|it| profile.permits(&it.0, roster))?;
+    Some(vec![Wait { ms: profile.warm_up_ms }, kill, Heal, Wait { ms }])
+}

@@ -1,0 +1,332 @@
+//! The search for processes, real or simulated: every case is a row with its holes filled. Pure.
+//!
+//! ```text
+//!   scheduler --row--> settings --> writer --steps--> admission --> case
+//!       ^                             ^                               |
+//!       '--------- CPU time ----------'--------- events --------------'
+//! ```
+
+mod actions;
+mod calibration;
+mod dimensions;
+mod events;
+mod recording;
+mod rows;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod writer;
+
+pub(crate) use recording::CrashKnowledge;
+
+use super::{Knowledge, Measure, Proposal, Strategy};
+use crate::case::{CaseDraft, TestCase};
+use crate::config::values::StopOn;
+use crate::config::{CaseSpec, PartialSpec};
+use crate::exit::Failure;
+use crate::search::admission::Admission;
+use crate::search::corpus::Entry;
+use crate::search::observation::Observation;
+use crate::search::profile::{DEFAULT_FAULTS, Profile, is_damage, validate_faults};
+use crate::search::symptom::Cause;
+use crate::verdict::run_checks;
+use dimensions::{Data, Load, Picker};
+use nemesis::registry;
+use nemesis::scenario::Roster;
+use nemesis::scenario::step::{Action, StepKind, Target};
+use rows::{Form, PLAN, ROWS, Row};
+use std::time::Duration;
+use targets::catalogue::Interface;
+use targets::seed::Seed;
+use writer::{STEPS_MAX, Writer};
+
+/// What `--time` leaves beyond the steps. It ends a case whose steps wait for a leader in vain.
+const SPARE_MS: u64 = 15_000;
+/// A row loses its turn if so many draws give no case.
+const DRAWS_MAX: usize = 3;
+
+pub(super) struct Grammar {
+    /// The value of `--strategy`, which selects the rows.
+    name: &'static str,
+    rows: Vec<&'static Row>,
+    uses_bursts: bool,
+    uses_events: bool,
+    /// What all cases have in common.
+    base: CaseDraft,
+    roster: Roster,
+    is_simulated: bool,
+    admission: Admission,
+    /// The user's `--faults`, `--run-time` and `--crash-states`.
+    faults: Vec<String>,
+    run_time_ms: Option<u64>,
+    crash_states: Option<u32>,
+    /// `--settle` after a scenario, which ends with a cluster that has healed.
+    settle_after_steps: Duration,
+}
+
+impl Grammar {
+    pub(super) fn new(
+        name: &'static str,
+        base: &CaseDraft,
+        case: &TestCase,
+        given: &PartialSpec,
+    ) -> Result<Self, Failure> {
+        let faults = given.faults.clone().unwrap_or_else(|| vec![DEFAULT_FAULTS.to_owned()]);
+        validate_faults(case, &faults)?;
+        let is_selected =
+            |row: &&Row| match (name, ["recording", "power-failures"].contains(&row.name)) {
+                ("crash-states", is_of_crash_states) => is_of_crash_states,
+                ("guided", is_of_crash_states) => !is_of_crash_states,
+                ("events", _) => {
+                    ["single", "write-path", "recovery", "volume", "plan"].contains(&row.name)
+                }
+                _ => true,
+            };
+        // Final reads that are repeated until the nodes agree need no fixed wait before them.
+        let awaits_nodes = run_checks::requirements(case, &[], &case.checks())
+            .is_some_and(|it| it.awaits_convergence && it.awaits_durability);
+        let spec = CaseSpec {
+            crash_states: None,
+            events: true,
+            stop_on: Some(StopOn::Violation),
+            ..base.spec.clone()
+        };
+        Ok(Self {
+            name,
+            rows: ROWS.iter().filter(is_selected).collect(),
+            uses_bursts: true,
+            uses_events: true,
+            roster: case.roster(),
+            is_simulated: case.is_simulated(),
+            admission: Admission::new(base, case, given)?,
+            faults,
+            run_time_ms: given.time.map(|time| time.as_millis() as u64),
+            crash_states: case.spec.crash_states,
+            settle_after_steps: if awaits_nodes { Duration::from_millis(500) } else { spec.settle },
+            base: CaseDraft { system: base.system, spec },
+        })
+    }
+
+    fn has_form(&self, form: Form) -> bool {
+        self.rows.iter().any(|row| row.form == form)
+    }
+
+    fn set_steps(
+        &self,
+        spec: &mut CaseSpec,
+        steps: &[StepKind],
+        roster: &Roster,
+        expected_ms: u64,
+    ) {
+        let lines = steps.iter().chain([&StepKind::End]).map(|it| it.print(roster));
+        spec.scenario = Some(Vec::from_iter(lines).join("; "));
+        spec.time = Duration::from_millis(2 * expected_ms + SPARE_MS);
+        spec.settle = spec.settle.min(self.settle_after_steps);
+    }
+
+    /// Nothing if this draw does not suit the system, or the faults that are allowed.
+    fn draw(
+        &self,
+        row: &Row,
+        seed: Seed,
+        knowledge: &mut Knowledge,
+        avoided: &[Cause],
+    ) -> Option<Result<TestCase, Failure>> {
+        let Knowledge { profile, coverage, crash_states, corpus, rows, free_bytes, .. } = knowledge;
+        let profile = profile.as_ref().expect("calibration comes first");
+        let mut picker = Picker::new(seed.stream("grammar"), row.form == Form::UniformSteps);
+        let (load, data) = (picker.fill(row.load), picker.fill(row.data));
+        let load = if load == Load::Bursts && !self.uses_bursts { Load::Steady } else { load };
+        // Nodes that others use are not loaded on purpose.
+        (!profile.is_exclusive || load != Load::Heavy && data != Data::Bulk).then_some(())?;
+        let parent = match row.form {
+            Form::Mutation => Some(picker.stream.pick(&corpus.entries)?),
+            _ => None,
+        };
+        let case = match self.draw_settings(
+            parent.map_or(seed, |it| Seed(it.seed)),
+            load,
+            data,
+            profile,
+        ) {
+            Ok(case) => case,
+            failure => return Some(failure),
+        };
+        let (mut draft, mut writer) =
+            (case.draft(), Writer::new(picker, &case, (profile, coverage), avoided));
+        let limits = self
+            .run_time_ms
+            .into_iter()
+            .chain(profile.is_exclusive.then_some(3 * profile.failover_ms));
+        (writer.longest_ms, writer.uses_events) =
+            (limits.min().unwrap_or(u64::MAX), self.uses_events);
+        let drawn_ms = writer.picker.stream.spread(1800, 6000);
+        let length_ms = self
+            .run_time_ms
+            .unwrap_or(profile.first_write_ms() + drawn_ms.max(3 * writer.failover_ms));
+        match row.form {
+            Form::Steps | Form::UniformSteps => {
+                let (aftermath, ending) = (writer.picker.fill(&[]), writer.picker.fill(row.ending));
+                writer.write(row.faults, length_ms, aftermath, ending)?;
+                #[cfg(test)]
+                tests::note_drawn(&writer.choices, (load, data, aftermath, ending));
+            }
+            Form::Mutation => mutate(&mut writer, parent?, row)?,
+            Form::Contention => {
+                // A short hunt must not consist of cases without faults.
+                (case.workload.interface == Interface::Txn && rows.has_begun()).then_some(())?;
+                writer.wait(self.run_time_ms.unwrap_or(drawn_ms));
+            }
+            Form::Recording => {
+                crash_states.record(&case, &mut writer, &mut draft.spec)?;
+                draft.spec.crash_states = self.crash_states.or(draft.spec.crash_states);
+                writer.wait(self.run_time_ms.unwrap_or(drawn_ms / 5));
+            }
+            Form::Plan => self.plan(&mut writer, &mut draft.spec),
+        }
+        if row.form != Form::Plan {
+            // Any fault may restart a node, and any event may come as late as it can.
+            let events = writer.steps.iter().filter_map(StepKind::event_step);
+            let waits_ms: u64 =
+                events.map(|it| if it.is_in_background { it.hold_ms } else { it.within_ms }).sum();
+            let expected_ms =
+                writer.now_ms + waits_ms + writer.choices.len() as u64 * profile.startup_ms;
+            self.set_steps(&mut draft.spec, &writer.steps, &writer.roster, expected_ms);
+        }
+        draft.spec.seed = Some(seed.0);
+        Some(self.admission.admit_within(draft, *free_bytes))
+    }
+
+    fn plan(&self, writer: &mut Writer<'_>, spec: &mut CaseSpec) {
+        let Writer { picker: Picker { stream, .. }, profile, coverage, actions, roster, .. } =
+            writer;
+        let overdue = profile.needing_a_plan().find(|it| !coverage.planned_values.contains(it.0));
+        coverage.planned_values.extend(overdue.map(|it| it.0.clone()));
+        let fits = |name: &str| {
+            !is_damage(name)
+                && registry::find(name)
+                    .is_none_or(|it| usize::from(it.min_nodes) <= roster.victims().len())
+        };
+        let mut faults = overdue.map_or_else(
+            || actions.take_turns(stream, (profile, coverage), fits),
+            |it| it.1.clone(),
+        );
+        let Profile { failover_ms, startup_ms, .. } = **profile;
+        let has_script = faults.iter().filter_map(|it| registry::find(it)).any(|it| it.is_script);
+        let fault_ms =
+            stream.spread(failover_ms, 3 * failover_ms).max(if has_script { 6000 } else { 0 });
+        let interval_ms = startup_ms + stream.spread(failover_ms, 2 * failover_ms + 1000);
+        // A group with a target is expanded only by the run.
+        if faults.iter().any(|name| name.contains('@')) {
+            faults.extend(profile.selection.exclusions());
+        }
+        spec.faults = if faults.is_empty() { vec!["none".to_owned()] } else { faults };
+        spec.fault_length = Some(Duration::from_millis(fault_ms));
+        spec.fault_interval = Some(Duration::from_millis(interval_ms));
+        spec.time = Duration::from_millis(
+            self.run_time_ms.unwrap_or((3 * (fault_ms + interval_ms)).max(10_000)),
+        );
+    }
+}
+
+/// Repeats the timed faults of a stored scenario, with new faults at the events that it has caused.
+fn mutate<'a>(writer: &mut Writer<'a>, parent: &'a Entry, row: &Row) -> Option<()> {
+    writer.only_events = &parent.events;
+    writer.fill_slots(row.faults);
+    let (roster, longest_ms) = (writer.roster.clone(), writer.longest_ms.min(2 * SPARE_MS));
+    for step in parent.steps.iter().take(STEPS_MAX).filter_map(|it| StepKind::parse(it, &roster)) {
+        match step {
+            _ if writer.now_ms > longest_ms => break,
+            StepKind::Wait { ms } => writer.wait(ms.min(longest_ms)),
+            StepKind::Heal => writer.heal(true),
+            // The name of a fault with parameters is only a label, which admission cannot trust.
+            StepKind::Inject { action, target, length_ms }
+                if !matches!(action, Action::Exact(..)) =>
+            {
+                let length_ms = length_ms.map(|ms| ms.min(longest_ms));
+                let variants = [target, Target::OneOf(roster.victims())]
+                    .map(|target| StepKind::Inject { action: action.clone(), target, length_ms });
+                if let Some(step) = variants.into_iter().find(|it| writer.admit(it).is_some()) {
+                    writer.wait(0);
+                    writer.append_fault(step);
+                }
+            }
+            _ => {}
+        }
+    }
+    writer.heal(true);
+    writer.wait(0);
+    writer.steps.iter().any(|it| matches!(it, StepKind::Inject { .. })).then_some(())
+}
+
+impl Strategy for Grammar {
+    fn calibrate(&self, measure: &Measure<'_>) -> Result<Option<Profile>, Failure> {
+        self.measure_profile(measure)
+    }
+
+    fn propose(
+        &self,
+        seed: Seed,
+        knowledge: &mut Knowledge,
+        known: &[Cause],
+    ) -> Result<Proposal, Failure> {
+        let profile = knowledge.profile.as_ref().expect("calibration comes first");
+        let needs_plan =
+            profile.needing_a_plan().any(|it| !knowledge.coverage.planned_values.contains(it.0));
+        let shares = self
+            .rows
+            .iter()
+            .filter(|it| !needs_plan && (it.form != Form::Mutation || knowledge.uses_corpus));
+        let shares =
+            shares.map(|row| (row.name, row.shares[usize::from(profile.victims > 1)], *row));
+        let mut stream = seed.stream("draws");
+        // A cause may also trigger another bug, so a few cases do not avoid it.
+        let avoided = if stream.below(10) == 0 { &[] } else { known };
+        for row in knowledge.rows.most_due_first(shares) {
+            let case = (0..DRAWS_MAX).find_map(|_| {
+                let case = self.draw(row, Seed(stream.draw() >> 11), knowledge, avoided)?.ok()?;
+                (case.spec.scenario.is_some() || case.spec.faults != ["none"]).then_some(case)
+            });
+            knowledge.rows.take_turn(row.name, case.is_some());
+            if let Some(case) = case {
+                return Ok(Proposal { case, row: Some(row.name) });
+            }
+        }
+        knowledge.rows.take_turn(PLAN.name, true);
+        let case = self.draw(&PLAN, seed, knowledge, &[]).expect("a plan suits every system")?;
+        Ok(Proposal { case, row: Some(PLAN.name) })
+    }
+
+    fn observe(&self, seen: &Observation, knowledge: &mut Knowledge) {
+        knowledge.crash_states.add(seen);
+        if seen.tried.events > 0 && seen.case.spec.events {
+            knowledge.coverage.add(&seen.events.events, &seen.steps, seen.main_ms);
+        }
+        // Mutations of a failing case would mostly find its bug again.
+        if knowledge.uses_corpus && !seen.has_failed() && !seen.has_stayed_down() {
+            knowledge.corpus.add(seen);
+        }
+    }
+
+    fn keeps_corpus(&self) -> bool {
+        ["mixed", "guided"].contains(&self.name)
+    }
+
+    fn disable(&mut self, part: &str) -> bool {
+        self.rows.retain(|row| !row.belongs_to(part));
+        self.uses_bursts &= part != "bursts";
+        self.uses_events &= part != "events";
+        // No case has branches, but released command lines may name them.
+        ["bursts", "events", "branches"].contains(&part)
+            || ROWS.iter().any(|it| it.belongs_to(part))
+    }
+
+    fn admission(&self) -> Admission {
+        self.admission.clone()
+    }
+
+    fn overridden_settings(&self) -> &'static [&'static str] {
+        let all: &[&str] = &["crash_states", "fault_interval", "fault_length"];
+        &all[usize::from(self.has_form(Form::Recording))..]
+    }
+}

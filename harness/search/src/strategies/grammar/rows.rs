@@ -1,0 +1,187 @@
+//! The kinds of cases. A row fixes some dimensions, and an empty list is a hole that is drawn.
+
+use super::dimensions::Effect::{
+    Crash, Degradation, Error, Interception, Outage, Stall, TornCrash,
+};
+use super::dimensions::Span::{
+    Brief, Failover, Instant, Long, Outlasting, Partial, Seconds, Throughout, Timeout,
+};
+use super::dimensions::Trigger::{
+    BackgroundEvent, EventInContext, FrequentEvent, Handover, NewLeader, Overlap, RareEvent,
+    Recovery,
+};
+use super::dimensions::Victim::{
+    All, Another, Any, Follower, Followers, Leader, LeadersMinority, Marked, Minority, OldLeader,
+    Others, Same,
+};
+use super::dimensions::{Data, Effect, Ending, Load, Span, Trigger, Victim};
+
+pub(super) struct Row {
+    pub(super) name: &'static str,
+    /// Its share of the CPU time for a single node, and for a cluster.
+    pub(super) shares: [u64; 2],
+    pub(super) form: Form,
+    /// A group of faults, which is repeated until the case is long enough.
+    pub(super) faults: &'static [Slot],
+    pub(super) load: &'static [Load],
+    pub(super) data: &'static [Data],
+    pub(super) ending: &'static [Ending],
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Form {
+    Steps,
+    /// Its holes ignore the weights, so that every combination of values has a chance.
+    UniformSteps,
+    /// Its faults are added to a scenario of the corpus.
+    Mutation,
+    /// Transactions without faults.
+    Contention,
+    /// A run without faults, whose crash states are then recovered one by one.
+    Recording,
+    /// The random plan of `tribunal run`, which alone supports `FAULT@TARGET`.
+    Plan,
+}
+
+/// A place for faults in a row.
+#[derive(Clone, Copy)]
+pub(super) struct Slot {
+    pub(super) trigger: &'static [Trigger],
+    pub(super) delay: &'static [Span],
+    pub(super) effect: &'static [Effect],
+    pub(super) victim: &'static [Victim],
+    pub(super) length: &'static [Span],
+    /// The fewest and the most faults in this place.
+    pub(super) count: (u64, u64),
+}
+
+const fn slot(
+    trigger: &'static [Trigger],
+    delay: &'static [Span],
+    effect: &'static [Effect],
+    victim: &'static [Victim],
+    length: &'static [Span],
+) -> Slot {
+    Slot { trigger, delay, effect, victim, length, count: (1, 1) }
+}
+
+pub(super) const fn at_once(
+    effect: &'static [Effect],
+    victim: &'static [Victim],
+    length: &'static [Span],
+) -> Slot {
+    slot(&[Overlap], &[Instant], effect, victim, length)
+}
+
+impl Slot {
+    const fn times(self, fewest: u64, most: u64) -> Self {
+        Self { count: (fewest, most), ..self }
+    }
+}
+
+const fn row(name: &'static str, shares: [u64; 2], faults: &'static [Slot]) -> Row {
+    Row { name, shares, form: Form::Steps, faults, load: &[], data: &[], ending: &[] }
+}
+
+impl Row {
+    const fn under(self, load: &'static [Load], data: &'static [Data]) -> Self {
+        Self { load, data, ..self }
+    }
+
+    const fn in_form(self, form: Form) -> Self {
+        Self { form, ..self }
+    }
+
+    /// Whether `--strategy NAME,-PART` disables it. Some parts are names of earlier releases.
+    pub(super) fn belongs_to(&self, part: &str) -> bool {
+        match part {
+            "chains" => self.faults.iter().map(|it| it.count.1).sum::<u64>() > 1,
+            "patterns" => self.faults.iter().filter(|it| !it.effect.is_empty()).count() > 1,
+            "feedback" => self.form == Form::Mutation,
+            _ => self.name == part,
+        }
+    }
+}
+
+const SOON: &[Span] = &[Instant, Brief, Brief, Partial];
+const ONE_NODE: &[Victim] = &[Leader, Leader, Follower, Any];
+const STEADY: &[Load] = &[Load::Steady];
+const ANY_FAULT: Slot = slot(&[], SOON, &[], &[], &[]);
+const CRASH_AT_RARE_EVENT: Slot =
+    slot(&[BackgroundEvent], &[Instant, Brief], &[Crash], &[Any], &[Instant]);
+
+pub(super) const PLAN: Row = row("plan", [1, 1], &[]).under(STEADY, &[]).in_form(Form::Plan);
+
+#[rustfmt::skip]
+pub(super) const ROWS: &[Row] = &[
+    row("chains", [4, 16], &[
+        at_once(&[Degradation], &[Leader, Any], &[Throughout]).times(0, 2),
+        ANY_FAULT.times(1, 4),
+    ]),
+    row("single", [1, 1], &[at_once(&[], &[], &[])]),
+    row("uniform", [3, 2], &[slot(&[], &[], &[], &[], &[]).times(1, 3)])
+        .in_form(Form::UniformSteps),
+    row("write-path", [8, 3], &[
+        slot(&[FrequentEvent], &[Brief], &[Crash, Crash, Outage], &[Leader, Any, All], &[]),
+    ]),
+    row("contexts", [2, 2], &[
+        slot(&[EventInContext], SOON, &[Crash, Stall, Error], &[Any], &[]).times(1, 2),
+        at_once(&[Outage], &[], &[Failover]),
+    ]),
+    // A recovery begins again after each crash, and gets one event further.
+    row("recovery", [6, 2], &[CRASH_AT_RARE_EVENT.times(1, 12), at_once(&[Crash], &[], &[])])
+        .under(STEADY, &[]),
+    row("errors", [3, 2], &[
+        slot(&[FrequentEvent, FrequentEvent, BackgroundEvent], &[Instant, Brief, Failover],
+            &[Error], ONE_NODE, &[Instant, Instant, Failover, Seconds]),
+        ANY_FAULT.times(0, 1),
+    ]).under(&[], &[Data::Wide, Data::ShortLived]),
+    row("stalls", [0, 3], &[slot(&[FrequentEvent], &[Instant], &[Stall], ONE_NODE, &[Timeout])]),
+    row("power-failures", [3, 2], &[
+        slot(&[BackgroundEvent], &[Brief], &[TornCrash], &[Any, All], &[Brief]).times(0, 4),
+        slot(&[FrequentEvent, Overlap], &[Brief], &[TornCrash], &[Leader, Any, All], &[Brief]),
+    ]),
+    row("requests", [10, 10], &[at_once(&[Interception], &[All], &[Seconds])]).under(STEADY, &[]),
+    // Each leader is deposed before it has caught the others up.
+    row("failovers", [0, 3], &[
+        at_once(&[Outage], &[Leader, LeadersMinority], &[Failover]),
+        slot(&[NewLeader], SOON, &[Outage, Crash], &[Leader, Leader, OldLeader], &[]).times(0, 3),
+    ]),
+    // The rest of the cluster fails while a part is away, and nodes return at different times.
+    row("lost-quorum", [0, 4], &[
+        at_once(&[Outage], &[Leader, Minority, Followers], &[]),
+        slot(&[Overlap], SOON, &[Crash], &[Another], &[]).times(0, 1),
+        slot(&[Overlap, Overlap, Handover], SOON, &[Crash, Outage], &[Others], &[]),
+    ]),
+    // A node falls behind, and catches up from peers that may have only what they stored.
+    row("catch-up", [0, 5], &[
+        at_once(&[Crash, Outage], &[Follower], &[Long]),
+        Slot { victim: &[Same], ..CRASH_AT_RARE_EVENT }.times(0, 32),
+        slot(&[Handover], &[Partial], &[Crash], &[Others], &[Brief]).times(0, 1),
+    ]).under(STEADY, &[]),
+    // Peers repair a node that loses data in a crash, which hides the bug. Here they cannot.
+    row("quorum-swap", [0, 3], &[
+        at_once(&[Crash, Outage], &[Minority], &[Seconds]),
+        slot(&[FrequentEvent, RareEvent], &[Partial], &[Crash], &[Another], &[Instant]),
+        at_once(&[Crash], &[Others], &[Outlasting]),
+    ]).under(&[], &[Data::Wide, Data::ShortLived]),
+    row("catch-up-swap", [0, 3], &[
+        at_once(&[Crash], &[Marked], &[Long]),
+        slot(&[Handover], &[Partial], &[Crash], &[Minority], &[Seconds]),
+        slot(&[RareEvent], &[Instant], &[Crash], &[Marked], &[Instant]),
+        at_once(&[Crash], &[Others], &[Outlasting]),
+    ]).under(&[], &[Data::Wide, Data::ShortLived]),
+    row("volume", [2, 1], &[
+        at_once(&[Outage], &[Follower], &[Brief, Timeout]),
+        CRASH_AT_RARE_EVENT.times(0, 4),
+        slot(&[Recovery], &[Seconds], &[], &[], &[]),
+    ]).under(&[Load::Heavy], &[Data::Bulk, Data::Wide]),
+    Row { ending: &[Ending::QuietAudit], ..row("quiet", [1, 1], &[ANY_FAULT]) },
+    row("corpus", [6, 6], &[Slot { effect: &[], length: &[], ..CRASH_AT_RARE_EVENT }.times(1, 6)])
+        .in_form(Form::Mutation),
+    row("contention", [16, 12], &[]).under(&[Load::Heavy], &[Data::Hot, Data::ShortLived])
+        .in_form(Form::Contention),
+    row("recording", [16, 1], &[]).under(&[Load::Heavy], &[Data::Hot, Data::Wide])
+        .in_form(Form::Recording),
+    PLAN,
+];

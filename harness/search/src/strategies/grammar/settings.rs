@@ -1,0 +1,158 @@
+//! The cluster, the load and the data of a case. Pure.
+
+use super::Grammar;
+use super::dimensions::{Data, Load};
+use crate::case::{CaseDraft, TestCase};
+use crate::config::{CaseSpec, PartialSpec};
+use crate::exit::Failure;
+use crate::search::profile::Profile;
+use crate::search::strategies::swarm::{self, weighted};
+use std::time::Duration;
+use targets::catalogue::Interface;
+use targets::external::clients::SqlForms;
+use targets::seed::{Seed, Stream};
+use workloads::catalogue::{WorkloadOption, that_fit};
+
+impl Grammar {
+    /// A case without faults. The seed alone decides its workload and its system's settings.
+    pub(super) fn draw_settings(
+        &self,
+        seed: Seed,
+        load: Load,
+        data: Data,
+        profile: &Profile,
+    ) -> Result<TestCase, Failure> {
+        let (case, mut stream) = (self.draw_system(seed)?, seed.stream("load"));
+        let mut loaded = case.draft();
+        self.draw_load(&mut loaded.spec, load, &mut stream);
+        // Clients that wait for a node that is away observe nothing.
+        let usual_ms = loaded.spec.op_timeout.as_millis() as u64;
+        if let Some(shortest_ms) = profile.slowest_operation_ms.map(|ms| (8 * ms).max(200))
+            && shortest_ms < usual_ms
+            && load != Load::Heavy
+            && !profile.is_exclusive
+            && has_cheap_clients(&case)
+        {
+            loaded.spec.clients = stream.spread(8, 32) as u32;
+            loaded.spec.op_timeout = Duration::from_millis(stream.spread(shortest_ms, usual_ms));
+        }
+        let mut shaped = loaded.clone();
+        draw_data(&mut shaped.spec, &case, data, profile, &mut stream);
+        // A workload may need more keys or other operations.
+        self.admission.admit(shaped).or_else(|_| self.admission.admit(loaded))
+    }
+
+    fn draw_system(&self, seed: Seed) -> Result<TestCase, Failure> {
+        let (CaseDraft { system, mut spec }, mut stream) =
+            (self.base.clone(), seed.stream("system"));
+        spec.seed = Some(seed.0);
+        let mut sizes = system.node_counts();
+        if let Some(file) = system.configuration.map(|it| &it.description) {
+            for (name, values) in file.settings() {
+                if let Some(value) = stream.pick(&values) {
+                    spec.vary.entry(name).or_insert_with(|| value.clone());
+                }
+            }
+            // Some forms create tables, which an existing service gets only on request.
+            let forms = SqlForms::OPTION.name;
+            if !file.runs_already() && system.target.options.iter().any(|it| it.name == forms) {
+                set_unless_given(&mut spec, forms, &SqlForms::draw(&mut stream));
+            }
+        } else {
+            let pinned =
+                PartialSpec { options: Some(spec.options.clone()), ..PartialSpec::default() };
+            let bug = spec.bug.as_ref().and_then(|it| crate::case::bug(system.target, it).ok());
+            spec.options = swarm::draw(system.target, bug, &pinned, seed.0).options;
+            sizes = vec![3, 3, 5];
+        }
+        spec.nodes = stream.pick(&sizes).copied().unwrap_or(spec.nodes);
+        // The first workload shows most, and another one may not take its flags.
+        let mut others = that_fit(system.target);
+        others.retain(|it| it.name != spec.workload);
+        let other = stream.pick(&others).filter(|_| stream.below(3) == 0).and_then(|it| {
+            let spec = CaseSpec { workload: it.name.to_owned(), ..spec.clone() };
+            self.admission.admit(CaseDraft { system, spec }).ok()
+        });
+        other.map_or_else(|| self.admission.admit(CaseDraft { system, spec }), Ok)
+    }
+
+    fn draw_load(&self, spec: &mut CaseSpec, load: Load, stream: &mut Stream) {
+        let rate = match load {
+            Load::Bursts => stream.spread(40, 200),
+            Load::Steady => stream.spread(100, 390),
+            Load::Heavy => stream.spread(1000, 1900),
+        } as u32;
+        spec.rate = Some(if load == Load::Bursts { rate } else { self.scaled(rate) });
+        spec.idle_rate = (load == Load::Bursts).then_some(10 + rate / 8);
+        spec.clients = stream.between(3, 10) as u32;
+    }
+
+    /// A simulation skips only idle time, so it tries more faults under a lighter load.
+    pub(super) fn scaled(&self, rate: u32) -> u32 {
+        if self.is_simulated { rate / 5 } else { rate }
+    }
+}
+
+fn draw_data(
+    spec: &mut CaseSpec,
+    case: &TestCase,
+    data: Data,
+    profile: &Profile,
+    stream: &mut Stream,
+) {
+    let workload = case.workload;
+    if workload.has("keys") {
+        let (fewest, most) = match data {
+            Data::Hot | Data::ShortLived => (1, 7),
+            Data::Wide => (8, 60),
+            Data::Bulk => (64, 500),
+        };
+        spec.keys = Some(stream.spread(fewest, most) as u32);
+    }
+    if data == Data::ShortLived && workload.has(WorkloadOption::OPS_PER_KEY.name) {
+        // Each key needs a final read, so a heavy load must not retire too many.
+        let fewest = (stream.spread(2, 30) as u32).max(spec.rate.unwrap_or(0) / 200);
+        spec.ops_per_key = (fewest, 2 * fewest);
+    }
+    if workload.has("mix") {
+        let mostly_writes = (1, 3, 1);
+        let mixes = [(2, spec.mix), (2, (6, 1, 1)), (1, mostly_writes)];
+        // A steady load is meant to fill logs, which only writes do.
+        let fills_logs = data == Data::Bulk || spec.idle_rate.is_none();
+        spec.mix = if fills_logs { mostly_writes } else { weighted(stream, &mixes) };
+    }
+    if let Some(limit) = profile.value_bytes_max
+        && (data == Data::Bulk || stream.below(3) == 0)
+        && case.supports_value_size()
+    {
+        let largest =
+            if data == Data::Bulk { limit } else { stream.spread(256, limit.into()) as u32 };
+        spec.value_size = Some((largest / 16, largest));
+    }
+    let distribution = WorkloadOption::DISTRIBUTION.name;
+    if workload.has(distribution) && stream.below(3) == 0 {
+        set_unless_given(spec, distribution, weighted(stream, &[(2, "zipf"), (1, "hotspot")]));
+    }
+    for option in workload.options.iter().filter(|it| it.takes == WorkloadOption::FREQUENCIES) {
+        set_unless_given(
+            spec,
+            option.name,
+            weighted(stream, &[(1, "few"), (1, "some"), (1, "many")]),
+        );
+    }
+}
+
+fn set_unless_given(spec: &mut CaseSpec, name: &str, value: &str) {
+    if spec.options.iter().all(|it| it.split('=').next() != Some(name)) {
+        spec.options.push(format!("{name}={value}"));
+    }
+}
+
+/// A client program is a process, and the other workloads of a user's system may block by design.
+fn has_cheap_clients(case: &TestCase) -> bool {
+    case.system.configuration.map(|it| &it.description.client).is_none_or(|client| {
+        !client.has("program")
+            && client.timeout.is_none()
+            && case.workload.interface == Interface::Kv
+    })
+}

@@ -1,0 +1,290 @@
+//! What the grammar can draw, and what it never does.
+
+use super::dimensions::{Aftermath, Data, Dimension, Effect, Ending, Load, Span, Trigger, Victim};
+use super::writer::Choice;
+use super::{
+    CaseDraft, Cause, Form, Grammar, Knowledge, PartialSpec, Profile, ROWS, Seed, Strategy,
+};
+use crate::case::TestCase;
+use crate::config::system_file::SystemUnderTest;
+use crate::run::trial::events::EventsFile;
+use crate::search::corpus::Corpus;
+use nemesis::scenario::Scenario;
+use serde_json::json;
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+
+const SYSTEM: &str = "[system]\nname = 'kv'\nstart = './kv'\nnodes = 3\n\
+                      [client]\netcd = 'http://{ip}:2379'\nfunctions = ['read', 'write', 'cas']\n\
+                      [checks]\nmajority = true\n";
+
+thread_local! {
+    /// For each fault of the last case, the values of all dimensions.
+    static DRAWN: RefCell<Vec<[String; 9]>> = const { RefCell::new(Vec::new()) };
+}
+
+pub(super) fn note_drawn(choices: &[Choice], case: (Load, Data, Aftermath, Ending)) {
+    let values = |it: &Choice| {
+        let values: [&dyn Debug; 9] = [
+            &it.trigger,
+            &it.delay,
+            &it.effect,
+            &it.victim,
+            &it.length,
+            &case.0,
+            &case.1,
+            &case.2,
+            &case.3,
+        ];
+        values.map(|it| format!("{it:?}"))
+    };
+    DRAWN.set(choices.iter().map(values).collect());
+}
+
+/// A calibrated hunt of a cluster with frequent syncs, a rare rename, and a read at startup.
+fn calibrated(flags: &str) -> (Grammar, Knowledge) {
+    let file = tempfile::Builder::new().suffix(".toml").tempfile().unwrap();
+    std::fs::write(&file, SYSTEM).unwrap();
+    let system = SystemUnderTest::find_unambiguous(file.path().to_str().unwrap()).unwrap();
+    let given = PartialSpec::parse(flags.split_whitespace()).unwrap();
+    let base = CaseDraft::merge(
+        system,
+        PartialSpec { faults: Some(vec!["none".into()]), ..given.clone() },
+    )
+    .unwrap();
+    let case = base.clone().resolve().unwrap();
+    let grammar = Grammar::new("mixed", &base, &case, &given).unwrap();
+
+    let mut seen = EventsFile::default();
+    let supported = nemesis::registry::all().iter().filter(|it| case.why_never(it).is_none());
+    seen.supported_faults = supported.map(|fault| fault.name.to_owned()).collect();
+    let mut profile = Profile::new(&case, &grammar.faults, &seen, true).unwrap();
+    profile.set_failover_ms(500);
+    (profile.startup_ms, profile.value_bytes_max) = (100, Some(16 << 10));
+    let mut knowledge = Knowledge { profile: Some(profile), ..Knowledge::default() };
+    let events = [("fsync", "wal", 1000), ("rename", "snap", 1), ("read", "wal", 1)].map(|(operation, path, times)| {
+        let event = json!({"kind": "file", "is_after": false, "operation": operation, "path": path});
+        let count = json!({"event": event, "while_starting": operation == "read", "times": times, "bursts": times});
+        serde_json::from_value(count).unwrap()
+    });
+    knowledge.coverage.add(&events, &[], 10_000);
+    (grammar, knowledge)
+}
+
+fn cases((grammar, mut knowledge): (Grammar, Knowledge), known: &[Cause]) -> Vec<TestCase> {
+    (0..200).map(|seed| grammar.propose(Seed(seed), &mut knowledge, known).unwrap().case).collect()
+}
+
+fn faults_of(cases: &[TestCase]) -> Vec<String> {
+    cases.iter().map(|it| it.spec.scenario.clone().unwrap_or(it.spec.faults.join(","))).collect()
+}
+
+#[test]
+fn every_allowed_pair_of_values_of_two_dimensions_is_drawn() {
+    fn names<D: Dimension + Debug>() -> Vec<String> {
+        D::VALUES.iter().map(|it| format!("{:?}", it.1)).collect()
+    }
+    fn pairs(values: &[(usize, String)]) -> impl Iterator<Item = [(usize, String); 2]> {
+        values.iter().flat_map(move |one| {
+            values.iter().filter(|it| one.0 < it.0).map(|it| [one.clone(), it.clone()])
+        })
+    }
+    let all = [
+        names::<Trigger>(),
+        names::<Span>(),
+        names::<Effect>(),
+        names::<Victim>(),
+        names::<Span>(),
+        names::<Load>(),
+        names::<Data>(),
+        names::<Aftermath>(),
+        names::<Ending>(),
+    ];
+    let all = Vec::from_iter(
+        all.into_iter()
+            .enumerate()
+            .flat_map(|(at, names)| names.into_iter().map(move |it| (at, it))),
+    );
+    // Scenarios support stalls and errors only at events, and faults of single links only without.
+    let mut missing = BTreeSet::from_iter(pairs(&all).filter(|[(at, trigger), (_, effect)]| {
+        let unsupported: &[_] =
+            if trigger.contains("Event") { &["Link"] } else { &["Stall", "Error"] };
+        *at > 0 || !unsupported.contains(&effect.as_str())
+    }));
+    let (grammar, mut knowledge) = calibrated("--faults default,lost-replies");
+    let row = ROWS.iter().find(|it| it.form == Form::UniformSteps).unwrap();
+    for seed in 0..20_000 {
+        if let Some(case) = grammar.draw(row, Seed(seed), &mut knowledge, &[]) {
+            case.unwrap();
+            for values in DRAWN.take() {
+                pairs(&Vec::from_iter(values.into_iter().enumerate()))
+                    .for_each(|it| _ = missing.remove(&it));
+            }
+        }
+        if missing.is_empty() {
+            return;
+        }
+    }
+    panic!("never drawn: {missing:?}");
+}
+
+#[test]
+fn a_default_hunt_draws_each_form_of_step_and_its_text_parses_back() {
+    let cases = cases(calibrated(""), &[]);
+    for case in cases.iter().filter(|it| it.spec.scenario.is_some()) {
+        let steps = case.scenarios().into_iter().flat_map(Scenario::into_steps);
+        let roster = case.roster();
+        assert_eq!(
+            Some(Vec::from_iter(steps.map(|it| it.print(&roster))).join("; ")),
+            case.spec.scenario
+        );
+    }
+    let text = faults_of(&cases).join("\n");
+    for form in [
+        "since an election",
+        "since a reconnection",
+        "since a restart",
+        "before read wal",
+        r"hold \d{3,}ms then fail",
+        r"fail for [2-9]",
+        r"hold [4-9]\.",
+        "keeping state",
+        "keeping random",
+        "audit quorum",
+        "audit quiet",
+        "audit restart",
+        r"a minority[^;]+; (wait [^;]+; )?before [^;]+ on another node [^;]+; \S+ the others",
+    ] {
+        assert!(regex::Regex::new(form).unwrap().is_match(&text), "{form}");
+    }
+}
+
+#[test]
+fn no_case_has_an_excluded_fault() {
+    let usual = faults_of(&cases(calibrated(""), &[])).concat();
+    for (faults, absent) in [
+        ("default,-power", &["power"][..]),
+        ("-kill", &["kill", "power", "election-storm", "rejoin", "fail", "audit restart"]),
+        ("-kill-leader,-kill-all", &["kill the leader", "kill-leader", "kill all", "off all"]),
+        ("-partition,-pause", &["isolate", "partition", "deposed", "pause", "; cut "]),
+    ] {
+        let rest = faults_of(&cases(calibrated(&format!("--faults={faults}")), &[])).concat();
+        assert!(usual.contains(absent[0]), "{faults}");
+        assert_eq!(absent.iter().find(|word| rest.contains(**word)), None, "{faults}");
+    }
+}
+
+#[test]
+fn one_node_is_down_at_a_time_under_kill_one_and_on_shared_nodes_whatever_the_corpus_has() {
+    let steps = [
+        "kill all",
+        "kill n1",
+        "kill n2",
+        "wipe n1",
+        "power-off n1",
+        r#"kill-one as {"kind":"wipe","on":[1]}"#,
+    ];
+    for (faults, is_exclusive) in
+        [("--faults kill-one", false), ("--faults kill-one,kill-leader", true)]
+    {
+        let (grammar, mut knowledge) = calibrated(faults);
+        knowledge.corpus =
+            serde_json::from_value(json!({"entries": [{"seed": 1, "steps": steps, "events": []}]}))
+                .unwrap();
+        knowledge.uses_corpus = true;
+        knowledge.profile.as_mut().unwrap().is_exclusive = is_exclusive;
+        let cases = cases((grammar, knowledge), &[]);
+        assert_eq!(cases.iter().all(|it| it.spec.rate < Some(1000)), is_exclusive);
+        for case in faults_of(&cases) {
+            assert!(
+                !["wipe", "power", "kill all", "kill the others"]
+                    .iter()
+                    .any(|it| case.contains(it)),
+                "{case}"
+            );
+            let is_kill = |step: &&str| step.contains("kill") && !step.contains("while starting");
+            assert!(
+                case.split("heal").all(|it| it.split(';').filter(is_kill).count() <= 1),
+                "{case}"
+            );
+        }
+    }
+}
+
+#[test]
+fn only_one_node_of_a_case_is_damaged() {
+    let node = regex::Regex::new(r"\bn\d\b").unwrap();
+    let damaged = |case: &String| {
+        let steps = case.split(';').filter(|it| it.contains("flip-bit"));
+        BTreeSet::from_iter(steps.map(|it| node.find(it).expect(it).as_str())).len()
+    };
+    assert_eq!(
+        faults_of(&cases(calibrated("--faults kill,flip-bit"), &[])).iter().map(damaged).max(),
+        Some(1)
+    );
+}
+
+#[test]
+fn every_cluster_size_gets_cases_that_mostly_avoid_known_causes() {
+    for nodes in [1, 2, 5] {
+        let [all, rest] = [&[][..], &[Cause::new("power-off", false)]].map(|known| {
+            let cases = faults_of(&cases(calibrated(&format!("--nodes {nodes}")), known));
+            cases.iter().filter(|it| it.contains("power")).count()
+        });
+        assert!(3 * rest < all, "{nodes} nodes: {rest} of {all}");
+    }
+}
+
+#[test]
+fn a_step_counts_only_for_the_fault_that_it_is() {
+    for (faults, observed, untested) in [
+        ("kill-leader", "kill", &["kill-leader"][..]),
+        ("kill-leader", "kill-leader", &[]),
+        ("kill", "kill", &[]),
+        ("kill-one,kill-all", "kill", &["kill-all", "kill-one"]),
+        ("partition-ring,partition-node", "partition", &["partition-ring"]),
+        ("pause@n1", "pause-one", &["pause@n1"]),
+        ("pause@n1,pause@n2", "pause@n1", &["pause@n2"]),
+    ] {
+        let profile = calibrated(&format!("--nodes 5 --faults {faults}")).1.profile.unwrap();
+        assert_eq!(profile.untested(&[(observed.to_owned(), 1)].into()), untested);
+    }
+    for fault in ["kill-leader", "kill@n1"] {
+        assert_eq!(
+            cases(calibrated(&format!("--faults pause,{fault}")), &[])[0].spec.faults,
+            [fault]
+        );
+    }
+}
+
+#[test]
+fn values_are_padded_only_as_far_as_the_disk_has_room() {
+    for (free_bytes, largest) in [(1 << 40, Some(16 << 10)), (1 << 10, None)] {
+        let (grammar, knowledge) = calibrated("");
+        let cases = cases((grammar, Knowledge { free_bytes: Some(free_bytes), ..knowledge }), &[]);
+        assert_eq!(cases.iter().filter_map(|it| Some(it.spec.value_size?.1)).max(), largest);
+    }
+}
+
+#[test]
+fn a_corpus_of_format_1_becomes_scenarios() {
+    let link = |start, fault, target| json!({"start": start, "delay": 10, "fault": fault, "target": target, "length": 100});
+    let chain = [
+        link(json!("overlap"), "cut", "leader"),
+        link(json!("recovery"), "power-off", "others"),
+        link(json!("new-leader"), "slow-all", "same"),
+        link(json!("overlap"), "restart", "follower"),
+        link(json!({"event": {"name": "before fsync wal", "skipped": 0}}), "fail", "any"),
+    ];
+    let entry = json!({"input": {"load": [7, 0, 0, 0, 0, 0], "chains": [chain]}, "events": ["before rename snap"], "features": [3]});
+    let corpus: Corpus =
+        serde_json::from_value(json!({"entries": [entry], "cases": [[3, 1]]})).unwrap();
+    let (grammar, knowledge) = calibrated("");
+    let scenario = Scenario::parse(&corpus.entries[0].steps.join(";"), &grammar.roster).unwrap();
+    assert_eq!(scenario.fault_names(), ["partition", "power", "slow-all", "restart", "fail"]);
+    let cases =
+        faults_of(&cases((grammar, Knowledge { corpus, uses_corpus: true, ..knowledge }), &[]));
+    let stored = "cut the leader from any for 0.5s; wait 0.55s; power-off the others for 0.5s";
+    assert!(cases.iter().any(|it| it.contains(stored) && it.contains("rename snap")));
+}
