@@ -84,6 +84,10 @@ impl<'a> FaultAdmission<'a> {
         }
         let Some((action, target)) = step.action() else { return Ok(()) };
         require(profile.permits(step, roster) && self.respects_leader(step, action, target))?;
+        // A case may have fewer nodes than the calibration had.
+        let min_nodes =
+            action.fault_type().filter(|_| action.as_verb().is_none()).map_or(0, |it| it.min_nodes);
+        require(usize::from(min_nodes) <= roster.victims().len())?;
         let is_upgrade = action.uses(Feature::Upgrade);
         require(!(is_upgrade && self.has_upgraded))?;
         if destroys_data(action) {

@@ -81,7 +81,7 @@ impl Actions {
             };
             (100 * names.iter().copied().map(times).sum::<u64>() + stream.below(200)) / share
         });
-        classes.truncate(stream.between(1, 3) as usize);
+        classes.truncate(stream.between(1, 4) as usize);
         let names = Vec::from_iter(
             classes.into_iter().filter_map(|it| it.into_iter().min_by_key(|it| times(it)).cloned()),
         );

@@ -82,6 +82,10 @@ impl Grammar {
                 }
                 _ => true,
             };
+        let suits_system = |row: &&Row| {
+            !(row.needs_files() && case.runs_in_memory())
+                && (row.form != Form::Contention || case.workload.interface == Interface::Txn)
+        };
         // Final reads that are repeated until the nodes agree need no fixed wait before them.
         let awaits_nodes = run_checks::requirements(case, &[], &case.checks())
             .is_some_and(|it| it.awaits_convergence && it.awaits_durability);
@@ -93,7 +97,7 @@ impl Grammar {
         };
         Ok(Self {
             name,
-            rows: ROWS.iter().filter(is_selected).collect(),
+            rows: ROWS.iter().filter(is_selected).filter(suits_system).collect(),
             uses_bursts: true,
             uses_events: true,
             roster: case.roster(),
@@ -174,7 +178,7 @@ impl Grammar {
             Form::Mutation => mutate(&mut writer, parent?, row)?,
             Form::Contention => {
                 // A short hunt must not consist of cases without faults.
-                (case.workload.interface == Interface::Txn && rows.has_begun()).then_some(())?;
+                rows.has_begun().then_some(())?;
                 writer.wait(self.run_time_ms.unwrap_or(drawn_ms));
             }
             Form::Recording => {

@@ -92,6 +92,12 @@ impl Row {
         Self { form, ..self }
     }
 
+    /// Whether it is about the rare events of real files, such as those of a recovery.
+    pub(super) fn needs_files(&self) -> bool {
+        self.form == Form::Steps
+            && self.faults.iter().any(|it| matches!(it.trigger, [BackgroundEvent | RareEvent]))
+    }
+
     /// Whether `--strategy NAME,-PART` disables it. Some parts are names of earlier releases.
     pub(super) fn belongs_to(&self, part: &str) -> bool {
         match part {
@@ -114,9 +120,10 @@ pub(super) const PLAN: Row = row("plan", [1, 1], &[]).under(STEADY, &[]).in_form
 
 #[rustfmt::skip]
 pub(super) const ROWS: &[Row] = &[
-    row("chains", [4, 16], &[
+    row("chains", [4, 24], &[
         at_once(&[Degradation], &[Leader, Any], &[Throughout]).times(0, 2),
-        ANY_FAULT.times(1, 4),
+        ANY_FAULT.times(1, 3),
+        slot(&[Overlap, Recovery], SOON, &[Outage], &[Leader], &[Failover]).times(0, 1),
     ]),
     row("single", [1, 1], &[at_once(&[], &[], &[])]),
     row("uniform", [3, 2], &[slot(&[], &[], &[], &[], &[]).times(1, 3)])
@@ -124,7 +131,7 @@ pub(super) const ROWS: &[Row] = &[
     row("write-path", [8, 3], &[
         slot(&[FrequentEvent], &[Brief], &[Crash, Crash, Outage], &[Leader, Any, All], &[]),
     ]),
-    row("contexts", [2, 2], &[
+    row("contexts", [2, 3], &[
         slot(&[EventInContext], SOON, &[Crash, Stall, Error], &[Any], &[]).times(1, 2),
         at_once(&[Outage], &[], &[Failover]),
     ]),
@@ -136,12 +143,12 @@ pub(super) const ROWS: &[Row] = &[
             &[Error], ONE_NODE, &[Instant, Instant, Failover, Seconds]),
         ANY_FAULT.times(0, 1),
     ]).under(&[], &[Data::Wide, Data::ShortLived]),
-    row("stalls", [0, 3], &[slot(&[FrequentEvent], &[Instant], &[Stall], ONE_NODE, &[Timeout])]),
+    row("stalls", [0, 4], &[slot(&[FrequentEvent], &[Instant], &[Stall], ONE_NODE, &[Timeout])]),
     row("power-failures", [3, 2], &[
         slot(&[BackgroundEvent], &[Brief], &[TornCrash], &[Any, All], &[Brief]).times(0, 4),
         slot(&[FrequentEvent, Overlap], &[Brief], &[TornCrash], &[Leader, Any, All], &[Brief]),
     ]),
-    row("requests", [10, 10], &[at_once(&[Interception], &[All], &[Seconds])]).under(STEADY, &[]),
+    row("requests", [10, 14], &[at_once(&[Interception], &[All], &[Seconds])]).under(STEADY, &[]),
     // Each leader is deposed before it has caught the others up.
     row("failovers", [0, 3], &[
         at_once(&[Outage], &[Leader, LeadersMinority], &[Failover]),
@@ -154,7 +161,7 @@ pub(super) const ROWS: &[Row] = &[
         slot(&[Overlap, Overlap, Handover], SOON, &[Crash, Outage], &[Others], &[]),
     ]),
     // A node falls behind, and catches up from peers that may have only what they stored.
-    row("catch-up", [0, 5], &[
+    row("catch-up", [0, 7], &[
         at_once(&[Crash, Outage], &[Follower], &[Long]),
         Slot { victim: &[Same], ..CRASH_AT_RARE_EVENT }.times(0, 32),
         slot(&[Handover], &[Partial], &[Crash], &[Others], &[Brief]).times(0, 1),
@@ -165,7 +172,7 @@ pub(super) const ROWS: &[Row] = &[
         slot(&[FrequentEvent, RareEvent], &[Partial], &[Crash], &[Another], &[Instant]),
         at_once(&[Crash], &[Others], &[Outlasting]),
     ]).under(&[], &[Data::Wide, Data::ShortLived]),
-    row("catch-up-swap", [0, 3], &[
+    row("catch-up-swap", [0, 4], &[
         at_once(&[Crash], &[Marked], &[Long]),
         slot(&[Handover], &[Partial], &[Crash], &[Minority], &[Seconds]),
         slot(&[RareEvent], &[Instant], &[Crash], &[Marked], &[Instant]),
@@ -179,7 +186,7 @@ pub(super) const ROWS: &[Row] = &[
     Row { ending: &[Ending::QuietAudit], ..row("quiet", [1, 1], &[ANY_FAULT]) },
     row("corpus", [6, 6], &[Slot { effect: &[], length: &[], ..CRASH_AT_RARE_EVENT }.times(1, 6)])
         .in_form(Form::Mutation),
-    row("contention", [16, 12], &[]).under(&[Load::Heavy], &[Data::Hot, Data::ShortLived])
+    row("contention", [16, 14], &[]).under(&[Load::Heavy], &[Data::Hot, Data::ShortLived])
         .in_form(Form::Contention),
     row("recording", [16, 1], &[]).under(&[Load::Heavy], &[Data::Hot, Data::Wide])
         .in_form(Form::Recording),

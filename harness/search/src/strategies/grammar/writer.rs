@@ -16,7 +16,7 @@ use targets::links::NodeId;
 /// A slot stays empty if so many draws are refused.
 const DRAWS_MAX: usize = 16;
 /// This keeps a scenario within the size of a scenario file.
-pub(super) const STEPS_MAX: usize = 300;
+pub(super) const STEPS_MAX: usize = 800;
 
 /// One value of each dimension of a fault.
 #[derive(Clone, Copy, Debug)]
@@ -141,7 +141,7 @@ impl<'a> Writer<'a> {
         self.await_faults();
         if aftermath != Aftermath::ClientsStop {
             self.heal(true);
-            self.wait(200);
+            self.wait(length_ms.saturating_sub(self.now_ms).max(200));
         }
         match ending {
             Ending::RestartAudit => _ = self.audit(Audit::Restart),
