@@ -115,6 +115,16 @@ fn a_hunt_finds_a_dead_thread_and_keeps_a_run_of_a_handled_error() {
 }
 
 #[test]
+fn a_bare_quorum_of_zab_serves_after_a_follower_restarts_right_after_its_promise() {
+    let steps = "wait 1s; kill n1 n3 for 50ms; kill n2; \
+                 meanwhile after fsync on n1 since a restart: kill for 20ms; wait 2s; \
+                 audit quorum; end";
+    let command = format!("run zab --on sim --nodes 3 --rate 20 --seed 1 --scenario '{steps}'");
+    let said = run(&tempfile::tempdir().unwrap(), &command);
+    assert_eq!(said.0, 0, "{said:?}");
+}
+
+#[test]
 fn an_audit_step_needs_its_claim_and_its_faults() {
     let directory = tempfile::tempdir().unwrap();
     for (flags, text) in [

@@ -164,6 +164,9 @@ impl Zab {
         if step.now_ns >= quorum::reached(step.now_ns, heard.chain(silent)) + patience_ns {
             step.reached(Place::MajorityWasSilent);
             self.look(step);
+        } else if !leading.is_synchronising && step.now_ns >= leading.since_ns + 10 * patience_ns {
+            // A follower that has restarted cannot repeat its promise, so only a new epoch helps.
+            self.look(step);
         } else if leading.is_established {
             let (committed, last) = (self.data.done().index, self.data.history().last());
             for (node, follower) in &leading.followers {
