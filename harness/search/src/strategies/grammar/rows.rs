@@ -143,7 +143,7 @@ pub(super) const ROWS: &[Row] = &[
             &[Error], ONE_NODE, &[Instant, Instant, Failover, Seconds]),
         ANY_FAULT.times(0, 1),
     ]).under(&[], &[Data::Wide, Data::ShortLived]),
-    row("stalls", [0, 4], &[slot(&[FrequentEvent], &[Instant], &[Stall], ONE_NODE, &[Timeout])]),
+    row("stalls", [0, 8], &[slot(&[FrequentEvent], &[Instant], &[Stall], ONE_NODE, &[Timeout])]),
     row("power-failures", [3, 2], &[
         slot(&[BackgroundEvent], &[Brief], &[TornCrash], &[Any, All], &[Brief]).times(0, 4),
         slot(&[FrequentEvent, Overlap], &[Brief], &[TornCrash], &[Leader, Any, All], &[Brief]),

@@ -26,6 +26,9 @@ impl Grammar {
         let mut loaded = case.draft();
         self.draw_load(&mut loaded.spec, load, &mut stream);
         // Clients that wait for a node that is away observe nothing.
+        if load == Load::Bursts && !profile.is_exclusive && !has_client_program(&case) {
+            loaded.spec.clients *= stream.between(1, 2) as u32;
+        }
         let usual_ms = loaded.spec.op_timeout.as_millis() as u64;
         if let Some(shortest_ms) = profile.slowest_operation_ms.map(|ms| (8 * ms).max(200))
             && shortest_ms < usual_ms
@@ -148,11 +151,15 @@ fn set_unless_given(spec: &mut CaseSpec, name: &str, value: &str) {
     }
 }
 
-/// A client program is a process, and the other workloads of a user's system may block by design.
+/// Each such client is a process.
+fn has_client_program(case: &TestCase) -> bool {
+    case.system.configuration.is_some_and(|it| it.description.client.has("program"))
+}
+
+/// The other workloads of a user's system may block by design.
 fn has_cheap_clients(case: &TestCase) -> bool {
-    case.system.configuration.map(|it| &it.description.client).is_none_or(|client| {
-        !client.has("program")
-            && client.timeout.is_none()
-            && case.workload.interface == Interface::Kv
-    })
+    !has_client_program(case)
+        && case.system.configuration.is_none_or(|it| {
+            it.description.client.timeout.is_none() && case.workload.interface == Interface::Kv
+        })
 }

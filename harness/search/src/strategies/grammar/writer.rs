@@ -15,6 +15,8 @@ use targets::links::NodeId;
 
 /// A slot stays empty if so many draws are refused.
 const DRAWS_MAX: usize = 16;
+/// The check of progress does not count so much of an outage after a heal.
+const EXCUSED_RECOVERY_MS: u64 = 3000;
 /// This keeps a scenario within the size of a scenario file.
 pub(super) const STEPS_MAX: usize = 800;
 
@@ -232,6 +234,7 @@ impl<'a> Writer<'a> {
         };
         match action {
             _ if destroys_data(action) => return Some(Target::Nodes(self.marked.clone())),
+            Action::Isolate(_) if choice.victim == Victim::All => return None,
             Action::Command(name) => return roster.target_of_command(name),
             Action::Named(fault, _) if has_own_target(fault) => {
                 return Some(implicit_target(fault, roster));
@@ -359,8 +362,11 @@ impl<'a> Writer<'a> {
         self.steps.push(StepKind::Heal);
         self.now_ms += self.profile.startup_ms / 2;
         let must_catch_up = self.admission.heal();
+        // A case is inconclusive unless the cluster serves for longer than its elections take.
+        let slow_election_ms = self.profile.failover_ms.saturating_sub(EXCUSED_RECOVERY_MS);
         if rests || must_catch_up {
             self.rest_ms = self.await_leader(false, 10 * self.failover_ms)
+                + slow_election_ms
                 + self.picker.stream.spread(80, 80 + self.failover_ms)
                 + if must_catch_up { self.failover_ms } else { 0 };
         }
