@@ -47,6 +47,8 @@ fn script() -> String {
     let mut lines = vec!["exec 2>&1".to_owned()];
     for (command, (start, code, _)) in commands.iter().zip(STEPS) {
         assert!(command.starts_with(start), "expected {start}, found {command}");
+        // What fits into a time depends on the machine.
+        let command = command.replace("--budget 30s", "--runs 12");
         lines.push(format!("{command}\nstatus=$?"));
         lines.push(format!("[ $status = {code} ] || {{ echo \"exit code $status\"; exit 1; }}"));
         lines.push(format!("echo '{SEPARATOR}'"));
