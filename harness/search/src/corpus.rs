@@ -100,7 +100,7 @@ fn migrate_chain(chain: &[Link]) -> Vec<String> {
     for Link { start, delay, fault, target, length } in chain {
         let [delay_ms, length_ms] = [delay, length].map(|percent| 5 * u32::from(*percent).max(1));
         let named = registry::find(fault);
-        let length = if named.is_some_and(|it| it.is_rolling()) {
+        let length = if named.is_some_and(registry::FaultType::is_rolling) {
             String::new()
         } else {
             format!(" for {length_ms}ms")

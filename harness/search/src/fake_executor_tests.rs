@@ -104,7 +104,7 @@ fn shrink(scenario: &str, needed: &[&str], one_in: u64) -> Recipe {
             has_steps && chances.fetch_add(1, Ordering::Relaxed).is_multiple_of(one_in),
         )
     };
-    let mut runner = Runner::new(Default::default(), &case.environment, Some(1), &|| false);
+    let mut runner = Runner::new(std::path::PathBuf::new(), &case.environment, Some(1), &|| false);
     runner.fake_executor = Some(&execute);
     let (original, mut best) = (observation(&case, true), None);
     let faults = original.steps.len();

@@ -3,7 +3,7 @@
 use super::profile::Profile;
 use nemesis::fault::Need;
 use nemesis::registry::{self, FaultType, Feature, Verb};
-use nemesis::scenario::step::{Action, Relative, StepKind, Target};
+use nemesis::scenario::step::{Action, EventStep, Relative, StepKind, Target};
 use nemesis::scenario::{Audit, Roster};
 use std::collections::BTreeSet;
 use targets::events::{Context, Event};
@@ -45,7 +45,7 @@ impl Profile {
         let Some(((action, _), fault)) = step.action().zip(step.equivalent_fault(roster)) else {
             return true;
         };
-        let stalls = step.event_step().is_some_and(|it| it.stalls());
+        let stalls = step.event_step().is_some_and(EventStep::stalls);
         let is_allowed = match action.as_verb() {
             Some(verb) if verb.on_all == Some(fault) && roster.victims().len() > 1 => {
                 self.allows(fault)
@@ -111,8 +111,10 @@ impl<'a> FaultAdmission<'a> {
                 step.while_starting && profile.allows_on_majority(Verb::KILL.word) == Some(false);
             return require(!adds_up && (!is_limited || starts_alone));
         }
-        // The registry keeps a fault that chooses its own nodes within its limits.
-        let chooses_nodes = action.is(|it| !it.fits_one_node()) || is_upgrade;
+        // The registry or the user has chosen the nodes of these.
+        let chooses_nodes = action.is(|it| !it.fits_one_node())
+            || is_upgrade
+            || matches!(action, Action::Command(_));
         let hits_one = at_event.map_or(is_one_node(target), |it| !it.hits_all);
         let intercepts = action.uses(Feature::Connections) || action.uses(Feature::Threads);
         require(
@@ -145,6 +147,7 @@ impl<'a> FaultAdmission<'a> {
         let class = action.as_verb().map(|it| it.on_one).or(action.fault_type().map(|it| it.name));
         let mut faults = class.map(registry::class_of).into_iter().flat_map(registry::members);
         profile.victims == 1
+            || action.is_cluster_wide()
             || !faults.any(|it| it.needs_leader() && profile.selection.excludes(it.name))
             || matches!(
                 target,

@@ -152,7 +152,9 @@ impl Search<'_> {
             let threads = [scope.spawn(|| self.recheck_known()), scope.spawn(|| self.search())];
             // Minimizing would take most of the time of a hunt whose cases take milliseconds.
             if !self.is_in_memory {
-                self.minimize_findings(&|| !threads.iter().all(|it| it.is_finished()));
+                self.minimize_findings(&|| {
+                    !threads.iter().all(std::thread::ScopedJoinHandle::is_finished)
+                });
             }
         });
     }

@@ -114,12 +114,9 @@ pub fn create(
     let is_in_memory = case.runs_in_memory();
     let name = name.unwrap_or(if is_in_memory { "swarm" } else { "mixed" });
     match (STRATEGIES.into_iter().find(|it| *it == name), is_in_memory) {
-        (None, _) => Err(Failure::Usage(suggest::unknown(
-            "strategy",
-            name,
-            STRATEGIES.into_iter(),
-            "docs/search.md",
-        ))),
+        (None, _) => {
+            Err(Failure::Usage(suggest::unknown("strategy", name, STRATEGIES, "docs/search.md")))
+        }
         (Some("swarm"), true) => swarm::create(base, given),
         (Some("swarm"), false) | (Some("mixed" | "crash-states"), true) => {
             let (system, on) = (base.system.argument, &base.spec.on);

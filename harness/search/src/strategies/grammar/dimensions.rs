@@ -132,7 +132,7 @@ dimensions! {
     }
     /// The last step.
     Ending {
-        NoAudit = 4,
+        Plain = 4,
         QuorumAudit = 1,
         RestartAudit = 1,
         QuietAudit = 0,

@@ -148,7 +148,7 @@ impl<'a> Writer<'a> {
         match ending {
             Ending::RestartAudit => _ = self.audit(Audit::Restart),
             Ending::QuietAudit if self.longest_ms >= QUIET_MS => {
-                self.audit(Audit::Quiet { ms: QUIET_MS })?
+                self.audit(Audit::Quiet { ms: QUIET_MS })?;
             }
             _ => {}
         }
