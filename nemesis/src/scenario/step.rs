@@ -10,6 +10,7 @@ use targets::links::NodeId;
 use targets::persistence::Survivors;
 
 #[derive(Clone, Debug, PartialEq)]
+#[doc(hidden)]
 pub enum StepKind {
     /// Without a length, the fault lasts until the next `heal`.
     Inject {
@@ -60,6 +61,7 @@ pub enum Audit {
 
 /// A fault that waits for an event, and hits the node on which that occurs.
 #[derive(Clone, Debug, PartialEq)]
+#[doc(hidden)]
 pub struct EventStep {
     pub event: Event,
     /// The event with its ordinal, its target and its phase, as they are written.
@@ -83,6 +85,7 @@ pub struct EventStep {
 
 /// What is done to a target.
 #[derive(Clone, Debug, PartialEq)]
+#[doc(hidden)]
 pub enum Action {
     /// Cuts it off from these nodes; by default from all others.
     Isolate(Option<Target>),
@@ -107,6 +110,7 @@ pub enum Action {
 
 /// Which nodes a step is about.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Target {
     Leader,
     /// A random one that runs.
@@ -119,6 +123,7 @@ pub enum Target {
 
 /// Nodes that are known by their relation to the leader, or to the scenario's previous fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Relative {
     Same,
     /// Those that neither the previous fault nor another active one has hit.
