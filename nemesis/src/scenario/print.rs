@@ -200,7 +200,8 @@ mod tests {
     const TIME: &str = "[1-9][0-9]{0,3}ms";
     const FORMS: &str = "\
         (kill|pause|isolate|wipe|stop|compact on|slow-node on|jam-node) TARGET( for TIME)?\
-        |power-off (all|TARGET)( keeping (everything|state 7|random 3|all but 2))?|restart (all|TARGET)\
+        |power-off (all|TARGET)( keeping (everything|state 7|random 3|all but 2))?\
+        |restart (all|TARGET)\
         |cut TARGET (from|to) n4|flip-bit n1( in wal/\\*)?|partition-ring|compact|lost-replies\
         |delay TARGET( to clients)? TIME( jitter TIME)?|throttle TARGET [1-9][0-9]?Ki?B/s|reset n1\
         |(drop|hold) (replies|the [1-9][0-9]?th reply) from TARGET( matching \"a b\")?\
