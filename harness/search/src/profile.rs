@@ -181,12 +181,14 @@ impl Profile {
         self.faults.iter().any(|it| it == name)
     }
 
-    /// The values of `--faults` for which the steps of their class do not count, with their faults.
+    /// The values of `--faults` that no ordinary step of their class tests, with their faults.
     pub(super) fn needing_a_plan(&self) -> impl Iterator<Item = (&String, &Vec<String>)> {
         self.requested.iter().filter(|(value, names)| {
             let verb = registry::verb(registry::class_of(&names[0]));
-            verb.is_some_and(|verb| !registry::counts_for(verb.name, names, &self.faults))
-                || value.contains('@') && self.faults.len() > 1
+            verb.is_some_and(|verb| {
+                self.verbs().all(|it| it != verb)
+                    || !registry::counts_for(verb.name, names, &self.faults)
+            }) || value.contains('@') && self.faults.len() > 1
         })
     }
 

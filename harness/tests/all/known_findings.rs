@@ -23,9 +23,8 @@ fn three_bugs_are_three_findings_and_once_they_are_known_only_a_fourth_fails_the
            [test]\nworkload = 'register'\nrate = 60\nclients = 2\nkeys = 16\nsettle = '100ms'\n";
     fs::copy(format!("{SERVERS}/four_bugs.py"), path.join("four_bugs.py")).unwrap();
     fs::write(path.join("tribunal.toml"), &system).unwrap();
-    // A single node is seldom paused, but a fault with a target gets a case of its own.
     let hunt = "hunt --seed 1 --seeds 8 --threads 10 --run-time 3s --strategy events \
-                --faults kill,power,pause,pause@n1";
+                --faults kill,power,pause";
     let text = expect(path, hunt, 1, "INVALID: 3 findings");
     assert_eq!(text.matches("; reproduced in").count(), 3, "{text}");
     assert!(text.contains("assertion failed: epoch"), "{text}");

@@ -141,7 +141,7 @@ fn a_system_that_never_starts_ends_the_hunt_and_a_hunt_without_cases_does_not_pa
 #[test]
 fn a_hunt_does_not_pass_if_a_requested_fault_never_took_effect() {
     let Some(directory) = crash_store("none") else { return };
-    // The first case is a recording, which has only power failures.
+    // The first case is a plan of pauses alone.
     let hunt = "hunt --seeds 1 --run-time 3s --rate 200 \
                 --faults kill,power,pause,clock,disk-full,disk-slow";
     let (code, text) = tribunal(directory.path(), &words(hunt));

@@ -128,9 +128,13 @@ impl Scheduler<'_> {
         if self.roster.commands.contains_key(name) {
             return Ok(vec![self.step(Action::Command(name.to_owned()), on)?]);
         }
-        let selection = self.selection;
+        let (selection, is_single) = (self.selection, self.roster.victims().len() == 1);
         let faults = registry::members(name)
-            .filter(|it| (on.is_some() || it.entry().is_none()) && !selection.excludes(it.name));
+            .filter(|it| (on.is_some() || it.entry().is_none()) && !selection.excludes(it.name))
+            // The only node is also `all`, the one target that a fault of the leader accepts.
+            .filter(|it| {
+                it.name == registry::stored_name(name) || !(is_single && it.needs_leader())
+            });
         let mut steps: Vec<_> = faults.map(|fault| self.step(Action::named(fault), on)).collect();
         if steps.iter().any(Result::is_ok) {
             steps.retain(Result::is_ok);
@@ -202,5 +206,20 @@ impl Scheduler<'_> {
         self.damaged.ok_or_else(|| {
             "another fault destroys the data of other nodes; give both the same target".to_owned()
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{PlanOptions, Roster, Seed, schedule};
+    use targets::node_names::NodeLabel;
+
+    #[test]
+    fn a_group_on_the_only_node_needs_no_leader() {
+        let roster = Roster::new(vec![NodeLabel::numbered(0)]);
+        let scenarios =
+            schedule(&["pause@n1".into()], &roster, 600_000, PlanOptions::default(), Seed(1))
+                .unwrap();
+        assert_eq!(scenarios[0].step_that_needs_leader(), None);
     }
 }

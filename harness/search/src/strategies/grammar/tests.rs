@@ -250,6 +250,11 @@ fn a_step_counts_only_for_the_fault_that_it_is() {
         let profile = calibrated(&format!("--nodes 5 --faults {faults}")).1.profile.unwrap();
         assert_eq!(profile.untested(&[(observed.to_owned(), 1)].into()), untested);
     }
+    let (grammar, mut knowledge) = calibrated("--nodes 1 --faults kill,pause-one");
+    assert_eq!(
+        grammar.propose(Seed(0), &mut knowledge, &[]).unwrap().case.spec.faults,
+        ["pause-one"]
+    );
     for fault in ["kill-leader", "kill@n1"] {
         assert_eq!(
             cases(calibrated(&format!("--faults pause,{fault}")), &[])[0].spec.faults,
