@@ -273,6 +273,8 @@ impl<'a> Shrinker<'a> {
                 .extend(is_quick.then_some(CheckSetting::ConvergeWithin(QUICK_DEADLINE)));
             match runner.repeat(&case, &|| is_obsolete() || is_late()) {
                 Err(AttemptError::Interrupted) if is_obsolete() || is_late() => None,
+                // It may have been stopped between a panic and its exit, which is no new symptom.
+                Ok(_) if is_obsolete() => None,
                 // The replay that confirms it may have been cut short.
                 Ok(observed) if case.is_simulated() && !observed.replays() && is_late() => None,
                 observed => Some(observed.ok().and_then(failing)),
