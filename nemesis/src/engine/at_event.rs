@@ -112,7 +112,8 @@ impl<E: Environment> Engine<E> {
         let runs = |node| matches!(self.state(node), NodeState::Up | NodeState::Starting { .. });
         let Some(node) = fired_on.filter(|node| runs(*node) && !self.removals.is_joining(*node))
         else {
-            if let Some(id) = self.end_hold(waiting) {
+            if let Some(id) = self.end_hold(waiting).filter(|_| waiting.step.action == Action::Hold)
+            {
                 return Outcome::Injected(id);
             }
             // Another fault has taken the node meanwhile.
