@@ -92,6 +92,10 @@ impl Shrinker<'_> {
         else {
             return Vec::new();
         };
+        // At an event, a crash hits one node or all, and the run may have excluded the latter.
+        if step.hits_most && step.victims.len() < recipe.roster.victims().len() {
+            return Vec::new();
+        }
         let target = if let Target::Relative(_) = target {
             &Target::OneOf(recipe.roster.victims())
         } else {
