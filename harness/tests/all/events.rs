@@ -75,16 +75,67 @@ fn the_correct_store_survives_every_action_and_an_event_that_never_comes_is_unkn
 }
 
 #[test]
-fn a_failed_read_finds_a_recovery_that_takes_an_error_for_an_empty_log() {
-    for (ignored, expected) in [("FileNotFoundError", 0), ("OSError", 1)] {
+fn a_failed_read_or_open_finds_a_recovery_that_takes_an_error_for_an_empty_log() {
+    for (operation, ignored, expected) in
+        [("read", "FileNotFoundError", 0), ("read", "OSError", 1), ("open", "OSError", 1)]
+    {
         let Some(directory) = crash_store("none") else { return };
         fs::write(directory.path().join("store.py"), SERVER.replace("FileNotFoundError", ignored))
             .unwrap();
-        let steps = "meanwhile before read log while starting: fail for 5s; \
-                     after 50th fsync: kill for 50ms; wait 5s; heal";
-        let (code, text) = run(&directory, steps, 9999);
-        assert!(code == expected && text.contains("2 observed"), "{ignored}: {text}");
+        let steps = format!(
+            "meanwhile before {operation} log while starting: fail for 5s; \
+             after 50th fsync: kill for 50ms; wait 5s; heal"
+        );
+        let (code, text) = run(&directory, &steps, 9999);
+        assert!(code == expected && text.contains("2 observed"), "{operation} {ignored}: {text}");
     }
+}
+
+/// The store, which logs the file operations that fail in a rehearsal at each start.
+pub(crate) fn rehearsing_server() -> String {
+    let rehearsal = "\
+for name, operation in [
+    ('mkdir', lambda: os.mkdir('directory')),
+    ('rmdir', lambda: os.rmdir('directory')),
+    ('create', lambda: open('file', 'x').close()),
+    ('open', lambda: open('file').close()),
+    ('fallocate', lambda: os.posix_fallocate(os.open('other', os.O_CREAT | os.O_RDWR), 0, 1)),
+    ('unlink', lambda: os.unlink('file')),
+    ('cleanup', lambda: os.rmdir('directory')),
+]:
+    try:
+        operation()
+    except OSError as error:
+        if error.errno == 5:
+            print('failed:', name, file=sys.stderr, flush=True)
+serve(Store(";
+    SERVER.replace("serve(Store(", rehearsal)
+}
+
+/// Steps that fail one operation of that rehearsal after the other.
+pub(crate) fn failed_rehearsals() -> String {
+    let events =
+        ["create directory", "unlink directory", "create file", "open file", "allocate other"];
+    let steps = events.map(|event| {
+        format!("kill n1 for 50ms; before {event} while starting: fail; wait 1s; heal")
+    });
+    steps.join("; ")
+}
+
+/// What those steps let the store log.
+pub(crate) fn assert_rehearsals_failed(log: &str) {
+    let failed = Vec::from_iter(log.lines().filter_map(|it| Some(it.split_once("failed: ")?.1)));
+    assert_eq!(failed, ["mkdir", "rmdir", "create", "open", "fallocate"], "{log}");
+}
+
+#[test]
+fn operations_that_store_no_data_can_fail_too() {
+    let Some(directory) = crash_store("none") else { return };
+    fs::write(directory.path().join("store.py"), rehearsing_server()).unwrap();
+    let (code, text) = run(&directory, &failed_rehearsals(), 9999);
+    assert_eq!(code, 0, "{text}");
+    let log = directory.path().join("store/latest/nodes/n1/stderr.log");
+    assert_rehearsals_failed(&fs::read_to_string(log).unwrap());
 }
 
 #[test]

@@ -3,6 +3,7 @@
 #![cfg(target_arch = "x86_64")]
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
+use crate::events;
 use crate::prerequisite::{Prerequisite, require_command};
 use crate::simulated_programs::{expect, scenario, stored};
 use crate::support::machine::{require_namespaces, require_python_servers};
@@ -115,6 +116,19 @@ fn a_hunt_finds_an_early_acknowledgement_at_a_file_event_and_minimizes_it() {
         1,
         "tribunal replay",
     );
+}
+
+#[test]
+fn operations_that_store_no_data_fail_as_on_a_real_disk() {
+    if !require_python_servers() {
+        return;
+    }
+    let directory =
+        describe(&fs::read_to_string(format!("{SUITES}/crashes/tribunal.toml")).unwrap());
+    fs::write(directory.path().join("store.py"), events::rehearsing_server()).unwrap();
+    let steps = format!("wait 1s; {}; wait 1s; end", events::failed_rehearsals());
+    scenario(&directory, &steps, 0, "VALID");
+    events::assert_rehearsals_failed(&stored(&directory, "nodes/n1/stderr.log"));
 }
 
 #[test]

@@ -91,10 +91,11 @@ impl<'a> Words<'a> {
 
     fn event(&mut self, moment: &str) -> Parsed<Event> {
         let name = self.next();
-        let operations = FileOperation::ALL.into_iter().chain([FileOperation::Read]);
+        let operations = FileOperation::ALL.into_iter().chain(FileOperation::ONLY_BEFORE);
         if let Some(operation) = operations.clone().find(|it| it.name() == name) {
-            if operation == FileOperation::Read && moment == "after" {
-                return Err(self.error(moment, "`after` is not supported for reads; use `before`"));
+            if FileOperation::ONLY_BEFORE.contains(&operation) && moment == "after" {
+                let why = format!("`after` is not supported for `{name}`; use `before`");
+                return Err(self.error(moment, why));
             }
             let has_path = !["on", "since", "while", "within"].contains(&self.peek());
             let path = if has_path { self.next().to_owned() } else { String::new() };

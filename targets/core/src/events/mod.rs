@@ -62,12 +62,21 @@ pub enum FileOperation {
     Unlink,
     Truncate,
     Read,
+    Open,
+    /// Of a file, a directory or a link.
+    Create,
+    /// `fallocate`.
+    Allocate,
 }
 
 impl FileOperation {
-    /// Every operation that changes the disk.
+    /// The operations that are an event both before and after they are done.
     pub const ALL: [Self; 5] =
         [Self::Write, Self::Fsync, Self::Rename, Self::Unlink, Self::Truncate];
+
+    /// The others. They store no data, so the moment after one is like that before the next event.
+    #[doc(hidden)]
+    pub const ONLY_BEFORE: [Self; 4] = [Self::Read, Self::Open, Self::Create, Self::Allocate];
 
     /// Its name in scenarios.
     pub fn name(self) -> &'static str {
@@ -78,6 +87,9 @@ impl FileOperation {
             Self::Unlink => "unlink",
             Self::Truncate => "truncate",
             Self::Read => "read",
+            Self::Open => "open",
+            Self::Create => "create",
+            Self::Allocate => "allocate",
         }
     }
 }

@@ -10,10 +10,13 @@ use std::collections::BTreeMap;
 use targets::events::{Context, Event, FileOperation};
 
 /// Each kind of operation gets the same share, however many files it has. Log lines and the like
-/// get less, because they are seen too late to hit a narrow window.
+/// get less, because they are seen too late to hit a narrow window. So do the operations that store
+/// no data, which count as one kind.
 fn kind_of(event: &Event) -> (u64, Option<FileOperation>) {
     match event {
-        Event::File { operation: FileOperation::Read, .. } => (1, Some(FileOperation::Read)),
+        Event::File { operation, .. } if FileOperation::ONLY_BEFORE.contains(operation) => {
+            (1, Some(FileOperation::Read))
+        }
         Event::File { operation, .. } => (3, Some(*operation)),
         Event::Log { .. } => (2, None),
         _ => (1, None),

@@ -72,6 +72,30 @@ pub(super) struct Server {
     watch: Option<Watch>,
 }
 
+/// Who has made a request. An operation that is held outlives its request.
+#[derive(Clone, Copy)]
+struct Caller {
+    thread: u32,
+    uid: u32,
+    gid: u32,
+}
+
+impl Caller {
+    fn of(request: &Request) -> Self {
+        Self { thread: request.pid(), uid: request.uid(), gid: request.gid() }
+    }
+}
+
+/// Answers with what was found, or with the reason why not.
+macro_rules! answer {
+    ($reply:expr, $result:expr, $value:ident => $answer:expr) => {
+        match $result {
+            Ok($value) => $answer,
+            Err(error) => $reply.error(Errno::from(error)),
+        }
+    };
+}
+
 fn system(error: i32) -> io::Error {
     io::Error::from_raw_os_error(error)
 }
@@ -160,10 +184,27 @@ impl Server {
         if disk.does.is_full { Err(system(libc::ENOSPC)) } else { Ok(disk) }
     }
 
+    /// Creates a name and responds, unless a trigger holds or fails that.
+    fn create_name(
+        &self,
+        request: &Request,
+        (parent, name): (INodeNo, &OsStr),
+        reply: ReplyEntry,
+        make: impl FnOnce(&Self, &Path) -> io::Result<()> + Send + 'static,
+    ) {
+        let watched = self.watched_path(self.inode(parent), Some(name));
+        let (caller, name) = (Caller::of(request), name.to_owned());
+        let create =
+            move |server: &Self| server.make(caller, parent, &name, |place| make(server, place));
+        self.intercept(request, FileOperation::Create, watched, create, |result| {
+            answer!(reply, result, it => reply.entry(&FRESH, &it, Generation(0)));
+        });
+    }
+
     /// Makes something new, for whoever asks.
     fn make(
         &self,
-        request: &Request,
+        caller: Caller,
         parent: INodeNo,
         name: &OsStr,
         make: impl FnOnce(&Path) -> io::Result<()>,
@@ -172,11 +213,11 @@ impl Server {
         let folder = self.inode(parent)?;
         let place = path(&folder).join(name);
         make(&place)?;
-        if disk.main_process.is_some_and(|main| !is_thread_of(main, request.pid().cast_signed())) {
+        if disk.main_process.is_some_and(|main| !is_thread_of(main, caller.thread.cast_signed())) {
             disk.log.note_helper();
         }
         disk.log.note_created((&folder, name))?;
-        own(&place, request)?;
+        own(&place, caller)?;
         self.entry(parent, name)
     }
 
@@ -230,12 +271,12 @@ fn number(file: &File) -> io::Result<u64> {
 }
 
 /// Gives what this program made to the user who asked for it.
-fn own(place: &Path, request: &Request) -> io::Result<()> {
+fn own(place: &Path, Caller { uid, gid, .. }: Caller) -> io::Result<()> {
     let metadata = fs::symlink_metadata(place)?;
-    if (metadata.uid(), metadata.gid()) == (request.uid(), request.gid()) {
+    if (metadata.uid(), metadata.gid()) == (uid, gid) {
         return Ok(());
     }
-    std::os::unix::fs::lchown(place, Some(request.uid()), Some(request.gid()))
+    std::os::unix::fs::lchown(place, Some(uid), Some(gid))
 }
 
 /// The kernel has applied the node's umask to `mode`, and that of this process must not count.
@@ -287,16 +328,6 @@ fn attributes(metadata: &Metadata, is_root: bool) -> FileAttr {
         blksize: 4096,
         flags: 0,
     }
-}
-
-/// Answers with what was found, or with the reason why not.
-macro_rules! answer {
-    ($reply:expr, $result:expr, $value:ident => $answer:expr) => {
-        match $result {
-            Ok($value) => $answer,
-            Err(error) => $reply.error(Errno::from(error)),
-        }
-    };
 }
 
 fn acknowledge(reply: ReplyEmpty) -> impl FnOnce(io::Result<()>) + Send + 'static {
@@ -415,14 +446,13 @@ impl Filesystem for Server {
         _: u32,
         reply: ReplyEntry,
     ) {
-        let make = |place: &Path| {
+        let make = move |_: &Self, place: &Path| {
             let kind = nix::sys::stat::SFlag::from_bits_truncate(mode & libc::S_IFMT);
             let mode = nix::sys::stat::Mode::from_bits_truncate(mode);
             nix::sys::stat::mknod(place, kind, mode, 0)?;
             undo_umask(place, mode.bits())
         };
-        let made = self.make(request, parent, name, make);
-        answer!(reply, made, it => reply.entry(&FRESH, &it, Generation(0)));
+        self.create_name(request, (parent, name), reply, make);
     }
 
     fn mkdir(
@@ -434,12 +464,11 @@ impl Filesystem for Server {
         _: u32,
         reply: ReplyEntry,
     ) {
-        let make = |place: &Path| {
+        let make = move |_: &Self, place: &Path| {
             fs::DirBuilder::new().mode(mode).create(place)?;
             undo_umask(place, mode)
         };
-        let made = self.make(request, parent, name, make);
-        answer!(reply, made, it => reply.entry(&FRESH, &it, Generation(0)));
+        self.create_name(request, (parent, name), reply, make);
     }
 
     fn symlink(
@@ -450,9 +479,9 @@ impl Filesystem for Server {
         target: &Path,
         reply: ReplyEntry,
     ) {
-        let make = |place: &Path| symlink(target, place);
-        let made = self.make(request, parent, name, make);
-        answer!(reply, made, it => reply.entry(&FRESH, &it, Generation(0)));
+        let target = target.to_owned();
+        let make = |_: &Self, place: &Path| symlink(target, place);
+        self.create_name(request, (parent, name), reply, make);
     }
 
     fn link(
@@ -463,15 +492,14 @@ impl Filesystem for Server {
         name: &OsStr,
         reply: ReplyEntry,
     ) {
-        let make = |place: &Path| {
-            let file = self.inode(inode)?;
+        let make = move |server: &Self, place: &Path| {
+            let file = server.inode(inode)?;
             let follow = nix::fcntl::AtFlags::AT_SYMLINK_FOLLOW;
             let here = nix::fcntl::AT_FDCWD;
             nix::unistd::linkat(here, &path(&file), here, place, follow)?;
             Ok(())
         };
-        let made = self.make(request, parent, name, make);
-        answer!(reply, made, it => reply.entry(&FRESH, &it, Generation(0)));
+        self.create_name(request, (parent, name), reply, make);
     }
 
     fn unlink(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
@@ -481,9 +509,8 @@ impl Filesystem for Server {
         self.intercept(request, FileOperation::Unlink, watched, remove, acknowledge(reply));
     }
 
-    fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        let remove = || self.disk()?.log.remove((&*self.inode(parent)?, name));
-        answer!(reply, remove(), _it => reply.ok());
+    fn rmdir(&self, request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        self.unlink(request, parent, name, reply);
     }
 
     fn rename(
@@ -505,16 +532,19 @@ impl Filesystem for Server {
         self.intercept(request, FileOperation::Rename, watched, rename, acknowledge(reply));
     }
 
-    fn open(&self, _: &Request, inode: INodeNo, flags: OpenFlags, reply: ReplyOpen) {
-        let open = || {
-            let file = self.inode(inode)?;
+    fn open(&self, request: &Request, inode: INodeNo, flags: OpenFlags, reply: ReplyOpen) {
+        let watched = self.watched_path(self.inode(inode), None);
+        let open = move |server: &Self| {
+            let file = server.inode(inode)?;
             let reads = flags.0 & libc::O_ACCMODE == libc::O_RDONLY;
             let file = if reads { File::open(path(&file))? } else { writable(&file)? };
-            Ok::<_, io::Error>(self.open_as(file, flags.0))
+            Ok(server.open_as(file, flags.0))
         };
         let awaits_read = self.watch.as_ref().is_some_and(|it| it.hub.awaits_read());
         let caching = if awaits_read { FopenFlags::empty() } else { FopenFlags::FOPEN_KEEP_CACHE };
-        answer!(reply, open(), it => reply.opened(it, caching));
+        self.intercept(request, FileOperation::Open, watched, open, move |result| {
+            answer!(reply, result, it => reply.opened(it, caching));
+        });
     }
 
     fn create(
@@ -527,30 +557,35 @@ impl Filesystem for Server {
         flags: i32,
         reply: ReplyCreate,
     ) {
-        let create = || {
-            if name.as_encoded_bytes().starts_with(UNNAMED_PREFIX.as_bytes()) {
-                return self.create_unnamed(parent, mode, flags);
+        let is_unnamed = name.as_encoded_bytes().starts_with(UNNAMED_PREFIX.as_bytes());
+        let watched = self.watched_path(self.inode(parent), Some(name)).filter(|_| !is_unnamed);
+        let (caller, name) = (Caller::of(request), name.to_owned());
+        let create = move |server: &Self| {
+            if is_unnamed {
+                return server.create_unnamed(parent, mode, flags);
             }
-            let place = path(&*self.inode(parent)?).join(name);
+            let place = path(&*server.inode(parent)?).join(&name);
             // Somebody else may have made it since the kernel asked.
             let is_new = flags & libc::O_EXCL != 0 || fs::symlink_metadata(&place).is_err();
             let mut options = OpenOptions::new();
             options.read(true).write(true).mode(mode);
             if !is_new {
                 let file = options.open(&place)?;
-                return Ok((self.entry(parent, name)?, self.open_as(file, flags)));
+                return Ok((server.entry(parent, &name)?, server.open_as(file, flags)));
             }
             let mut file = None;
             let make = |place: &Path| {
                 file = Some(options.create_new(true).open(place)?);
                 undo_umask(place, mode)
             };
-            let attributes = self.make(request, parent, name, make)?;
+            let attributes = server.make(caller, parent, &name, make)?;
             let file = file.ok_or(system(libc::EIO))?;
-            Ok::<_, io::Error>((attributes, self.open_as(file, flags)))
+            Ok((attributes, server.open_as(file, flags)))
         };
-        let none = FopenFlags::empty();
-        answer!(reply, create(), it => reply.created(&FRESH, &it.0, Generation(0), it.1, none));
+        self.intercept(request, FileOperation::Create, watched, create, |result| {
+            let none = FopenFlags::empty();
+            answer!(reply, result, it => reply.created(&FRESH, &it.0, Generation(0), it.1, none));
+        });
     }
 
     fn read(
@@ -564,8 +599,7 @@ impl Filesystem for Server {
         _: Option<LockOwner>,
         reply: ReplyData,
     ) {
-        let watched =
-            self.watched_path(self.opened(handle), None).filter(|it| it != super::NODE_FILE);
+        let watched = self.watched_path(self.opened(handle), None);
         let read = move |server: &Self, must_fail: bool| {
             let file = server.opened(handle)?;
             server.known().failed_reads.extend(must_fail.then_some((handle.0, offset)));
@@ -669,7 +703,7 @@ impl Filesystem for Server {
 
     fn fallocate(
         &self,
-        _: &Request,
+        request: &Request,
         _: INodeNo,
         handle: FileHandle,
         offset: u64,
@@ -677,13 +711,14 @@ impl Filesystem for Server {
         mode: i32,
         reply: ReplyEmpty,
     ) {
-        let allocate = || {
-            let file = self.opened(handle)?;
+        let watched = self.watched_path(self.opened(handle), None);
+        let allocate = move |server: &Self| {
+            let file = server.opened(handle)?;
             let frees_space = mode & libc::FALLOC_FL_PUNCH_HOLE != 0;
-            let mut disk = if frees_space { self.disk() } else { self.disk_with_room() }?;
+            let mut disk = if frees_space { server.disk() } else { server.disk_with_room() }?;
             disk.log.allocate(&file, mode, offset, length)
         };
-        answer!(reply, allocate(), _it => reply.ok());
+        self.intercept(request, FileOperation::Allocate, watched, allocate, acknowledge(reply));
     }
 
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {

@@ -6,7 +6,9 @@ use super::state::{
     unsupported,
 };
 use super::sys;
+use crate::environments::linux::disk::handle_path;
 use crate::environments::virtual_time::wire::{MachineError, OUTPUT_BYTES_MAX};
+use crate::events::FileOperation;
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::PollFlags;
@@ -93,7 +95,9 @@ impl Program {
         if status.st_mode & libc::S_IFMT == libc::S_IFREG {
             self.thread(call.thread).busy_calls = 0;
             if status.st_dev == self.device
-                && let Some(held) = self.hold_read(call, &copy)?
+                && let Some(held) = self.hold_before(call, FileOperation::Read, || {
+                    std::fs::read_link(handle_path(&copy))
+                })?
             {
                 return Ok(held);
             }

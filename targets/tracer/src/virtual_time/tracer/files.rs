@@ -154,19 +154,20 @@ impl Program {
         }
     }
 
-    /// Reports a read of the disk as an event. Nothing if the read goes on.
-    pub(super) fn hold_read(
+    /// Reports an operation that is an event only before it is done. Nothing if it goes on.
+    pub(super) fn hold_before(
         &mut self,
         call: &Call,
-        file: &impl AsFd,
+        operation: FileOperation,
+        path: impl FnOnce() -> io::Result<PathBuf>,
     ) -> Result<Option<Handled>, CallError> {
         if !self.watches_files || self.thread(call.thread).file_progress != FileProgress::Begun {
             return Ok(None);
         }
         self.thread(call.thread).file_progress = FileProgress::Admitted;
-        let path = event_path(&fs::read_link(handle_path(file))?);
+        let path = path().ok().as_deref().and_then(event_path);
         let held = Handled::Later(Wait { on: Awaited::Release, until_ns: NEVER }, Next::Call);
-        Ok(self.is_held(false, FileOperation::Read, path)?.then_some(held))
+        Ok(self.is_held(false, operation, path)?.then_some(held))
     }
 
     fn is_held(
@@ -278,6 +279,10 @@ impl Program {
         let [descriptor, mode, offset, length, ..] = call.arguments;
         let copy = self.copy(call, descriptor)?;
         let Some((_, file)) = self.open_on_disk(&copy)? else { return Ok(Handled::NATIVELY) };
+        let path = || fs::read_link(handle_path(&*file));
+        if let Some(held) = self.hold_before(call, FileOperation::Allocate, path)? {
+            return Ok(held);
+        }
         if self.disk.does.is_full && mode as i32 & libc::FALLOC_FL_PUNCH_HOLE == 0 {
             return Err(Errno::ENOSPC.into());
         }
@@ -293,6 +298,14 @@ impl Program {
         }
 
         self.note_opened(call, &path);
+        // A call has one event, so an open that creates or truncates its file counts as that.
+        if self.watches_files
+            && !flags.intersects(OFlag::O_TRUNC | OFlag::O_EXCL | OFlag::O_PATH)
+            && let Some(entry) = self.entry(call, base, &path).filter(|it| it.path().is_file())
+            && let Some(held) = self.hold_before(call, FileOperation::Open, || entry.real_path())?
+        {
+            return Ok(held);
+        }
         let changes = flags.intersects(OFlag::O_CREAT | OFlag::O_TRUNC)
             && !flags.intersects(OFlag::O_DIRECTORY | OFlag::O_PATH);
         let mut entry =
@@ -348,6 +361,9 @@ impl Program {
         let Some(entry) = entry.filter(|it| fs::symlink_metadata(it.path()).is_err()) else {
             return Ok(Handled::NATIVELY);
         };
+        if let Some(held) = self.hold_before(call, FileOperation::Create, || entry.real_path())? {
+            return Ok(held);
+        }
         if self.disk.does.is_full {
             return Err(Errno::ENOSPC.into());
         }
@@ -384,8 +400,7 @@ impl Program {
         if status.is_dir() != is_directory || entry.has_slash && !is_directory {
             return Err(if status.is_dir() { Errno::EISDIR } else { Errno::ENOTDIR }.into());
         }
-        // The removal of a directory is no event.
-        let path = || if is_directory { Ok(PathBuf::new()) } else { entry.real_path() };
+        let path = || entry.real_path();
         self.operate(call, (FileOperation::Unlink, false), path, |program| {
             program.disk.log.remove((&entry.directory, &entry.name))?;
             program.open_files.remove(&status.ino());

@@ -2,6 +2,7 @@
 //! node's other operations go on: that widens a window of microseconds to milliseconds.
 
 use super::{Server, UNPLUGGED, path, system};
+use crate::environments::linux::disk::NODE_FILE;
 use crate::environments::linux::sys::is_own_thread;
 use crate::events::{Event, EventHub, FileOperation, HeldOperation, Release};
 use crate::links::NodeId;
@@ -35,7 +36,8 @@ impl Server {
         let inside = whole.strip_prefix(&self.root_path).ok()?;
         let text = inside.strip_prefix(watch.data).unwrap_or(inside).to_string_lossy();
         let text = if text.is_empty() { "." } else { &text };
-        (!text.ends_with(" (deleted)")).then(|| text.to_owned())
+        // Tribunal's launcher reads its file, and a start that fails there tests nothing.
+        (!text.ends_with(" (deleted)") && text != NODE_FILE).then(|| text.to_owned())
     }
 
     /// Does an operation and responds, at once unless a trigger holds it before or after.
@@ -80,8 +82,7 @@ impl Server {
                 Release::Abandon => Err(system(UNPLUGGED)),
                 _ => perform(server, release == Release::Fail),
             };
-            // A read changes nothing, so the moment after it is like the one before.
-            match (result.is_ok() && operation != FileOperation::Read)
+            match (result.is_ok() && FileOperation::ALL.contains(&operation))
                 .then(|| observe(true))
                 .flatten()
             {
