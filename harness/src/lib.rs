@@ -49,7 +49,7 @@ pub use store::{export, history_file, origin, scripted};
 pub use terminal::{colour, output, progress, screen, shell, suggest};
 pub use verdict::watch;
 
-use cli::invocation::Invocation;
+use cli::invocation::{Action, Invocation};
 use harness_case::backends;
 use harness_config::{config, control, terminal};
 use harness_run::{run, verdict};
@@ -105,6 +105,13 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         return exit::conclude(
             served.map(|()| exit::Ending::Valid).map_err(|it| exit::Failure::SetUp(it.to_string())),
         );
+    }
+    // A hunt starts nodes thousands of times, and building the parser takes most of a start.
+    if let [_, command, file] = &words[..]
+        && command == "node"
+        && !file.as_encoded_bytes().starts_with(b"-")
+    {
+        return commands::dispatch(Action::Node { file: file.into() }, None);
     }
     match Invocation::parse_words(words) {
         Ok(invocation) => {

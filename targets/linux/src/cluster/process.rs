@@ -321,8 +321,8 @@ impl Node {
         if getpid().as_raw() == 1 && waitid(Id::All, flags) == Err(Errno::ECHILD) {
             return Ok(());
         }
-        let network = self.network.as_deref();
-        match relatives::signal_all(pid, network, signal, SIGNAL_WAIT) {
+        let (network, proc) = (self.network.as_deref(), self.nursery.process_directory());
+        match relatives::signal_all(&proc, pid, network, signal, SIGNAL_WAIT) {
             true => Ok(()),
             false => {
                 Err(self.failed(what, "one of its child processes did not respond to the signal"))

@@ -3,7 +3,11 @@
 use crate::threads;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
+use std::fs::File;
 use std::io;
+use std::os::fd::AsRawFd;
+use std::path::PathBuf;
+use std::sync::OnceLock;
 use std::sync::mpsc::{Sender, channel, sync_channel};
 
 /// Something for the nursery to do.
@@ -13,7 +17,11 @@ type Job = Box<dyn FnOnce() + Send>;
 /// it.
 #[derive(Debug)]
 #[doc(hidden)]
-pub struct Nursery(Sender<Job>);
+pub struct Nursery {
+    jobs: Sender<Job>,
+    /// The `/proc` that its nodes see, if that is not ours.
+    processes: OnceLock<File>,
+}
 
 impl Nursery {
     /// Starts the thread.
@@ -24,7 +32,7 @@ impl Nursery {
                 job();
             }
         })?;
-        Ok(Self(sender))
+        Ok(Self { jobs: sender, processes: OnceLock::new() })
     }
 
     /// Does something on the thread, for what only concerns nodes.
@@ -35,7 +43,7 @@ impl Nursery {
         let (reply, answer) = sync_channel(1);
         let gone = || io::Error::other("the thread that forks nodes has died");
         // Nobody waits for the answer only if the controller is going down.
-        self.0.send(Box::new(move || drop(reply.send(job())))).map_err(|_| gone())?;
+        self.jobs.send(Box::new(move || drop(reply.send(job())))).map_err(|_| gone())?;
         answer.recv().map_err(|_| gone())
     }
 
@@ -43,7 +51,15 @@ impl Nursery {
     /// the numbers that it knows, and takes its own children for dead. Where this is refused, as in
     /// a container that hides parts of `/proc`, they see the outer one.
     pub(crate) fn show_own_processes(&self) -> io::Result<()> {
-        self.run(mount_own_processes)
+        self.run(mount_own_processes)?;
+        let _ = self.run(|| File::open("/proc"))?.map(|it| self.processes.set(it));
+        Ok(())
+    }
+
+    /// A `/proc` that shows the nodes. Theirs is quicker to search, since it shows nothing else.
+    pub(crate) fn process_directory(&self) -> PathBuf {
+        let own = self.processes.get().map(|it| format!("/proc/self/fd/{}", it.as_raw_fd()));
+        own.as_deref().unwrap_or("/proc").into()
     }
 }
 

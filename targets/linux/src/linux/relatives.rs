@@ -9,6 +9,7 @@ use nix::unistd::{Pid, getpid};
 use std::fs;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 const POLL_INTERVAL: Duration = Duration::from_micros(200);
@@ -34,8 +35,8 @@ impl Seen {
 }
 
 /// What `/proc` says of a process.
-fn status(name: &str) -> Option<String> {
-    let text = fs::read(format!("/proc/{name}/status")).ok()?;
+fn status(proc: &Path, name: &str) -> Option<String> {
+    let text = fs::read(proc.join(name).join("status")).ok()?;
     Some(String::from_utf8_lossy(&text).into_owned())
 }
 
@@ -46,13 +47,13 @@ fn field<'a>(status: &'a str, name: &str) -> Option<&'a str> {
 }
 
 /// How many namespaces of processes lie between `/proc` and us, both counted.
-fn depth() -> Option<usize> {
-    Some(field(&status("self")?, "NSpid")?.split_ascii_whitespace().count())
+fn depth(proc: &Path) -> Option<usize> {
+    Some(field(&status(proc, "self")?, "NSpid")?.split_ascii_whitespace().count())
 }
 
 /// The process that has this number in `/proc`, if we can signal it.
-fn seen(number: i32, depth: usize) -> Option<Seen> {
-    let status = status(&number.to_string())?;
+fn seen(proc: &Path, number: i32, depth: usize) -> Option<Seen> {
+    let status = status(proc, &number.to_string())?;
     let ours = |name| -> Option<i32> {
         field(&status, name)?.split_ascii_whitespace().nth(depth.checked_sub(1)?)?.parse().ok()
     };
@@ -62,10 +63,10 @@ fn seen(number: i32, depth: usize) -> Option<Seen> {
 
 /// Whether a process lives in our namespace of processes, or in one below. `/proc` may show others,
 /// such as those of another run: they bear the same numbers as ours, and must not be signalled.
-pub(super) fn is_ours(number: i32) -> bool {
+pub(super) fn is_ours(proc: &Path, number: i32) -> bool {
     let inode = |namespace: &fs::File| namespace.metadata().map(|metadata| metadata.ino()).ok();
     let Ok(ours) = fs::metadata("/proc/self/ns/pid") else { return false };
-    let mut namespace = fs::File::open(format!("/proc/{number}/ns/pid")).ok();
+    let mut namespace = fs::File::open(proc.join(format!("{number}/ns/pid"))).ok();
     while let Some(theirs) = &namespace {
         if inode(theirs) == Some(ours.ino()) {
             return true;
@@ -76,21 +77,21 @@ pub(super) fn is_ours(number: i32) -> bool {
 }
 
 /// Everybody who belongs to the node of this process, and lives.
-fn relatives(node: Pid, network: Option<&OwnedFd>) -> Vec<Seen> {
+fn relatives(proc: &Path, node: Pid, network: Option<&OwnedFd>) -> Vec<Seen> {
     let network = network.and_then(|fd| {
         let file = fs::File::from(fd.as_fd().try_clone_to_owned().ok()?);
         file.metadata().ok().map(|metadata| metadata.ino())
     });
     let lives_there = |number: i32| {
-        let theirs = || fs::metadata(format!("/proc/{number}/ns/net")).ok();
+        let theirs = || fs::metadata(proc.join(format!("{number}/ns/net"))).ok();
         network.is_some() && theirs().map(|metadata| metadata.ino()) == network
     };
-    let Some(depth) = depth() else { return Vec::new() };
-    let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let Some(depth) = depth(proc) else { return Vec::new() };
+    let processes = fs::read_dir(proc).into_iter().flatten().flatten();
     let numbers = processes.filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
     numbers
-        .filter(|number| is_ours(*number))
-        .filter_map(|number| seen(number, depth))
+        .filter(|number| is_ours(proc, *number))
+        .filter_map(|number| seen(proc, number, depth))
         .filter(|seen| seen.pid != node && seen.pid != getpid() && !seen.is_dead())
         .filter(|seen| seen.session == node.as_raw() || lives_there(seen.number))
         .collect()
@@ -99,6 +100,7 @@ fn relatives(node: Pid, network: Option<&OwnedFd>) -> Vec<Seen> {
 /// Sends a signal to all relatives of a node until it has done its work on each; says whether it
 /// did so in time. Who is started meanwhile is found, too.
 pub(crate) fn signal_all(
+    proc: &Path,
     node: Pid,
     network: Option<&OwnedFd>,
     signal: Signal,
@@ -106,7 +108,7 @@ pub(crate) fn signal_all(
 ) -> bool {
     let deadline = Instant::now() + within;
     loop {
-        let left = relatives(node, network).into_iter().filter(|seen| match signal {
+        let left = relatives(proc, node, network).into_iter().filter(|seen| match signal {
             Signal::SIGSTOP => !seen.is_stopped(),
             Signal::SIGCONT => seen.is_stopped(),
             _ => true,
@@ -144,18 +146,18 @@ mod tests {
         unsafe { command.pre_exec(|| Ok(setsid().map(drop)?)) };
         let mut script = command.spawn().unwrap();
         let node = Pid::from_raw(script.id().cast_signed());
-        let begun = Instant::now();
-        while relatives(node, None).len() < 2 && begun.elapsed() < Duration::from_secs(20) {
+        let (proc, begun) = (std::path::Path::new("/proc"), Instant::now());
+        while relatives(proc, node, None).len() < 2 && begun.elapsed() < Duration::from_secs(20) {
             std::thread::sleep(Duration::from_millis(1));
         }
         let within = Duration::from_secs(20);
-        assert!(signal_all(node, None, Signal::SIGSTOP, within));
-        assert!(relatives(node, None).iter().all(super::Seen::is_stopped));
-        assert_eq!(relatives(node, None).len(), 2);
-        assert!(signal_all(node, None, Signal::SIGKILL, within));
+        assert!(signal_all(proc, node, None, Signal::SIGSTOP, within));
+        assert!(relatives(proc, node, None).iter().all(super::Seen::is_stopped));
+        assert_eq!(relatives(proc, node, None).len(), 2);
+        assert!(signal_all(proc, node, None, Signal::SIGKILL, within));
         script.kill().unwrap();
         script.wait().unwrap();
-        assert!(relatives(node, None).is_empty());
+        assert!(relatives(proc, node, None).is_empty());
     }
 
     /// A program that has a namespace of processes for itself.

@@ -63,7 +63,7 @@ impl Process {
         let depth = numbers(Path::new("/proc/self")).len();
         let tasks = std::fs::read_dir("/proc")?
             .filter_map(|process| process.ok()?.file_name().to_str()?.parse().ok())
-            .filter(|number| depth == 1 || is_ours(*number))
+            .filter(|number| depth == 1 || is_ours("/proc".as_ref(), *number))
             .filter_map(|number| std::fs::read_dir(format!("/proc/{number}/task")).ok())
             .flat_map(|tasks| tasks.filter_map(|task| Some(task.ok()?.path())));
         let mut named = tasks.filter(|task| numbers(task).get(depth - 1) == Some(&thread));

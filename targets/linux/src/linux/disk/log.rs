@@ -38,6 +38,9 @@ const REPORTS_MAX: usize = 6;
 /// A lost write is one of so many recent ones.
 const RECENT_WRITES_MAX: usize = 256;
 
+/// The path of a file that has no name.
+pub(super) const REMOVED: &str = "(removed)";
+
 #[derive(Debug)]
 #[doc(hidden)]
 pub struct DiskLog {
@@ -52,6 +55,8 @@ pub struct DiskLog {
     mappings: BTreeMap<Inode, Mapping>,
     pub(super) recent_writes: VecDeque<Arc<Update>>,
     failures: PowerFailures,
+    /// The paths of files that were used since a name last changed. The kernel is slow to tell.
+    paths: BTreeMap<Inode, Arc<str>>,
     /// The time that the recording gives to the next operations.
     pub now_ns: u64,
 }
@@ -72,6 +77,7 @@ impl DiskLog {
             mappings,
             recent_writes,
             failures,
+            paths: BTreeMap::new(),
             now_ns: 0,
         })
     }
@@ -92,6 +98,7 @@ impl DiskLog {
                 return Ok(DiskReply::Recording(recording.into()));
             }
             DiskRequest::Rewrite(rewrite) => {
+                self.paths.clear();
                 self.tree.apply(&rewrite.changes)?;
                 rewrite.discarded.into_iter().for_each(|inode| self.tree.discard(inode));
                 self.tree.exempt_attic();
@@ -116,9 +123,9 @@ impl DiskLog {
     }
 
     /// What a sync of these bytes of a file, or of a directory, covers.
-    pub fn scope_of(&self, file: &impl AsFd, bytes: Range<u64>) -> io::Result<SyncScope> {
+    pub fn scope_of(&mut self, file: &impl AsFd, bytes: Range<u64>) -> io::Result<SyncScope> {
         let inode = nix::sys::stat::fstat(file)?.st_ino;
-        Ok(SyncScope::Inode { inode, bytes, path: self.path_of(file, "".as_ref()) })
+        Ok(SyncScope::Inode { inode, bytes, path: self.path_of_file(file)? })
     }
 
     pub fn begin_sync(&mut self, scope: &SyncScope) -> io::Result<Mark> {
@@ -188,6 +195,7 @@ impl DiskLog {
     fn restart_log(&mut self, is_truncated: bool) {
         self.pending = Pending::new(self.options.model);
         self.expired.clear();
+        self.paths.clear();
         self.recording =
             self.options.records.then(|| Recording::new(self.pending.clone(), is_truncated));
     }
@@ -244,12 +252,25 @@ impl DiskLog {
     }
 
     /// The path of a file, or of a name in a directory, as events have it.
-    fn path_of(&self, handle: &impl AsFd, name: &Path) -> Arc<str> {
+    pub(super) fn path_of(&self, handle: &impl AsFd, name: &Path) -> Arc<str> {
         let path = fs::read_link(handle_path(handle)).unwrap_or_default().join(name);
         match path.strip_prefix(&self.data).or(path.strip_prefix(&self.tree.root)) {
             Ok(inside) if inside.as_os_str().is_empty() => ".".into(),
             Ok(inside) if !self.tree.is_in_attic(&path) => inside.to_string_lossy().into(),
-            _ => "(removed)".into(),
+            _ => REMOVED.into(),
         }
+    }
+
+    /// The same for the file of a handle.
+    pub(super) fn path_of_file(&mut self, file: &impl AsFd) -> io::Result<Arc<str>> {
+        let status = nix::sys::stat::fstat(file)?;
+        // With several links, the path depends on the handle.
+        let has_one_name = status.st_nlink == 1 || status.st_mode & libc::S_IFMT == libc::S_IFDIR;
+        if let Some(path) = self.paths.get(&status.st_ino).filter(|_| has_one_name) {
+            return Ok(Arc::clone(path));
+        }
+        let path = self.path_of(file, "".as_ref());
+        self.paths.extend(has_one_name.then(|| (status.st_ino, Arc::clone(&path))));
+        Ok(path)
     }
 }

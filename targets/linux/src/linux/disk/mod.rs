@@ -187,8 +187,6 @@ pub struct NodeDisk {
     is_mounted: bool,
     /// What the kernel remembers of the files is not what can be read of them.
     is_stale: bool,
-    /// The directory below it that holds the system's data.
-    data: &'static str,
     watch: Option<Watch>,
     damaged: Option<Damaged>,
 }
@@ -201,19 +199,18 @@ impl NodeDisk {
             State::new(&root, root.clone(), root.with_extension("undo"), root.metadata()?.ino())?;
         let ground = Arc::new(Ground(Mutex::new(state)));
         let (folder, watch, damaged) = (folder.to_owned(), None, None);
-        Ok(Self { folder, ground, is_mounted: false, is_stale: false, data: "", watch, damaged })
+        Ok(Self { folder, ground, is_mounted: false, is_stale: false, watch, damaged })
     }
 
     /// For a node's own directory, which holds its logs and configuration beside its data.
-    pub fn with_data_directory(mut self) -> Self {
-        self.data = "data";
-        self.ground.state().log.data.push(self.data);
+    pub fn with_data_directory(self) -> Self {
+        self.ground.state().log.data.push("data");
         self
     }
 
     /// Reports its file operations as those of this node, from the next mount on.
     pub(crate) fn watch_events(&mut self, hub: &Arc<EventHub>, node: NodeId) {
-        self.watch = Some(Watch { hub: Arc::clone(hub), node, data: self.data });
+        self.watch = Some(Watch { hub: Arc::clone(hub), node });
     }
 
     /// Damages a file of a dead node, and gives its path and the offset; nothing if no file fits.

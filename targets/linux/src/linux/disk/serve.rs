@@ -56,8 +56,9 @@ struct Known {
     last: u64,
     /// By thread and inode, what an `O_DSYNC` write has written. The kernel syncs that next.
     synchronous: HashMap<(u32, INodeNo), Range<u64>>,
-    /// Where `/proc` shows the threads that sync. Before Linux 6.9, finding one takes a search.
-    thread_directories: HashMap<u32, PathBuf>,
+    /// Where `/proc` shows the threads that sync, and whether each is a worker of io_uring. Before
+    /// Linux 6.9, finding one takes a search.
+    syncing_threads: HashMap<u32, (PathBuf, bool)>,
 }
 
 /// The server of one mount.
@@ -67,7 +68,6 @@ pub(super) struct Server {
     /// The power has failed since if the ground is at another.
     session: u64,
     root: Arc<File>,
-    root_path: Arc<Path>,
     known: Arc<Mutex<Known>>,
     watch: Option<Watch>,
 }
@@ -108,8 +108,7 @@ impl Server {
         watch: Option<Watch>,
     ) -> io::Result<Self> {
         let root = Arc::new(place(folder)?);
-        let root_path = fs::read_link(path(&root))?.into();
-        Ok(Self { ground, session, root, root_path, known: Arc::default(), watch })
+        Ok(Self { ground, session, root, known: Arc::default(), watch })
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {

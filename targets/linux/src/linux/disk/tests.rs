@@ -306,3 +306,20 @@ fn nothing_is_left_beside_the_directory() {
     disk.log.close();
     assert!(!attic.exists());
 }
+
+#[test]
+fn an_open_file_has_its_current_path_after_each_change_of_names() {
+    let mut disk = Disk::new(Posix, false, "mkdir d; write d/a 0 x 1; sync d; sync d/a");
+    let file = File::open(disk.root.join("d/a")).unwrap();
+    assert_eq!(&*disk.log.path_of_file(&file).unwrap(), "d/a");
+    for (line, path) in [
+        ("rename d/a d/b", "d/b"),
+        ("rename d e", "e/b"),
+        ("write c 0 y 1", "e/b"),
+        ("exchange c e/b", "c"),
+        ("remove c", "(removed)"),
+    ] {
+        disk.run(line).unwrap();
+        assert_eq!(&*disk.log.path_of_file(&file).unwrap(), path, "{line}");
+    }
+}

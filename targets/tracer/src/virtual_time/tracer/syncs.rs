@@ -51,8 +51,8 @@ impl Program {
             address..address.saturating_add(length),
         )? {
             if let Some(file) = self.disk.log.mapped_file(inode).filter(|_| device == self.device) {
-                scopes.push(self.disk.log.scope_of(file, bytes)?);
-                handle = handle_path(file);
+                scopes.push(self.disk.log.scope_of(&file, bytes)?);
+                handle = handle_path(&file);
             }
         }
         // The kernel then adds its own result, which is an error if part of the range is unmapped.

@@ -45,8 +45,8 @@ impl DiskLog {
         let old_end = end.next_multiple_of(BLOCK_BYTES).min(status.len());
         let mut old = vec![0; old_end.saturating_sub(start) as usize];
         file.read_exact_at(&mut old, start)?;
+        let path = self.path_of_file(file)?;
         file.write_all_at(data, offset)?;
-        let path = self.path_of(file, "".as_ref());
         self.log_updates(Update::of_write(
             (status.ino(), &path),
             (status.len(), &old),
@@ -147,8 +147,8 @@ impl DiskLog {
         self.require_room_for_mappings()
     }
 
-    pub fn mapped_file(&self, inode: Inode) -> Option<&Arc<File>> {
-        self.mappings.get(&inode).map(|mapping| &mapping.file)
+    pub fn mapped_file(&self, inode: Inode) -> Option<Arc<File>> {
+        self.mappings.get(&inode).map(|mapping| Arc::clone(&mapping.file))
     }
 
     /// The node is dead, so its mappings are final.

@@ -40,6 +40,7 @@ fn require_empty(path: &Path, status: &Metadata) -> io::Result<()> {
 impl DiskLog {
     /// Logs a name that has just been created.
     pub fn note_created(&mut self, name: Name<'_>) -> io::Result<()> {
+        self.paths.clear();
         // An operator would have created the data directory long before.
         if self.pending.mark() == 0 && &*self.path_of(name.0, name.1.as_ref()) == "." {
             return Ok(());
@@ -57,6 +58,7 @@ impl DiskLog {
         require_empty(&path(name), &status)?;
         let linked = Change::of_number(Cell::Linked(status.ino()), 1, other_links(&status));
         let changes = vec![entry_change(name, status.ino(), 0)?, linked];
+        self.paths.clear();
         self.tree.unlink(&path(name))?;
         self.log_name(Kind::Remove, status.ino(), name, changes);
         Ok(())
@@ -74,6 +76,7 @@ impl DiskLog {
             (fs::symlink_metadata(path(from))?, fs::symlink_metadata(path(to)).ok());
         let (moved, other) = (source.ino(), target.as_ref().map_or(0, Metadata::ino));
         self.scan_mapping(moved, 0..u64::MAX)?;
+        self.paths.clear();
         match &target {
             Some(_) if other == moved => return Ok(rename(flags)?),
             // The target has to be kept. An exchange does that without a moment in which its name

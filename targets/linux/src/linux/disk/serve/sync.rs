@@ -24,7 +24,7 @@ impl Server {
     pub(super) fn sync(&self, thread: u32, inode: INodeNo, may_be_msync: bool, reply: ReplyEmpty) {
         let written = self.known().synchronous.remove(&(thread, inode));
         // A caller without a number is outside the node, such as a kernel thread that does AIO.
-        let is_ring = || self.caller_directory(thread).is_some_and(|it| io_uring::is_worker(&it));
+        let is_ring = || self.syncing_thread(thread).is_some_and(|(_, is_worker)| is_worker);
         if written.is_some()
             || thread == 0
             || (!may_be_msync || self.is_in_other_call(thread)) && !is_ring()
@@ -40,31 +40,33 @@ impl Server {
     }
 
     fn is_in_other_call(&self, thread: u32) -> bool {
-        let Some(directory) = self.caller_directory(thread) else { return false };
+        let Some((directory, _)) = self.syncing_thread(thread) else { return false };
         let call = msync::pending_call(&directory, USUALLY_ASLEEP_WITHIN);
         if call == PendingCall::Unreadable && !directory.exists() {
             // The number may have gone to another thread.
-            self.known().thread_directories.remove(&thread);
+            self.known().syncing_threads.remove(&thread);
         }
         call == PendingCall::Other
     }
 
-    fn caller_directory(&self, thread: u32) -> Option<PathBuf> {
-        if let Some(directory) = self.known().thread_directories.get(&thread) {
-            return Some(directory.clone());
+    /// Its directory in `/proc`, and whether it is a worker of io_uring.
+    fn syncing_thread(&self, thread: u32) -> Option<(PathBuf, bool)> {
+        if let Some(known) = self.known().syncing_threads.get(&thread) {
+            return Some(known.clone());
         }
         let directory = thread_directory(thread.cast_signed()).ok()?;
-        let directories = &mut self.known().thread_directories;
-        if directories.len() >= CACHED_THREADS_MAX {
-            directories.clear();
+        let (is_worker, threads) =
+            (io_uring::is_worker(&directory), &mut self.known().syncing_threads);
+        if threads.len() >= CACHED_THREADS_MAX {
+            threads.clear();
         }
-        directories.insert(thread, directory.clone());
-        Some(directory)
+        threads.insert(thread, (directory.clone(), is_worker));
+        Some((directory, is_worker))
     }
 
     /// The range of a call that may have one. An unknown one keeps the run from passing.
     fn covered_bytes(&self, thread: u32, inode: INodeNo) -> Option<Range<u64>> {
-        let directory = self.caller_directory(thread);
+        let directory = self.syncing_thread(thread).map(|it| it.0);
         let bytes = directory.as_ref().ok_or(UnknownRange).and_then(|directory| {
             if io_uring::is_worker(directory) {
                 return if io_uring::may_have_ranged_sync(directory) {

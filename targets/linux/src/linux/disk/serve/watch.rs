@@ -1,15 +1,16 @@
 //! File operations as events. One that fires a trigger is held on a thread of its own, so that the
 //! node's other operations go on: that widens a window of microseconds to milliseconds.
 
-use super::{Server, UNPLUGGED, path, system};
+use super::{Server, UNPLUGGED, system};
 use crate::environments::linux::disk::NODE_FILE;
+use crate::environments::linux::disk::log::REMOVED;
 use crate::environments::linux::sys::is_own_thread;
 use crate::events::{Event, EventHub, FileOperation, HeldOperation, Release};
 use crate::links::NodeId;
 use crate::threads;
 use fuser::Request;
 use std::ffi::OsStr;
-use std::fs::{File, read_link};
+use std::fs::File;
 use std::io;
 use std::sync::Arc;
 
@@ -18,8 +19,6 @@ use std::sync::Arc;
 pub(in super::super) struct Watch {
     pub(in super::super) hub: Arc<EventHub>,
     pub(in super::super) node: NodeId,
-    /// The directory that paths are relative to, if they are below it.
-    pub(in super::super) data: &'static str,
 }
 
 impl Server {
@@ -30,14 +29,15 @@ impl Server {
         file: io::Result<Arc<File>>,
         name: Option<&OsStr>,
     ) -> Option<String> {
-        let watch = self.watch.as_ref()?;
-        let mut whole = read_link(path(&*file.ok()?)).ok()?;
-        whole.extend(name);
-        let inside = whole.strip_prefix(&self.root_path).ok()?;
-        let text = inside.strip_prefix(watch.data).unwrap_or(inside).to_string_lossy();
-        let text = if text.is_empty() { "." } else { &text };
+        self.watch.as_ref()?;
+        let (file, log) = (file.ok()?, &mut self.ground.state().log);
+        let path = match name {
+            Some(name) => log.path_of(&file, name.as_ref()),
+            None => log.path_of_file(&file).ok()?,
+        };
         // Tribunal's launcher reads its file, and a start that fails there tests nothing.
-        (!text.ends_with(" (deleted)") && text != NODE_FILE).then(|| text.to_owned())
+        let is_watched = ![REMOVED, NODE_FILE].contains(&&*path) && !path.ends_with(" (deleted)");
+        is_watched.then(|| path.to_string())
     }
 
     /// Does an operation and responds, at once unless a trigger holds it before or after.
