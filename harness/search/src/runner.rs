@@ -2,7 +2,7 @@
 
 use super::capacity::{Capacity, Purpose};
 use super::observation::Observation;
-use crate::backends::Selection;
+use crate::backends::{KeptProjects, Selection};
 use crate::case::TestCase;
 use crate::exit::{Ending, Failure};
 use crate::run::executor::{self, Cost, ExecutionError, Output};
@@ -80,6 +80,7 @@ pub struct Runner<'a> {
     costs: Mutex<BTreeMap<Phase, Cost>>,
     /// Set once a run may have created it.
     data_cache: OnceLock<PathBuf>,
+    projects: KeptProjects,
     /// It stands in for the child processes.
     #[cfg(test)]
     pub(crate) fake_executor: Option<&'a (dyn Fn(&TestCase) -> Observation + Sync)>,
@@ -109,6 +110,7 @@ impl<'a> Runner<'a> {
             threads.or(environment.is_simulated().then(|| executor::parallelism(environment)));
         let (capacity, halt) = (Capacity::new(threads), OnceLock::new());
         Self {
+            projects: KeptProjects::new(directory.join(RUNS).join("projects")),
             directory,
             capacity,
             cancelled,
@@ -238,8 +240,12 @@ impl<'a> Runner<'a> {
         let data_cache = uses_cache.then(|| {
             self.data_cache.get_or_init(|| self.directory.join(RUNS).join(DATA_CACHE)).clone()
         });
-        let shortcuts =
-            &Shortcuts { defers_report: true, is_verdict_only: self.is_verdict_only, data_cache };
+        let shortcuts = &Shortcuts {
+            defers_report: true,
+            is_verdict_only: self.is_verdict_only,
+            data_cache,
+            backend_variables: self.projects.variables(),
+        };
         let output = Output::Searched { store: &store, log: "log.txt", shortcuts };
         let observed = match executor::execute(case, output, stop) {
             Ok(execution) => {

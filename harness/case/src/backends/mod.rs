@@ -16,6 +16,7 @@ pub mod signals;
 mod sim;
 pub mod ssh;
 
+pub use docker::kept_projects::KeptProjects;
 pub(crate) use faults::why_never;
 pub use faults::{missing_feature, not_injected, requirements, supporting};
 pub use selection::Selection;

@@ -1,6 +1,7 @@
 //! Work that a search spares its runs. None of it changes a verdict, so it is not part of a case,
 //! and reaches the child process through its environment.
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -17,6 +18,8 @@ pub struct Shortcuts {
     pub is_verdict_only: bool,
     /// The directory in which runs share the results of `[cluster] prepare`.
     pub data_cache: Option<PathBuf>,
+    /// The variables that let a backend reuse what it has set up for earlier runs.
+    pub backend_variables: Vec<(&'static str, OsString)>,
 }
 
 impl Shortcuts {
@@ -25,6 +28,7 @@ impl Shortcuts {
             defers_report: std::env::var_os(DEFERS_REPORT).is_some(),
             is_verdict_only: std::env::var_os(VERDICT_ONLY).is_some(),
             data_cache: std::env::var_os(DATA_CACHE).map(PathBuf::from),
+            backend_variables: Vec::new(),
         }
     }
 
@@ -32,5 +36,6 @@ impl Shortcuts {
         command.envs(self.defers_report.then_some((DEFERS_REPORT, "1")));
         command.envs(self.is_verdict_only.then_some((VERDICT_ONLY, "1")));
         command.envs(self.data_cache.iter().map(|directory| (DATA_CACHE, directory)));
+        command.envs(self.backend_variables.iter().cloned());
     }
 }

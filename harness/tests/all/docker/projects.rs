@@ -9,6 +9,7 @@ use crate::support::tribunal;
 use crate::your_system::HTTP;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -142,6 +143,54 @@ fn ctrl_c_removes_a_started_project_and_heal_does_after_kill_9() {
         }
         assert_eq!(remains(run.id()), "", "{signal}: {}", said());
     }
+}
+
+#[test]
+fn the_cases_of_a_hunt_share_a_project_but_no_files() {
+    if !(require_docker() && require_compose() && require_python() && require_fuse()) {
+        return;
+    }
+    let (image, directory) = (Image::make("kept"), tempfile::tempdir().unwrap());
+    // Each start records its container, and what it has found in the volume and the image.
+    let record = "import os, socket\n\
+        found = [os.path.exists(it) and open(it).read() for it in ('/data/mark', '/mark')]\n\
+        print(socket.gethostname(), *found, file=open('/out/starts', 'a'), flush=True)\n\
+        for it in ('/data/mark', '/mark'): open(it, 'w').write(socket.gethostname())\n";
+    describe(directory.path(), &image, &format!("{record}{SERVER}"));
+    let compose = directory.path().join("compose.yml");
+    let text =
+        fs::read_to_string(&compose).unwrap().replace("'data:", "'.:/out', /unnamed, 'data:");
+    fs::write(&compose, text).unwrap();
+    let mut hunt = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+    hunt.args(["hunt", "--seeds=1", "--threads=1", "--faults=kill", "--strategy=guided"]);
+    let log = fs::File::create(directory.path().join("log")).unwrap();
+    hunt.args(["--rate=20", "--run-time=2s"]).current_dir(&directory).stdin(Stdio::null());
+    let mut hunt = hunt.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap();
+    let (mut projects, mut volumes) = (BTreeSet::new(), BTreeSet::new());
+    while hunt.try_wait().unwrap().is_none() {
+        let filter = format!("ancestor={}", image.name);
+        let format = "{{.Label \"com.docker.compose.project\"}} {{.Mounts}}";
+        let listed = docker(&["ps", "--no-trunc", "--filter", &filter, "--format", format])
+            .unwrap_or_default();
+        for (project, mounts) in listed.lines().filter_map(|it| it.split_once(' ')) {
+            projects.insert(project.to_owned());
+            volumes.extend(mounts.split(',').filter(|it| it.len() == 64).map(String::from));
+        }
+        std::thread::sleep(Duration::from_millis(500));
+    }
+    let said = fs::read_to_string(directory.path().join("log")).unwrap();
+    let starts = fs::read_to_string(directory.path().join("starts")).expect(&said);
+    let mut containers = BTreeSet::new();
+    for line in starts.lines() {
+        let words = Vec::from_iter(line.split(' '));
+        containers.insert(words[0]);
+        assert!(words[1..].iter().all(|it| ["False", "", words[0]].contains(it)), "{starts}");
+    }
+    assert!(containers.len() >= 3 && projects.len() == 1, "{projects:?}\n{starts}\n{said}");
+    let pid = projects.first().unwrap().split('-').nth(2).unwrap();
+    assert_eq!(remains(pid.parse().unwrap()), "", "{said}");
+    let left = docker(&["volume", "ls", "-q"]).unwrap();
+    assert!(!volumes.is_empty() && volumes.iter().all(|it| !left.contains(it)), "{volumes:?}");
 }
 
 #[test]

@@ -69,21 +69,30 @@ pub fn registered(engine: &Engine) -> Result<Vec<(String, String)>, EngineError>
 /// # Errors
 /// What could not be removed. The marker stays then.
 pub fn remove(engine: &Engine, name: &str) -> Result<(), EngineError> {
-    let label = format!("{PROJECT}={name}");
-    engine.remove_all(&label)?;
-    let delete = |kind: &str, id: &str| {
-        let what = format!("remove {id} from its {kind}");
-        engine
-            .call_unless(&[NOT_FOUND], &what, "DELETE", &format!("/{kind}/{}", encoded(id)))
-            .map(drop)
-    };
-    for (kind, field) in [("networks", "Id"), ("volumes", "Name")] {
-        for item in list(engine, kind, &label)? {
-            delete(kind, item[field].as_str().unwrap_or_default())?;
-        }
-    }
+    remove_state(engine, name)?;
+    delete_all(engine, ("networks", "Id"), name)?;
     remove_images(engine, name)?;
-    delete("volumes", name)
+    delete(engine, "volumes", name)
+}
+
+/// Removes all that the services of a project can write to: their containers and volumes.
+///
+/// # Errors
+/// What could not be removed.
+#[doc(hidden)]
+pub fn remove_state(engine: &Engine, name: &str) -> Result<(), EngineError> {
+    engine.remove_all(&format!("{PROJECT}={name}"))?;
+    delete_all(engine, ("volumes", "Name"), name)
+}
+
+fn delete_all(engine: &Engine, (kind, key): (&str, &str), name: &str) -> Result<(), EngineError> {
+    let items = list(engine, kind, &format!("{PROJECT}={name}"))?;
+    items.iter().try_for_each(|item| delete(engine, kind, item[key].as_str().unwrap_or_default()))
+}
+
+fn delete(engine: &Engine, kind: &str, id: &str) -> Result<(), EngineError> {
+    let (what, path) = (format!("remove {id} from its {kind}"), format!("/{kind}/{}", encoded(id)));
+    engine.call_unless(&[NOT_FOUND], &what, "DELETE", &path).map(drop)
 }
 
 /// Compose tags what it builds as `PROJECT-SERVICE`, or `PROJECT_SERVICE` in version 1. Only that

@@ -3,6 +3,7 @@
 
 pub mod antithesis;
 mod compose_config;
+pub(super) mod kept_projects;
 mod overlay;
 mod owner;
 mod preview;

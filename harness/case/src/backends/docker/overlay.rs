@@ -1,14 +1,48 @@
 //! A second Compose file for a project that a run starts. It gives every service a directory for
 //! its assertions, and nodes whose disks can fail a gate.
 
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::fs::{self, DirBuilder, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use targets::environments::docker::project::Volume;
-use targets::environments::docker::{HostPaths, gate};
+use targets::environments::docker::{HostPaths, compose, gate};
 use targets::external::assertions::{MOUNT_POINT, variables};
+
+/// What the overlay needs to know about a container that Compose has created without it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct ContainerLayout {
+    pub(super) service: String,
+    /// Its bind mounts, each with its source, its target, and whether it is writable.
+    binds: Vec<(PathBuf, String, bool)>,
+    command: Vec<String>,
+    /// Where it has volumes that can fail.
+    disks: Vec<String>,
+}
+
+impl ContainerLayout {
+    /// From the engine's description of a container.
+    pub(super) fn of(container: &Value) -> Self {
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let mounts = container["Mounts"].as_array().into_iter().flatten();
+        let binds = mounts.filter(|it| it["Type"] == "bind" && it["Destination"] != MOUNT_POINT);
+        let arguments = container["Args"].as_array().into_iter().flatten();
+        Self {
+            service: text(&container["Config"]["Labels"][compose::SERVICE]),
+            binds: Vec::from_iter(binds.map(|it| {
+                (text(&it["Source"]).into(), text(&it["Destination"]), it["RW"] == true)
+            })),
+            command: [&container["Path"]].into_iter().chain(arguments).map(text).collect(),
+            disks: Vec::new(),
+        }
+    }
+
+    pub(super) fn add_disks(&mut self, volumes: &[Volume]) {
+        self.disks.extend(volumes.iter().map(|it| it.target().to_owned()));
+    }
+}
 
 /// The file and the directories. Dropped, it removes them.
 #[derive(Debug)]
@@ -59,36 +93,32 @@ impl Overlay {
 
     /// If this program runs in a container, the engine knows the files that a service mounts under
     /// other paths than Compose does.
-    pub(super) fn translate_mounts(&mut self, service: &str, container: &Value) {
-        for mount in container["Mounts"].as_array().into_iter().flatten() {
-            let source = Path::new(mount["Source"].as_str().unwrap_or_default());
-            let target = mount["Destination"].as_str().unwrap_or_default();
-            let is_ours = mount["Type"] == "bind" && target != MOUNT_POINT && source.exists();
-            if is_ours && HostPaths::current().container().is_some() {
-                self.mount(service, source, target, if mount["RW"] == true { "rw" } else { "ro" });
+    pub(super) fn translate_mounts(&mut self, container: &ContainerLayout) {
+        for (source, target, is_writable) in &container.binds {
+            if source.exists() && HostPaths::current().container().is_some() {
+                self.mount(
+                    &container.service,
+                    source,
+                    target,
+                    if *is_writable { "rw" } else { "ro" },
+                );
             }
         }
     }
 
-    /// Puts the gate before the command of a service that has volumes.
-    pub(super) fn add_gate(
-        &mut self,
-        service: &str,
-        container: &Value,
-        volumes: &[Volume],
-    ) -> io::Result<()> {
-        if volumes.is_empty() {
+    /// Puts the gate before the command of a service that has disks.
+    pub(super) fn add_gate(&mut self, container: &ContainerLayout) -> io::Result<()> {
+        let ContainerLayout { service, command, disks, .. } = container;
+        if disks.is_empty() {
             return Ok(());
         }
         let directory = self.directory(&format!("gate-{service}"), 0o755)?;
         self.mount(service, &directory, gate::DIRECTORY, "z");
         self.mount(service, &std::env::current_exe()?, gate::PROGRAM, "ro");
-        let own = [gate::PROGRAM, gate::FLAG].into_iter().chain(volumes.iter().map(Volume::target));
-        let arguments = container["Args"].as_array().into_iter().flatten();
-        let command = [&container["Path"]].into_iter().chain(arguments).filter_map(Value::as_str);
+        let own = [gate::PROGRAM, gate::FLAG].into_iter().chain(disks.iter().map(String::as_str));
         if let Some(entry) = self.services.get_mut(service) {
             entry["entrypoint"] = own.chain(["--"]).map(escape).collect();
-            entry["command"] = command.map(escape).collect();
+            entry["command"] = command.iter().map(|it| escape(it)).collect();
         }
         Ok(())
     }

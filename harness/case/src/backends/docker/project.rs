@@ -5,10 +5,12 @@
 //!   create the containers --> look at them --> extend the overlay --> up --> health checks
 //! ```
 //!
-//! The Compose file is never parsed: what the engine says of the containers is what counts.
+//! The Compose file is never parsed: what the engine says of the containers is what counts. The
+//! runs of a search skip the first two steps if they get a [kept project](super::kept_projects).
 
 use super::compose_config::{ProjectError, is_enabled, service_of};
-use super::overlay::Overlay;
+use super::kept_projects::{KeptProject, ProjectLayout, Slot};
+use super::overlay::{ContainerLayout, Overlay};
 use super::owner;
 use crate::exit::Failure;
 use crate::store::log_excerpts::log_end;
@@ -16,6 +18,7 @@ use crate::terminal::output::tell;
 use crate::terminal::shell;
 use nemesis::sweep;
 use std::fs::File;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -28,14 +31,17 @@ use yaml_rust2::YamlLoader;
 const HEALTHY_WITHIN: Duration = Duration::from_secs(120);
 const ASK_EVERY: Duration = Duration::from_millis(50);
 
-/// A project that was started for this run. Dropped, it is removed with all that it has made.
+/// A project that was started for this run. Dropped, it is removed with all that it has made,
+/// except for what a search keeps.
 #[derive(Debug)]
 pub struct Project {
     engine: Engine,
-    compose: Vec<&'static str>,
+    compose: Vec<String>,
     file: PathBuf,
     name: String,
     overlay: Overlay,
+    /// Held while the run uses a project that is kept afterwards.
+    slot: Option<Slot>,
 }
 
 fn failed(error: impl std::fmt::Display) -> Failure {
@@ -68,20 +74,41 @@ impl Project {
             }
             Err(error) => return Err(failed(error)),
         }
-        let compose = program().ok_or_else(|| not_installed(file))?;
         let overlay = Overlay::create(scratch, file).map_err(failed)?;
-        let name =
-            project::register(&engine, &owner::tag(&sweep::tag("project"))).map_err(failed)?;
-        compose::select_project(&name);
+        let (slot, kept) = Slot::claim().map_err(failed)?.unzip();
+        let mut kept = match kept.flatten() {
+            Some(kept) => kept,
+            None => register(&engine, file, slot.as_ref())?,
+        };
+        compose::select_project(&kept.name);
+        let (compose, name) = (kept.compose.clone(), kept.name.clone());
         let file = std::path::absolute(file).map_err(failed)?;
-        let mut project = Self { engine, compose, file, name, overlay };
+        let mut project = Self { engine, compose, file, name, overlay, slot };
         tell(&format!("tribunal: starting {} for this run", project.file.display()));
-        project.start_services(nodes, has_disks)?;
+        if let Some(slot) = &project.slot {
+            slot.store(&kept).map_err(failed)?;
+            // The previous run may have been killed.
+            project::remove_state(&project.engine, &project.name).map_err(failed)?;
+        }
+        let fingerprint = fingerprint(&project.file, nodes, has_disks);
+        let layout = match kept.layout.take().filter(|it| it.fingerprint == fingerprint) {
+            Some(layout) => layout,
+            None => project.inspect(nodes, has_disks, fingerprint)?,
+        };
+        project.start_services(&layout)?;
         project.await_health()?;
+        kept.layout = Some(layout);
+        project.slot.iter().try_for_each(|slot| slot.store(&kept)).map_err(failed)?;
         Ok(Some(project))
     }
 
-    fn start_services(&mut self, nodes: &[String], has_disks: bool) -> Result<(), Failure> {
+    /// Creates the containers without starting them, and looks at them.
+    fn inspect(
+        &mut self,
+        nodes: &[String],
+        has_disks: bool,
+        fingerprint: u64,
+    ) -> Result<ProjectLayout, Failure> {
         let mut wanted = self.list(&["config", "--services"])?;
         let mut all = wanted.clone();
         // Only later versions have profiles.
@@ -105,26 +132,40 @@ impl Project {
         wanted.sort();
         wanted.dedup();
         self.overlay.add_services(&wanted).map_err(failed)?;
-        let wanted = wanted.iter().map(String::as_str);
-        self.compose(&["up", "--no-start"].into_iter().chain(wanted.clone()).collect::<Vec<_>>())?;
-        if let Some(volume) =
-            project::foreign_volumes(&self.engine, &self.name).map_err(failed)?.first()
-        {
-            return Err(ProjectError::ForeignVolume(volume.clone()).in_file(&self.file));
-        }
-        let containers = project::containers(&self.engine, &self.name).map_err(failed)?;
-        for container in &containers {
-            let service =
-                container["Config"]["Labels"][compose::SERVICE].as_str().unwrap_or_default();
-            self.overlay.translate_mounts(service, container);
-            if has_disks && of_nodes.iter().any(|it| it == service) {
+        self.up("--no-start", &wanted)?;
+        let created = project::containers(&self.engine, &self.name).map_err(failed)?;
+        let containers = created.iter().map(|container| {
+            let mut layout = ContainerLayout::of(container);
+            if has_disks && of_nodes.contains(&layout.service) {
                 let id = container["Id"].as_str().unwrap_or_default();
-                let volumes = project::own_volumes(&self.engine, &containers, id);
-                self.overlay.add_gate(service, container, &volumes).map_err(failed)?;
+                layout.add_disks(&project::own_volumes(&self.engine, &created, id));
             }
+            layout
+        });
+        let containers = containers.collect();
+        // If Compose replaced them, their anonymous volumes would outlive the project.
+        project::remove_state(&self.engine, &self.name).map_err(failed)?;
+        Ok(ProjectLayout { fingerprint, services: wanted, containers })
+    }
+
+    fn start_services(&mut self, layout: &ProjectLayout) -> Result<(), Failure> {
+        self.overlay.add_services(&layout.services).map_err(failed)?;
+        for container in &layout.containers {
+            self.overlay.translate_mounts(container);
+            self.overlay.add_gate(container).map_err(failed)?;
         }
         self.overlay.write().map_err(failed)?;
-        self.compose(&["up", "--detach"].into_iter().chain(wanted).collect::<Vec<_>>()).map(drop)
+        self.up("--detach", &layout.services)
+    }
+
+    /// Runs `compose up`, and refuses a project that would write to somebody's data.
+    fn up(&self, flag: &str, services: &[String]) -> Result<(), Failure> {
+        let words = ["up", flag].into_iter().chain(services.iter().map(String::as_str));
+        self.compose(&Vec::from_iter(words))?;
+        match project::foreign_volumes(&self.engine, &self.name).map_err(failed)?.pop() {
+            Some(volume) => Err(ProjectError::ForeignVolume(volume).in_file(&self.file)),
+            None => Ok(()),
+        }
     }
 
     /// `COMPOSE_PROFILES`, from the environment or the project's `.env`.
@@ -159,7 +200,7 @@ impl Project {
     fn compose(&self, what: &[&str]) -> Result<String, Failure> {
         let (output, errors) =
             (self.overlay.scratch_file("stdout"), self.overlay.scratch_file("stderr"));
-        let mut command = Command::new(self.compose[0]);
+        let mut command = Command::new(&self.compose[0]);
         command.args(&self.compose[1..]).args(["-p", &self.name]);
         for file in [self.file.clone()]
             .into_iter()
@@ -196,12 +237,13 @@ impl Project {
 
 impl Drop for Project {
     fn drop(&mut self) {
-        let mut removed = project::remove(&self.engine, &self.name);
+        let remove = if self.slot.is_some() { project::remove_state } else { project::remove };
+        let mut removed = remove(&self.engine, &self.name);
         // A container that an interrupted Compose has asked for may appear late.
         for _ in 0..20 {
             if removed.is_err() {
                 std::thread::sleep(4 * ASK_EVERY);
-                removed = project::remove(&self.engine, &self.name);
+                removed = remove(&self.engine, &self.name);
             }
         }
         if let Err(error) = removed {
@@ -211,6 +253,23 @@ impl Drop for Project {
             ));
         }
     }
+}
+
+/// A new project, which belongs to the search of this slot, or else to this process.
+fn register(engine: &Engine, file: &Path, slot: Option<&Slot>) -> Result<KeptProject, Failure> {
+    let compose = program().ok_or_else(|| not_installed(file))?;
+    let owner = slot.map_or_else(|| sweep::tag("project"), |it| it.owner.clone());
+    let name = project::register(engine, &owner::tag(&owner)).map_err(failed)?;
+    let compose = compose.into_iter().map(String::from).collect();
+    Ok(KeptProject { owner, name, compose, layout: None })
+}
+
+/// A project whose files were edited during a search is inspected again.
+fn fingerprint(file: &Path, nodes: &[String], has_disks: bool) -> u64 {
+    let files = [file.to_owned(), file.with_file_name(".env")].into_iter().chain(override_of(file));
+    let mut hasher = DefaultHasher::new();
+    (Vec::from_iter(files.map(|it| std::fs::read(it).ok())), nodes, has_disks).hash(&mut hasher);
+    hasher.finish()
 }
 
 /// Waits a moment, unless the user wants the run to end.
