@@ -89,9 +89,9 @@ impl Admission {
         draft.resolve()
     }
 
-    /// Whether the hunt allows this step. Outside a hunt, any step is allowed.
-    pub(crate) fn permits(&self, step: &StepKind, roster: &Roster) -> bool {
-        self.profile.as_ref().is_none_or(|it| it.permits(step, roster))
+    /// Whether the hunt allows these steps. Outside a hunt, any are allowed.
+    pub(crate) fn permits(&self, steps: &[StepKind], roster: &Roster) -> bool {
+        self.profile.as_ref().is_none_or(|it| it.permits_in_turn(steps, roster))
     }
 
     /// Minimization may use less load than the user has given, but never more.

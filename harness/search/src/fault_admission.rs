@@ -55,6 +55,18 @@ impl Profile {
         };
         is_allowed && (!stalls || self.allows_step(Verb::HOLD.on_one))
     }
+
+    /// The same for each step of a scenario, none of which may add to an earlier one beyond the
+    /// limits of a quorum.
+    pub(crate) fn permits_in_turn(&self, steps: &[StepKind], roster: &Roster) -> bool {
+        let mut admission = FaultAdmission::new(self);
+        steps.iter().all(|step| {
+            if *step == StepKind::Heal {
+                admission.heal();
+            }
+            self.permits(step, roster) && admission.admit(step, roster) != Err(Refusal::UntilHealed)
+        })
+    }
 }
 
 impl<'a> FaultAdmission<'a> {

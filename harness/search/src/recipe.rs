@@ -20,6 +20,9 @@ const SPARE_MS: u64 = 60_000;
 /// Each further try of a simulated run is so much later: a prime, to fall between periodic events.
 const SHIFT_MS: u64 = 37;
 
+/// What tells candidates apart: their steps, their rates and their clients.
+pub(crate) type Identity = (Vec<String>, [Option<u32>; 2], u32);
+
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Recipe {
@@ -117,7 +120,17 @@ impl Recipe {
 
     /// The lines of its scenario.
     pub(crate) fn lines(&self) -> Vec<String> {
-        self.script().steps.iter().map(|it| it.print(&self.roster)).collect()
+        self.script().lines(&self.roster)
+    }
+
+    pub(crate) fn identity(&self) -> Identity {
+        let spec = &self.options.spec;
+        (self.lines(), [spec.rate, spec.idle_rate], spec.clients)
+    }
+
+    /// Whether the hunt allows its steps, and the ways in which they overlap.
+    pub(crate) fn is_permitted(&self) -> bool {
+        self.admission.permits(&self.script().steps, &self.roster)
     }
 
     /// For a step at start-up, the step after which it is armed, before its node starts. That
@@ -139,7 +152,7 @@ impl Recipe {
         let relative =
             self.is_relative.then(|| with_relative_target(step, earlier, &self.roster)).flatten();
         let mut kind = relative
-            .filter(|it| self.admission.permits(it, &self.roster))
+            .filter(|it| self.admission.permits(std::slice::from_ref(it), &self.roster))
             .unwrap_or_else(|| step.kind.clone());
         if let StepKind::AtEvent(at_event) = &mut kind {
             // It may now follow another fault than the one that it referred to.
@@ -227,7 +240,7 @@ impl Recipe {
     pub(crate) fn spec(&self) -> Result<TestCase, Failure> {
         let (mut options, script) = (self.options.clone(), self.script());
         options.spec.time = Duration::from_secs((script.longest_ms + SPARE_MS).div_ceil(1000));
-        options.spec.scenario = Some(self.lines().join("\n"));
+        options.spec.scenario = Some(script.lines(&self.roster).join("\n"));
         self.admission.limit_load(&mut options.spec);
         options.resolve()
     }
@@ -277,6 +290,10 @@ struct Script {
 }
 
 impl Script {
+    fn lines(&self, roster: &Roster) -> Vec<String> {
+        self.steps.iter().map(|it| it.print(roster)).collect()
+    }
+
     fn wait(&mut self, ms: u64) {
         self.longest_ms += ms;
         self.steps.extend((ms > 0).then_some(StepKind::Wait { ms }));

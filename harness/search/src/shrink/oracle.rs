@@ -8,11 +8,6 @@ use crate::search::recipe::Recipe;
 /// A short real scenario takes its steps up to so often. A simulated one gets more tries instead.
 const ROUNDS_MAX: usize = 3;
 
-/// What tells candidates apart.
-fn identity(recipe: &Recipe) -> (Vec<String>, Option<u32>) {
-    (recipe.lines(), recipe.options.spec.idle_rate)
-}
-
 impl Shrinker<'_> {
     /// It never has more faults than the original.
     pub(super) fn with_most_rounds(&self, recipe: Recipe) -> Recipe {
@@ -46,7 +41,7 @@ impl Shrinker<'_> {
                 let is_simpler =
                     !self.is_reproduced || candidate.complexity() < self.recipe.complexity();
                 // Passes often arrive at the same candidate.
-                let earlier_tries = planned.entry(identity(candidate)).or_default();
+                let earlier_tries = planned.entry(candidate.identity()).or_default();
                 if is_simpler && *earlier_tries <= number {
                     *earlier_tries += 1;
                     positions.push(position);
@@ -59,7 +54,7 @@ impl Shrinker<'_> {
         }
         let failure = self.run_recipes(&recipes, Mode::UntilFailure).1.pop();
         for position in &positions[..failure.as_ref().map_or(positions.len(), |it| it.0 as usize)] {
-            *self.passed.entry(identity(&candidates[*position])).or_default() += 1;
+            *self.passed.entry(candidates[*position].identity()).or_default() += 1;
         }
         let (number, failing) = failure?;
         self.adopt_recipe(&recipes[number as usize], Some(failing), Rate::default());

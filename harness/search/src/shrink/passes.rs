@@ -18,6 +18,7 @@ use crate::case::{RunPart, ScriptedOp, TestCase};
 use nemesis::plan::PlannedFault;
 use std::time::Duration;
 use targets::links::NodeId;
+use targets::system::TargetOption;
 use workloads::eventual::EVENTUAL;
 
 /// Undisturbed time that is left before the first fault, in milliseconds, the least first.
@@ -34,13 +35,9 @@ const RATES_PER_S: [u32; 6] = [2, 5, 10, 20, 40, 80];
 const CLIENTS: [u32; 5] = [1, 2, 3, 5, 8];
 const COUNTS: [u32; 6] = [2, 3, 5, 8, 12, 20];
 
-/// The option of targets that counts operations until something happens: the fewer it takes, the
+/// The units of options that count operations until something happens: the fewer that takes, the
 /// fewer a run needs.
-const COUNTING_OPTION: &str = "snapshot-every";
-
-/// Options that fit each other: without one of them a correct target may have reason to fail, as
-/// when heartbeats come less often than elections time out.
-const TIMING_OPTIONS: [&str; 2] = ["election-timeout", "heartbeat"];
+const COUNTING_UNITS: [&str; 2] = ["entries", "records"];
 
 /// Settling times that are tried, in milliseconds, the least first.
 const SETTLES_MS: [u64; 3] = [0, 200, 1000];
@@ -66,7 +63,7 @@ impl Shrinker<'_> {
 
     pub(super) fn count_less_if_large(&mut self) {
         if self.best.done.len() > OPERATIONS_GOAL {
-            self.count_less();
+            self.count_less(|_| true);
         }
     }
 
@@ -113,11 +110,12 @@ impl Shrinker<'_> {
 
     /// No options but those that are needed, and those that count as low as possible.
     pub(super) fn options(&mut self) {
-        let names: Vec<&str> = self.best.case.target.options.iter().map(|o| o.name).collect();
-        let alone = names.iter().filter(|name| !TIMING_OPTIONS.contains(name));
-        let groups = std::iter::once(TIMING_OPTIONS.to_vec()).chain(alone.map(|name| vec![*name]));
-        for group in groups {
-            let of_group = |option: &String| group.iter().any(|name| sets(option, name));
+        // Times depend on each other: a correct system may fail if its heartbeats come less often
+        // than its elections time out.
+        let (times, others): (Vec<&TargetOption>, Vec<_>) =
+            self.best.case.target.options.iter().partition(|it| it.takes == "milliseconds");
+        for group in std::iter::once(&times[..]).chain(others.chunks(1)) {
+            let of_group = |option: &String| group.iter().any(|it| sets(option, it.name));
             if self.best.case.spec.options.iter().any(of_group) {
                 let case = edit::with_args(&self.best.case, |args| {
                     args.options.retain(|option| !of_group(option));
@@ -125,28 +123,21 @@ impl Shrinker<'_> {
                 case.and_then(|case| self.first_of(&[case]));
             }
         }
-        let counts = |option: &String| sets(option, COUNTING_OPTION);
-        if self.best.case.spec.options.iter().any(counts) {
-            self.count_less();
-        }
+        let needed = self.best.case.spec.options.clone();
+        self.count_less(|name| needed.iter().any(|option| sets(option, name)));
     }
 
-    /// Lower counts until something happens.
-    fn count_less(&mut self) {
-        let set = self.best.case.options.iter().rev();
-        let now = set.clone().find(|(name, _)| *name == COUNTING_OPTION);
-        let now = now.and_then(|(_, value)| value.parse().ok()).unwrap_or(u32::MAX);
-        let counts = COUNTS.into_iter().filter(|count| *count < now);
-        let cases: Vec<TestCase> = counts
-            .filter_map(|count| {
-                edit::with_args(&self.best.case, |args| {
-                    args.options.retain(|option| !sets(option, COUNTING_OPTION));
-                    args.options.push(format!("{COUNTING_OPTION}={count}"));
-                })
-            })
-            .collect();
-        if !cases.is_empty() {
-            self.first_of(&cases);
+    /// Lower counts until something happens, for the options with these names.
+    fn count_less(&mut self, is_wanted: impl Fn(&str) -> bool) {
+        let options = self.best.case.target.options.iter();
+        let options = options.filter(|it| COUNTING_UNITS.contains(&it.takes) && is_wanted(it.name));
+        for name in options.map(|it| it.name) {
+            let now = self.best.case.options.iter().rfind(|it| it.0 == name);
+            let now = now.and_then(|(_, value)| value.parse().ok()).unwrap_or(u32::MAX);
+            self.with_each(COUNTS.into_iter().filter(|count| *count < now), |args, count| {
+                args.options.retain(|option| !sets(option, name));
+                args.options.push(format!("{name}={count}"));
+            });
         }
     }
 

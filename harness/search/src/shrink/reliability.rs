@@ -125,7 +125,7 @@ impl Shrinker<'_> {
                 ..EventStep::new(count.event.clone(), target.clone(), action.clone())
             })
         });
-        let kinds = kinds.filter(|it| recipe.admission.permits(it, &recipe.roster));
-        kinds.map(|kind| recipe.with_steps(&[TimedStep { kind, ..step.clone() }])).collect()
+        let variants = kinds.map(|kind| recipe.with_steps(&[TimedStep { kind, ..step.clone() }]));
+        variants.filter(Recipe::is_permitted).collect()
     }
 }

@@ -18,7 +18,7 @@ use crate::search::capacity::Purpose;
 use crate::search::observation::Observation;
 use crate::search::pool::Pool;
 use crate::search::rate::Rate;
-use crate::search::recipe::Recipe;
+use crate::search::recipe::{Identity, Recipe};
 use crate::search::runner::{AttemptError, Runner};
 use crate::search::symptom::{CRASHES, Symptom};
 use checkers::signature::Anomaly;
@@ -131,8 +131,8 @@ pub struct Shrinker<'a> {
     pub(super) reserve_percent: u32,
     /// The runs for which time is kept, so that a result has a rate.
     pub(super) reserved_runs: u32,
-    /// How often the scenarios of candidates have passed, by their idle rate.
-    pub(super) passed: BTreeMap<(Vec<String>, Option<u32>), usize>,
+    /// How often the scenarios of candidates have passed.
+    pub(super) passed: BTreeMap<Identity, usize>,
     /// That of the best case.
     pub(super) rate: Rate,
     /// How often the best case takes its steps, which it may need in order to fail.

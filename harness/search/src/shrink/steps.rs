@@ -66,7 +66,8 @@ impl Shrinker<'_> {
         }
         if !self.is_reproduced && !self.was_cut_short && !self.is_over() && !whole.is_simulated() {
             // Its likelier variants have passed too, so the search can use the time better.
-            self.adopt(&whole, None, Rate { failed: 0, runs: 2 });
+            let runs = self.passed.get(&whole.identity()).copied().unwrap_or(0);
+            self.adopt(&whole, None, Rate { failed: 0, runs });
         }
     }
 
@@ -182,8 +183,7 @@ fn without_event(recipe: &Recipe, position: usize) -> Option<Recipe> {
     };
     (step.fault, step.waited_ms) = (action.name().to_owned(), 0);
     step.kind = StepKind::Inject { action, target, length_ms };
-    (step.kind.is_valid(&recipe.roster) && recipe.admission.permits(&step.kind, &recipe.roster))
-        .then_some(changed)
+    (step.kind.is_valid(&recipe.roster) && changed.is_permitted()).then_some(changed)
 }
 
 /// A fault of threads is a series of stalls of about 50 ms each.

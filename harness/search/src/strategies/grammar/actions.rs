@@ -27,6 +27,10 @@ pub(super) fn stops_node(action: &Action) -> bool {
         || action.is(|it| it.is_shutdown() || it.damages_files())
 }
 
+fn intercepts(fault: &FaultType) -> bool {
+    matches!(fault.feature, Some(Feature::Connections | Feature::Threads))
+}
+
 fn is_degradation(action: &Action) -> bool {
     !stops_node(action) && !action.is(|it| it.is_script || registry::verb(it.class).is_some())
 }
@@ -108,9 +112,6 @@ impl Actions {
         if self.named.is_none()
             && matches!(effect, Effect::Named | Effect::Degradation | Effect::Interception)
         {
-            let intercepts = |it: &FaultType| {
-                matches!(it.feature, Some(Feature::Connections | Feature::Threads))
-            };
             let names = self.take_turns(stream, knowledge, |name| {
                 !name.contains('@')
                     && (effect != Effect::Interception
@@ -123,7 +124,8 @@ impl Actions {
         let choices = match effect {
             Effect::Outage => Vec::from_iter(&self.outages),
             Effect::Crash => named.filter(|it| stops_node(it)).chain(&self.crash).collect(),
-            Effect::Named | Effect::Interception => named.collect(),
+            Effect::Named => named.collect(),
+            Effect::Interception => named.filter(|it| it.is(intercepts)).collect(),
             Effect::Degradation => named.filter(|it| is_degradation(it)).collect(),
             Effect::TornCrash => return Some(torn_crash(stream)),
             Effect::Stall => return Some(Action::Hold),

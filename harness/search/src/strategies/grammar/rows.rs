@@ -140,7 +140,7 @@ pub(super) const ROWS: &[Row] = &[
         .under(STEADY, &[]),
     row("errors", [3, 2], &[
         slot(&[FrequentEvent, FrequentEvent, BackgroundEvent], &[Instant, Brief, Failover],
-            &[Error], ONE_NODE, &[Instant, Instant, Failover, Seconds]),
+            &[Error], ONE_NODE, &[Instant, Instant, Failover, Seconds, Throughout]),
         ANY_FAULT.times(0, 1),
     ]).under(&[], &[Data::Wide, Data::ShortLived]),
     row("stalls", [0, 8], &[slot(&[FrequentEvent], &[Instant], &[Stall], ONE_NODE, &[Timeout])]),

@@ -213,6 +213,23 @@ fn one_node_is_down_at_a_time_under_kill_one_and_on_shared_nodes_whatever_the_co
 }
 
 #[test]
+fn minimization_may_not_let_kills_overlap_under_kill_one() {
+    let overlapping = "kill n1 for 2s; wait 1s; kill n2 for 1s";
+    for (faults, steps, is_permitted) in [
+        ("kill", overlapping, true),
+        ("kill-one", overlapping, false),
+        ("kill-one", "kill n1 for 2s; wait 2s; heal; kill n2 for 1s", true),
+        ("kill-one", "pause n1", false),
+    ] {
+        let (grammar, knowledge) = calibrated(&format!("--faults {faults}"));
+        let mut admission = grammar.admission();
+        admission.profile = knowledge.profile;
+        let parsed = Vec::from_iter(Scenario::parse(steps, &grammar.roster).unwrap().into_steps());
+        assert_eq!(admission.permits(&parsed, &grammar.roster), is_permitted, "{faults}: {steps}");
+    }
+}
+
+#[test]
 fn only_one_node_of_a_case_is_damaged() {
     let node = regex::Regex::new(r"\bn\d\b").unwrap();
     let damaged = |case: &String| {
