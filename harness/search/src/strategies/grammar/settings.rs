@@ -80,9 +80,10 @@ impl Grammar {
     }
 
     fn draw_load(&self, spec: &mut CaseSpec, load: Load, stream: &mut Stream) {
+        // The CPU time of a small server's case is nearly proportional to its requests.
         let rate = match load {
-            Load::Bursts => stream.spread(40, 200),
-            Load::Steady => stream.spread(100, 390),
+            Load::Bursts => stream.spread(16, 160),
+            Load::Steady => stream.spread(50, 390),
             Load::Heavy => stream.spread(1000, 1900),
         } as u32;
         spec.rate = Some(if load == Load::Bursts { rate } else { self.scaled(rate) });

@@ -17,6 +17,7 @@ use targets::links::NodeId;
 const DRAWS_MAX: usize = 16;
 /// The check of progress does not count so much of an outage after a heal.
 const EXCUSED_RECOVERY_MS: u64 = 3000;
+const SHORTEST_FAULT_MS: u64 = 20;
 /// This keeps a scenario within the size of a scenario file.
 pub(super) const STEPS_MAX: usize = 800;
 
@@ -213,7 +214,7 @@ impl<'a> Writer<'a> {
         } else {
             0
         };
-        let length_ms = (self.draw_ms(span) + timeout_ms).min(self.longest_ms).max(20);
+        let length_ms = (self.draw_ms(span) + timeout_ms).min(self.longest_ms).max(SHORTEST_FAULT_MS);
         let target = self.target_of(choice, &action)?;
         let mut step = match choice.awaits_event() {
             true if !self.uses_events => return None,
@@ -302,6 +303,7 @@ impl<'a> Writer<'a> {
             self.coverage.count_armed(at_event);
             // It is armed before the rest, since some events come only with the first requests.
             if at_event.is_in_background {
+                self.note_open_ended(choice);
                 return self.steps.push(step);
             }
         }
@@ -319,10 +321,15 @@ impl<'a> Writer<'a> {
             _ => delay_ms,
         };
         self.wait(wait_ms);
+        self.note_open_ended(choice);
+        self.append_fault(step);
+    }
+
+    /// The length of the next step may be known only at the next heal.
+    fn note_open_ended(&mut self, choice: Choice) {
         if choice.length == Span::Throughout {
             self.open_ended.push((self.steps.len(), self.now_ms));
         }
-        self.append_fault(step);
     }
 
     pub(super) fn append_fault(&mut self, step: StepKind) {
@@ -352,7 +359,7 @@ impl<'a> Writer<'a> {
     fn await_faults(&mut self) {
         self.wait(self.last_end_ms.saturating_sub(self.now_ms));
         for (position, start_ms) in self.open_ended.drain(..) {
-            self.steps[position].set_length_ms(self.now_ms - start_ms);
+            self.steps[position].set_length_ms((self.now_ms - start_ms).max(SHORTEST_FAULT_MS));
         }
     }
 
