@@ -52,6 +52,7 @@ impl<C: Client> Conductor<'_, C> {
             interrupts,
             progress,
             queries: None,
+            is_fresh_cluster: false,
             session: None,
         }
         .conduct_on(driver::RunClock::start())

@@ -131,6 +131,8 @@ fn an_invariant_cannot_hold_by_accident() {
         ("'redis-cli -h db -p 1 ping'", (2, "could not run")),
         ("{ run = 'echo not_{name}', contains = '{name}' }", (1, "whole word")),
         ("'sh -c \"exit 7\"'", (2, "could not run")),
+        ("'python3 -m absent_module'", (2, "in the same way before the run")),
+        (r#"{ run = ['printf', 'true\nfalse'], equals = 'true' }"#, (1, "its output is not")),
         ("'echo no | grep yes'", (64, "sh -c")),
     ] {
         let Some(shop) = shop() else { return };
@@ -191,4 +193,33 @@ fn a_duplicate_is_found_long_after_the_listing_was_complete() {
     shop.edit("tribunal.toml", LISTING, "sh late.sh {data}");
     expect(&shop, "--check converge-within=2m", "wait 0s", (1, "took effect 2 times"));
     expect(&shop, "--check duplicates-within=1s", "wait 0s", (0, "0 duplicated"));
+}
+
+#[test]
+fn a_listing_is_compared_with_what_it_printed_before_the_workload() {
+    let later = "[ ! -e \"$1/listed\" ] ||";
+    for (script, setting, result) in [
+        (format!("echo 7; {LISTING}"), "", (0, "1 other")),
+        (format!("{LISTING}; {later} echo 7"), "", (1, "no client submitted it")),
+        (format!("{LISTING}; {later} echo 7"), "other-values = true", (0, "1 other")),
+        (format!("echo warning $$ >&2; {LISTING} | sed 1d"), "", (1, "effect is missing")),
+        (format!("{LISTING} | sed 1d; {later} echo cut short"), "", (2, "may be incomplete")),
+    ] {
+        let Some(shop) = shop() else { return };
+        shop.write("list.sh", &format!("{script}\ntouch \"$1/listed\""));
+        shop.edit("tribunal.toml", LISTING, "sh list.sh {data}");
+        shop.edit("tribunal.toml", "[effects]", &format!("[effects]\n{setting}"));
+        expect(&shop, "--check converge-within=1s", "wait 0s", result);
+    }
+}
+
+#[test]
+fn a_value_that_the_broker_holds_is_not_lost() {
+    for (pending, result) in [(0, (2, "broker still holds 1")), (1, (1, "effect is missing"))] {
+        let Some(shop) = shop() else { return };
+        shop.edit("tribunal.toml", "charges 0 -1", "charges 1 -1");
+        let table = format!("[effects]\npending = 'redis-cli -h db lindex charges {pending}'");
+        shop.edit("tribunal.toml", "[effects]", &table);
+        expect(&shop, "--check converge-within=50ms", "wait 0s", result);
+    }
 }

@@ -26,6 +26,8 @@ pub enum Query {
         /// Overrides their `on`.
         nodes: Option<Vec<NodeId>>,
     },
+    /// That of `pending` in `[effects]`.
+    Pending,
 }
 
 /// Starts the commands of a query in the background.

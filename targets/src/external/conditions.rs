@@ -1,9 +1,11 @@
 //! Tells whether an invariant holds, is false, or could not be tested. Pure.
 
-use super::operator::MISMATCH;
 use super::steps::Step;
 use regex::Regex;
 use std::sync::LazyLock;
+
+pub(super) const MISMATCH: &str = "its output does not contain";
+const UNEQUAL: &str = "its output is not";
 
 /// Many clients exit with 1 whatever went wrong, so only the message tells.
 static OPERATIONAL_ERROR: LazyLock<Regex> = LazyLock::new(|| {
@@ -22,7 +24,13 @@ static OPERATIONAL_ERROR: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(pattern).expect("the pattern is valid")
 });
 
-/// Why an output does not satisfy `contains`, although it has that text.
+/// Whether a text has a common message of a connection, login or syntax error.
+#[doc(hidden)]
+pub fn is_operational_error(text: &str) -> bool {
+    OPERATIONAL_ERROR.is_match(text)
+}
+
+/// Why an output does not satisfy `equals`, or `contains` although it has that text.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Mismatch {
     #[error("{MISMATCH} {0:?} as a whole word or number")]
@@ -32,6 +40,10 @@ pub(super) enum Mismatch {
          or add its label to `contains`"
     )]
     AmbiguousNumber(String),
+    #[error("{UNEQUAL} {0:?}")]
+    Unequal(String),
+    #[error("its output has {0:?} beside other text; print only the result")]
+    BesideText(String),
 }
 
 impl Mismatch {
@@ -44,8 +56,8 @@ impl Mismatch {
 /// also result from a check that could not be made.
 pub(super) fn is_false_condition(step: &Step, why: &str, output: &str) -> bool {
     let number = |prefix| why.strip_prefix(prefix)?.parse::<u16>().ok();
-    let is_false = match step.contains {
-        Some(_) => why.starts_with(MISMATCH),
+    let is_false = match step.contains.as_ref().or(step.equals.as_ref()) {
+        Some(_) => why.starts_with(MISMATCH) || why.starts_with(UNEQUAL),
         None => {
             matches!(number("exit code "), Some(1))
                 || matches!(number("status "), Some(409 | 412 | 417 | 422))
@@ -71,6 +83,25 @@ pub(super) fn accidental_match(wanted: &str, output: &str) -> Option<Mismatch> {
         }
         None if has_whole => None,
         _ => Some(Mismatch::OtherValue(wanted.to_owned())),
+    }
+}
+
+/// A query may return several rows, and each has to be the wanted one.
+pub(super) fn inequality(wanted: &str, output: &str) -> Option<Mismatch> {
+    let lines = |text| Vec::from_iter(str::lines(text).map(str::trim).filter(|it| !it.is_empty()));
+    let (expected, lines) = (lines(wanted), lines(output));
+    let is_wanted = |line: &&str| {
+        *line == wanted.trim() || decimal(line).is_some_and(|it| Some(it) == decimal(wanted))
+    };
+    let (equal, others): (Vec<&str>, Vec<&str>) = lines.iter().copied().partition(is_wanted);
+    // Standard error is a part of the output, and a warning is longer than a result.
+    let words = |text: &str| text.split_whitespace().count();
+    let may_be_warnings = others.iter().all(|line| words(line) > words(wanted));
+    match equal.is_empty() {
+        _ if lines == expected => None,
+        false if others.is_empty() => None,
+        false if may_be_warnings => Some(Mismatch::BesideText(wanted.to_owned())),
+        _ => Some(Mismatch::Unequal(wanted.to_owned())),
     }
 }
 
@@ -113,6 +144,25 @@ mod tests {
                 is_violation,
                 "{output}"
             );
+        }
+    }
+
+    #[test]
+    fn every_row_has_to_equal_the_wanted_text() {
+        let step = Step { equals: Some(String::new()), ..Step::default() };
+        for (wanted, output, is_violation) in [
+            ("true", "true\r\n true\n\n", None),
+            ("0", "0.00", None),
+            ("", "\n", None),
+            ("a\nb", "a\nb\n", None),
+            ("true", "true\nfalse\n", Some(true)),
+            ("true", "", Some(true)),
+            ("", "order 7", Some(true)),
+            ("true", "warning: old client\ntrue", Some(false)),
+        ] {
+            let mismatch = super::inequality(wanted, output).map(|it| it.to_string());
+            let actual = mismatch.map(|why| is_false_condition(&step, &why, output));
+            assert_eq!(actual, is_violation, "{wanted:?} {output:?}");
         }
     }
 

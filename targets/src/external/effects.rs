@@ -18,12 +18,36 @@ pub struct Effects {
     request: Option<String>,
     on: Option<String>,
     timeout: Option<Timeout>,
+    /// A JSON Pointer to the values of a page, in which `*` stands for every element.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) pointer: Option<String>,
+    /// A JSON Pointer to the URL of the next page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) next: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    separate: Option<bool>,
+    /// Whether values that no client has submitted may appear during a run.
+    #[serde(rename = "other-values", skip_serializing_if = "std::ops::Not::not")]
+    pub allows_other_values: bool,
+    #[serde(deserialize_with = "super::steps::steps", skip_serializing_if = "Vec::is_empty")]
+    pub(super) pending: Vec<Step>,
 }
 
 impl Effects {
     pub(super) fn step(&self) -> Step {
         let Self { run, request, on, timeout, .. } = self.clone();
-        Step { run, request, contains: None, on, timeout }
+        Step { run, request, on, timeout, ..Step::default() }
+    }
+
+    /// Whether each node lists only its own effects. By default, one that reads its data does.
+    pub fn is_separate(&self) -> bool {
+        let words = self.run.as_ref().and_then(|it| it.words().ok()).unwrap_or_default();
+        self.separate.unwrap_or_else(|| words.iter().any(|word| word.contains("{data}")))
+    }
+
+    /// Whether it can list what a broker still holds.
+    pub fn has_pending(&self) -> bool {
+        !self.pending.is_empty()
     }
 }
 

@@ -31,6 +31,7 @@ mod membership;
 mod node_counts;
 mod node_probe;
 mod operator;
+mod pages;
 mod queries;
 mod settings;
 mod simulated_clients;
@@ -40,6 +41,7 @@ mod steps;
 mod supervisor;
 pub mod user_workload;
 
+pub use conditions::is_operational_error;
 pub use effects::Effects;
 pub use file::SystemFile;
 pub use leader::LeaderWatch;

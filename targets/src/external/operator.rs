@@ -2,7 +2,8 @@
 //! readiness, teardown, leader probes and faults.
 
 use super::SystemConfig;
-use super::clients::{self, HttpProbe};
+use super::clients::{self, HttpProbe, Page};
+use super::conditions::{MISMATCH, inequality};
 use super::description::Command;
 use super::membership::Membership;
 use super::roles::Topology;
@@ -19,7 +20,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-pub(super) const MISMATCH: &str = "its output does not contain";
 const LOGGED_BYTES_MAX: usize = 64 << 10;
 const RETRY_EVERY: Duration = Duration::from_millis(200);
 
@@ -283,9 +283,27 @@ impl Operator {
         timeout: Duration,
         cancelled: &dyn Fn() -> bool,
     ) -> Result<String, StepError> {
+        let (result, page) = self.run_unmasked(step, (node, subject), timeout, cancelled);
+        let output = mask(&page.text).into_owned();
+        match result {
+            Ok(()) => Ok(output),
+            Err(why) => {
+                Err(StepError { step: shown(step), node, why: mask(&why).into_owned(), output })
+            }
+        }
+    }
+
+    /// The caller has to mask what it stores or shows.
+    pub(super) fn run_unmasked(
+        &self,
+        step: &Step,
+        (node, subject): (NodeId, NodeId),
+        timeout: Duration,
+        cancelled: &dyn Fn() -> bool,
+    ) -> (Result<(), String>, Page) {
         let (me, (nodes, data)) = (usize::from(node.0), self.addresses_and_data(step, node));
         let seat = Seat { data: &data, ..Seat::new(subject.0.into(), &nodes) };
-        let mut output = String::new();
+        let mut output = Page::default();
         let mut attempt = || {
             match (&step.run, &step.request) {
                 (Some(command), _) => {
@@ -294,26 +312,24 @@ impl Operator {
                         .ok_or("this environment cannot run commands on nodes")?;
                     let (result, printed) =
                         shell.run(&self.expand(command, seat, timeout)?, cancelled);
-                    output = printed;
+                    output.text = printed;
                     result?;
                 }
                 (None, request) => {
                     self.fetch(request.as_deref().unwrap_or_default(), seat, timeout, &mut output)?;
                 }
             }
-            let wanted = seat.fill(step.contains.as_deref().unwrap_or_default());
-            match wanted.map_err(|error| error.to_string())? {
-                wanted if output.contains(&wanted) => Ok(()),
+            let fill = |text: &str| seat.fill(text).map_err(|error| error.to_string());
+            if let Some(wanted) = &step.equals {
+                let mismatch = inequality(&fill(wanted)?, &output.text);
+                return mismatch.map_or(Ok(()), |it| Err(it.to_string()));
+            }
+            match fill(step.contains.as_deref().unwrap_or_default())? {
+                wanted if output.text.contains(&wanted) => Ok(()),
                 wanted => Err(format!("{MISMATCH} {wanted:?}")),
             }
         };
-        let (result, output) = (attempt(), mask(&output).into_owned());
-        match result {
-            Ok(()) => Ok(output),
-            Err(why) => {
-                Err(StepError { step: shown(step), node, why: mask(&why).into_owned(), output })
-            }
-        }
+        (attempt(), output)
     }
 
     fn expand(
@@ -339,7 +355,7 @@ impl Operator {
         request: &str,
         seat: Seat<'_>,
         timeout: Duration,
-        output: &mut String,
+        output: &mut Page,
     ) -> Result<(), String> {
         let SystemConfig { folder, description, ready_headers, .. } = &self.config;
         let request = seat.fill(request).map_err(|error| error.to_string())?;
@@ -359,8 +375,8 @@ impl Operator {
             };
             scope.spawn(fetch).join().ok().flatten()
         });
-        let (status, body) = response.ok_or_else(|| format!("no response from {address}"))?;
-        *output = String::from_utf8_lossy(&body).into_owned();
+        let (status, page) = response.ok_or_else(|| format!("no response from {address}"))?;
+        *output = page;
         if (200..300).contains(&status) { Ok(()) } else { Err(format!("status {status}")) }
     }
 }

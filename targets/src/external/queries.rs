@@ -2,10 +2,17 @@
 
 use super::clients::BODY_BYTES_MAX;
 use super::conditions::{accidental_match, is_false_condition};
-use super::operator::{Operator, shown};
+use super::effects::Effects;
+use super::operator::{Operator, StepError, shown};
+use super::pages;
 use super::steps::{Step, Timeout};
 use crate::inspection::{CommandResult, OUTPUT_BYTES_MAX, Query};
 use crate::links::NodeId;
+use crate::secrets::mask;
+use checkers::service::listing::parse_line;
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::time::Instant;
 
 /// Decoding and masking may shorten an output that has reached its limit.
 const LIMIT_MARGIN_BYTES: usize = 16 << 10;
@@ -15,7 +22,10 @@ impl Operator {
     pub fn query(&self, query: &Query, cancelled: &dyn Fn() -> bool) -> Vec<CommandResult> {
         let file = &self.config.description;
         let (steps, nodes) = match query {
-            Query::Effects => (file.effects.iter().map(super::Effects::step).collect(), &None),
+            Query::Effects => (file.effects.iter().map(Effects::step).collect(), &None),
+            Query::Pending => {
+                (file.effects.iter().flat_map(|it| it.pending.clone()).collect(), &None)
+            }
             Query::Invariant { name: None, nodes } => (file.cluster.verify.clone(), nodes),
             Query::Invariant { name: Some(name), nodes } => {
                 (file.cluster.assert.get(name).cloned().unwrap_or_default(), nodes)
@@ -28,28 +38,84 @@ impl Operator {
             }
             None => self.on_their_nodes(&steps).collect(),
         };
-        let is_listing = *query == Query::Effects;
-        runs.into_iter()
-            .map(|(step, node)| self.result_of(step, node, is_listing, cancelled))
-            .collect()
+        let result_of = |(step, node): (&Step, NodeId)| {
+            let mut result = CommandResult::default();
+            (result.command, result.node) = (shown(step), node.to_string());
+            let plain = Effects::default();
+            let format = match (query, &file.effects) {
+                (Query::Effects, Some(effects)) => effects,
+                (Query::Pending, _) => &plain,
+                _ => return self.evaluate(step, node, result, cancelled),
+            };
+            match self.list(step.clone(), node, format, cancelled) {
+                // A listing is repeated many times, and the history has its values.
+                Ok(output) => result.output = output,
+                Err(error) => {
+                    let _ = self.logged(step, node, Err(error.clone()));
+                    (result.error, result.output) = (Some(error.why), error.output);
+                }
+            }
+            result
+        };
+        runs.into_iter().map(result_of).collect()
     }
 
-    fn result_of(
+    /// All pages of a listing. Only its other text is masked, since a value may contain the digits
+    /// of a secret.
+    fn list(
+        &self,
+        mut step: Step,
+        node: NodeId,
+        format: &Effects,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Result<String, StepError> {
+        let (mut output, timeout) = (String::new(), Timeout::or_default(step.timeout));
+        let limit = if step.run.is_some() { OUTPUT_BYTES_MAX } else { BODY_BYTES_MAX };
+        let (name, began, mut requested) = (shown(&step), Instant::now(), BTreeSet::new());
+        loop {
+            let (result, page) = self.run_unmasked(&step, (node, node), timeout, cancelled);
+            let text = mask(&page.text).into_owned();
+            let fail = |why: &dyn Display| StepError {
+                step: name.clone(),
+                node,
+                why: mask(&why.to_string()).into_owned(),
+                output: text.clone(),
+            };
+            let too_long = |limit: usize| {
+                fail(&format!("its output reaches the limit of {} MiB", limit >> 20))
+            };
+            result.map_err(|why| fail(&why))?;
+            if page.text.len() + LIMIT_MARGIN_BYTES > limit {
+                return Err(too_long(limit));
+            }
+            let (lines, next) = pages::read(format, page).map_err(|error| fail(&error))?;
+            for line in lines.split_inclusive('\n') {
+                let is_value = parse_line(line.trim()).is_some();
+                output += &if is_value { line.into() } else { mask(line) };
+            }
+            let Some(next) = next else { return Ok(output) };
+            let request = step.request.as_mut().expect("only a response has a next page");
+            let path_at = request.find('/').unwrap_or(request.len());
+            let path = pages::resolve(&request[path_at..], &next).map_err(|error| fail(&error))?;
+            request.replace_range(path_at.., &path);
+            if output.len() > OUTPUT_BYTES_MAX {
+                return Err(too_long(OUTPUT_BYTES_MAX));
+            }
+            if !requested.insert(path) || began.elapsed() > timeout || cancelled() {
+                return Err(fail(&format!("its pages do not end after {}", requested.len())));
+            }
+        }
+    }
+
+    fn evaluate(
         &self,
         step: &Step,
         node: NodeId,
-        is_listing: bool,
+        mut result: CommandResult,
         cancelled: &dyn Fn() -> bool,
     ) -> CommandResult {
-        let mut result = CommandResult::default();
-        (result.command, result.node) = (shown(step), node.to_string());
         let ended = self.run(step, node, Timeout::or_default(step.timeout), cancelled);
-        let limit = if step.run.is_some() { OUTPUT_BYTES_MAX } else { BODY_BYTES_MAX };
-        // A listing is repeated many times, and the history has its values.
-        match if is_listing && ended.is_ok() { ended } else { self.logged(step, node, ended) } {
-            Ok(output) if is_listing && output.len() + LIMIT_MARGIN_BYTES > limit => {
-                result.error = Some(format!("its output reaches the limit of {} MiB", limit >> 20));
-            }
+        match self.logged(step, node, ended) {
             Ok(output)
                 if let Some(mismatch) = self
                     .expected_text(step, node)

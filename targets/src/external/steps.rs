@@ -62,6 +62,9 @@ pub struct Step {
     pub request: Option<String>,
     /// A text that the output or the body must contain as well.
     pub contains: Option<String>,
+    /// The text of every line of the output or the body.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub equals: Option<String>,
     /// A node, a role for each of its nodes, or `all`; by default the first server.
     pub on: Option<String>,
     /// How long it may take.
@@ -92,7 +95,8 @@ impl LeaderProbe {
     pub(super) fn step(&self) -> Option<Step> {
         let Self { run, request, contains, on, .. } = self.clone();
         let timeout = Some(Timeout(Duration::from_secs(2)));
-        (run.is_some() || request.is_some()).then_some(Step { run, request, contains, on, timeout })
+        let step = Step { run, request, contains, equals: None, on, timeout };
+        (step.run.is_some() || step.request.is_some()).then_some(step)
     }
 }
 
@@ -159,7 +163,7 @@ impl<'a> RequestLine<'a> {
 }
 
 /// Reads one step or a list of them. Unlike an untagged enum, it keeps the error of a table.
-fn steps<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Step>, D::Error> {
+pub(super) fn steps<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Step>, D::Error> {
     deserializer.deserialize_any(StepsVisitor { is_element: false })
 }
 

@@ -4,18 +4,19 @@
 //! may. A duplicate is a violation at any time; a loss only once the listing has stopped growing.
 
 use super::listing::{Guarantee, Listing};
-use super::{Attempt, Record, violation};
+use super::{Attempt, Record, record_evidence, violation};
 use crate::budget::Budget;
 use crate::evidence_ops::evidence_at;
 use crate::history::{Datum, EventType, History};
 use crate::reason::Reason;
-use crate::verdict::{Judgement, OrderEvidence, Verdict};
+use crate::verdict::{EvidenceOp, Judgement, OrderEvidence, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The name of this check.
 pub const CHECKER: &str = "effects";
 /// The only operation.
 pub const SUBMIT: &str = "submit";
+const MISSING_SHOWN_MAX: usize = 10;
 
 #[derive(Clone, Copy, Debug)]
 struct Submission {
@@ -38,6 +39,9 @@ pub struct Comparison {
     rejected: Vec<i64>,
     /// A value, and one that overtook it; only if order is guaranteed.
     reordered: Option<(i64, i64)>,
+    unrequested: Option<String>,
+    /// How many of the missing values a broker still holds. They are the last in `missing`.
+    pending: usize,
     allows_loss: bool,
     allows_duplicates: bool,
 }
@@ -46,6 +50,11 @@ impl Comparison {
     /// Whether every acknowledged value is listed.
     pub fn is_complete(&self) -> bool {
         self.missing.is_empty()
+    }
+
+    /// Whether values are missing, and a broker still holds all of them.
+    pub fn awaits_redelivery(&self) -> bool {
+        self.pending > 0 && self.pending == self.missing.len()
     }
 
     /// Whether it has a violation that further effects cannot mend.
@@ -72,7 +81,14 @@ impl Comparison {
             );
             ("reordered", vec![first, second], sentence)
         });
-        [duplicated, rejected, reordered].into_iter().flatten()
+        let unrequested = self.unrequested.as_ref().map(|value| {
+            let sentence = format!(
+                "{value} took effect during the run, although no client submitted it (if that is \
+                expected, set other-values = true in [effects])"
+            );
+            ("phantom", Vec::new(), sentence)
+        });
+        [duplicated, rejected, reordered, unrequested].into_iter().flatten()
     }
 }
 
@@ -118,10 +134,27 @@ impl Submissions {
                 _ => {}
             }
         }
+        let is_pending = |value: &mut i64| listing.pending.contains(value);
+        let pending = Vec::from_iter(comparison.missing.extract_if(.., is_pending));
+        comparison.pending = pending.len();
+        comparison.missing.extend(pending);
+        // A listing without any submitted value more likely shows another column.
+        let is_certain = !listing.lacks_baseline && listing.count() > 0;
+        comparison.unrequested = listing.unrequested.first().filter(|_| is_certain).cloned();
         if listing.expect.contains(&Guarantee::InOrder) {
             comparison.reordered = listing.values.iter().find_map(|it| self.first_inversion(it));
         }
         comparison
+    }
+
+    /// The submissions of these values, or else the listing at this index.
+    fn evidence(&self, history: &History, values: &[i64], index: usize) -> Vec<EvidenceOp> {
+        if values.is_empty() {
+            let time_ns = history.events()[index].time_ns;
+            let text = "the listing of effects".to_owned();
+            return vec![record_evidence::<Listing>(index, (time_ns, time_ns), text)];
+        }
+        evidence_at(history, values.iter().map(|value| self.0[value].invoked).collect())
     }
 
     fn first_inversion(&self, values: &[i64]) -> Option<(i64, i64)> {
@@ -143,7 +176,7 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
         figures,
     };
     let unknown = |reason, why| judgement(Verdict::Unknown { why }, Vec::new()).with_reason(reason);
-    let Some((_, listing)) = Listing::all_in(history).last() else {
+    let Some((index, listing)) = Listing::all_in(history).last() else {
         return unknown(
             Reason::IncompleteRun,
             "the run ended before its effects were listed".to_owned(),
@@ -158,7 +191,7 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
         && listing.as_shared().is_some_and(|it| !submissions.compare(&it).has_final_violation())
     {
         let why = "several nodes list the same values: if they share a database, name only one in \
-                   `on` of [effects]";
+                   `on` of [effects]; otherwise set separate = true";
         return unknown(Reason::CommandFailed, why.to_owned());
     }
     let found = comparison
@@ -167,10 +200,17 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
         .map_or_else(|| loss(&listing, &comparison), |it| Ok(Some(it)));
     let verdict = match found {
         Err((reason, why)) => return unknown(reason, why),
+        Ok(None) if let Some(value) = listing.unrequested.first() => {
+            let why = format!(
+                "no client submitted the listed value {value}, and it is not known whether it was \
+                there before the workload (make the listing work on a fresh cluster, or set \
+                other-values = true in [effects])"
+            );
+            return unknown(Reason::CommandFailed, why);
+        }
         Ok(None) => Verdict::Valid,
         Ok(Some((_, values, sentence))) => {
-            let invocations = values.iter().map(|value| submissions.0[value].invoked);
-            violation(evidence_at(history, invocations.collect()), sentence)
+            violation(submissions.evidence(history, &values, index), sentence)
         }
     };
     let figures = [
@@ -181,17 +221,22 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
         ("duplicated", comparison.duplicated.len()),
         ("other values", listing.foreign_values),
     ];
-    judgement(verdict, figures.map(|(name, count)| (name.to_owned(), count.to_string())).into())
+    let mut figures = Vec::from(figures.map(|(name, count)| (name.to_owned(), count.to_string())));
+    if !comparison.is_complete() {
+        let first = comparison.missing.iter().take(MISSING_SHOWN_MAX).map(i64::to_string);
+        figures.push(("(first missing values)".to_owned(), Vec::from_iter(first).join(", ")));
+    }
+    judgement(verdict, figures)
 }
 
 /// Evidence for each kind of violation, of which [`check`] reports the first.
 #[doc(hidden)]
 pub fn by_kind(history: &History) -> Vec<(String, OrderEvidence)> {
-    let Some((_, listing)) = Listing::all_in(history).last() else { return Vec::new() };
+    let Some((index, listing)) = Listing::all_in(history).last() else { return Vec::new() };
     let submissions = Submissions::of(history);
     let comparison = submissions.compare(&listing);
     let evidence = |(kind, values, sentence): WrongEffect| {
-        let ops = evidence_at(history, values.iter().map(|it| submissions.0[it].invoked).collect());
+        let ops = submissions.evidence(history, &values, index);
         (kind.to_owned(), OrderEvidence::of(None, ops, sentence))
     };
     let lost = loss(&listing, &comparison).ok().flatten();
@@ -211,13 +256,20 @@ fn loss(listing: &Listing, comparison: &Comparison) -> Result<Option<WrongEffect
             format!(
                 "the listing lacks {missing} of the \
             acknowledged values, but may be incomplete: it printed \"{text}\" (make it print only \
-            values, and nothing on standard error)"
+            values)"
             ),
         ));
     }
     if listing.count() == 0 && (listing.foreign_values > 0 || comparison.allows_loss) {
         let why = "the listing has none of the submitted values (check the command of [effects])";
         return Err((Reason::CommandFailed, why.to_owned()));
+    }
+    if comparison.awaits_redelivery() && !comparison.allows_loss {
+        let why = format!(
+            "the broker still holds {missing} of the acknowledged values, such as {value} (shorten \
+            its redelivery timeout, or raise --check converge-within)"
+        );
+        return Err((Reason::ReplicationLag, why));
     }
     let Some(stalled_ms) = listing.stalled_ms else {
         return Err((
@@ -230,7 +282,8 @@ fn loss(listing: &Listing, comparison: &Comparison) -> Result<Option<WrongEffect
     };
     let sentence = format!(
         "{value} was acknowledged, but its effect is missing (missing values: \
-        {missing}; no new effect for {} s, see --check converge-within)",
+        {}; no new effect for {} s, see --check converge-within)",
+        missing - comparison.pending,
         stalled_ms / 1000
     );
     Ok((!comparison.allows_loss).then(|| ("lost", vec![*value], sentence)))

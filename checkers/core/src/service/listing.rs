@@ -46,6 +46,19 @@ pub struct Listing {
     pub error: Option<String>,
     /// How long the list had not grown; nothing if the run stopped waiting for another reason.
     pub stalled_ms: Option<u64>,
+    /// The first values that were neither submitted nor listed before the workload, if they are
+    /// not allowed. They are text, because secrets are masked in them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unrequested: Vec<String>,
+    /// Whether the listing before the workload failed, so that such values may be older.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_baseline: bool,
+    /// The submitted values that a broker still holds.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub pending: BTreeSet<i64>,
+    /// Whether each node lists only its own effects.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_separate: bool,
 }
 
 impl Record for Listing {
@@ -55,28 +68,45 @@ impl Record for Listing {
 impl Listing {
     /// Adds the output of one node.
     pub fn add_output(&mut self, output: &str, is_submitted: impl Fn(i64) -> bool) {
-        let mut values = Vec::new();
+        self.add_output_except(output, is_submitted, |_| false);
+    }
+
+    /// The same for a command whose usual warnings are known. Returns the values that were not
+    /// submitted.
+    #[doc(hidden)]
+    pub fn add_output_except(
+        &mut self,
+        output: &str,
+        is_submitted: impl Fn(i64) -> bool,
+        is_usual: impl Fn(&str) -> bool,
+    ) -> Vec<i64> {
+        let (mut values, mut texts) = (Vec::new(), Vec::new());
         for line in output.trim_start_matches('\u{feff}').lines().map(str::trim) {
-            if let Some(numbers) = parse_line(line) {
-                values.extend(numbers);
-                continue;
+            match parse_line(line) {
+                Some(numbers) => values.extend(numbers),
+                None => texts.push(line),
             }
-            let shown = || quoted(line, QUOTED_CHARS_MAX);
-            // Another column may be a count, so ignoring it could hide a duplicate.
-            if line.split(|c: char| !c.is_ascii_digit()).flat_map(str::parse).any(&is_submitted) {
-                self.error.get_or_insert_with(|| {
-                    format!("expected only a value on each line, but got \"{}\"", shown())
-                });
-            }
-            self.other_text.get_or_insert_with(shown);
         }
-        self.foreign_values += values.extract_if(.., |value| !is_submitted(*value)).count();
+        let foreign = Vec::from_iter(values.extract_if(.., |value| !is_submitted(*value)));
+        // Another column may be a count, so ignoring it could hide a duplicate.
+        if let Some(line) = texts.iter().find(|line| numbers_in(line).any(&is_submitted)) {
+            let shown = quoted(line, QUOTED_CHARS_MAX);
+            let hint = if line.contains('"') { "; for JSON, set `pointer`" } else { "" };
+            self.error.get_or_insert_with(|| {
+                format!("expected only a value on each line, but got \"{shown}\"{hint}")
+            });
+        }
+        // A command that has never listed a value may always print the same error.
+        let unusual = texts.into_iter().find(|line| values.is_empty() || !is_usual(line));
+        self.other_text = self.other_text.take().or(unusual.map(|it| quoted(it, QUOTED_CHARS_MAX)));
+        self.foreign_values += foreign.len();
         self.values.push(values);
+        foreign
     }
 
     /// The last node's list alone, if the others may be earlier views of the same database.
     pub(super) fn as_shared(&self) -> Option<Self> {
-        let (last, others) = self.values.split_last()?;
+        let (last, others) = self.values.split_last().filter(|_| !self.is_separate)?;
         let all = BTreeSet::from_iter(last);
         let is_view =
             |list: &Vec<i64>| 2 * list.len() > last.len() && list.iter().all(|it| all.contains(it));
@@ -89,7 +119,15 @@ impl Listing {
     }
 }
 
-fn parse_line(line: &str) -> Option<Vec<i64>> {
+/// Every run of digits in a text.
+#[doc(hidden)]
+pub fn numbers_in(text: &str) -> impl Iterator<Item = i64> {
+    text.split(|c: char| !c.is_ascii_digit()).flat_map(str::parse)
+}
+
+/// The values of a trimmed line; nothing if it has other text.
+#[doc(hidden)]
+pub fn parse_line(line: &str) -> Option<Vec<i64>> {
     let integer = |text: &str| text.trim().trim_matches('"').parse().ok();
     match line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
         // Go encodes an empty slice as `null`.

@@ -75,6 +75,13 @@ impl Evaluation {
         }
     }
 
+    /// Withdraws a violation, because its command has never been seen to succeed.
+    #[doc(hidden)]
+    pub fn blame_command(&mut self) {
+        self.is_violation = false;
+        self.failure.iter_mut().for_each(|it| *it += " (it failed in the same way before the run)");
+    }
+
     fn verdict(&self, index: usize) -> Verdict {
         let Some(failure) = &self.failure else { return Verdict::Valid };
         let name = self.step.as_deref().unwrap_or(CHECKER);

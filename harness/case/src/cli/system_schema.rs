@@ -118,16 +118,21 @@ impl Types {
         ])
     }
 
-    fn cluster(&self) -> Value {
+    fn steps(&self) -> Value {
         let Self { text, texts, command, .. } = self;
         let step = table(&[
             ("run", command, "A command"),
             ("request", text, "A request, such as GET :8008/health"),
             ("contains", text, "Text that the output must contain"),
+            ("equals", text, "The text of every line of the output"),
             ("on", text, "A node, or a role to run on each of its nodes"),
             ("timeout", text, "The timeout"),
         ]);
-        let steps = json!({ "anyOf": [text, step, { "type": "array", "items": { "anyOf": [text, texts, step] } }] });
+        json!({ "anyOf": [text, step, { "type": "array", "items": { "anyOf": [text, texts, step] } }] })
+    }
+
+    fn cluster(&self) -> Value {
+        let steps = self.steps();
         table(&[
             ("prepare", &steps, "Run on each local node before it starts; a hunt reuses the data"),
             ("setup", &steps, "Run once, when every node is ready"),
@@ -139,7 +144,7 @@ impl Types {
     }
 
     fn effects(&self) -> Value {
-        let Self { text, command, .. } = self;
+        let Self { text, command, switch, .. } = self;
         let one = json!({ "enum": ["exactly-once", "at-least-once", "at-most-once", "in-order"] });
         let expect = json!({ "anyOf": [one, { "type": "array", "items": one }] });
         table(&[
@@ -147,6 +152,11 @@ impl Types {
             ("request", text, "A request that returns the values"),
             ("on", text, "A node, or a role to list on each of its nodes"),
             ("timeout", text, "The timeout of one listing"),
+            ("pointer", text, "A JSON Pointer to the values, such as /data/*/id"),
+            ("next", text, "A JSON Pointer to the URL of the next page"),
+            ("separate", switch, "Whether each node lists only its own effects"),
+            ("other-values", switch, "Whether values that no client submitted may appear"),
+            ("pending", &self.steps(), "Prints the messages that a broker still holds"),
             ("expect", &expect, "The guarantee; exactly-once by default"),
         ])
     }

@@ -37,9 +37,12 @@ pub(super) fn try_queries(
             listing.add_output(&output, |value| values.contains(&value));
             let lacks =
                 || format!("{first} is not listed in the output \"{}\"", output_excerpt(&output));
-            let text = listing.other_text.as_ref().map(|text| format!("\"{text}\" is not a value"));
-            text.or_else(|| (listing.count() == 0).then(lacks))
+            listing.error.clone().or_else(|| (listing.count() == 0).then(lacks))
         })?;
+        let effects = case.system.configuration.and_then(|it| it.description.effects.as_ref());
+        if effects.is_some_and(targets::external::Effects::has_pending) {
+            repeat("pending", start, &Query::Pending, |_| None)?;
+        }
     }
     if case.description().is_some_and(|it| !it.description.cluster.verify.is_empty()) {
         repeat("verify", start, &Query::Invariant { name: None, nodes: None }, |_| None)?;

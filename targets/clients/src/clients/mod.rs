@@ -41,7 +41,7 @@ pub use http::HttpClient;
 #[doc(hidden)]
 pub use http::IGNORES_IF_NONE_MATCH;
 #[doc(hidden)]
-pub use http::{BODY_BYTES_MAX, HttpProbe, StorableHeaders, storable_headers};
+pub use http::{BODY_BYTES_MAX, HttpProbe, Page, StorableHeaders, storable_headers};
 #[doc(hidden)]
 pub use none::NAME as NO_CLIENT;
 pub use program::ProgramClient;

@@ -153,6 +153,7 @@ impl SystemFile {
             .cloned()
             .chain(self.leader.iter().filter_map(LeaderProbe::step))
             .chain(self.effects.iter().map(Effects::step))
+            .chain(self.effects.iter().flat_map(|it| it.pending.clone()))
     }
 
     /// Only `tribunal exec` can do without a client.

@@ -3,6 +3,7 @@
 use super::SystemFile;
 use crate::external::clients::ConfigError;
 use crate::external::description::{Command, Ready, Start, without_password};
+use crate::external::effects::Effects;
 use crate::external::membership::Membership;
 use crate::external::roles::Role;
 use crate::external::seat::Seat;
@@ -53,9 +54,8 @@ impl<'a> Validation<'a> {
         cluster.all().try_for_each(|step| self.check_step(step))?;
         cluster.assert.keys().try_for_each(|name| check_name("[cluster.assert]", name))?;
         self.check_effects()?;
-        let listing = self.file.effects.as_ref().map(crate::external::Effects::step);
-        let invariants = cluster.assert.values().flatten().chain(&cluster.verify);
-        invariants.chain(&listing).try_for_each(refuse_shell_operators)?;
+        let mut invariants = cluster.assert.values().flatten().chain(&cluster.verify);
+        invariants.try_for_each(refuse_shell_operators)?;
         if self.file.workload.as_ref().is_some_and(|it| it.checker.is_missing())
             && cluster.verify.is_empty()
         {
@@ -98,10 +98,26 @@ impl<'a> Validation<'a> {
                 "[effects] needs [client.submit], or a client program"
             }
             Some(effects) => {
-                return self.check_step(&effects.step()).map_err(|it| it.within("[effects]"));
+                return self.check_listing(effects).map_err(|it| it.within("[effects]"));
             }
         };
         Err(mistake.into())
+    }
+
+    fn check_listing(&self, effects: &Effects) -> Result<(), ConfigError> {
+        let listing = effects.step();
+        for step in effects.pending.iter().chain([&listing]) {
+            self.check_step(step)?;
+            refuse_shell_operators(step)?;
+        }
+        let mut pointers = effects.pointer.iter().chain(&effects.next);
+        if let Some(pointer) = pointers.find(|it| !it.starts_with('/')) {
+            return Err(format!("{pointer:?}: expected a JSON Pointer, such as /data/*/id").into());
+        }
+        match effects.next.is_some() && listing.request.is_none() {
+            true => Err("`next` needs `request`".into()),
+            false => Ok(()),
+        }
     }
 
     fn check_roles(&self) -> Result<(), ConfigError> {
@@ -229,7 +245,13 @@ impl<'a> Validation<'a> {
             (None, Some(request)) => check_request("request", &self.seat().fill(request)?)?,
             _ => return Err("a step needs either run or request".into()),
         }
-        step.contains.iter().try_for_each(|text| self.seat().fill(text).map(drop))?;
+        if step.contains.is_some() && step.equals.is_some() {
+            return Err("a step takes either contains or equals".into());
+        }
+        step.contains
+            .iter()
+            .chain(&step.equals)
+            .try_for_each(|it| self.seat().fill(it).map(drop))?;
         self.check_selector(step.on.as_deref())
     }
 

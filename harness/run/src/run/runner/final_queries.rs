@@ -1,22 +1,31 @@
 //! After the final reads: lists the effects until the backlog is gone, then repeats `verify` until
 //! it holds. Pure; a driver runs the commands.
 
+use super::first_queries::{FirstQueries, VERIFY};
 use super::recorder::Recorder;
 use crate::case::TestCase;
 use checkers::history::History;
 use checkers::service::effects::Submissions;
-use checkers::service::listing::{Guarantee, Listing};
+use checkers::service::listing::{Listing, numbers_in};
+use std::collections::BTreeSet;
 use std::time::Duration;
+use targets::external::Effects;
 use targets::inspection::{CommandResult, Evaluation, Query};
+use targets::secrets::mask;
 
 const PAUSE: Duration = Duration::from_millis(500);
-/// A shrinking backlog is awaited for so many times `converge-within`.
+/// A shrinking backlog or a redelivery is awaited for so many times `converge-within`.
 const BACKLOG_FACTOR: u32 = 60;
+const UNREQUESTED_MAX: usize = 10;
 
 #[derive(Debug, Default)]
 pub(super) struct FinalQueries {
+    first: FirstQueries,
     /// Until the listing is recorded.
-    effects: Option<(Submissions, Vec<Guarantee>)>,
+    effects: Option<(Submissions, &'static Effects)>,
+    /// The results of `pending` for the next listing. They come first, so that a value that is
+    /// delivered in between is in one of the two.
+    pending: Option<Vec<CommandResult>>,
     has_verify: bool,
     patience: Duration,
     /// A complete listing must stay the same for so long, since a redelivery may be pending.
@@ -25,19 +34,21 @@ pub(super) struct FinalQueries {
     first_ns: Option<u64>,
     /// Whether missing effects are awaited even after another violation.
     awaits_losses: bool,
-    /// The longest listing, and when it was first seen.
+    /// The length of the longest listing, and when it last grew or a value left the broker.
     longest: Option<(usize, u64)>,
+    last_pending: BTreeSet<i64>,
 }
 
 impl FinalQueries {
-    pub(super) fn new(case: &TestCase, history: &History) -> Self {
+    pub(super) fn new(case: &TestCase, history: &History, first: FirstQueries) -> Self {
         let Some(file) = case.system.configuration.map(|it| &it.description) else {
             return Self::default();
         };
         let checks = case.checks();
         let effects = file.effects.as_ref().filter(|_| !case.is_exec());
         Self {
-            effects: effects.map(|it| (Submissions::of(history), it.expect.clone())),
+            first,
+            effects: effects.map(|it| (Submissions::of(history), it)),
             has_verify: !file.cluster.verify.is_empty(),
             awaits_losses: case.audits_after_violation(),
             patience: checks.converge_within,
@@ -48,9 +59,13 @@ impl FinalQueries {
 
     /// The next query, and the pause before it.
     pub(super) fn next(&self) -> Option<(Duration, Query)> {
-        let verify = self.has_verify.then_some(Query::Invariant { name: None, nodes: None });
-        let query = self.effects.as_ref().map(|_| Query::Effects).or(verify)?;
-        Some((self.first_ns.map_or(Duration::ZERO, |_| PAUSE), query))
+        let query = match &self.effects {
+            Some((_, effects)) if effects.has_pending() && self.pending.is_none() => Query::Pending,
+            Some(_) => Query::Effects,
+            None => self.has_verify.then_some(VERIFY)?,
+        };
+        let is_repeated = self.first_ns.is_some() && self.pending.is_none();
+        Some((if is_repeated { PAUSE } else { Duration::ZERO }, query))
     }
 
     /// Takes the results of that query, and records them if they are final.
@@ -60,24 +75,35 @@ impl FinalQueries {
         now_ns: u64,
         recorder: &mut Recorder,
     ) {
+        if matches!(self.next(), Some((_, Query::Pending))) {
+            self.pending = Some(results.to_vec());
+            return;
+        }
         let waited = Duration::from_nanos(now_ns - *self.first_ns.get_or_insert(now_ns));
-        let Some((submissions, expect)) = &self.effects else {
-            let evaluation = Evaluation::new(None, now_ns, results);
+        let Some((submissions, effects)) = &self.effects else {
+            let mut evaluation = Evaluation::new(None, now_ns, results);
+            if self.first.explains(results) {
+                evaluation.blame_command();
+            }
             if evaluation.failure.is_none() || waited >= self.patience {
                 recorder.record(now_ns, &evaluation);
                 self.has_verify = false;
             }
             return;
         };
-        let mut listing = Listing::default();
-        listing.expect.clone_from(expect);
-        listing.error = Evaluation::new(None, now_ns, results).failure;
-        for result in results.iter().filter(|it| it.error.is_none()) {
-            listing.add_output(&result.output, |value| submissions.contains(value));
+        let mut listing = self.read_listing(results, submissions, effects);
+        if let Some(pending) = self.pending.take() {
+            let values = pending.iter().flat_map(|it| numbers_in(&it.output));
+            listing.pending = values.filter(|value| submissions.contains(*value)).collect();
+            listing.error = listing.error.or(Evaluation::new(None, now_ns, &pending).failure);
         }
-        if listing.error.is_none() && self.longest.is_none_or(|(count, _)| listing.count() > count)
-        {
-            self.longest = Some((listing.count(), now_ns));
+        if listing.error.is_none() {
+            let (count, since_ns) = self.longest.unwrap_or((0, now_ns));
+            let has_moved =
+                listing.count() > count || !self.last_pending.is_subset(&listing.pending);
+            self.longest =
+                Some((count.max(listing.count()), if has_moved { now_ns } else { since_ns }));
+            self.last_pending.clone_from(&listing.pending);
         }
         let stalled =
             self.longest.map_or(waited, |(_, since_ns)| Duration::from_nanos(now_ns - since_ns));
@@ -89,9 +115,35 @@ impl FinalQueries {
             None if comparison.is_complete() => self.quiet,
             _ => self.patience.max(self.quiet),
         };
-        if stalled >= wait || waited >= self.patience.max(wait).saturating_mul(BACKLOG_FACTOR) {
+        let is_settled = stalled >= wait && (wait.is_zero() || !comparison.awaits_redelivery());
+        if is_settled || waited >= self.patience.max(wait).saturating_mul(BACKLOG_FACTOR) {
             recorder.record(now_ns, &listing);
             (self.effects, self.first_ns) = (None, None);
         }
+    }
+
+    fn read_listing(
+        &self,
+        results: &[CommandResult],
+        submissions: &Submissions,
+        effects: &Effects,
+    ) -> Listing {
+        let (mut listing, mut foreign) = (Listing::default(), BTreeSet::new());
+        (listing.expect, listing.is_separate) = (effects.expect.clone(), effects.is_separate());
+        listing.error = Evaluation::new(None, 0, results).failure;
+        for result in results.iter().filter(|it| it.error.is_none()) {
+            foreign.extend(listing.add_output_except(
+                &result.output,
+                |value| submissions.contains(value),
+                |line| self.first.is_usual(line),
+            ));
+        }
+        if self.first.is_exclusive {
+            listing.lacks_baseline = self.first.values.is_none();
+            foreign.retain(|it| self.first.values.iter().all(|earlier| !earlier.contains(it)));
+            let shown = |value: &i64| mask(&value.to_string()).into_owned();
+            listing.unrequested = foreign.iter().take(UNREQUESTED_MAX).map(shown).collect();
+        }
+        listing
     }
 }

@@ -22,6 +22,7 @@ pub(crate) mod disks;
 pub mod driver;
 mod every_node;
 mod final_queries;
+mod first_queries;
 pub mod interrupt;
 pub mod nemesis_thread;
 mod outage_watch;
@@ -46,6 +47,7 @@ use checkers::linearizable::Violation;
 use driver::{Driver, RunClock};
 use every_node::EveryNode;
 use final_queries::FinalQueries;
+use first_queries::FirstQueries;
 use interrupt::Interrupts;
 use nemesis_thread::NemesisThread;
 use outage_watch::OutageWatch;
@@ -58,7 +60,7 @@ use std::io;
 use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
 use targets::client::Client;
-use targets::inspection::StartQuery;
+use targets::inspection::{CommandResult, StartQuery};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 /// How much longer the main phase may last for kinds of faults that have not had their turn.
@@ -93,6 +95,8 @@ pub struct RealRun<'a, C> {
     pub interrupts: &'a Interrupts,
     pub progress: Progress,
     pub queries: Option<StartQuery>,
+    /// Whether the run has started the cluster, so that nobody else uses it.
+    pub is_fresh_cluster: bool,
     /// Takes the place of the workload in `tribunal exec`.
     pub session: Option<session::Session<'a>>,
 }
@@ -113,6 +117,15 @@ impl<C: Client> RealRun<'_, C> {
         let args = &case.spec;
         let length = Some(args.time);
 
+        let mut first_queries = FirstQueries::new(case, self.is_fresh_cluster);
+        while let (Some(query), Some(start)) = (first_queries.next(), &self.queries) {
+            progress.phase("preparation", clock.now_ns());
+            let observe =
+                |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
+            let results = await_results(start(query), &mut driver, (clock, interrupts), observe);
+            let Some(results) = results.await else { break };
+            first_queries.observe(&results);
+        }
         if scheduler.is_prepared() {
             progress.phase("preparation", clock.now_ns());
             let observe =
@@ -215,7 +228,7 @@ impl<C: Client> RealRun<'_, C> {
             let wait = RecoveryWait::after_final_reads(case, driver.history());
             driver.await_recovery(wait, &mut scheduler, observe).await;
             if let Some(start) = &self.queries {
-                let queries = FinalQueries::new(case, driver.history());
+                let queries = FinalQueries::new(case, driver.history(), first_queries);
                 let observe =
                     |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
                 run_final_queries(queries, start, &mut driver, (clock, interrupts), observe).await;
@@ -244,18 +257,28 @@ async fn run_final_queries<C: Client>(
 ) {
     while let Some((pause, query)) = queries.next() {
         driver.wait_for(rest(pause, interrupts)).await;
-        let running = start(query);
-        let results = loop {
-            observe(&driver.recorder, clock.now_ns());
-            match running.try_recv() {
-                _ if interrupts.interrupted() => return,
-                Err(TryRecvError::Empty) => {
-                    driver.wait_for(rest(Duration::from_millis(10), interrupts)).await;
-                }
-                results => break results.unwrap_or_default(),
-            }
-        };
+        let results = await_results(start(query), driver, (clock, interrupts), &mut observe);
+        let Some(results) = results.await else { return };
         queries.observe(&results, clock.now_ns(), &mut driver.recorder);
+    }
+}
+
+/// Nothing if the run is interrupted.
+async fn await_results<C: Client>(
+    running: std::sync::mpsc::Receiver<Vec<CommandResult>>,
+    driver: &mut Driver<C>,
+    (clock, interrupts): (RunClock, &Interrupts),
+    mut observe: impl FnMut(&Recorder, u64),
+) -> Option<Vec<CommandResult>> {
+    loop {
+        observe(&driver.recorder, clock.now_ns());
+        match running.try_recv() {
+            _ if interrupts.interrupted() => return None,
+            Err(TryRecvError::Empty) => {
+                driver.wait_for(rest(Duration::from_millis(10), interrupts)).await;
+            }
+            results => return Some(results.unwrap_or_default()),
+        }
     }
 }
 

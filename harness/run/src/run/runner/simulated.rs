@@ -17,6 +17,7 @@ use super::disks;
 use super::driver::NemesisReport;
 use super::every_node::EveryNode;
 use super::final_queries::FinalQueries;
+use super::first_queries::FirstQueries;
 use super::nemesis_thread::translate;
 use super::recorder::Recorder;
 use super::recovery_wait::RecoveryWait;
@@ -44,6 +45,7 @@ use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
 use targets::environment::{NodeEvent, NodeNews};
 use targets::events::EventHub;
+use targets::inspection::{CommandResult, Query};
 use targets::links::NodeId;
 use targets::protocol;
 use targets::sim::{Advanced, Calm, Completion, ProgramOutput, Simulation};
@@ -213,6 +215,7 @@ fn simulate(
         start_ns,
         running: vec![None; args.clients as usize],
         retries: Retries::of(case),
+        first_queries: FirstQueries::new(case, true),
         service: ServiceWatch::new(case),
         is_in_overtime: false,
         branches: Branches::of(case)?,
@@ -304,6 +307,7 @@ struct Stage<'a> {
     /// By thread: what it is doing, and whom it asked first.
     running: Vec<Option<(Op, NodeId)>>,
     retries: Retries,
+    first_queries: FirstQueries,
     service: ServiceWatch,
     /// Whether the main phase goes on only for an audit step.
     is_in_overtime: bool,
@@ -324,6 +328,9 @@ struct Stage<'a> {
 impl Stage<'_> {
     /// What comes before the main phase.
     fn prepare(&mut self, case: &TestCase) {
+        while let Some(results) = self.first_queries.next().and_then(|it| self.run_query(it)) {
+            self.first_queries.observe(&results);
+        }
         if self.scheduler.is_prepared() {
             self.progress.phase("preparation", self.now_ns());
             self.operate(None);
@@ -395,22 +402,24 @@ impl Stage<'_> {
     }
 
     fn run_final_queries(&mut self, case: &TestCase) {
-        let Some(start) = self.engine.environment_mut().servers().and_then(|it| it.queries())
-        else {
-            return;
-        };
-        let mut queries = FinalQueries::new(case, self.recorder.history());
+        let first = std::mem::take(&mut self.first_queries);
+        let mut queries = FinalQueries::new(case, self.recorder.history(), first);
         while let Some((pause, query)) = queries.next() {
             self.wait_until(self.now_ns() + pause.as_nanos() as u64);
-            let running = start(query);
-            let results = loop {
-                match running.try_recv() {
-                    _ if self.is_stopped() => return,
-                    Err(TryRecvError::Empty) => self.advance(self.now_ns() + 100 * MS),
-                    results => break results.unwrap_or_default(),
-                }
-            };
+            let Some(results) = self.run_query(query) else { return };
             queries.observe(&results, self.now_ns(), &mut self.recorder);
+        }
+    }
+
+    /// Nothing if the run is stopped, or its nodes run no commands.
+    fn run_query(&mut self, query: Query) -> Option<Vec<CommandResult>> {
+        let running = self.engine.environment_mut().servers()?.queries()?(query);
+        loop {
+            match running.try_recv() {
+                _ if self.is_stopped() => return None,
+                Err(TryRecvError::Empty) => self.advance(self.now_ns() + 100 * MS),
+                results => return Some(results.unwrap_or_default()),
+            }
         }
     }
 

@@ -137,6 +137,7 @@ pub(super) fn take_place(
         interrupts,
         progress: Progress::new(case.spec.progress),
         queries: steps.as_ref().map(ClusterSteps::queries),
+        is_fresh_cluster: !deployment.outlives_run(),
         session,
     };
     let aborted = interrupts.clone();

@@ -214,7 +214,8 @@ impl<'a> Writer<'a> {
         } else {
             0
         };
-        let length_ms = (self.draw_ms(span) + timeout_ms).min(self.longest_ms).max(SHORTEST_FAULT_MS);
+        let length_ms =
+            (self.draw_ms(span) + timeout_ms).min(self.longest_ms).max(SHORTEST_FAULT_MS);
         let target = self.target_of(choice, &action)?;
         let mut step = match choice.awaits_event() {
             true if !self.uses_events => return None,

@@ -23,7 +23,7 @@ mod signing;
 pub use conditions::IGNORES_IF_NONE_MATCH;
 pub use exchange::BODY_BYTES_MAX;
 pub use headers::{StorableHeaders, storable_headers};
-pub use readiness::HttpProbe;
+pub use readiness::{HttpProbe, Page};
 
 use super::address::NodeUrl;
 use super::encoding::{self, Encoding};

@@ -6,7 +6,7 @@ use super::exchange::{self, Response, Target};
 use super::headers::{StorableHeaders, resolve_one};
 use super::tls_of;
 use bytes::Bytes;
-use hyper::header::HeaderMap;
+use hyper::header::{HeaderMap, LINK};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -16,6 +16,15 @@ use tokio::time::{Instant, timeout_at};
 const REDIRECTS: [u16; 5] = [301, 302, 303, 307, 308];
 
 const REDIRECTS_MAX: usize = 5;
+
+/// The body of a response, or the output of a command.
+#[derive(Debug, Default)]
+#[doc(hidden)]
+pub struct Page {
+    pub text: String,
+    /// The values of the `Link` headers, separated by commas.
+    pub links: String,
+}
 
 /// Asks a node whether it is ready.
 #[derive(Debug)]
@@ -55,13 +64,15 @@ impl HttpProbe {
         address: SocketAddr,
         path: &str,
         patience: Duration,
-    ) -> Option<(u16, Vec<u8>)> {
+    ) -> Option<(u16, Page)> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
         let response = runtime.block_on(async {
             let deadline = Instant::now() + patience;
             timeout_at(deadline, self.send(method, address, path, deadline)).await.ok().flatten()
         })?;
-        Some((response.status, response.body))
+        let links = response.headers.get_all(LINK).iter().filter_map(|it| it.to_str().ok());
+        let (text, links) = (String::from_utf8_lossy(&response.body), Vec::from_iter(links));
+        Some((response.status, Page { text: text.into_owned(), links: links.join(",") }))
     }
 
     async fn send(
