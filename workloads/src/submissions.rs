@@ -6,6 +6,10 @@ use targets::seed::Seed;
 /// The option that sets the first value.
 pub const FIRST_VALUE: &str = "first-value";
 
+/// The option with which a run says that a value may be submitted more than once.
+#[doc(hidden)]
+pub const IDEMPOTENT: &str = "idempotent";
+
 /// Whether the workload submits such values.
 pub fn are_used_by(workload: &Workload) -> bool {
     workload.has(FIRST_VALUE)

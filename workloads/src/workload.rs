@@ -235,15 +235,19 @@ impl Settings {
     ) -> Phases {
         let main_phase = Duration::from_millis(self.main_phase_ms);
         let final_reads = final_reads.time_limit(Duration::from_millis(self.final_reads_max_ms));
-        let operations = match self.rate_per_s {
+        let main = Main::Timed(self.paced(operations, seed).time_limit(main_phase));
+        Phases { preparation: None, main, final_reads: final_reads.boxed(), reading: false }
+    }
+
+    /// These operations at the rate that the run asks for.
+    pub(crate) fn paced(&self, operations: impl Generator + 'static, seed: Seed) -> BoxGenerator {
+        match self.rate_per_s {
             Some(rate_per_s) => {
                 let mean = Duration::from_secs(1) / rate_per_s;
                 operations.stagger(mean, seed.stream("workload stagger")).boxed()
             }
             None => operations.boxed(),
-        };
-        let main = Main::Timed(operations.time_limit(main_phase));
-        Phases { preparation: None, main, final_reads: final_reads.boxed(), reading: false }
+        }
     }
 
     /// Refuses what no workload can follow.

@@ -35,7 +35,8 @@ pub const KILLED_BY_PROBE: &str = "killed after its liveness probe failed";
 const FAIL_STOP_WITHIN_NS: u64 = 5_000_000_000;
 
 /// A fault may take effect this long before its note reaches the history.
-const NOTE_DELAY_NS: u64 = 1_000_000_000;
+#[doc(hidden)]
+pub const NOTE_DELAY_NS: u64 = 1_000_000_000;
 
 const FINDINGS_SHOWN_MAX: usize = 5;
 

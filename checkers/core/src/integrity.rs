@@ -13,6 +13,9 @@ use std::collections::BTreeMap;
 /// Stored histories contain this prefix, so it must not change.
 const PREFIX: &str = "unreadable response: ";
 
+/// Follows that prefix if a client program has judged the response itself.
+const WRONG: &str = "wrong answer: ";
+
 /// How much of a body is recorded, in characters.
 const BODY_CHARS_MAX: usize = 200;
 
@@ -33,6 +36,12 @@ pub fn unreadable(body: &str) -> String {
     }
     let ellipsis = if body.chars().nth(BODY_CHARS_MAX).is_some() { "..." } else { "" };
     format!("{PREFIX}{}{ellipsis}", quoted(body, BODY_CHARS_MAX))
+}
+
+/// The error of an operation whose response a client program has found to be wrong.
+#[doc(hidden)]
+pub fn wrong_answer(why: &str) -> String {
+    unreadable(&format!("{WRONG}{why}"))
 }
 
 /// Whether an error was made by [`unreadable`].
@@ -67,8 +76,10 @@ pub fn check(history: &History) -> Judgement {
         Some(first) => {
             let responses = if count == 1 { "response has" } else { "responses have" };
             let nodes = nodes.map(|nodes| format!(" ({nodes})")).unwrap_or_default();
+            let is_wrong = first.text.contains(&format!("-> {WRONG}"));
+            let value = if is_wrong { "a wrong value" } else { "no readable value" };
             let sentence = format!(
-                "{count} successful {responses} no readable value{nodes}; the first is {}",
+                "{count} successful {responses} {value}{nodes}; the first is {}",
                 first.text
             );
             let evidence = Evidence::Order(OrderEvidence::of(None, samples, sentence));

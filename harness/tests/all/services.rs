@@ -36,7 +36,12 @@ fn add_tables(system: &Descriptions, tables: &str) {
 fn the_report_of_a_double_charge_shows_its_attempts_fault_and_log_lines() {
     let Some(shop) = shop() else { return };
     expect(&shop, "", LOST_REPLY, (0, "1 observed"));
-    expect(&shop, "--set vary.mode=ignores-key", LOST_REPLY, (1, "took effect 2 times"));
+    expect(
+        &shop,
+        "--set vary.mode=ignores-key --set repeats=0",
+        LOST_REPLY,
+        (1, "took effect 2 times"),
+    );
     assert!(stored(&shop, "history.jsonl").matches(r#""f":"attempt""#).count() >= 2);
     assert_eq!(tribunal(shop.0.path(), &["check", "latest"]).0, 1);
     let Some(mut browser) = Browser::start() else { return };
@@ -64,7 +69,8 @@ fn each_fault_of_connections_finds_its_bug_in_simulation() {
         let steps = format!("--scenario=wait 1s; {fault}; wait 200ms; heal; wait 2s; end");
         for (mode, expected, message) in [(bug, 1, message), ("atomic", 0, "VALID")] {
             let run = format!(
-                "run --on sim --clients 20 --check converge-within=2s --set vary.mode={mode}"
+                "run --on sim --clients 20 --check converge-within=2s --set repeats=0 \
+                --set vary.mode={mode}"
             );
             let (code, text) = tribunal(shop.0.path(), &[words(&run), vec![&steps]].concat());
             assert!(code == expected && text.contains(message), "{fault} {mode}: {text}");
@@ -76,7 +82,7 @@ fn each_fault_of_connections_finds_its_bug_in_simulation() {
 fn a_hunt_loses_replies_without_being_asked() {
     let Some(shop) = shop() else { return };
     let hunt = "hunt --time 10m --threads 1 --stop-on violation --faults default,-kill,-power -- \
-        --set vary.mode=ignores-key";
+        --set vary.mode=ignores-key --set repeats=0";
     let (code, text) = tribunal(shop.0.path(), &words(hunt));
     assert!(code == 1 && text.contains("took effect"), "{text}");
 }
@@ -84,7 +90,12 @@ fn a_hunt_loses_replies_without_being_asked() {
 #[test]
 fn faults_that_cause_no_retry_do_not_pass() {
     let Some(shop) = shop() else { return };
-    expect(&shop, "--set vary.mode=ignores-key", "delay db 20ms; wait 2s", (2, "retried"));
+    expect(
+        &shop,
+        "--set vary.mode=ignores-key --set repeats=0",
+        "delay db 20ms; wait 2s",
+        (2, "retried"),
+    );
 }
 
 #[test]
@@ -221,5 +232,37 @@ fn a_value_that_the_broker_holds_is_not_lost() {
         let table = format!("[effects]\npending = 'redis-cli -h db lindex charges {pending}'");
         shop.edit("tribunal.toml", "[effects]", &table);
         expect(&shop, "--check converge-within=50ms", "wait 0s", result);
+    }
+}
+
+#[test]
+fn equal_requests_at_once_find_a_race_without_any_fault() {
+    let Some(shop) = shop() else { return };
+    let pause = "        __import__('time').sleep(0.2)\n        redis(\"EVAL\", CHARGE, ";
+    shop.edit("shop.py", "        redis(\"EVAL\", CHARGE, ", pause);
+    let flags = "--set vary.mode=check-then-charge --set repeats=50";
+    expect(&shop, flags, "wait 1s", (1, "took effect 2 times"));
+    expect(&shop, "--set repeats=50", "wait 1s", (0, "0 duplicated"));
+}
+
+#[test]
+fn a_client_program_that_sees_a_wrong_answer_or_dies_does_not_pass() {
+    for (reaction, result) in [
+        ("kind = 'wrong'", (1, "wrong answer: reads as unpaid")),
+        ("sys.exit(1)", (2, "client program exited")),
+    ] {
+        let Some(shop) = shop() else { return };
+        let client = format!(
+            "import json, sys\nfor op in map(json.loads, sys.stdin):\n kind = 'ok'\n \
+            if op['value'] % 5 == 0: {reaction}\n \
+            print(json.dumps(dict(id=op['id'], type=kind, error='reads as unpaid')), flush=True)"
+        );
+        shop.write("client.py", &client);
+        shop.write(
+            "tribunal.toml",
+            "[system]\nname = 'shop'\nnodes = 1\nstart = 'python3 shop.py atomic'\nready = 8080\n\
+            [client]\nprogram = 'python3 client.py'\n[effects]\nrun = 'seq 200'\n",
+        );
+        expect(&shop, "--set first-value=1 --check duplicates-within=1s", "wait 0s", result);
     }
 }

@@ -18,6 +18,9 @@ use base64::prelude::BASE64_STANDARD as BASE64;
 use checkers::history::{Datum, Op, Outcome};
 use checkers::integrity;
 use serde_json::Value;
+use std::time::Duration;
+
+const RETRY_AFTER: &str = ", retry after ";
 
 /// The unreadable part of a longer body is recorded first, so that it is not cut off.
 const SHORT_BODY_BYTES_MAX: usize = 160;
@@ -263,6 +266,20 @@ pub fn silence(interface: Interface, op: &Op, why: String) -> Outcome {
     }
 }
 
+/// Notes in the error of an indeterminate outcome how long its server wants a retry to wait.
+#[doc(hidden)]
+pub fn add_retry_after(outcome: &mut Outcome, seconds: Option<u64>) {
+    if let (Outcome::Info(error), Some(seconds)) = (outcome, seconds) {
+        *error = format!("{error}{RETRY_AFTER}{seconds} s").into();
+    }
+}
+
+/// The pause that [`add_retry_after`] has noted.
+#[doc(hidden)]
+pub fn retry_after(error: &str) -> Option<Duration> {
+    error.rsplit_once(RETRY_AFTER)?.1.strip_suffix(" s")?.parse().ok().map(Duration::from_secs)
+}
+
 /// What a client program says of an operation.
 pub fn told(interface: Interface, op: &Op, said: &Value) -> Answer {
     Answer::Settled(program_outcome(interface, op, said, &said.to_string()))
@@ -277,11 +294,16 @@ pub(super) fn program_outcome(interface: Interface, op: &Op, said: &Value, line:
     match said["type"].as_str() {
         Some("ok") => success(interface, op, said.get("value"), line),
         Some("fail") => Outcome::Fail(error().into()),
-        Some("info") => silence(interface, op, error()),
+        Some("info") => {
+            let mut outcome = silence(interface, op, error());
+            add_retry_after(&mut outcome, said["retry_after"].as_u64());
+            outcome
+        }
+        Some("wrong") => silence(interface, op, integrity::wrong_answer(&error())),
         _ => silence(
             interface,
             op,
-            "the client program's response type is not ok, fail or info".into(),
+            "the client program's response type is not ok, fail, info or wrong".into(),
         ),
     }
 }

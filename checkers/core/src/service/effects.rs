@@ -18,10 +18,11 @@ pub const CHECKER: &str = "effects";
 pub const SUBMIT: &str = "submit";
 const MISSING_SHOWN_MAX: usize = 10;
 
+/// All operations that have submitted one value.
 #[derive(Clone, Copy, Debug)]
 struct Submission {
     invoked: usize,
-    /// The index of its `ok`.
+    /// The index of the first `ok`.
     acknowledged: Option<usize>,
     is_rejected: bool,
 }
@@ -98,18 +99,19 @@ type WrongEffect = (&'static str, Vec<i64>, String);
 impl Submissions {
     /// Those of a history.
     pub fn of(history: &History) -> Self {
-        let submissions = history.operations().iter().filter_map(|operation| {
+        let mut submissions = BTreeMap::<i64, Submission>::new();
+        for operation in history.operations() {
             let (invoked, outcome) = (operation.invoke_index(), operation.outcome(history));
             let Datum::Int(value) = history.datum(history.events()[invoked].value) else {
-                return None;
+                continue;
             };
+            let first = Submission { invoked, acknowledged: None, is_rejected: true };
+            let submission = submissions.entry(value).or_insert(first);
             let acknowledged = operation.complete_index().filter(|_| outcome == EventType::Ok);
-            Some((
-                value,
-                Submission { invoked, acknowledged, is_rejected: outcome == EventType::Fail },
-            ))
-        });
-        Self(submissions.collect())
+            submission.acknowledged = submission.acknowledged.into_iter().chain(acknowledged).min();
+            submission.is_rejected &= outcome == EventType::Fail;
+        }
+        Self(submissions)
     }
 
     /// Whether this value was submitted, whatever the outcome.
@@ -145,16 +147,6 @@ impl Submissions {
             comparison.reordered = listing.values.iter().find_map(|it| self.first_inversion(it));
         }
         comparison
-    }
-
-    /// The submissions of these values, or else the listing at this index.
-    fn evidence(&self, history: &History, values: &[i64], index: usize) -> Vec<EvidenceOp> {
-        if values.is_empty() {
-            let time_ns = history.events()[index].time_ns;
-            let text = "the listing of effects".to_owned();
-            return vec![record_evidence::<Listing>(index, (time_ns, time_ns), text)];
-        }
-        evidence_at(history, values.iter().map(|value| self.0[value].invoked).collect())
     }
 
     fn first_inversion(&self, values: &[i64]) -> Option<(i64, i64)> {
@@ -210,7 +202,7 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
         }
         Ok(None) => Verdict::Valid,
         Ok(Some((_, values, sentence))) => {
-            violation(submissions.evidence(history, &values, index), sentence)
+            violation(evidence_of(history, &values, index), sentence)
         }
     };
     let figures = [
@@ -236,11 +228,26 @@ pub fn by_kind(history: &History) -> Vec<(String, OrderEvidence)> {
     let submissions = Submissions::of(history);
     let comparison = submissions.compare(&listing);
     let evidence = |(kind, values, sentence): WrongEffect| {
-        let ops = submissions.evidence(history, &values, index);
+        let ops = evidence_of(history, &values, index);
         (kind.to_owned(), OrderEvidence::of(None, ops, sentence))
     };
     let lost = loss(&listing, &comparison).ok().flatten();
     comparison.final_violations().chain(lost).map(evidence).collect()
+}
+
+/// The submissions of these values, or else the listing at this index.
+fn evidence_of(history: &History, values: &[i64], index: usize) -> Vec<EvidenceOp> {
+    if values.is_empty() {
+        let time_ns = history.events()[index].time_ns;
+        let text = "the listing of effects".to_owned();
+        return vec![record_evidence::<Listing>(index, (time_ns, time_ns), text)];
+    }
+    let invocations = history.operations().iter().map(|operation| operation.invoke_index());
+    let is_of_values = |index: &usize| {
+        let value = history.datum(history.events()[*index].value);
+        matches!(value, Datum::Int(it) if values.contains(&it))
+    };
+    evidence_at(history, invocations.filter(is_of_values).collect())
 }
 
 /// Why a listing decides nothing.

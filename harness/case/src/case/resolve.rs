@@ -6,6 +6,7 @@ use crate::config::{CaseSpec, claim};
 use crate::exit::Failure;
 use crate::terminal::suggest;
 use checkers::liveness;
+use checkers::service::effects::SUBMIT;
 use nemesis::catalogue::Entry;
 use nemesis::plan::{PlanOptions, PlannedFault, plan_among};
 use nemesis::registry;
@@ -136,6 +137,8 @@ impl TestCase {
             .checks()
             .enforces(checkers::audit::CHECKER)
             .then(|| (Settings::AUDIT, String::new()));
+        let idempotent = (audit.is_some() && self.retry_limits().contains_key(SUBMIT))
+            .then(|| (workloads::submissions::IDEMPOTENT, String::new()));
         Settings {
             threads: self.spec.clients,
             rate_per_s: (self.rate_per_s() > 0).then(|| self.rate_per_s()),
@@ -149,7 +152,7 @@ impl TestCase {
                 cas: self.spec.mix.2,
             },
             nodes: self.client_nodes(),
-            options: self.workload_options.iter().cloned().chain(audit).collect(),
+            options: self.workload_options.iter().cloned().chain(audit).chain(idempotent).collect(),
             unserved: self.workload.functions.iter().copied().filter(|f| !has(f)).collect(),
             eventual: self.claim == EVENTUAL,
             ..Settings::default()

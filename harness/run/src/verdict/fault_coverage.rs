@@ -9,6 +9,7 @@
 use crate::case::{TestCase, stands_for};
 use crate::exit::Failure;
 use crate::terminal::screen::{harmless, harmless_sentence};
+use checkers::history::Event;
 use checkers::history::History;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use checkers::reason::Reason;
@@ -16,6 +17,7 @@ use checkers::service::Attempt;
 use nemesis::catalogue::{self, Class, Entry};
 use nemesis::plan::PlannedFault;
 use std::collections::{BTreeMap, BTreeSet};
+use targets::external::clients::PROGRAM_HAS_EXITED;
 
 /// So many causes are explained, each with so many kinds of faults.
 const CAUSES_MAX: usize = 3;
@@ -241,6 +243,19 @@ impl FaultCoverage {
                 replies, such as lost-replies)";
             let list = if self.requested == 0 { &mut self.warnings } else { &mut self.reasons };
             list.push((Reason::NoRetries, text.to_owned()));
+        }
+        let exited = history.symbols.get(PROGRAM_HAS_EXITED);
+        let has_exited = |event: &Event| exited.is_some() && event.error == exited;
+        if let Some(first) = exited.and_then(|_| history.events().iter().position(has_exited)) {
+            let text = "a client program exited during an operation, which hides what it has seen \
+                (see clients.log; it can report a wrong answer with the type `wrong`)";
+            // Many programs end when their connection breaks.
+            let latest_ns = history.events()[first].time_ns + checkers::crashes::NOTE_DELAY_NS;
+            let mut earlier = history.events().iter().take_while(|it| it.time_ns <= latest_ns);
+            let follows_fault =
+                earlier.any(|it| matches!(Note::from_event(history, it), Some(Note::Fault(_))));
+            let list = if follows_fault { &mut self.warnings } else { &mut self.reasons };
+            list.push((Reason::CommandFailed, text.to_owned()));
         }
         // The command decides how long the run is, and whether it uses the links that it cuts.
         if case.is_exec() && self.reasons.len() <= CAUSES_MAX {

@@ -338,6 +338,10 @@ pub fn is_for_good(why: &str) -> bool {
 /// How the error of a client program that cannot be started begins.
 pub const PROGRAM_CANNOT_START: &str = "the client program cannot start";
 
+/// The error of an operation during which its client program has ended.
+#[doc(hidden)]
+pub const PROGRAM_HAS_EXITED: &str = "the client program has exited";
+
 #[cfg(test)]
 mod tests {
     use super::all;

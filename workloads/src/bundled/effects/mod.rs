@@ -1,13 +1,24 @@
 //! The `effects` workload: clients submit unique values, and a command lists what took effect.
 
+mod repeats;
+
 use crate::generator::from_fn;
 use crate::question::Question;
-use crate::submissions::{FIRST_VALUE, first_value};
+use crate::submissions::{FIRST_VALUE, IDEMPOTENT, first_value};
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
 use checkers::history::{Datum, Op};
 use checkers::service::effects::{CHECKER, SUBMIT, check};
+use repeats::{Repeating, Unanswered};
 use targets::catalogue::Interface;
 use targets::seed::Seed;
+
+const REPEATS: WorkloadOption = WorkloadOption {
+    name: "repeats",
+    takes: "a percentage",
+    default: "10",
+    about: "With `retry`, the share of requests that are sent twice at once, and the share that \
+            are sent again after their acknowledgement.",
+};
 
 /// Its description and its checker.
 pub const WORKLOAD: Workload = Workload {
@@ -17,12 +28,15 @@ pub const WORKLOAD: Workload = Workload {
     functions: &[SUBMIT],
     looks: &[],
     checkers: &[CHECKER],
-    options: &[WorkloadOption {
-        name: FIRST_VALUE,
-        takes: "a number",
-        default: "nine digits from the seed; the time for an existing service",
-        about: "The first value that is submitted.",
-    }],
+    options: &[
+        WorkloadOption {
+            name: FIRST_VALUE,
+            takes: "a number",
+            default: "nine digits from the seed; the time for an existing service",
+            about: "The first value that is submitted.",
+        },
+        REPEATS,
+    ],
     build,
     questions: |_| vec![Question::Own(check)],
 };
@@ -33,5 +47,14 @@ fn build(settings: &Settings, seed: Seed) -> Result<Phases, SettingsError> {
     let submissions = from_fn(stream(), move |_| {
         Some(Op { f: SUBMIT, key: None, value: Datum::Int(values.next()?) })
     });
-    Ok(settings.phases(submissions, from_fn(stream(), |_| None), seed))
+    let percent = settings.option(REPEATS.name).unwrap_or(REPEATS.default).parse().ok();
+    let percent = percent
+        .filter(|it| *it <= 100)
+        .ok_or(SettingsError::Option { name: REPEATS.name, expected: "a number from 0 to 100" })?;
+    if settings.option(IDEMPOTENT).is_none() {
+        return Ok(settings.phases(submissions, from_fn(stream(), |_| None), seed));
+    }
+    // A repeat must not wait for its turn in the rate.
+    let main = Repeating::new(settings.paced(submissions, seed), percent, seed.stream("repeats"));
+    Ok(Settings { rate_per_s: None, ..settings.clone() }.phases(main, Unanswered::default(), seed))
 }

@@ -93,7 +93,11 @@ async fn run_operation<C: Client>(
     thread: ThreadId,
     node: NodeId,
     op: Op,
+    pause: Option<(Duration, watch::Receiver<bool>)>,
 ) -> Completion<C> {
+    if let Some((length, mut stop)) = pause {
+        let _ = tokio::time::timeout(length, wait_for_stop(&mut stop)).await;
+    }
     let outcome = client.invoke(node, &op).await;
     Completion { thread, client, node, op, outcome }
 }
@@ -133,7 +137,10 @@ impl<C: Client> Driver<C> {
         is_ended: impl Fn(&mut Scheduler) -> bool,
     ) {
         let mut in_flight = FuturesUnordered::new();
-        let retry = |it: Completion<C>| run_operation(it.client, it.thread, it.node, it.op);
+        let stop = self.stop.clone();
+        let retry = |(it, pause): (Completion<C>, Duration)| {
+            run_operation(it.client, it.thread, it.node, it.op, Some((pause, stop.clone())))
+        };
         let mut stopping = *self.stop.borrow();
         if stopping {
             scheduler.stop();
@@ -161,7 +168,7 @@ impl<C: Client> Driver<C> {
                     }
                     let client = self.clients[thread as usize].take();
                     let client = client.expect("a free thread has its client");
-                    in_flight.push(run_operation(client, thread, node, op));
+                    in_flight.push(run_operation(client, thread, node, op, None));
                     match poll_once(&mut in_flight).await {
                         Some(completion) => {
                             in_flight.extend(self.complete(scheduler, completion).map(retry));
@@ -268,17 +275,17 @@ impl<C: Client> Driver<C> {
         self.recorder
     }
 
-    /// Gives an operation back, with its next node, if it has to be retried.
+    /// Gives an operation back, with its next node and a pause, if it has to be retried.
     fn complete(
         &mut self,
         scheduler: &mut Scheduler,
         completion: Completion<C>,
-    ) -> Option<Completion<C>> {
+    ) -> Option<(Completion<C>, Duration)> {
         let Completion { thread, client, node, op, mut outcome } = completion;
         let now_ns = self.clock.now_ns();
         let next = self.retries.next_node((thread, node), &mut outcome, now_ns, &mut self.recorder);
-        if let Some(node) = next.filter(|_| !scheduler.is_stopped()) {
-            return Some(Completion { thread, client, node, op, outcome });
+        if let Some((node, pause)) = next.filter(|_| !scheduler.is_stopped()) {
+            return Some((Completion { thread, client, node, op, outcome }, pause));
         }
 
         self.clients[thread as usize] = Some(client);

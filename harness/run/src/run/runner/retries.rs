@@ -1,4 +1,4 @@
-//! Sends an indeterminate request again, unchanged and to the next node. Pure.
+//! Sends an indeterminate request again after a pause, unchanged and to the next node. Pure.
 //!
 //! To generators and checkers it stays one operation, and its attempts are notes of the history.
 
@@ -7,8 +7,16 @@ use crate::case::TestCase;
 use checkers::history::{EventType, Op, Outcome};
 use checkers::service::Attempt;
 use std::collections::BTreeMap;
+use std::time::Duration;
+use targets::external::answer::retry_after;
 use targets::links::NodeId;
 use workloads::generator::ThreadId;
+
+/// Each further pause is four times as long, so that three retries outlast a usual outage.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+/// A server that asks for a longer pause gets no retry.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug)]
 struct Open {
@@ -23,6 +31,8 @@ struct Open {
 pub(super) struct Retries {
     limits: BTreeMap<&'static str, u8>,
     nodes: u8,
+    /// Simulated runs of earlier releases replay only without pauses.
+    retries_at_once: bool,
     open: BTreeMap<ThreadId, Open>,
 }
 
@@ -32,7 +42,9 @@ impl Retries {
         if limits.is_empty() {
             return Self::default();
         }
-        Self { limits, nodes: case.client_nodes(), open: BTreeMap::new() }
+        let retries_at_once =
+            case.is_simulated() && !case.checks().enforces(checkers::audit::CHECKER);
+        Self { limits, nodes: case.client_nodes(), retries_at_once, open: BTreeMap::new() }
     }
 
     /// To be called right before the invocation is recorded.
@@ -43,14 +55,15 @@ impl Retries {
         }
     }
 
-    /// The node of the next attempt. If there is none, `outcome` becomes that of the operation.
+    /// The node of the next attempt, and the pause before it. If there is none, `outcome` becomes
+    /// that of the operation.
     pub(super) fn next_node(
         &mut self,
         (thread, node): (ThreadId, NodeId),
         outcome: &mut Outcome,
         now_ns: u64,
         recorder: &mut Recorder,
-    ) -> Option<NodeId> {
+    ) -> Option<(NodeId, Duration)> {
         let open = self
             .open
             .remove(&thread)
@@ -63,15 +76,21 @@ impl Retries {
         let mut attempt = Attempt::default();
         (attempt.operation, attempt.node) = (open.operation, node.to_string());
         (attempt.outcome, attempt.error) = (kind.as_str().to_owned(), error);
-        (attempt.start_ns, attempt.end_ns) = (open.since_ns, now_ns);
+        // A stop cuts a pause short.
+        (attempt.start_ns, attempt.end_ns) = (open.since_ns.min(now_ns), now_ns);
         // A retry that succeeds must not hide a damaged response from the integrity check.
         let is_damaged = attempt.error.as_deref().is_some_and(checkers::integrity::is_unreadable);
+        let backoff = FIRST_PAUSE.saturating_mul(4_u32.saturating_pow(open.retried.into()));
+        let asked = attempt.error.as_deref().and_then(retry_after).unwrap_or_default();
+        let pause =
+            if self.retries_at_once { Duration::ZERO } else { backoff.min(PAUSE_MAX).max(asked) };
         recorder.record(now_ns, &attempt);
         // Even if this attempt was refused, an earlier one may have taken effect.
         *outcome = Outcome::Info(attempt.error?.into());
-        (open.retried < open.limit && !is_damaged).then(|| {
-            self.open.insert(thread, Open { since_ns: now_ns, retried: open.retried + 1, ..open });
-            NodeId((node.0 + 1) % self.nodes)
+        (open.retried < open.limit && !is_damaged && pause <= RETRY_AFTER_MAX).then(|| {
+            let since_ns = now_ns + pause.as_nanos() as u64;
+            self.open.insert(thread, Open { since_ns, retried: open.retried + 1, ..open });
+            (NodeId((node.0 + 1) % self.nodes), pause)
         })
     }
 }
@@ -89,10 +108,24 @@ mod tests {
         retries.begin(0, &Op { f: "pay", key: None, value: Datum::Nil }, 0, &recorder);
         let mut outcomes = outcomes.to_vec();
         for outcome in &mut outcomes {
-            node = retries.next_node((0, node.unwrap()), outcome, 1, &mut recorder);
+            node = retries.next_node((0, node.unwrap()), outcome, 1, &mut recorder).map(|it| it.0);
         }
         assert_eq!(node, None);
         (outcomes.pop().unwrap(), Attempt::all_in(recorder.history()).map(|it| it.1.node).collect())
+    }
+
+    #[test]
+    fn pauses_grow_and_honour_retry_after() {
+        let mut retries = Retries { limits: [("pay", 9)].into(), nodes: 1, ..Retries::default() };
+        let mut recorder = Recorder::in_memory(1);
+        retries.begin(0, &Op { f: "pay", key: None, value: Datum::Nil }, 0, &recorder);
+        let pauses_ms = [None, None, Some(1), None, Some(5), Some(31)].map(|seconds| {
+            let mut outcome = Outcome::Info("answered 503".into());
+            targets::external::answer::add_retry_after(&mut outcome, seconds);
+            let next = retries.next_node((0, NodeId(0)), &mut outcome, 0, &mut recorder);
+            next.map(|(_, pause)| pause.as_millis())
+        });
+        assert_eq!(pauses_ms, [Some(100), Some(400), Some(1600), Some(2000), Some(5000), None]);
     }
 
     #[test]

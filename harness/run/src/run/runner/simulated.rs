@@ -40,6 +40,7 @@ use checkers::history::trace::Trace;
 use nemesis::engine::{Engine, EngineOptions, Happened};
 use nemesis::ledger::Ledger;
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
@@ -215,6 +216,7 @@ fn simulate(
         start_ns,
         running: vec![None; args.clients as usize],
         retries: Retries::of(case),
+        paused: BTreeSet::new(),
         first_queries: FirstQueries::new(case, true),
         service: ServiceWatch::new(case),
         is_in_overtime: false,
@@ -307,6 +309,8 @@ struct Stage<'a> {
     /// By thread: what it is doing, and whom it asked first.
     running: Vec<Option<(Op, NodeId)>>,
     retries: Retries,
+    /// When each thread that pauses before a retry sends it.
+    paused: BTreeSet<(u64, u32)>,
     first_queries: FirstQueries,
     service: ServiceWatch,
     /// Whether the main phase goes on only for an audit step.
@@ -507,7 +511,8 @@ impl Stage<'_> {
     fn advance(&mut self, until_ns: u64) {
         let wake_ns =
             self.wake_ms.map_or(u64::MAX, |ms| self.main_ns.saturating_add(ms.saturating_mul(MS)));
-        let until_ns = until_ns.min(wake_ns).min(self.until_ns);
+        let retry_ns = self.paused.first().map_or(u64::MAX, |(due_ns, _)| *due_ns);
+        let until_ns = until_ns.min(wake_ns).min(retry_ns).min(self.until_ns);
         let world_ns = self.start_ns.saturating_add(until_ns);
         match self.engine.environment_mut().advance(world_ns) {
             Advanced::Completed(completion) => self.complete(completion),
@@ -519,6 +524,13 @@ impl Stage<'_> {
             Advanced::News => self.poll(),
             Advanced::Time if until_ns == wake_ns => self.poll(),
             Advanced::Time => {}
+        }
+        while let Some(&(due_ns, thread)) = self.paused.first()
+            && due_ns <= self.now_ns()
+        {
+            self.paused.pop_first();
+            let (op, node) = self.running[thread as usize].as_ref().expect("it has an operation");
+            self.engine.environment_mut().invoke(thread, *node, op);
         }
     }
 
@@ -552,8 +564,8 @@ impl Stage<'_> {
         let (op, node) = running.expect("what completes was invoked");
         let now_ns = self.now_ns();
         let next = self.retries.next_node((client, node), &mut outcome, now_ns, &mut self.recorder);
-        if let Some(node) = next.filter(|_| !self.scheduler.is_stopped()) {
-            self.engine.environment_mut().invoke(client, node, &op);
+        if let Some((node, pause)) = next.filter(|_| !self.scheduler.is_stopped()) {
+            self.paused.insert((now_ns + pause.as_nanos() as u64, client));
             self.running[client as usize] = Some((op, node));
             return;
         }

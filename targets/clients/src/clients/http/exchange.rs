@@ -8,6 +8,8 @@ use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper::header::{CONTENT_LENGTH, HOST, HeaderMap, LOCATION, TRANSFER_ENCODING};
 use hyper_util::rt::TokioIo;
+use jiff::Timestamp;
+use jiff::fmt::rfc2822::DateTimeParser;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -140,6 +142,17 @@ impl Response {
         Some(self.headers.get(name)?.to_str().ok()?.to_owned())
     }
 
+    /// `Retry-After`, which is a number of seconds or a date (RFC 9110, section 10.2.3).
+    pub(super) fn retry_after_seconds(&self) -> Option<u64> {
+        let value = self.header("retry-after")?;
+        let date = |text: &str| DateTimeParser::new().parse_timestamp(text).ok();
+        value.trim().parse().ok().or_else(|| {
+            // A fault may have skewed the server's clock.
+            let sent = self.header("date").and_then(|it| date(&it)).unwrap_or_else(Timestamp::now);
+            (date(&value)?.as_second() - sent.as_second()).try_into().ok()
+        })
+    }
+
     /// Whether the body may be the beginning of a longer one, given the server's death.
     pub(super) fn may_be_truncated(&self) -> bool {
         let json = || serde_json::from_slice::<serde::de::IgnoredAny>(&self.body);
@@ -182,6 +195,19 @@ pub(super) async fn is_alive(address: SocketAddr, connect_timeout: Duration) -> 
 #[cfg(test)]
 mod tests {
     use super::{BodyEnd, HOST, HeaderMap, LOCATION, Response, Target};
+
+    #[test]
+    fn retry_after_is_a_number_of_seconds_or_a_date() {
+        for (value, seconds) in
+            [("3", Some(3)), ("Sun, 06 Nov 1994 08:49:41 GMT", Some(4)), ("-1", None)]
+        {
+            let mut headers = HeaderMap::new();
+            headers.insert("date", "Sun, 06 Nov 1994 08:49:37 GMT".parse().unwrap());
+            headers.insert("retry-after", value.parse().unwrap());
+            let response = Response { status: 503, headers, body: vec![], end: BodyEnd::Declared };
+            assert_eq!(response.retry_after_seconds(), seconds, "{value}");
+        }
+    }
 
     #[test]
     fn a_redirect_is_followed_with_its_whole_location_and_only_to_a_node() {

@@ -374,7 +374,7 @@ impl Plan {
             };
         }
         let decode = |text: String| self.encoding.decode(&text).into_owned();
-        let outcome =
+        let mut outcome =
             table.outcome_with(self.interface, op, heard, &|name| response.header(name), &decode);
         // Without a declared length, only the server's survival shows that the body is complete.
         if matches!(&outcome, Outcome::Fail(error) | Outcome::Info(error) if is_unreadable(error))
@@ -383,6 +383,7 @@ impl Plan {
         {
             return silence(self.interface, op, "malformed response".to_owned());
         }
+        crate::external::answer::add_retry_after(&mut outcome, response.retry_after_seconds());
         outcome
     }
 }

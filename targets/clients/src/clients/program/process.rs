@@ -8,6 +8,7 @@
 //!
 //! Lines that are written at the same time go out together, and answers come in any order.
 
+use super::super::PROGRAM_HAS_EXITED;
 use super::super::encoding::Encoding;
 use crate::external::exact_json;
 use crate::vec_map::VecMap;
@@ -133,7 +134,7 @@ impl Process {
                 shown(&line, heard.line.as_bytes());
                 Ok(heard)
             }
-            Ok(Err(_)) => Err(self.talk.state().ended.unwrap_or("the client program has exited")),
+            Ok(Err(_)) => Err(self.talk.state().ended.unwrap_or(PROGRAM_HAS_EXITED)),
             Err(_) => {
                 let mut state = self.talk.state();
                 state.waiting.remove(&id);
@@ -177,7 +178,7 @@ impl Talk {
             self.more.notified().await;
             let lines = take(&mut self.state().to_send);
             if input.write_all(&lines).await.is_err() {
-                return "the client program has exited";
+                return PROGRAM_HAS_EXITED;
             }
         }
     }
@@ -187,7 +188,7 @@ impl Talk {
             let mut line = Vec::new();
             let mut bounded = (&mut output).take(LINE_BYTES_MAX);
             match bounded.read_until(b'\n', &mut line).await {
-                Ok(0) | Err(_) => return "the client program has exited",
+                Ok(0) | Err(_) => return PROGRAM_HAS_EXITED,
                 Ok(_) => {}
             }
             let is_oversized = line.len() as u64 == LINE_BYTES_MAX && !line.ends_with(b"\n");
