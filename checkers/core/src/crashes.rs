@@ -34,6 +34,9 @@ pub const KILLED_BY_PROBE: &str = "killed after its liveness probe failed";
 /// A node may take this long after a disk fault to notice a failed write and stop.
 const FAIL_STOP_WITHIN_NS: u64 = 5_000_000_000;
 
+/// A supervised node may notice a broken connection, or end a timeout, this long after a fault.
+const EXITS_WITHIN_NS: u64 = 10_000_000_000;
+
 /// A fault may take effect this long before its note reaches the history.
 #[doc(hidden)]
 pub const NOTE_DELAY_NS: u64 = 1_000_000_000;
@@ -61,6 +64,55 @@ impl DiskFault {
     /// The fault with this id, which destroys data: the node may never start again.
     pub fn lasting(id: u32, node: String) -> Self {
         Self { id, node, is_lasting: true }
+    }
+}
+
+/// The nodes that rely on a supervisor: they may exit while a fault hinders them.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Supervised {
+    pub nodes: Vec<String>,
+}
+
+impl Record for Supervised {
+    const NAME: &str = "supervised";
+}
+
+impl Supervised {
+    /// Until when a run has to go on, to see whether the last such exit is part of a crash loop.
+    pub fn watched_until_ns(history: &History) -> u64 {
+        let last = Self::exits(history).pop_last();
+        last.map_or(0, |index| history.events()[index].time_ns + EXITS_WITHIN_NS / 2)
+    }
+
+    /// The indexes of the deaths that are such exits. A signal is a crash under any supervisor.
+    pub fn exits(history: &History) -> BTreeSet<usize> {
+        let Some((_, Self { nodes })) = Self::all_in(history).next() else {
+            return BTreeSet::new();
+        };
+        let (mut faults, mut exits) = (BTreeMap::new(), Vec::new());
+        for &index in history.notes() {
+            let event = &history.events()[index as usize];
+            match Note::from_event(history, event) {
+                Some(Note::Fault(note)) if note.step == FaultStep::Asked => {
+                    faults.insert(note.id, event.time_ns.saturating_sub(NOTE_DELAY_NS)..u64::MAX);
+                }
+                Some(Note::Fault(note)) if note.step == FaultStep::Skipped => {
+                    faults.remove(&note.id);
+                }
+                Some(Note::Fault(note)) if note.step == FaultStep::Healed => {
+                    faults.entry(note.id).and_modify(|it| it.end = event.time_ns + EXITS_WITHIN_NS);
+                }
+                Some(Note::Died { node, how })
+                    if nodes.contains(&node) && how.starts_with("exit code") =>
+                {
+                    exits.push((index as usize, event.time_ns));
+                }
+                _ => {}
+            }
+        }
+        exits.retain(|(_, time_ns)| faults.values().any(|span| span.contains(time_ns)));
+        exits.into_iter().map(|(index, _)| index).collect()
     }
 }
 
@@ -160,8 +212,11 @@ struct Scan<'a> {
 impl<'a> Scan<'a> {
     fn of(history: &History, disk_faults: &'a [DiskFault]) -> Self {
         let mut scan = Scan { disk_faults, ..Scan::default() };
-        for &index in history.notes() {
-            scan.note(history, index as usize);
+        let excused = Supervised::exits(history);
+        for index in history.notes().iter().map(|index| *index as usize) {
+            if !excused.contains(&index) {
+                scan.note(history, index);
+            }
         }
         LoggedPanic::all_in(history).for_each(|(index, panic)| scan.add_panic(index, panic));
         scan.add_nodes_that_stayed_down(history);
@@ -415,6 +470,38 @@ mod tests {
         assert_eq!(check("db", &run.history, &faults).verdict.word(), "invalid");
         let lasting = [DiskFault::lasting(1, "n2".to_owned())];
         assert_eq!(check("db", &run.history, &lasting).verdict, Verdict::Valid);
+    }
+
+    #[test]
+    fn a_supervised_node_may_exit_only_around_a_fault() {
+        use crate::service::Record;
+        for (died_ms, node, how, expected) in [
+            (15_000, "worker", "exit code 1", "valid"),
+            (25_000, "worker", "exit code 0", "valid"),
+            (31_000, "worker", "exit code 1", "invalid"),
+            (5000, "worker", "exit code 1", "invalid"),
+            (15_000, "worker", "signal 11", "invalid"),
+            (15_000, "db", "exit code 1", "invalid"),
+        ] {
+            let mut run = Builder::default();
+            let supervised = super::Supervised { nodes: vec!["worker".to_owned()] };
+            let event = supervised.to_event(0, &mut run.history.symbols);
+            run.history.push(event);
+            let mut times = [
+                (10_000, Some(FaultStep::Asked)),
+                (20_000, Some(FaultStep::Healed)),
+                (died_ms, None),
+            ];
+            times.sort_by_key(|(ms, _)| *ms);
+            for (ms, step) in times {
+                run.at_ms(ms);
+                match step {
+                    Some(step) => run.fault(1, step),
+                    None => run.note(&Note::Died { node: node.to_owned(), how: how.to_owned() }),
+                }
+            }
+            assert_eq!(check("db", &run.history, &[]).verdict.word(), expected, "{died_ms} {how}");
+        }
     }
 
     #[test]

@@ -266,3 +266,34 @@ fn a_client_program_that_sees_a_wrong_answer_or_dies_does_not_pass() {
         expect(&shop, "--set first-value=1 --check duplicates-within=1s", "wait 0s", result);
     }
 }
+
+#[test]
+fn a_worker_starts_after_its_database_and_may_exit_only_while_that_is_faulted() {
+    let steps = "wait 1s; kill db; wait 1s; heal; drop a reply from api to clients; wait 2s";
+    for (setting, result) in [
+        ("after = 'db'", (0, "exits of supervised nodes")),
+        ("after = 'db'\nsupervised = false", (1, "worker died")),
+        ("after = 'db'\nenvironment.AGAIN = 'false'", (1, "worker died")),
+        ("", (10, "worker did not start")),
+        ("after = 'worker'", (64, "cycle")),
+    ] {
+        let Some(shop) = shop() else { return };
+        shop.edit("tribunal.toml", "\"redis-server", "\"sh late.sh redis-server");
+        shop.write("late.sh", "sleep 1; exec \"$@\"");
+        let work =
+            "[ ! -e started ] || $AGAIN || exit\ntouch started; redis-cli -h db blpop jobs 0";
+        shop.write("work.sh", work);
+        let worker = "start = 'sh work.sh'\nclients = false";
+        add_tables(&shop, &format!("[roles.worker]\n{worker}\n{setting}"));
+        expect(&shop, "--check duplicates-within=1s", steps, result);
+    }
+}
+
+#[test]
+fn a_mock_loses_replies_but_is_never_killed() {
+    let Some(shop) = shop() else { return };
+    shop.edit("tribunal.toml", "clients = false", "mock = true");
+    let flags = "--set vary.mode=claim-then-charge";
+    expect(&shop, flags, "lost-replies; wait 6s", (1, "effect is missing"));
+    expect(&shop, "", "kill db", (64, "a mock is never stopped"));
+}

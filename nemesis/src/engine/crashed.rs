@@ -21,6 +21,9 @@ const STABLE_MS: u64 = 1000;
 /// Lets the last output of a process be read before the next one adds to its log.
 const RESTART_DELAY_MS: u64 = 100;
 
+/// The longest pause before a supervised node is restarted. A life as long resets the pause.
+const BACKOFF_MS_MAX: u64 = 2000;
+
 /// The recent exits of one node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Exits {
@@ -32,6 +35,7 @@ pub(super) struct Exits {
     needs_report: bool,
     state_since_ms: u64,
     restart_ms: u64,
+    backoff_ms: u64,
 }
 
 impl Exits {
@@ -44,6 +48,14 @@ impl Exits {
             (self.in_a_row, self.is_given_up) = (0, false);
         }
         self.state_since_ms = now_ms;
+    }
+
+    /// A supervisor never gives up. It is for the checks to say whether an exit was a crash.
+    fn back_off(&mut self, now_ms: u64) {
+        let was_stable = now_ms > self.restart_ms + BACKOFF_MS_MAX;
+        let doubled_ms = if was_stable { 0 } else { 2 * self.backoff_ms };
+        self.backoff_ms = doubled_ms.clamp(RESTART_DELAY_MS, BACKOFF_MS_MAX);
+        (self.in_a_row, self.restart_ms) = (1, now_ms + self.backoff_ms);
     }
 
     fn count(&mut self, follows_disk_error: bool) {
@@ -62,6 +74,12 @@ impl<E: Environment> Engine<E> {
         self.roster.restarts_crashed && !self.roster.is_existing_service && self.lost.is_none()
     }
 
+    fn is_supervised(&self, node: NodeId) -> bool {
+        self.roster.supervised.contains(&node)
+            && !self.roster.is_existing_service
+            && self.lost.is_none()
+    }
+
     /// Counts an exit, unless the node's disk is failing or has lost its data.
     pub(super) fn count_exit(&mut self, node: NodeId) {
         let explains = |active: &Active| match &active.planned.does {
@@ -70,6 +88,9 @@ impl<E: Environment> Engine<E> {
             _ => false,
         };
         let index = usize::from(node.0);
+        if self.is_supervised(node) {
+            return self.exits[index].back_off(self.now_ms);
+        }
         if !self.restarts_crashed()
             || self.exits_after_damage[index].is_some()
             || self.active.iter().any(explains)
@@ -107,7 +128,8 @@ impl<E: Environment> Engine<E> {
         let is_waiting = exits.in_a_row > 0
             && !exits.is_given_up
             && self.state(node) == (NodeState::Dead { by: None });
-        (is_waiting && self.restarts_crashed()).then_some(exits.restart_ms)
+        (is_waiting && (self.restarts_crashed() || self.is_supervised(node)))
+            .then_some(exits.restart_ms)
     }
 
     pub(super) fn restart_crashed(&mut self) {

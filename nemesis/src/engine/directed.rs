@@ -125,7 +125,7 @@ impl<E: Environment> Engine<E> {
             [] => Vec::from_iter((!self.roster.spares_clients).then_some(Endpoint::Clients)),
             _ => nodes.iter().copied().map(Endpoint::Node).collect(),
         };
-        let everyone = || [endpoints(&self.roster.victims()), endpoints(&[])].concat();
+        let everyone = || [endpoints(&self.roster.callees()), endpoints(&[])].concat();
         let receivers = receivers.map_or_else(everyone, endpoints);
         let pairs = endpoints(senders)
             .into_iter()

@@ -49,6 +49,10 @@ pub struct Roster {
     pub candidates: Vec<NodeId>,
     /// The nodes that only a step that names them may touch.
     pub spared: Vec<NodeId>,
+    /// The spared nodes whose replies can be lost or late. They are never stopped.
+    pub mocks: Vec<NodeId>,
+    /// The nodes that are restarted whenever they exit, after a pause that grows.
+    pub supervised: Vec<NodeId>,
     /// The nodes that have a second version.
     pub upgradable: Vec<NodeId>,
     /// The nodes that the commands of `[membership]` can remove and add.
@@ -106,6 +110,12 @@ impl Roster {
     /// The nodes that faults may choose.
     pub fn victims(&self) -> Vec<NodeId> {
         (0..self.labels.len() as u8).map(NodeId).filter(|it| !self.spared.contains(it)).collect()
+    }
+
+    /// The nodes whose calls faults may choose.
+    pub(crate) fn callees(&self) -> Vec<NodeId> {
+        let all = (0..self.labels.len() as u8).map(NodeId);
+        all.filter(|it| !self.spared.contains(it) || self.mocks.contains(it)).collect()
     }
 }
 

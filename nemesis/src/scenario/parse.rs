@@ -453,6 +453,9 @@ pub(super) fn check(action: &Action, target: &Target, roster: &Roster) -> Result
         Target::Relative(_) => (1, &victims),
     };
     match action {
+        _ if action.stops_node() && possible.iter().any(|it| roster.mocks.contains(it)) => {
+            Err("a mock is never stopped, because it would forget its calls".to_owned())
+        }
         _ if action.uses(Feature::Upgrade)
             && (possible.is_empty()
                 || possible.iter().any(|it| !roster.upgradable.contains(it))) =>

@@ -182,6 +182,12 @@ impl Target {
 }
 
 impl Action {
+    /// Whether the process of its node ends.
+    pub fn stops_node(&self) -> bool {
+        crate::registry::implies(crate::registry::class_of(self.name()), Verb::KILL.name)
+            || self.is(|it| it.is_shutdown() || it.damages_files())
+    }
+
     pub fn named(fault: &'static FaultType) -> Self {
         Self::Named(fault, String::new())
     }
@@ -271,7 +277,7 @@ pub fn implicit_target(fault: &FaultType, roster: &Roster) -> Target {
         Mechanism::Connections(effect)
             if effect != targets::connections::ConnectionEffect::Reset =>
         {
-            Target::Nodes(roster.victims())
+            Target::Nodes(roster.callees())
         }
         Mechanism::Removal => Target::OneOf(roster.members.clone()),
         _ if fault.feature == Some(Feature::Upgrade) => Target::Nodes(roster.upgradable.clone()),

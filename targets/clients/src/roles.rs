@@ -4,7 +4,9 @@ use super::description::{Command, Ready, Start};
 use crate::links::NodeId;
 use crate::node_names::NodeLabel;
 use checkers::sorting::SharedSort;
-use serde::{Deserialize, Serialize};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// One kind of process. What it leaves out is taken from `[system]`.
@@ -35,6 +37,15 @@ pub struct Role {
     pub clients: Option<bool>,
     /// Whether faults may choose its nodes; true by default.
     pub faults: Option<bool>,
+    /// The roles that are ready before its first start.
+    #[serde(deserialize_with = "one_or_several", skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<String>,
+    /// Whether it is restarted when it exits, and may exit during faults; by default a worker is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub supervised: Option<bool>,
+    /// Whether it stands in for somebody else's service: its calls get faults, and it gets none.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub mock: bool,
     /// Its service, if that runs on hosts already.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub runs: Option<String>,
@@ -43,6 +54,17 @@ pub struct Role {
     pub restart: Option<String>,
     /// What the step `upgrade` replaces.
     pub upgrade: Option<Upgrade>,
+}
+
+#[doc(hidden)]
+pub fn one_or_several<'de, D, T>(deserializer: D) -> Result<Vec<T>, D::Error>
+where
+    D: Deserializer<'de>,
+    T: DeserializeOwned,
+{
+    let value = Value::deserialize(deserializer)?;
+    let list = if value.is_array() { value } else { Value::Array(vec![value]) };
+    Vec::deserialize(&list).map_err(serde::de::Error::custom)
 }
 
 /// The second version of a role.
@@ -60,7 +82,15 @@ pub struct Upgrade {
 impl Role {
     #[doc(hidden)]
     pub fn serves_clients(&self) -> bool {
-        self.clients.unwrap_or(self.with.is_none())
+        self.clients.unwrap_or(self.with.is_none() && !self.mock)
+    }
+
+    /// Whether nothing suggests that it serves anyone, or stores anything.
+    fn is_worker(&self) -> bool {
+        let words = self.start.words().unwrap_or_default();
+        let stores = words.iter().chain(self.environment.values()).any(|it| it.contains("{data}"));
+        let listens = self.serves_clients() || self.port.is_some() || self.ready.is_some();
+        !(self.start.is_missing() || self.mock || listens || stores)
     }
 
     /// `[system]` as it applies to a process of this role.
@@ -188,7 +218,40 @@ impl Topology {
 
     /// The nodes that faults never choose.
     pub fn spared(&self) -> Vec<NodeId> {
-        self.matching(|node| node.role.faults == Some(false))
+        self.matching(|node| node.role.faults == Some(false) || node.role.mock)
+    }
+
+    /// The spared nodes whose calls get faults.
+    #[doc(hidden)]
+    pub fn mocks(&self) -> Vec<NodeId> {
+        self.matching(|node| node.role.mock && node.role.faults != Some(false))
+    }
+
+    /// The nodes that are restarted when they exit.
+    #[doc(hidden)]
+    pub fn supervised(&self) -> Vec<NodeId> {
+        let is_awaited =
+            |role: &String| self.nodes.iter().any(|node| node.role.after.contains(role));
+        self.matching(|TopologyNode { role, label, .. }| {
+            role.supervised.unwrap_or_else(|| role.is_worker() && !is_awaited(&label.role))
+        })
+    }
+
+    /// The groups of nodes that start one after the other. Nodes that wait for each other are in
+    /// none.
+    #[doc(hidden)]
+    pub fn start_order(&self) -> Vec<Vec<NodeId>> {
+        let (mut groups, mut waiting) = (Vec::new(), self.matching(|_| true));
+        let node = |id: &NodeId| &self.nodes[usize::from(id.0)];
+        loop {
+            let awaited = Vec::from_iter(waiting.iter().map(|id| &node(id).label.role));
+            let is_free =
+                |id: &mut NodeId| !node(id).role.after.iter().any(|it| awaited.contains(&it));
+            match Vec::from_iter(waiting.extract_if(.., is_free)) {
+                group if group.is_empty() => return groups,
+                group => groups.push(group),
+            }
+        }
     }
 
     /// The nodes that have a second version.

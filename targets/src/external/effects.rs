@@ -1,10 +1,10 @@
 //! `[effects]`: how to list the values that took effect, and what the service guarantees of them.
 
 use super::description::Command;
+use super::roles::one_or_several;
 use super::steps::{Step, Timeout};
 use checkers::service::listing::Guarantee;
-use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
 
 /// The table `[effects]`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -49,10 +49,4 @@ impl Effects {
     pub fn has_pending(&self) -> bool {
         !self.pending.is_empty()
     }
-}
-
-fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Guarantee>, D::Error> {
-    let value = Value::deserialize(deserializer)?;
-    let list = if value.is_array() { value } else { Value::Array(vec![value]) };
-    Vec::deserialize(&list).map_err(serde::de::Error::custom)
 }

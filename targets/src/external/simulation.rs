@@ -118,8 +118,14 @@ impl SystemConfig {
                 [launch(true, false)?, launch(true, true)?],
             ]);
         }
+        let start_order = topology.start_order();
         if let Some(lines) = lines {
-            return Ok(Launches { nodes, transport: Transport::Lines(lines), leader_log: None });
+            return Ok(Launches {
+                nodes,
+                start_order,
+                transport: Transport::Lines(lines),
+                leader_log: None,
+            });
         }
         let settings = ClientSettings::new(self, self.folder.canonicalize()?, spec);
         let mut variables = fixed_variables();
@@ -134,7 +140,7 @@ impl SystemConfig {
         let probe = file.leader.clone().unwrap_or_default();
         let pattern = probe.log.map(|pattern| regex::Regex::new(&pattern)).transpose()?;
         let leader_log = pattern.map(|pattern| (pattern, topology.select(probe.on.as_deref())));
-        Ok(Launches { nodes, transport: Transport::Tcp(clients), leader_log })
+        Ok(Launches { nodes, start_order, transport: Transport::Tcp(clients), leader_log })
     }
 
     /// A node with one process for each of `starts`, which may name a user.

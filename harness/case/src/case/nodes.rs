@@ -74,6 +74,7 @@ pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
                 leading.map_or_else(|| topology.servers(), |it| NodeId::select(&roster.labels, it));
             roster.client_nodes = spec.command.is_empty().then(|| topology.client_nodes());
             (roster.spared, roster.upgradable) = (topology.spared(), topology.upgradable());
+            (roster.mocks, roster.supervised) = (topology.mocks(), topology.supervised());
             if let Some(membership) = file.and_then(|file| file.membership.as_ref()) {
                 roster.members = membership.members(&topology);
                 roster.members_keep_data = membership.keep_data;

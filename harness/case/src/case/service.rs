@@ -3,6 +3,7 @@
 use super::TestCase;
 use crate::backends::{Nodes, Site, missing_feature};
 use crate::config::checks::{CheckSetting, FIRST_START};
+use checkers::crashes::Supervised;
 use checkers::service::test_command;
 use nemesis::registry::FaultType;
 use nemesis::scenario::{Roster, Scenario};
@@ -68,6 +69,15 @@ impl TestCase {
         !self.retry_limits().is_empty()
             || workloads::submissions::are_used_by(self.workload)
             || self.client_nodes() < self.spec.nodes
+    }
+
+    /// What the crash check has to know of the nodes that rely on a supervisor, if there are any.
+    pub fn supervised(&self) -> Option<Supervised> {
+        self.system.configuration?;
+        let Roster { supervised, labels, .. } = self.roster();
+        let nodes =
+            Vec::from_iter(supervised.iter().map(|it| labels[usize::from(it.0)].name.clone()));
+        (!nodes.is_empty()).then_some(Supervised { nodes })
     }
 
     /// Whether power failures spare what the nodes wrote before the workload began.

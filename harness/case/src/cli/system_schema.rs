@@ -95,7 +95,7 @@ impl Types {
     }
 
     fn role(&self) -> Value {
-        let Self { text, switch, number, command, ready, .. } = self;
+        let Self { text, texts, switch, number, command, ready, .. } = self;
         let upgrade = table(&[
             ("start", command, "The start command after an upgrade"),
             ("image", text, "The image after an upgrade"),
@@ -112,6 +112,9 @@ impl Types {
             ("ready", ready, "The readiness check: a port, or a request such as GET :8008/health"),
             ("clients", switch, "Whether this role serves client requests"),
             ("faults", switch, "Whether faults may target this role's nodes"),
+            ("after", &json!({ "anyOf": [text, texts] }), "The roles that start before this one"),
+            ("supervised", switch, "Whether this role is restarted, and may exit during faults"),
+            ("mock", switch, "Whether only the calls to this role get faults"),
             ("runs", text, "This role's existing service on SSH hosts"),
             ("restart", text, "The command that restarts that service"),
             ("upgrade", &upgrade, "What the upgrade step replaces"),

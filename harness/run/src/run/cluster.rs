@@ -93,11 +93,15 @@ pub fn start_with(
             steps.prepare(*node, &data, interrupted)?;
         }
     }
-    for started in environment.start_together(&all) {
-        started.map_err(|error| Failure::SetUp(error.to_string()))?;
-    }
     let elects = case.target.elects && deployment.announces_leader();
-    let news = await_cluster(&mut environment, elects, case, run, interrupted)?;
+    let order = case.description().map(|it| it.description.topology(nodes).start_order());
+    let mut news = Vec::new();
+    for group in order.filter(|groups| groups.len() > 1).unwrap_or(vec![all]) {
+        for started in environment.start_together(&group) {
+            started.map_err(|error| Failure::SetUp(error.to_string()))?;
+        }
+        news.extend(await_cluster(&mut environment, (&group, elects), case, run, interrupted)?);
+    }
     steps.iter().try_for_each(|steps| steps.set_up(case, run, interrupted))?;
     super::runner::disks::sync_setup(case, &mut environment)?;
     let addresses = environment.addresses().into();
@@ -192,17 +196,18 @@ fn node_file(case: &TestCase) -> NodeFile {
     })
 }
 
-/// Waits until every node serves and, where they elect somebody, one of them leads, so that a run
+/// Waits until these nodes serve and, where they elect somebody, one of them leads, so that a run
 /// begins with a cluster that works.
 fn await_cluster(
     environment: &mut RealCluster,
-    elects: bool,
+    (nodes, elects): (&[NodeId], bool),
     case: &TestCase,
     run: &RunDir,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Vec<NodeNews>, Failure> {
     let deadline = Instant::now() + SERVING_WITHIN;
-    let mut serving = vec![false; usize::from(environment.nodes())];
+    let mut serving =
+        Vec::from_iter((0..environment.nodes()).map(|it| !nodes.contains(&NodeId(it))));
     let mut heard = Vec::new();
     let mut leading = !elects;
     while !(leading && serving.iter().all(|serves| *serves) || interrupted()) {

@@ -147,7 +147,11 @@ impl<'a> Validation<'a> {
             )
             .into());
         }
-        match self.file.topology(1).client_nodes() {
+        let topology = self.file.topology(1);
+        if topology.start_order().concat().len() < names.len() {
+            return Err("the roles wait for each other: `after` has a cycle".into());
+        }
+        match topology.client_nodes() {
             0 => Err("every role has clients = false, so there is nothing to test".into()),
             _ => Ok(()),
         }
@@ -158,12 +162,16 @@ impl<'a> Validation<'a> {
         if role.count == Some(0) {
             return Err("count must be at least 1".into());
         }
-        if let Some(host) = &role.with {
-            let hosts = roles.iter().filter(|(_, role)| role.with.is_none());
-            let known: Vec<String> = hosts.map(|(name, _)| name.clone()).collect();
-            if !known.contains(host) {
-                return Err(ConfigError::UnknownName { kind: "role", name: host.clone(), known });
-            }
+        let hosts = roles.iter().filter(|(_, role)| role.with.is_none());
+        let known: Vec<String> = hosts.map(|(name, _)| name.clone()).collect();
+        if let Some(name) = role.with.iter().chain(&role.after).find(|it| !known.contains(it)) {
+            return Err(ConfigError::UnknownName { kind: "role", name: name.clone(), known });
+        }
+        let has_lifecycle = !role.after.is_empty() || role.supervised.is_some() || role.mock;
+        if has_lifecycle && (role.with.is_some() || self.file.runs_already()) {
+            return Err("after, supervised and mock do not apply to `with` or `runs`".into());
+        }
+        if role.with.is_some() {
             let Role { count, image, clients, faults, port, .. } = role;
             if count.is_some() || image.is_some() || clients.or(*faults).is_some() || port.is_some()
             {
@@ -181,11 +189,13 @@ impl<'a> Validation<'a> {
                 ready: allowed.ready,
                 clients: allowed.clients,
                 faults: allowed.faults,
+                supervised: allowed.supervised,
+                mock: allowed.mock,
                 ..
             } = role.clone();
             if *role != allowed {
                 return Err("the Compose file defines how a service starts: only count, port, \
-                            ready, clients and faults apply"
+                            ready, clients, faults, supervised and mock apply"
                     .into());
             }
             let services = self.labels.iter().map(|label| label.name.clone()).collect();

@@ -102,15 +102,20 @@ impl ServerWorld {
             self.launch(nodes, clients.clone());
         }
         let not_ready = if self.exchanges_lines() { NO_ANSWER } else { NOT_READY };
-        for node in (0..nodes as u8).map(NodeId) {
-            self.start(node).expect("no node runs yet");
-        }
+        let (mut groups, mut started) = (self.launches.start_order.clone().into_iter(), Vec::new());
         let mut has_ordered = false;
         while !(self.clients.is_set_up || self.has_failed() || stop()) {
+            if started.iter().all(|at: &usize| self.hosts[*at].is_ready) {
+                for node in groups.next().unwrap_or_default() {
+                    self.start(node).expect("it does not run yet");
+                    started.push(node.0.into());
+                }
+            }
             self.advance(self.now_ns + LOOK_EVERY_NS);
             let dead =
                 self.hosts.iter().enumerate().find_map(|(at, it)| Some((at, it.end.clone()?)));
-            let silent = self.hosts[..nodes].iter().position(|host| !host.is_ready);
+            let silent =
+                started.iter().copied().chain(0..nodes).find(|at| !self.hosts[*at].is_ready);
             let late = silent.filter(|_| self.now_ns > READY_WITHIN_NS);
             if let Some((at, how)) = dead.or(late.map(|at| (at, not_ready.to_owned()))) {
                 let (name, tail) = (self.name_of(at), self.output.log_tail(at));

@@ -67,6 +67,8 @@ pub enum Transport {
 pub struct Launches {
     /// For each node, its first and its upgraded version, each before and after a rejoin.
     pub nodes: Vec<[[Launch; 2]; 2]>,
+    /// Each group is ready before the next one starts.
+    pub start_order: Vec<Vec<NodeId>>,
     pub transport: Transport,
     /// The line with which these nodes say that they lead.
     pub leader_log: Option<(regex::Regex, Vec<NodeId>)>,

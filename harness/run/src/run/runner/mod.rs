@@ -41,6 +41,7 @@ pub mod simulated;
 use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::terminal::progress::Progress;
+use checkers::crashes::Supervised;
 use checkers::history::History;
 use checkers::history::notes::{Note, Phase};
 use checkers::linearizable::Violation;
@@ -134,6 +135,7 @@ impl<C: Client> RealRun<'_, C> {
             scheduler.begin_main();
         }
         driver.call_roll(RollCaller::baseline(case, clock.now_ns()), &mut scheduler).await;
+        case.supervised().iter().for_each(|it| driver.recorder.record(clock.now_ns(), it));
         driver.note(&Note::Phase(Phase::Main));
         progress.phase("main", clock.now_ns());
         nemesis.start();
@@ -211,6 +213,12 @@ impl<C: Client> RealRun<'_, C> {
             driver.note(&Note::Phase(Phase::Settle));
             progress.phase("settle", clock.now_ns());
             driver.wait_for(rest(args.settle, interrupts)).await;
+            while let Some(ns) =
+                Supervised::watched_until_ns(driver.history()).checked_sub(clock.now_ns())
+                && !interrupts.interrupted()
+            {
+                driver.wait_for(rest(Duration::from_nanos(ns), interrupts)).await;
+            }
             if rounds.waits_while_settling() {
                 let observe =
                     |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());

@@ -34,6 +34,7 @@ use crate::terminal::screen::harmless_lines;
 use crate::verdict::node_logs;
 use crate::verdict::watch::Watch;
 use checkers::audit::RollCall;
+use checkers::crashes::Supervised;
 use checkers::history::Op;
 use checkers::history::notes::{FaultStep, Note, Phase};
 use checkers::history::trace::Trace;
@@ -346,6 +347,7 @@ impl Stage<'_> {
         }
         self.main_ns = self.now_ns();
         baseline.iter().for_each(|it| self.recorder.record(self.main_ns, it));
+        case.supervised().iter().for_each(|it| self.recorder.record(self.main_ns, it));
     }
 
     /// The rest of the run; says whether it got to its end.
@@ -385,6 +387,12 @@ impl Stage<'_> {
         }
         self.phase(Phase::Settle, "settle");
         self.wait_until(self.now_ns() + args.settle.as_nanos() as u64);
+        while let until_ns = Supervised::watched_until_ns(self.recorder.history())
+            && self.now_ns() < until_ns
+            && !self.is_stopped()
+        {
+            self.wait_until(until_ns);
+        }
         let mut rounds = EveryNode::new(case, self.recorder.history());
         if rounds.waits_while_settling() {
             self.read_every_node(&mut rounds, false);

@@ -22,17 +22,12 @@ pub(super) struct Actions {
     names: Vec<String>,
 }
 
-pub(super) fn stops_node(action: &Action) -> bool {
-    registry::implies(registry::class_of(action.name()), Verb::KILL.name)
-        || action.is(|it| it.is_shutdown() || it.damages_files())
-}
-
 fn intercepts(fault: &FaultType) -> bool {
     matches!(fault.feature, Some(Feature::Connections | Feature::Threads))
 }
 
 fn is_degradation(action: &Action) -> bool {
-    !stops_node(action) && !action.is(|it| it.is_script || registry::verb(it.class).is_some())
+    !action.stops_node() && !action.is(|it| it.is_script || registry::verb(it.class).is_some())
 }
 
 impl Actions {
@@ -52,7 +47,7 @@ impl Actions {
             })
         });
         stream.shuffle(&mut outages);
-        let crash = outages.iter().find(|it| stops_node(it)).cloned();
+        let crash = outages.iter().find(|it| it.stops_node()).cloned();
         outages.truncate(stream.between(1, 3) as usize);
         let mut names = Vec::from_iter(profile.faults.iter().filter(|it| is_wanted(it)).cloned());
         stream.shuffle(&mut names);
@@ -123,7 +118,7 @@ impl Actions {
         let named = self.named.iter().flatten();
         let choices = match effect {
             Effect::Outage => Vec::from_iter(&self.outages),
-            Effect::Crash => named.filter(|it| stops_node(it)).chain(&self.crash).collect(),
+            Effect::Crash => named.filter(|it| it.stops_node()).chain(&self.crash).collect(),
             Effect::Named => named.collect(),
             Effect::Interception => named.filter(|it| it.is(intercepts)).collect(),
             Effect::Degradation => named.filter(|it| is_degradation(it)).collect(),

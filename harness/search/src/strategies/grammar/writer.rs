@@ -1,6 +1,6 @@
 //! Fills the holes of a row, and writes the result as the steps of a scenario. Pure.
 
-use super::actions::{Actions, stops_node, torn_crash};
+use super::actions::{Actions, torn_crash};
 use super::dimensions::{Aftermath, Effect, Ending, Picker, Span, Trigger, Victim};
 use super::rows::{Slot, at_once};
 use crate::case::TestCase;
@@ -189,7 +189,7 @@ impl<'a> Writer<'a> {
             )?;
             // A crash has its effect at once, whereas other faults need time.
             if slot.length.is_empty()
-                && stops_node(&action)
+                && action.stops_node()
                 && (self.profile.victims == 1 || self.picker.one_in(3))
             {
                 choice.length = Span::Brief;
@@ -232,6 +232,7 @@ impl<'a> Writer<'a> {
         let has_own_target = |it: &FaultType| {
             !it.fits_one_node()
                 || it.feature == Some(Feature::Upgrade)
+                || it.feature == Some(Feature::Connections) && !roster.mocks.is_empty()
                 || it.feature == Some(Feature::Membership) && roster.members != victims
         };
         match action {
