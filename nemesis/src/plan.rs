@@ -219,6 +219,21 @@ pub fn plan_among(
     Ok(numbered.map(|((_, _, fault), id)| PlannedFault { id, ..fault }).collect())
 }
 
+/// Drops windows until each is followed by a rest of three times its length, in which the system
+/// can start, reconnect and serve.
+#[doc(hidden)]
+pub fn keep_outages_apart(plan: &mut Vec<PlannedFault>) {
+    let mut free_ms = 0;
+    plan.retain(|planned| {
+        let is_free = planned.start_ms >= free_ms;
+        if is_free {
+            free_ms = planned.stop_ms + 3 * (planned.stop_ms - planned.start_ms);
+        }
+        is_free
+    });
+    plan.iter_mut().zip(1..).for_each(|(planned, id)| planned.id = id);
+}
+
 /// When the first window may begin, and when the last one must end.
 fn bounds_ms(main_phase_ms: u64) -> (u64, u64) {
     (WARM_UP_MS.min(main_phase_ms / 4), main_phase_ms - TAIL_MS.min(main_phase_ms / 8))

@@ -155,8 +155,7 @@ fn test_tables(args: &InitArgs, port: &str, node: &str, listing: &str) -> String
     };
     format!(
         "{}\n# Prints the value of each effect on a line of its own.\n[effects]\non     = {}\n\
-         run    = {}\nexpect = \"exactly-once\"  # or at-least-once, at-most-once, in-order\n\n\
-         [test]\nfaults = [\"mixed\", \"lost-replies\"]\n",
+         run    = {}\nexpect = \"exactly-once\"  # or at-least-once, at-most-once, in-order\n",
         client.replace(DEFAULT_PORT, port),
         quoted(node),
         quoted(listing)

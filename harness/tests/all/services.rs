@@ -297,3 +297,16 @@ fn a_mock_loses_replies_but_is_never_killed() {
     expect(&shop, flags, "lost-replies; wait 6s", (1, "effect is missing"));
     expect(&shop, "", "kill db", (64, "a mock is never stopped"));
 }
+
+#[test]
+fn a_default_run_loses_replies_and_leaves_the_service_up_most_of_the_time() {
+    let Some(shop) = shop() else { return };
+    let (code, text) = tribunal(shop.0.path(), &words("run --dry-run --time 100s"));
+    assert!(code == 0 && text.contains("lost-replies") && text.contains("late-replies"), "{text}");
+    let length = |word: &str| {
+        let (start, stop) = word.split_once("..")?;
+        Some(stop.parse::<f64>().ok()? - start.parse::<f64>().ok()?)
+    };
+    let down_s: f64 = text.lines().filter_map(|it| length(it.split_whitespace().nth(1)?)).sum();
+    assert!((5.0..30.0).contains(&down_s), "{down_s}: {text}");
+}

@@ -1,7 +1,9 @@
 //! Validates the settings of a case, and resolves its names. Nothing starts before that.
 
 use super::{CaseDraft, TestCase, nodes, scenarios};
+use crate::backends::{Selection, why_never};
 use crate::config::checks::{Checks, ChecksError};
+use crate::config::system_file::SystemUnderTest;
 use crate::config::{CaseSpec, claim};
 use crate::exit::Failure;
 use crate::terminal::suggest;
@@ -80,8 +82,8 @@ impl TestCase {
         let refuse = |error: &dyn std::fmt::Display, on: &str| {
             Failure::Usage(format!("--faults {}{on}: {error}", spec.faults.join(",")))
         };
-        let values =
-            registry::expand_default(&spec.faults, &[DEFAULT_FAULTS.to_owned()], &roster.commands);
+        let defaults = default_faults(system, &environment);
+        let values = registry::expand_default(&spec.faults, &defaults, &roster.commands);
         let selection = roster.select_faults(&values).map_err(|error| refuse(&error, ""))?;
         let faults = selection
             .planned(roster.victims().len() as u8, &offered(supported, target))
@@ -207,6 +209,16 @@ impl TestCase {
                 (spare.fault, spare.does) = (drawn.fault, drawn.does);
             }
         }
+        // A service is seldom replicated, so each outage stops all of it. Stored runs without an
+        // audit replay with their own plans.
+        if self.system.configuration.is_some_and(|it| it.description.is_service())
+            && self.spec.fault_interval.is_none()
+            && self.missing_claims(|_| false).is_empty()
+            && self.checks().enforces(checkers::audit::CHECKER)
+            && is_named(DEFAULT_FAULTS)
+        {
+            nemesis::plan::keep_outages_apart(&mut plan);
+        }
         Ok(plan)
     }
 
@@ -261,6 +273,17 @@ impl TestCase {
         let quick = 6 * election_ms <= bound_ms && 4 * round_ms <= election_ms;
         (self.is_simulated() && quick).then_some(bound_ms)
     }
+}
+
+/// A service also gets lost and late replies, where the environment supports them.
+fn default_faults(system: SystemUnderTest, environment: &Selection) -> Vec<String> {
+    let is_service = system.configuration.is_some_and(|it| it.description.is_service());
+    let is_supported = |name: &&str| {
+        let fault = registry::find(name);
+        is_service && fault.is_some_and(|it| why_never(environment.backend, it, true).is_none())
+    };
+    let of_replies = ["lost-replies", "late-replies"].into_iter().filter(is_supported);
+    [DEFAULT_FAULTS].into_iter().chain(of_replies).map(String::from).collect()
 }
 
 /// Whether a name after `--faults` is this fault or a group with it.

@@ -103,6 +103,12 @@ impl SystemFile {
         !self.roles.is_empty() || !self.system.services.is_empty()
     }
 
+    /// Whether it lists effects or has a mock, and so gets the default faults of a service.
+    #[doc(hidden)]
+    pub fn is_service(&self) -> bool {
+        self.effects.is_some() || self.roles.values().any(|role| role.mock)
+    }
+
     /// Whether a run can know the leader.
     pub fn finds_leader(&self) -> bool {
         let client_finds = self.driver().is_ok_and(|it| it.finds_leader(&self.client));
@@ -331,6 +337,9 @@ impl SystemFile {
         if self.promise() == Some("eventual") {
             // Many tell each other only every few seconds. Maelstrom waits as long.
             flags.push(("settle", "10s"));
+        }
+        if self.is_service() {
+            flags.push(("faults", "default"));
         }
         if self.effects.is_some() {
             // Half of what a small service handles, which leaves room for retries and backlogs.
