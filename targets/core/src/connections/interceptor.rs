@@ -4,6 +4,7 @@
 //! A reply is the first data of a server after data of its caller. The kind of an exchange is the
 //! size of its request and of the request before, which TLS does not hide.
 
+use super::requests::{self, contains, is_handshake, is_http2_control};
 use super::{ConnectionEffect, ConnectionFault, Hit, Hits, Replies};
 use crate::links::Endpoint;
 use crate::seed::{Seed, Stream};
@@ -21,12 +22,6 @@ const EPHEMERAL_PORT_MIN: u16 = 32_768;
 const PAUSE_NS: u64 = 120_000_000;
 /// Without a new kind of exchange for so long, all kinds get another turn.
 const ROUND_NS: u64 = 400_000_000;
-/// A request may hold secrets, so only these words of it are recorded.
-const KEYWORDS: [&str; 13] = [
-    "COMMIT", "ROLLBACK", "BEGIN", "INSERT", "UPDATE", "DELETE", "SELECT", "POST", "PUT", "PATCH",
-    "GET", "MULTI", "EVAL",
-];
-const KEYWORD_WITHIN_BYTES: usize = 24;
 
 /// What matters of a packet.
 #[derive(Clone, Copy, Debug)]
@@ -135,8 +130,9 @@ impl Interceptor {
             Decision::Pass if has_data => {}
             _ => return Decision::Pass,
         }
-        let request = connection.request.take_if(|_| is_from_server);
-        if !is_from_server {
+        let is_control = is_http2_control(segment.payload);
+        let request = connection.request.take_if(|_| is_from_server && !is_control);
+        if !is_from_server && !is_control {
             let request = connection.request.get_or_insert_default();
             request.extend(segment.payload.iter().take(REQUEST_BYTES_MAX - request.len()));
         }
@@ -191,8 +187,7 @@ impl ActiveFault {
         } else {
             let (request, _) = exchange
                 .filter(|(request, kind)| is_forward && self.selects(request, *kind, now_ns))?;
-            let start = &request[..request.len().min(KEYWORD_WITHIN_BYTES)];
-            let word = KEYWORDS.into_iter().find(|word| contains(start, word));
+            let word = requests::name(request);
             let fate = if effect == ConnectionEffect::HoldReply { "held" } else { "lost" };
             format!("the reply of {from} to {} from {to} is {fate}", word.unwrap_or("a request"))
         };
@@ -206,7 +201,9 @@ impl ActiveFault {
     }
 
     fn selects(&mut self, request: &[u8], kind: Kind, now_ns: u64) -> bool {
-        if !contains(request, &self.fault.matching) {
+        // After a lost handshake, the request that matters is never sent.
+        let is_skipped = self.fault.matching.is_empty() && is_handshake(request);
+        if is_skipped || !contains(request, &self.fault.matching) {
             return false;
         }
         self.matches = self.matches.saturating_add(1);
@@ -229,8 +226,4 @@ impl ActiveFault {
 /// The size of a large request says more about its values than about its kind.
 fn size_class(bytes: usize) -> usize {
     if bytes < 128 { bytes } else { bytes.next_power_of_two() }
-}
-
-fn contains(bytes: &[u8], text: &str) -> bool {
-    text.is_empty() || bytes.windows(text.len()).any(|it| it.eq_ignore_ascii_case(text.as_bytes()))
 }

@@ -2,6 +2,7 @@
 //! these reset its connection, or stall it while the others go on.
 
 mod interceptor;
+mod requests;
 #[cfg(test)]
 mod tests;
 

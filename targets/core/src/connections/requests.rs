@@ -1,0 +1,135 @@
+//! Tells requests and replies from what only opens or maintains a connection, and names them.
+//! Pure. A fault begins in the middle of connections, so each segment is judged by itself.
+
+const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+const REDIS_HANDSHAKE: [&str; 5] = ["AUTH", "CLIENT", "HELLO", "PING", "SELECT"];
+/// A request may hold secrets, so only these words of it are recorded.
+const KEYWORDS: [&str; 11] = [
+    "COMMIT", "ROLLBACK", "BEGIN", "INSERT", "UPDATE", "DELETE", "SELECT", "POST", "PUT", "PATCH",
+    "GET",
+];
+const KEYWORD_WITHIN_BYTES: usize = 24;
+
+/// Whether a caller only logs in or negotiates with this data.
+pub(super) fn is_handshake(data: &[u8]) -> bool {
+    let has_length = |length: [u8; 4], bytes| u32::from_be_bytes(length) as usize == bytes;
+    match *data {
+        // TLS, and the header of AMQP.
+        [0x16, 0x03, 0..=4, ..] | [b'A', b'M', b'Q', b'P', 0, _, _, _] => true,
+        // PostgreSQL: the startup message, a request for encryption, and a password.
+        [a, b, c, d, 0, 3, ..] | [a, b, c, d, 0x04, 0xd2, ..]
+            if has_length([a, b, c, d], data.len()) =>
+        {
+            true
+        }
+        [b'p', a, b, c, d, ..] if has_length([a, b, c, d], data.len() - 1) => true,
+        // MySQL: a command has the sequence number 0.
+        [a, b, 0, 1..=5, ..] if has_length([0, 0, b, a], data.len() - 4) => true,
+        _ => {
+            let is_of_handshake =
+                |name: &str| REDIS_HANDSHAKE.iter().any(|it| it.eq_ignore_ascii_case(name));
+            let mut commands = redis_commands(data).peekable();
+            commands.peek().is_some() && commands.all(is_of_handshake)
+        }
+    }
+}
+
+/// Whether the data consists of HTTP/2 frames that belong to no request (RFC 9113, section 6).
+pub(super) fn is_http2_control(data: &[u8]) -> bool {
+    let mut rest = data.strip_prefix(HTTP2_PREFACE).unwrap_or(data);
+    while let [0, high, low, kind, _, s0, s1, s2, s3, payload @ ..] = rest {
+        let (length, stream) = (u16::from_be_bytes([*high, *low]), [*s0, *s1, *s2, *s3]);
+        let is_control = match (kind, stream == [0; 4]) {
+            (2, false) => length == 5,
+            (4, true) => length % 6 == 0,
+            (6, true) => length == 8,
+            (8, _) => length == 4,
+            _ => false,
+        };
+        match payload.get(length.into()..).filter(|_| is_control) {
+            Some(after) => rest = after,
+            None => return false,
+        }
+    }
+    rest.is_empty()
+}
+
+/// The command or the method of a request.
+pub(super) fn name(request: &[u8]) -> Option<&str> {
+    let start = &request[..request.len().min(KEYWORD_WITHIN_BYTES)];
+    redis_commands(request).next().or_else(|| KEYWORDS.into_iter().find(|it| contains(start, it)))
+}
+
+pub(super) fn contains(bytes: &[u8], text: &str) -> bool {
+    text.is_empty() || bytes.windows(text.len()).any(|it| it.eq_ignore_ascii_case(text.as_bytes()))
+}
+
+/// The names of the commands in a pipeline of RESP arrays.
+fn redis_commands(mut data: &[u8]) -> impl Iterator<Item = &str> {
+    std::iter::from_fn(move || {
+        let mut name = None;
+        for _ in 0..take_length(&mut data, b'*')? {
+            let length = take_length(&mut data, b'$');
+            // An argument may continue in the next segment.
+            let Some((word, rest)) = length.and_then(|it| data.split_at_checked(it)) else {
+                data = &[];
+                break;
+            };
+            (name, data) = (name.or(Some(word)), rest.get(2..).unwrap_or_default());
+        }
+        let is_name =
+            |it: &&[u8]| it.len() <= KEYWORD_WITHIN_BYTES && it.iter().all(u8::is_ascii_graphic);
+        str::from_utf8(name.filter(is_name)?).ok()
+    })
+}
+
+/// Takes a line such as `$12`.
+fn take_length(data: &mut &[u8], marker: u8) -> Option<usize> {
+    let rest = data.strip_prefix(&[marker])?;
+    let (digits, rest) = rest.split_at(rest.iter().take_while(|it| it.is_ascii_digit()).count());
+    *data = rest.strip_prefix(b"\r\n")?;
+    str::from_utf8(digits).ok()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{is_handshake, is_http2_control, name};
+    use crate::seed::Seed;
+
+    const SAMPLES: [(&[u8], bool); 13] = [
+        (b"*2\r\n$5\r\nHELLO\r\n$1\r\n3\r\n*1\r\n$4\r\nping\r\n", true),
+        (b"*1\r\n$5\r\nHELLO\r\n*2\r\n$5\r\nRPUSH\r\n$900\r\ncut", false),
+        (b"\0\0\0\x08\x04\xd2\x16\x2f", true),
+        (b"\0\0\0\x0e\0\x03\0\0user\0\0", true),
+        (b"Q\0\0\0\x0bCOMMIT\0", false),
+        (b"\x03\0\0\x01abc", true),
+        (b"\x07\0\0\0\x03COMMIT", false),
+        (b"\x16\x03\x01\0\x01a", true),
+        (b"\x17\x03\x03\0\x01a", false),
+        (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0", true),
+        (b"\0\0\x08\x06\x01\0\0\0\0pingpong\0\0\x04\x08\0\0\0\0\x01size", true),
+        (b"\0\0\x08\x06\0\0\0\0\0pingpong\0\0\x01\x01\x04\0\0\0\x01h", false),
+        (b"POST /orders HTTP/1.1\r\n", false),
+    ];
+
+    #[test]
+    fn only_handshakes_and_control_frames_are_skipped() {
+        for (data, is_skipped) in SAMPLES {
+            let shown = data.escape_ascii();
+            assert_eq!(is_handshake(data) || is_http2_control(data), is_skipped, "{shown}");
+        }
+        assert_eq!(name(b"*2\r\n$5\r\nRPUSH\r\n$6\r\nsecret\r\n"), Some("RPUSH"));
+    }
+
+    #[test]
+    fn damaged_data_is_never_both_and_has_a_short_printable_name() {
+        let mut stream = Seed(1).stream("damage");
+        for (sample, _) in SAMPLES.iter().cycle().take(50_000) {
+            let mut data = sample[..=stream.below(sample.len() as u64) as usize].to_vec();
+            let at = stream.below(data.len() as u64) as usize;
+            data[at] = stream.draw() as u8;
+            assert!(!(is_handshake(&data) && is_http2_control(&data)));
+            assert!(name(&data).is_none_or(|it| it.len() <= 24 && !it.contains(char::is_control)));
+        }
+    }
+}
