@@ -1,6 +1,6 @@
 //! `tribunal init`: writes the description of somebody's own system, from flags or from answers.
 
-use super::init_service;
+use super::{init_compose, init_service};
 use crate::cli::invocation::InitFlags;
 use crate::cli::{Asked, InitArgs};
 use crate::exit::{Ending, Failure};
@@ -27,7 +27,7 @@ pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure
         )
     };
     let text = match &flags.compose {
-        Some(compose) => init_service::of_compose(args, compose)?,
+        Some(compose) => init_compose::system_file(args, flags, compose)?,
         None if is_service()? => init_service::of_processes(args),
         None => database_file(args)?,
     };

@@ -12,6 +12,7 @@ mod export;
 mod heal;
 mod hunt;
 mod init;
+mod init_compose;
 mod init_service;
 mod inventory;
 mod list;

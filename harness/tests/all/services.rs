@@ -4,7 +4,7 @@
 
 use crate::real_servers::{Descriptions, require_redis};
 use crate::support::browser::Browser;
-use crate::support::machine::{require_fuse, require_python};
+use crate::support::machine::{require_compose, require_fuse, require_python};
 use crate::support::{tribunal, words};
 use std::fs;
 
@@ -181,6 +181,9 @@ fn an_outbox_publishes_at_least_once_and_a_dual_write_does_not() {
 
 #[test]
 fn init_writes_a_service_that_can_be_loaded() {
+    if !require_compose() {
+        return;
+    }
     let compose = "\u{feff}services:\r\n  web: { build: ., ports: ['80:8000'] }\r\n  db: { image: 'postgres:15' }\r\n";
     for (init, part) in [("init --service", "retry"), ("init --compose compose.yml", "[roles.web]")]
     {
@@ -309,4 +312,43 @@ fn a_default_run_loses_replies_and_leaves_the_service_up_most_of_the_time() {
     };
     let down_s: f64 = text.lines().filter_map(|it| length(it.split_whitespace().nth(1)?)).sum();
     assert!((5.0..30.0).contains(&down_s), "{down_s}: {text}");
+}
+
+#[test]
+fn init_guesses_the_tested_services_of_a_compose_project_and_flags_override_it() {
+    if !require_compose() {
+        return;
+    }
+    let shop = "x-port: &port { ports: ['${SHOP_PORT:-3000}'] }
+services:
+  admin: { image: dpage/pgadmin4, ports: ['80'], networks: [back] }
+  edge: { image: nginx, ports: ['80'], networks: [front] }
+  shop.api: { <<: [*port], build: ., depends_on: [db], networks: [front, back] }
+  db: { image: 'postgres:16', environment: [POSTGRES_USER=shop], networks: [back] }
+  jobs: { build: ., restart: always, networks: [back] }
+networks: { front: {}, back: {} }";
+    let member = |n| format!("  kv{n}: {{ image: bitnami/etcd }}\n");
+    let cluster = "services:\n".to_owned() + &String::from_iter((1..=3).map(member));
+    let other = |n| format!("  other{n}: {{ image: other }}\n");
+    let large = "services:\n  api: { build: ., ports: ['81'] }\n".to_owned()
+        + &String::from_iter((1..=12).map(other));
+    for (compose, flags, present, absent) in [
+        (shop, "", &[":3000\"", "-U shop -d shop", "supervised = true"][..], "admin"),
+        (shop, "--entry edge --roles shop.api", &["{ip}:80\"", "[roles.\"shop.api\"]"], "jobs"),
+        (&cluster, "", &["etcd = ", "[roles.kv3]"], "clients"),
+        (&large, "", &["{ip}:81\""], "other9"),
+    ] {
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("compose.yml"), compose).unwrap();
+        let init = format!("init --compose compose.yml {flags}");
+        let (code, text) = tribunal(directory.path(), &words(init.trim()));
+        assert!(code == 0 && text.contains("--entry SERVICE"), "{text}");
+        let written = fs::read_to_string(directory.path().join("tribunal.toml")).unwrap();
+        assert!(
+            present.iter().all(|it| written.contains(it)) && !written.contains(absent),
+            "{written}"
+        );
+        let (code, text) = tribunal(directory.path(), &words("run --dry-run"));
+        assert_eq!(code, 0, "{text}");
+    }
 }

@@ -37,6 +37,22 @@ pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
     }
 }
 
+/// Reads a file that a person has written, without its byte order mark.
+///
+/// # Errors
+/// It cannot be read as UTF-8 text, or is larger than 1 MiB.
+#[doc(hidden)]
+pub fn read_settings_file(path: &std::path::Path) -> std::io::Result<String> {
+    use std::io::{Error, Read};
+    const BYTES_MAX: u64 = 1 << 20;
+    let mut bytes = Vec::new();
+    if std::fs::File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {
+        return Err(Error::other("it is larger than 1 MiB"));
+    }
+    let text = String::from_utf8(bytes).map_err(|_| Error::other("it is not valid UTF-8 text"))?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
+}
+
 /// The known name that `name` is most likely a mistyping of.
 pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let distances = known.into_iter().map(|it| (strsim::damerau_levenshtein(name, it), it));

@@ -238,6 +238,18 @@ pub struct InitFlags {
     /// The same, with a role for each service of this Compose file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["start", "nodes"])]
     pub compose: Option<PathBuf>,
+
+    /// The Compose service that gets the requests [default: guessed]
+    #[arg(long, value_name = "SERVICE", requires = "compose")]
+    pub entry: Option<String>,
+
+    /// The Compose service on which effects are listed [default: guessed]
+    #[arg(long, value_name = "SERVICE", requires = "compose")]
+    pub database: Option<String>,
+
+    /// The Compose services that get faults, separated by commas [default: guessed]
+    #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose")]
+    pub roles: Vec<String>,
 }
 
 #[derive(Debug, Default, Args)]

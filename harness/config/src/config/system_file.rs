@@ -126,13 +126,12 @@ pub fn is_path(argument: &str) -> bool {
 pub fn load(path: &Path) -> Result<SystemConfig, Failure> {
     let file = file_of(path);
     let shown = file.display();
-    let text = std::fs::read_to_string(&file).map_err(|error| {
+    let text = &targets::user_input::read_settings_file(&file).map_err(|error| {
         Failure::Usage(format!(
             "{shown} cannot be read: {error}\nto create one: tribunal init\nfor a bundled system: \
              tribunal list targets\nfor an Antithesis test directory: tribunal run --antithesis DIR"
         ))
     })?;
-    let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
     let description: SystemFile = toml::from_str(text).map_err(|error| {
         Failure::Usage(format!(
             "{shown}: {}\nsee docs/system-file.md",

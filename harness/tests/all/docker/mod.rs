@@ -10,8 +10,8 @@ mod preparation;
 mod projects;
 mod syncs;
 
-use crate::prerequisite::{Prerequisite, require, require_command, why_command_fails};
-use crate::support::machine::{require_fuse, require_root};
+use crate::prerequisite::{Prerequisite, require_command};
+use crate::support::machine::{require_compose, require_fuse, require_root};
 use crate::support::{UNTIL_VIOLATION, tribunal, words};
 use leftovers::run_and_list_leftovers;
 use std::collections::BTreeSet;
@@ -27,12 +27,6 @@ fn docker(arguments: &[&str]) -> Option<String> {
 
 fn require_docker() -> bool {
     require_command(Prerequisite::Docker, &["docker", "version"])
-}
-
-fn require_compose() -> bool {
-    let plugin = why_command_fails(&["docker", "compose", "version"]);
-    let neither = plugin.and_then(|_| why_command_fails(&["docker-compose", "version"]));
-    require(Prerequisite::Compose, neither)
 }
 
 /// Whether every fault that was asked for was seen, and seen to be undone.

@@ -2,7 +2,7 @@
 //! go on.
 
 use super::tribunal;
-use crate::prerequisite::{Prerequisite, require, require_command};
+use crate::prerequisite::{Prerequisite, require, require_command, why_command_fails};
 use std::fs::OpenOptions;
 use targets::local::Fabric;
 
@@ -38,4 +38,10 @@ pub(crate) fn require_python() -> bool {
 /// The servers in `tests/own` all listen on one port, so each needs a network namespace.
 pub(crate) fn require_python_servers() -> bool {
     require_python() && require_namespaces()
+}
+
+pub(crate) fn require_compose() -> bool {
+    let plugin = why_command_fails(&["docker", "compose", "version"]);
+    let neither = plugin.and_then(|_| why_command_fails(&["docker-compose", "version"]));
+    require(Prerequisite::Compose, neither)
 }

@@ -140,7 +140,10 @@ impl<'a> Validation<'a> {
             return Err(format!("two nodes are named {}", names[twice]).into());
         }
         if names.len() > NODES_MAX {
-            let hint = "use `with` to put several processes on one node";
+            let hint = match system.compose {
+                Some(_) => "remove a role, whose service then runs without faults",
+                None => "use `with` to put several processes on one node",
+            };
             return Err(format!(
                 "the roles define {} nodes, but the limit is {NODES_MAX}; {hint}",
                 names.len()
@@ -306,13 +309,24 @@ fn check_nesting(value: &Value) -> Result<(), ConfigError> {
     }
 }
 
+impl SystemFile {
+    /// The most nodes of a run.
+    #[doc(hidden)]
+    pub const NODES_MAX: usize = NODES_MAX;
+
+    #[doc(hidden)]
+    pub fn is_valid_role_name(name: &str) -> bool {
+        check_name("", name).is_ok()
+    }
+}
+
 /// Names become host names, directories and words of scenarios.
 fn check_name(table: &str, name: &str) -> Result<(), ConfigError> {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_plain);
     if !is_name || name.len() > 50 {
         return Err(format!(
-            "{table} {name:?}: expected a letter, then up to 49 letters, digits, '-' or '_'"
+            "{table} {name:?}: expected a letter, then up to 49 letters, digits, '-', '_' or '.'"
         )
         .into());
     }

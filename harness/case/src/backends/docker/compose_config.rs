@@ -95,12 +95,12 @@ pub(super) fn is_enabled(config: &Yaml, service: &str, active: &str) -> bool {
     profiles.is_none_or(|profiles| profiles.is_empty() || profiles.iter().any(is_active))
 }
 
-fn keys(map: &Yaml) -> Vec<String> {
+pub(super) fn keys(map: &Yaml) -> Vec<String> {
     let entries = map.as_hash().into_iter().flatten();
     entries.filter_map(|(key, _)| key.as_str().map(str::to_owned)).collect()
 }
 
-fn bridge_networks(config: &Yaml, service: &Yaml) -> BTreeSet<String> {
+pub(super) fn bridge_networks(config: &Yaml, service: &Yaml) -> BTreeSet<String> {
     let names = match (service["network_mode"].as_str(), keys(&service["networks"])) {
         (Some(mode), _) if ["host", "none"].contains(&mode) || mode.contains(':') => Vec::new(),
         (Some(network), _) => vec![network.to_owned()],

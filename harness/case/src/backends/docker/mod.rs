@@ -3,6 +3,7 @@
 
 pub mod antithesis;
 mod compose_config;
+pub mod compose_file;
 pub(super) mod kept_projects;
 mod overlay;
 mod owner;

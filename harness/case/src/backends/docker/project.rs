@@ -29,6 +29,9 @@ use yaml_rust2::YamlLoader;
 
 /// How long health checks may take until they have said something.
 const HEALTHY_WITHIN: Duration = Duration::from_secs(120);
+/// Compose may have to pull and build images.
+const ENDS_WITHIN: Duration = Duration::from_mins(30);
+const REPORT_EVERY: Duration = Duration::from_secs(20);
 const ASK_EVERY: Duration = Duration::from_millis(50);
 
 /// A project that was started for this run. Dropped, it is removed with all that it has made,
@@ -119,7 +122,7 @@ impl Project {
             if self.compose(&["version", "--short"])?.starts_with("1.") {
                 let config =
                     YamlLoader::load_from_str(&self.compose(&["config"])?).map_err(failed)?;
-                let active = self.active_profiles();
+                let active = active_profiles(&self.file);
                 wanted.retain(|service| config.iter().all(|it| is_enabled(it, service, &active)));
             }
             let flags = profiles.iter().flat_map(|profile| ["--profile", profile]);
@@ -132,7 +135,7 @@ impl Project {
         wanted.sort();
         wanted.dedup();
         self.overlay.add_services(&wanted).map_err(failed)?;
-        self.up("--no-start", &wanted)?;
+        self.create(&wanted)?;
         let created = project::containers(&self.engine, &self.name).map_err(failed)?;
         let containers = created.iter().map(|container| {
             let mut layout = ContainerLayout::of(container);
@@ -155,27 +158,31 @@ impl Project {
             self.overlay.add_gate(container).map_err(failed)?;
         }
         self.overlay.write().map_err(failed)?;
-        self.up("--detach", &layout.services)
+        self.up(&["--detach"], &layout.services)
+    }
+
+    fn create(&self, services: &[String]) -> Result<(), Failure> {
+        // Compose 1 waits for a job to complete, or a service to be healthy, even if it has only
+        // created it.
+        let waits = |config: &str| {
+            ["service_completed_successfully", "service_healthy"]
+                .iter()
+                .any(|it| config.contains(it))
+        };
+        if self.compose == ["docker-compose"] && waits(&self.compose(&["config"])?) {
+            return services.chunks(1).try_for_each(|it| self.up(&["--no-start", "--no-deps"], it));
+        }
+        self.up(&["--no-start"], services)
     }
 
     /// Runs `compose up`, and refuses a project that would write to somebody's data.
-    fn up(&self, flag: &str, services: &[String]) -> Result<(), Failure> {
-        let words = ["up", flag].into_iter().chain(services.iter().map(String::as_str));
+    fn up(&self, flags: &[&str], services: &[String]) -> Result<(), Failure> {
+        let words = ["up"].iter().chain(flags).copied().chain(services.iter().map(String::as_str));
         self.compose(&Vec::from_iter(words))?;
         match project::foreign_volumes(&self.engine, &self.name).map_err(failed)?.pop() {
             Some(volume) => Err(ProjectError::ForeignVolume(volume).in_file(&self.file)),
             None => Ok(()),
         }
-    }
-
-    /// `COMPOSE_PROFILES`, from the environment or the project's `.env`.
-    fn active_profiles(&self) -> String {
-        std::env::var("COMPOSE_PROFILES").unwrap_or_else(|_| {
-            let file =
-                std::fs::read_to_string(self.file.with_file_name(".env")).unwrap_or_default();
-            let value = file.lines().rev().find_map(|line| line.strip_prefix("COMPOSE_PROFILES="));
-            value.unwrap_or_default().trim_matches(['"', '\'', ' ']).to_owned()
-        })
     }
 
     fn await_health(&self) -> Result<(), Failure> {
@@ -214,13 +221,24 @@ impl Project {
             .stdout(File::create(&output).map_err(failed)?)
             .stderr(File::create(&errors).map_err(failed)?);
         let mut child = command.spawn().map_err(failed)?;
+        let (began, mut next_report) = (Instant::now(), REPORT_EVERY);
         let status = loop {
             if let Some(status) = child.try_wait().map_err(failed)? {
                 break status;
             }
-            if let Err(interrupted) = pause() {
+            let (waited, seconds) = (began.elapsed(), began.elapsed().as_secs());
+            if waited > next_report {
+                next_report += REPORT_EVERY;
+                let log = log_end(&errors).unwrap_or_default();
+                let last = log.lines().last().unwrap_or_default();
+                tell(&format!("tribunal: `compose {}` has run for {seconds} s: {last}", what[0]));
+            }
+            let in_time = (waited <= ENDS_WITHIN).then_some(()).ok_or_else(|| {
+                failed(format!("`compose {}` has not ended after {seconds} s", what.join(" ")))
+            });
+            if let Err(failure) = in_time.and_then(|()| pause()) {
                 let _ = child.kill().and_then(|()| child.wait());
-                return Err(interrupted);
+                return Err(failure);
             }
         };
         if !status.success() {
@@ -253,6 +271,15 @@ impl Drop for Project {
             ));
         }
     }
+}
+
+/// `COMPOSE_PROFILES`, from the environment or the project's `.env`.
+pub(super) fn active_profiles(file: &Path) -> String {
+    std::env::var("COMPOSE_PROFILES").unwrap_or_else(|_| {
+        let file = std::fs::read_to_string(file.with_file_name(".env")).unwrap_or_default();
+        let value = file.lines().rev().find_map(|line| line.strip_prefix("COMPOSE_PROFILES="));
+        value.unwrap_or_default().trim_matches(['"', '\'', ' ']).to_owned()
+    })
 }
 
 /// A new project, which belongs to the search of this slot, or else to this process.

@@ -1,0 +1,202 @@
+//! Reads a Compose file through `compose config`, which resolves its variables, merges, `extends`,
+//! includes and override file. Nothing is created.
+
+use super::compose_config::{bridge_networks, is_enabled, keys};
+use super::project;
+use crate::exit::Failure;
+use crate::terminal::screen::harmless_sentence;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+use targets::user_input::read_settings_file;
+use yaml_rust2::parser::{Event, Parser};
+use yaml_rust2::{Yaml, YamlLoader};
+
+const ANSWERS_WITHIN: Duration = Duration::from_secs(60);
+const DEPTH_MAX: usize = 64;
+const VALUES_MAX: u64 = 200_000;
+const SERVICES_MAX: usize = 1000;
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum SizeError {
+    #[error("it is nested more than {DEPTH_MAX} levels deep")]
+    Depth,
+    #[error("it has more than {VALUES_MAX} values, with its aliases expanded")]
+    Values,
+    #[error("it has more than {SERVICES_MAX} services")]
+    Services,
+}
+
+/// A service that keeps running after `compose up`.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct ComposeService {
+    pub name: String,
+    pub image: String,
+    pub is_built: bool,
+    pub count: i64,
+    /// The TCP ports of its container, the published ones first.
+    pub ports: Vec<u16>,
+    pub is_published: bool,
+    pub depends_on: Vec<String>,
+    pub networks: BTreeSet<String>,
+    pub environment: BTreeMap<String, String>,
+    /// Its command and its health check.
+    pub commands: String,
+    pub is_restarted: bool,
+}
+
+/// The services of a file, without its jobs and those of inactive profiles.
+#[doc(hidden)]
+pub fn services(file: &Path) -> Result<Vec<ComposeService>, Failure> {
+    check_file(file)?;
+    let program = project::program().ok_or_else(|| {
+        Failure::SetUp(format!("reading {} needs Compose: install docker-compose", file.display()))
+    })?;
+    let (config, profiles) = (read_config(&program, file)?, project::active_profiles(file));
+    let names = keys(&config["services"]);
+    let definition = |name: &str| &config["services"][name];
+    let jobs = BTreeSet::from_iter(names.iter().flat_map(|name| {
+        let needs = &definition(name)["depends_on"];
+        let is_job = |it: &String| {
+            needs[it.as_str()]["condition"].as_str() == Some("service_completed_successfully")
+        };
+        keys(needs).into_iter().filter(is_job)
+    }));
+    let service = |name: &String| {
+        let service = definition(name);
+        let ports = |key: &'static str| {
+            service[key].as_vec().into_iter().flatten().filter_map(container_port)
+        };
+        let variables = service["environment"].as_hash().into_iter().flatten();
+        ComposeService {
+            name: name.clone(),
+            image: text_of(&service["image"]),
+            is_built: !service["build"].is_badvalue(),
+            count: service["deploy"]["replicas"]
+                .as_i64()
+                .or(service["scale"].as_i64())
+                .unwrap_or(1),
+            ports: ports("ports").chain(ports("expose")).collect(),
+            is_published: ports("ports").next().is_some(),
+            depends_on: keys(&service["depends_on"]),
+            networks: bridge_networks(&config, service),
+            environment: variables.map(|(name, value)| (text_of(name), text_of(value))).collect(),
+            commands: [&service["command"], &service["healthcheck"]["test"]].map(text_of).join(" "),
+            is_restarted: service["restart"].as_str().is_some_and(|it| it != "no"),
+        }
+    };
+    let running =
+        names.iter().filter(|it| !jobs.contains(*it) && is_enabled(&config, it, &profiles));
+    Ok(running.map(service).filter(|it| it.count > 0).collect())
+}
+
+fn text_of(value: &Yaml) -> String {
+    match value {
+        Yaml::String(text) => text.clone(),
+        Yaml::Integer(number) => number.to_string(),
+        Yaml::Array(words) => Vec::from_iter(words.iter().map(text_of)).join(" "),
+        _ => String::new(),
+    }
+}
+
+/// Of `8080`, `"127.0.0.1:80:8080/tcp"` or `{ target: 8080 }`.
+fn container_port(entry: &Yaml) -> Option<u16> {
+    match entry {
+        Yaml::Hash(_) if entry["protocol"].as_str() == Some("udp") => None,
+        Yaml::Hash(_) => container_port(&entry["target"]),
+        _ => text_of(entry).rsplit(':').next()?.trim_end_matches("/tcp").parse().ok(),
+    }
+}
+
+/// Refuses a file on which Compose would run out of memory.
+pub(super) fn check_file(file: &Path) -> Result<(), Failure> {
+    let refuse = |why: &dyn std::fmt::Display| Failure::Usage(format!("{}: {why}", file.display()));
+    check_size(&read_settings_file(file).map_err(|it| refuse(&it))?).map_err(|it| refuse(&it))
+}
+
+/// It stops at a syntax error, because Compose accepts more than this parser does.
+fn check_size(text: &str) -> Result<(), SizeError> {
+    let (mut parser, mut total) = (Parser::new_from_str(text), 0);
+    // The open collections, each with its anchor and the total at its start.
+    let (mut open, mut sizes) = (Vec::new(), BTreeMap::new());
+    loop {
+        match parser.next_token() {
+            Ok((Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _), _)) => {
+                open.push((anchor, total));
+                total += 1;
+            }
+            Ok((Event::SequenceEnd | Event::MappingEnd, _)) => {
+                sizes.extend(open.pop().map(|(anchor, start)| (anchor, total - start)));
+            }
+            Ok((Event::Alias(anchor), _)) => total += sizes.get(&anchor).unwrap_or(&1),
+            Ok((Event::Scalar(text, _, anchor, _), _)) => {
+                // A long text takes the memory of many values.
+                let size = 1 + text.len() as u64 / 64;
+                sizes.insert(anchor, size);
+                total += size;
+            }
+            Ok((Event::StreamEnd, _)) | Err(_) => return Ok(()),
+            Ok(_) => {}
+        }
+        if open.len() > DEPTH_MAX {
+            return Err(SizeError::Depth);
+        }
+        if total > VALUES_MAX {
+            return Err(SizeError::Values);
+        }
+    }
+}
+
+/// The file as Compose resolves it, with the services of all profiles.
+pub(super) fn read_config(program: &[&str], file: &Path) -> Result<Yaml, Failure> {
+    let invalid = |why: &dyn std::fmt::Display| {
+        let why = harmless_sentence(&why.to_string().trim().replace('\n', " "));
+        Failure::SetUp(format!("{}: `{} config` failed: {why}", file.display(), program.join(" ")))
+    };
+    let run = |arguments: &[&str]| {
+        let mut command = tokio::process::Command::new(program[0]);
+        command.args(&program[1..]).args(["-p", "tribunal-dry-run", "-f"]).arg(file);
+        if let Some(overrides) = project::override_of(file) {
+            command.arg("-f").arg(overrides);
+        }
+        command.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let output = runtime
+            .map_err(|error| invalid(&error))?
+            .block_on(async { tokio::time::timeout(ANSWERS_WITHIN, command.output()).await })
+            .map_err(|_| invalid(&format!("no result after {ANSWERS_WITHIN:?}")))?
+            .map_err(|error| invalid(&error))?;
+        match output.status.success() {
+            true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
+            false => Err(invalid(&String::from_utf8_lossy(&output.stderr))),
+        }
+    };
+    // Only later versions have profiles.
+    let profiles = run(&["config", "--profiles"]).unwrap_or_default();
+    let flags = profiles.split_whitespace().flat_map(|profile| ["--profile", profile]);
+    let text = run(&flags.chain(["config"]).collect::<Vec<_>>())?;
+    check_size(&text).map_err(|error| invalid(&error))?;
+    let documents = YamlLoader::load_from_str(&text).map_err(|error| invalid(&error));
+    let config = documents?.pop().ok_or_else(|| invalid(&"it printed nothing"))?;
+    match keys(&config["services"]).len() > SERVICES_MAX {
+        true => Err(Failure::Usage(format!("{}: {}", file.display(), SizeError::Services))),
+        false => Ok(config),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{SizeError, check_size};
+
+    #[test]
+    fn a_file_that_would_exhaust_memory_or_the_stack_is_refused() {
+        let level = |n: u32| format!("x{n}: &a{n} [{}]\n", format!("*a{}, ", n - 1).repeat(10));
+        let aliases =
+            |levels| "x0: &a0 [x]\n".to_owned() + &String::from_iter((1..levels).map(level));
+        assert_eq!(check_size(&aliases(4)), Ok(()));
+        assert_eq!(check_size(&aliases(30)), Err(SizeError::Values));
+        assert_eq!(check_size(&"- ".repeat(200_000)), Err(SizeError::Depth));
+    }
+}

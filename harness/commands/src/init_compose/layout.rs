@@ -1,0 +1,151 @@
+//! Guesses which services of a Compose project get requests and faults. Pure.
+
+use super::images::{BACKENDS, Kind, kind_of, words};
+use crate::backends::docker::compose_file::ComposeService;
+use crate::cli::invocation::InitFlags;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use targets::external::SystemFile;
+use targets::user_input::unknown_name;
+
+/// Debuggers and SSH, which a project for development publishes beside its API.
+const OTHER_PORTS: [u16; 7] = [22, 2345, 5005, 5678, 9003, 9229, 9230];
+const API_NAMES: [&str; 6] = ["api", "app", "backend", "gateway", "server", "web"];
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LayoutError {
+    #[error("it has no service that keeps running and can be a role")]
+    NoServices,
+    #[error("{0}")]
+    UnknownService(String),
+}
+
+#[derive(Debug)]
+pub(super) struct Layout<'a> {
+    /// The service that gets the requests, or the members of a database cluster.
+    pub(super) entries: Vec<&'a ComposeService>,
+    pub(super) database: &'a ComposeService,
+    pub(super) roles: Vec<&'a ComposeService>,
+}
+
+impl<'a> Layout<'a> {
+    pub(super) fn guess(
+        services: &'a [ComposeService],
+        flags: &InitFlags,
+    ) -> Result<Self, LayoutError> {
+        let named = |name: &String| {
+            services.iter().find(|it| it.name == *name).ok_or_else(|| {
+                let known = Vec::from_iter(services.iter().map(|it| it.name.clone()));
+                LayoutError::UnknownService(unknown_name("service", name, &known))
+            })
+        };
+        let given = flags.roles.iter().map(named).collect::<Result<Vec<_>, _>>()?;
+        let mut pool = if given.is_empty() { services.iter().collect() } else { given.clone() };
+        pool.retain(|it| SystemFile::is_valid_role_name(&it.name));
+        let entry = match &flags.entry {
+            Some(name) => named(name)?,
+            None => pool
+                .iter()
+                .copied()
+                .min_by_key(|it| entry_rank(it, services))
+                .ok_or(LayoutError::NoServices)?,
+        };
+        let is_member = |it: &&ComposeService| {
+            it.name != entry.name && has_client(entry) && kind_of(it) == kind_of(entry)
+        };
+        let entries =
+            Vec::from_iter([entry].into_iter().chain(pool.iter().copied().filter(is_member)));
+        let database = flags.database.as_ref().map(named).transpose()?;
+        let mut roles = Vec::from_iter(entries.iter().copied().chain(database).chain(given));
+        if flags.roles.is_empty() {
+            roles = with_dependencies(roles, pool);
+        }
+        let mut seen = BTreeSet::new();
+        roles.retain(|it| seen.insert(&it.name));
+        let position = |service: &&ComposeService| {
+            let position = BACKENDS.iter().position(|it| kind_of(service) == Kind::Backend(it));
+            position.unwrap_or(BACKENDS.len())
+        };
+        let database = database.or(roles.iter().copied().min_by_key(position)).unwrap_or(entry);
+        Ok(Self { entries, database, roles })
+    }
+
+    pub(super) fn has_role(&self, service: &ComposeService) -> bool {
+        self.roles.iter().any(|it| it.name == service.name)
+    }
+}
+
+fn has_client(service: &ComposeService) -> bool {
+    matches!(kind_of(service), Kind::Backend(backend) if backend.client.is_some())
+}
+
+/// The lowest gets the requests: an application that uses a database, or else a cluster.
+fn entry_rank(service: &ComposeService, all: &[ComposeService]) -> impl Ord + use<> {
+    let kind = kind_of(service);
+    let members: i64 = all.iter().filter(|it| kind_of(it) == kind).map(|it| it.count).sum();
+    let class = match kind {
+        Kind::Application if port_of(service).is_some() => 0,
+        Kind::Application if service.is_built => 1,
+        Kind::Backend(_) if has_client(service) && members > 1 => 2,
+        Kind::Application => 3,
+        Kind::Proxy => 4,
+        Kind::Backend(_) => 5,
+        Kind::Auxiliary => 6,
+    };
+    let uses_backend =
+        all.iter().any(|it| matches!(kind_of(it), Kind::Backend(_)) && calls(service, it));
+    let is_api = words(&service.name).any(|word| API_NAMES.contains(&word));
+    let signs = [service.is_built, uses_backend, is_api, service.is_published];
+    // A backend behind a front end often names no port.
+    let class = if class == 1 && uses_backend && is_api { 0 } else { class };
+    (class, BACKENDS.iter().position(|it| kind == Kind::Backend(it)), Reverse(signs))
+}
+
+/// Whether a service depends on another, or has its name in a variable.
+fn calls(service: &ComposeService, other: &ComposeService) -> bool {
+    let names_it =
+        |value: &String| value.split(['/', ':', '@', ',', '=', ';']).any(|it| it == other.name);
+    service.depends_on.contains(&other.name) || service.environment.values().any(names_it)
+}
+
+/// Adds services for as long as there is room for them, and one network joins all of them.
+fn with_dependencies<'a>(
+    mut roles: Vec<&'a ComposeService>,
+    mut pool: Vec<&'a ComposeService>,
+) -> Vec<&'a ComposeService> {
+    pool.retain(|it| {
+        kind_of(it) != Kind::Auxiliary && roles.iter().all(|role| role.name != it.name)
+    });
+    loop {
+        let rank = |service: &ComposeService| {
+            let is_called = roles.iter().any(|role| calls(role, service));
+            let is_backend = matches!(kind_of(service), Kind::Backend(_));
+            let is_caller = roles.iter().any(|role| calls(service, role));
+            Reverse([is_called && is_backend, is_called, is_backend, is_caller, service.is_built])
+        };
+        let Some(at) = (0..pool.len()).min_by_key(|at| rank(pool[*at])) else { return roles };
+        let next = pool.remove(at);
+        let count: i64 = roles.iter().map(|it| it.count).sum();
+        let joins_all = |network| roles.iter().all(|it| it.networks.contains(network));
+        if count + next.count <= SystemFile::NODES_MAX as i64 && next.networks.iter().any(joins_all)
+        {
+            roles.push(next);
+        }
+    }
+}
+
+/// The port of a service, from its software, its ports, its variables or its commands.
+pub(super) fn port_of(service: &ComposeService) -> Option<u16> {
+    if let Kind::Backend(backend) = kind_of(service) {
+        let is_usual = service.ports.is_empty() || service.ports.contains(&backend.port);
+        return if is_usual { Some(backend.port) } else { service.ports.first().copied() };
+    }
+    let in_commands = || {
+        let after = ["localhost:", "127.0.0.1:", "0.0.0.0:", "--port=", "--port "]
+            .iter()
+            .find_map(|prefix| Some(service.commands.split_once(prefix)?.1))?;
+        after.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+    };
+    let listed = service.ports.iter().copied().find(|port| !OTHER_PORTS.contains(port));
+    listed.or_else(|| service.environment.get("PORT")?.parse().ok()).or_else(in_commands)
+}
