@@ -352,3 +352,22 @@ networks: { front: {}, back: {} }";
         assert_eq!(code, 0, "{text}");
     }
 }
+
+#[test]
+fn an_error_response_comes_before_or_after_the_delivery_of_its_request() {
+    let respond = r#"wait 1s; respond 502 from api to clients matching "POST /orders""#;
+    for on in ["local", "sim"] {
+        for (sequel, result) in
+            [("2 times", (0, "0 duplicated")), ("after delivery once", (1, "took effect 2 times"))]
+        {
+            let Some(shop) = shop() else { return };
+            let flags = format!(
+                "--on {on} --set vary.mode=ignores-key --set repeats=0 --check duplicates-within=1s"
+            );
+            expect(&shop, &flags, &format!("{respond} {sequel}; wait 2s"), result);
+            assert!(stored(&shop, "history.jsonl").contains("answered 502"));
+        }
+    }
+    let Some(shop) = shop() else { return };
+    expect(&shop, "", "respond 503 from db to api; wait 1s", (2, "encrypted"));
+}

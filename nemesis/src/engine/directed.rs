@@ -22,7 +22,10 @@ impl<E: Environment> Engine<E> {
         effect: ConnectionEffect,
         nodes: &[NodeId],
     ) -> Directed {
-        let fault = ConnectionFault::new(effect, Replies::EachKind(self.stream.draw()));
+        let seed = self.stream.draw();
+        let is_early = effect.is_error_response() && seed.is_multiple_of(2);
+        let effect = if is_early { ConnectionEffect::RejectRequest } else { effect };
+        let fault = ConnectionFault::new(effect, Replies::EachKind(seed));
         Directed {
             effect: Effect::Connections(fault),
             text: Wording(format!("{name} on {}", list(nodes))),
@@ -148,7 +151,11 @@ impl<E: Environment> Engine<E> {
         self.active[index].intercepts = false;
         if hits.count == 0 && self.active[index].is_confirmed {
             let seen = json!({ "refuted": true, "reason": Reason::Unconfirmed });
-            self.report_step(&planned, Step::Indeterminate, "it hit nothing".to_owned(), seen);
+            let text = match planned.fault.as_str() {
+                "error-responses" => "it hit nothing; it cannot read encrypted traffic",
+                _ => "it hit nothing",
+            };
+            self.report_step(&planned, Step::Indeterminate, text.to_owned(), seen);
         }
         let text = format!("hits: {}", hits.count);
         Observation { confirmed: true, text, seen: json!({ "hits": hits.first }) }

@@ -37,3 +37,9 @@ pub(super) const RESET_CONNECTIONS: FaultType = of_connections(
     ConnectionEffect::Reset,
     "Resets every connection of a node that carries data.",
 );
+
+pub(super) const ERROR_RESPONSES: FaultType = of_connections(
+    "error-responses",
+    ConnectionEffect::ReplaceReply,
+    "For each kind of HTTP request in turn, responds with 503, before or after its delivery.",
+);

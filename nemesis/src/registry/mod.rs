@@ -44,6 +44,7 @@ const TABLE: &[FaultType] = &[
     connections::LATE_REPLIES,
     connections::RESET_CONNECTIONS,
     threads::STALL_THREADS,
+    connections::ERROR_RESPONSES,
 ];
 
 static REGISTRY: OnceLock<Vec<FaultType>> = OnceLock::new();

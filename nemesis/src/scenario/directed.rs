@@ -51,6 +51,7 @@ impl Directed {
             Effect::Connections(fault) => same(match fault.effect {
                 ConnectionEffect::DropReply => "lost-replies",
                 ConnectionEffect::HoldReply => "late-replies",
+                effect if effect.is_error_response() => "error-responses",
                 _ => "reset-connections",
             }),
         }

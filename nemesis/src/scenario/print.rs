@@ -143,16 +143,25 @@ fn print_directed(effect: &Effect, links: &str) -> String {
             format!("reset {links}")
         }
         Effect::Connections(fault) => {
+            let matching = format!(" matching \"{}\"", fault.matching);
+            let calls = format!("from {links}{}", text_if(!fault.matching.is_empty(), &matching));
+            if fault.effect.is_error_response() {
+                let when =
+                    text_if(fault.effect == ConnectionEffect::ReplaceReply, " after delivery");
+                let count = match fault.replies {
+                    Replies::First(1) => " once".to_owned(),
+                    Replies::First(count) => format!(" {count} times"),
+                    _ => String::new(),
+                };
+                return format!("respond {} {calls}{when}{count}", fault.status);
+            }
             let verb = if fault.effect == ConnectionEffect::DropReply { "drop" } else { "hold" };
             let replies = match fault.replies {
                 Replies::Nth(number) => format!("the {} reply", ordinal(number.into())),
+                Replies::First(count) => format!("{count} replies"),
                 _ => "replies".to_owned(),
             };
-            let matching = format!(" matching \"{}\"", fault.matching);
-            format!(
-                "{verb} {replies} from {links}{}",
-                text_if(!fault.matching.is_empty(), &matching)
-            )
+            format!("{verb} {replies} {calls}")
         }
     }
 }

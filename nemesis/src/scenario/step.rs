@@ -184,7 +184,7 @@ impl Target {
 impl Action {
     /// Whether the process of its node ends.
     pub fn stops_node(&self) -> bool {
-        crate::registry::implies(crate::registry::class_of(self.name()), Verb::KILL.name)
+        registry::implies(registry::class_of(self.name()), Verb::KILL.name)
             || self.is(|it| it.is_shutdown() || it.damages_files())
     }
 
@@ -274,6 +274,11 @@ impl Action {
 pub fn implicit_target(fault: &FaultType, roster: &Roster) -> Target {
     match fault.mechanism {
         Mechanism::Planned(_) | Mechanism::Stalls => Target::Nodes(roster.victims()),
+        Mechanism::Connections(effect)
+            if effect.is_error_response() && !roster.mocks.is_empty() =>
+        {
+            Target::Nodes(roster.mocks.clone())
+        }
         Mechanism::Connections(effect)
             if effect != targets::connections::ConnectionEffect::Reset =>
         {

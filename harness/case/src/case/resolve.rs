@@ -282,7 +282,12 @@ fn default_faults(system: SystemUnderTest, environment: &Selection) -> Vec<Strin
         let fault = registry::find(name);
         is_service && fault.is_some_and(|it| why_never(environment.backend, it, true).is_none())
     };
-    let of_replies = ["lost-replies", "late-replies"].into_iter().filter(is_supported);
+    let has_mock = system
+        .configuration
+        .is_some_and(|it| !it.description.topology(it.description.system.nodes).mocks().is_empty());
+    let of_mocks = has_mock.then_some("error-responses");
+    let of_replies = ["lost-replies", "late-replies"].into_iter().chain(of_mocks);
+    let of_replies = of_replies.filter(is_supported);
     [DEFAULT_FAULTS].into_iter().chain(of_replies).map(String::from).collect()
 }
 

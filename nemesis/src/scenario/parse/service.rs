@@ -4,7 +4,8 @@
 //! ```text
 //!   assert [NAME] [on TARGET]        cut SIDE to SIDE        reset LINKS
 //!   delay LINKS [by] 500ms [jitter 50ms]                     throttle LINKS [at] 64KB/s
-//!   drop|hold replies|[3rd] reply LINKS [matching "TEXT"]
+//!   drop|hold [2] replies|[3rd] reply LINKS [matching "TEXT"]
+//!   respond 503 LINKS [matching "TEXT"] [before|after delivery] [once|2 times]
 //! ```
 
 use super::{Parsed, Words};
@@ -15,10 +16,11 @@ use targets::links::Link;
 use targets::user_input::unknown_name;
 
 /// A user's command of the same name takes precedence.
-pub(super) const VERBS: [&str; 6] = ["assert", "delay", "throttle", "reset", "drop", "hold"];
-const AFTER_SIDE: [&str; 6] = ["", "to", "by", "at", "for", "matching"];
+pub(super) const VERBS: [&str; 7] =
+    ["assert", "delay", "throttle", "reset", "drop", "hold", "respond"];
+const AFTER_SIDE: [&str; 9] = ["", "to", "by", "at", "for", "matching", "before", "after", "once"];
 /// Probes wait for a delay, and no other step is taken meanwhile.
-const DELAY_MS_MAX: u64 = 10_000;
+const DELAY_MS_MAX: u64 = 120_000;
 const RATE_UNITS: [(&str, f64); 4] =
     [("kb/s", 1e3), ("mb/s", 1e6), ("kib/s", 1024.0), ("mib/s", 1_048_576.0)];
 
@@ -39,6 +41,7 @@ impl Words<'_> {
             return self.assertion().map(Some);
         }
         let replies = ["drop", "hold"].contains(&verb).then(|| self.replies()).transpose()?;
+        let status = (verb == "respond").then(|| self.status()).transpose()?;
         self.take(&["from"]);
         if self.peek().is_empty() {
             return Err(self.error(written, "expected a link after this, such as `from db to api`"));
@@ -50,7 +53,10 @@ impl Words<'_> {
         {
             return Err(self.error(written, "both ends of the link are the same"));
         }
-        let effect = self.effect(verb, replies)?;
+        let effect = match status {
+            Some(status) => self.error_response(status)?,
+            None => self.effect(verb, replies)?,
+        };
         let text = written[..written.len() - self.rest.len()].trim().to_owned();
         let action = Action::Directed(Directed { effect, text: Wording(text) }, receivers);
         Ok(Some(StepKind::Inject { length_ms: self.length_ms(&action)?, action, target }))
@@ -81,10 +87,40 @@ impl Words<'_> {
         self.take(&["a", "the"]);
         let number = self.peek().trim_end_matches(|c: char| c.is_ascii_lowercase()).parse().ok();
         let number = number.filter(|number| *number > 0).inspect(|_| _ = self.next());
-        match self.take(&["reply"]) {
-            true => Ok(Replies::Nth(number.unwrap_or(1))),
-            false => {
-                Err(self.error(self.peek(), "expected `replies`, `a reply` or `the 2nd reply`"))
+        match number {
+            Some(count) if self.take(&["replies"]) => Ok(Replies::First(count)),
+            _ if self.take(&["reply"]) => Ok(Replies::Nth(number.unwrap_or(1))),
+            _ => Err(self.error(self.peek(), "expected `replies`, `a reply` or `the 2nd reply`")),
+        }
+    }
+
+    fn status(&mut self) -> Parsed<u16> {
+        let word = self.next();
+        let status = word.parse().ok().filter(|it| (400..600).contains(it));
+        status.ok_or_else(|| self.error(word, "expected an HTTP status from 400 to 599"))
+    }
+
+    fn error_response(&mut self, status: u16) -> Parsed<Effect> {
+        let mut fault = ConnectionFault::new(ConnectionEffect::RejectRequest, Replies::All);
+        fault.status = status;
+        loop {
+            let word = self.peek();
+            match (word, word.parse()) {
+                ("matching", _) => {
+                    self.next();
+                    fault.matching = self.quoted("request")?;
+                    continue;
+                }
+                ("once", _) => fault.replies = Replies::First(1),
+                ("before", _) => fault.effect = ConnectionEffect::RejectRequest,
+                ("after", _) => fault.effect = ConnectionEffect::ReplaceReply,
+                (_, Ok(count @ 1..)) => fault.replies = Replies::First(count),
+                _ => return Ok(Effect::Connections(fault)),
+            }
+            self.next();
+            let sequel = if word.parse::<u32>().is_ok() { "times" } else { "delivery" };
+            if word != "once" && !self.take(&[sequel]) {
+                return Err(self.error(self.peek(), format!("expected `{sequel}`")));
             }
         }
     }
@@ -143,7 +179,7 @@ impl Words<'_> {
         let word = self.peek();
         match self.duration_ms() {
             Ok(ms @ 1..=DELAY_MS_MAX) => Ok(ms as u32 * 1000),
-            _ => Err(self.error(word, "expected a delay from 1ms to 10s")),
+            _ => Err(self.error(word, "expected a delay from 1ms to 2m")),
         }
     }
 

@@ -5,6 +5,7 @@
 //! size of its request and of the request before, which TLS does not hide.
 
 use super::requests::{self, contains, is_handshake, is_http2_control};
+use super::responses::ErrorResponse;
 use super::{ConnectionEffect, ConnectionFault, Hit, Hits, Replies};
 use crate::links::Endpoint;
 use crate::seed::{Seed, Stream};
@@ -44,6 +45,12 @@ pub enum Decision {
     Reset,
     /// Keep it until this fault ends.
     Hold(u32),
+    /// Drop it, reset the server, and send the caller this response and the end of the stream.
+    Respond {
+        response: ErrorResponse,
+        is_from_server: bool,
+    },
+    Drop,
 }
 
 #[derive(Debug, Default)]
@@ -56,6 +63,14 @@ struct Connection {
 
 /// The server's port, and the size classes of two requests in a row.
 type Kind = (u16, usize, usize);
+
+/// A request that is being sent, or whose reply begins.
+#[derive(Clone, Copy)]
+struct Exchange<'a> {
+    request: &'a [u8],
+    kind: Kind,
+    is_delivered: bool,
+}
 
 #[derive(Debug)]
 struct ActiveFault {
@@ -124,6 +139,11 @@ impl Interceptor {
         match connection.decision {
             // The first reset may have been lost or out of sequence.
             Decision::Reset => return Decision::Reset,
+            // A reset could overtake the response, so it waits until the caller is done.
+            Decision::Respond { .. } if segment.finishes && !is_from_server => {
+                return Decision::Reset;
+            }
+            Decision::Respond { .. } => return Decision::Drop,
             held @ Decision::Hold(_) if is_from_server && (has_data || segment.finishes) => {
                 return held;
             }
@@ -136,12 +156,17 @@ impl Interceptor {
             let request = connection.request.get_or_insert_default();
             request.extend(segment.payload.iter().take(REQUEST_BYTES_MAX - request.len()));
         }
-        let exchange = request.as_deref().map(|request| {
-            let size = size_class(request.len());
-            (request, (ends.1.port(), std::mem::replace(&mut connection.previous_size, size), size))
+        let request = if is_from_server || is_control { &request } else { &connection.request };
+        let exchange = request.as_deref().map(|request| Exchange {
+            request,
+            kind: (ends.1.port(), connection.previous_size, size_class(request.len())),
+            is_delivered: is_from_server,
         });
         let decision =
             self.faults.iter_mut().find_map(|(id, it)| it.decide(*id, link, exchange, now_ns));
+        if let Some(Exchange { kind: (.., size), is_delivered: true, .. }) = exchange {
+            connection.previous_size = size;
+        }
         connection.decision = decision.unwrap_or_default();
         connection.decision
     }
@@ -172,31 +197,54 @@ impl Interceptor {
 }
 
 impl ActiveFault {
-    /// `exchange` is there if the data begins a reply.
     fn decide(
         &mut self,
         id: u32,
-        (from, to): (Endpoint, Endpoint),
-        exchange: Option<(&[u8], Kind)>,
+        link: (Endpoint, Endpoint),
+        exchange: Option<Exchange<'_>>,
         now_ns: u64,
     ) -> Option<Decision> {
-        let (effect, is_forward) = (self.fault.effect, self.fault.links.contains(&(from, to)));
-        let text = if effect == ConnectionEffect::Reset {
-            (is_forward || self.fault.links.contains(&(to, from)))
-                .then(|| format!("a connection between {from} and {to} is reset"))?
+        let (decision, text) = if self.fault.effect == ConnectionEffect::Reset {
+            let (from, to) = link;
+            self.fault.links.iter().find(|it| [link, (to, from)].contains(it))?;
+            (Decision::Reset, format!("a connection between {from} and {to} is reset"))
         } else {
-            let (request, _) = exchange
-                .filter(|(request, kind)| is_forward && self.selects(request, *kind, now_ns))?;
-            let word = requests::name(request);
-            let fate = if effect == ConnectionEffect::HoldReply { "held" } else { "lost" };
-            format!("the reply of {from} to {} from {to} is {fate}", word.unwrap_or("a request"))
+            self.decide_exchange(id, link, exchange?, now_ns)?
         };
         (self.count, self.last_hit_ns) = (self.count + 1, Some(now_ns));
         self.hits.extend((self.hits.len() < HITS_MAX).then_some((now_ns, text)));
-        Some(if effect == ConnectionEffect::HoldReply {
-            Decision::Hold(id)
-        } else {
-            Decision::Reset
+        Some(decision)
+    }
+
+    fn decide_exchange(
+        &mut self,
+        id: u32,
+        (from, to): (Endpoint, Endpoint),
+        Exchange { request, kind, is_delivered }: Exchange<'_>,
+        now_ns: u64,
+    ) -> Option<(Decision, String)> {
+        let ConnectionFault { effect, replies, status, .. } = self.fault;
+        let (server, caller) = if is_delivered { (from, to) } else { (to, from) };
+        let is_due = is_delivered != (effect == ConnectionEffect::RejectRequest);
+        (is_due && self.fault.links.contains(&(server, caller))).then_some(())?;
+        let response = effect.is_error_response().then(|| ErrorResponse::to(request, status));
+        let (decision, fate) = match (response, is_delivered) {
+            (Some(Some(response)), is_from_server) => {
+                let when = if is_delivered { "after" } else { "before" };
+                let fate = format!("replaced by status {status}, {when} the request arrived");
+                (Decision::Respond { response, is_from_server }, fate)
+            }
+            // A random fault has to have an effect whatever the protocol.
+            (Some(None), _) if matches!(replies, Replies::EachKind(_)) => {
+                (Decision::Reset, "lost, because the call is not unencrypted HTTP".to_owned())
+            }
+            (Some(None), _) => return None,
+            _ if effect == ConnectionEffect::HoldReply => (Decision::Hold(id), "held".to_owned()),
+            _ => (Decision::Reset, "lost".to_owned()),
+        };
+        self.selects(request, kind, now_ns).then(|| {
+            let name = requests::name(request).unwrap_or("a request");
+            (decision, format!("the reply of {server} to {name} from {caller} is {fate}"))
         })
     }
 
@@ -210,6 +258,7 @@ impl ActiveFault {
         match self.fault.replies {
             Replies::All => true,
             Replies::Nth(number) => self.matches == number,
+            Replies::First(count) => self.matches <= count,
             Replies::EachKind(_) => {
                 let quiet_ns = self.last_hit_ns.map_or(u64::MAX, |it| now_ns.saturating_sub(it));
                 if quiet_ns > ROUND_NS {

@@ -3,11 +3,14 @@
 
 mod interceptor;
 mod requests;
+mod responses;
 #[cfg(test)]
 mod tests;
 
 #[doc(hidden)]
 pub use interceptor::{Decision, Interceptor, TcpSegment};
+#[doc(hidden)]
+pub use responses::ErrorResponse;
 
 use crate::links::Endpoint;
 use serde::Serialize;
@@ -22,6 +25,17 @@ pub enum ConnectionEffect {
     DropReply,
     /// The request arrives, and the reply waits for the end of the fault.
     HoldReply,
+    /// The request never arrives, and its caller gets an HTTP error.
+    RejectRequest,
+    /// The request arrives, and its caller gets an HTTP error in place of the reply.
+    ReplaceReply,
+}
+
+impl ConnectionEffect {
+    /// Whether the caller gets an HTTP error.
+    pub fn is_error_response(self) -> bool {
+        matches!(self, Self::RejectRequest | Self::ReplaceReply)
+    }
 }
 
 /// Which replies a fault hits.
@@ -34,6 +48,8 @@ pub enum Replies {
     Nth(u32),
     /// One of each kind of exchange in turn, in an order that this seed decides.
     EachKind(u64),
+    /// So many of the first.
+    First(u32),
 }
 
 /// A fault of the connections on some links.
@@ -48,12 +64,14 @@ pub struct ConnectionFault {
     pub replies: Replies,
     /// Text that the request must contain, in any case.
     pub matching: String,
+    /// The status of an HTTP error.
+    pub status: u16,
 }
 
 impl ConnectionFault {
     /// It has no links yet.
     pub fn new(effect: ConnectionEffect, replies: Replies) -> Self {
-        Self { effect, links: Vec::new(), replies, matching: String::new() }
+        Self { effect, links: Vec::new(), replies, matching: String::new(), status: 503 }
     }
 }
 

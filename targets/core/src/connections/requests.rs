@@ -1,7 +1,7 @@
 //! Tells requests and replies from what only opens or maintains a connection, and names them.
 //! Pure. A fault begins in the middle of connections, so each segment is judged by itself.
 
-const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+pub(super) const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const REDIS_HANDSHAKE: [&str; 5] = ["AUTH", "CLIENT", "HELLO", "PING", "SELECT"];
 /// A request may hold secrets, so only these words of it are recorded.
 const KEYWORDS: [&str; 11] = [

@@ -32,6 +32,16 @@ impl ServerWorld {
         match self.connections.interceptor.inspect(ends, seen, self.now_ns) {
             Decision::Pass => self.send_over(link, segment),
             Decision::Hold(id) => self.connections.held.push((id, link, segment)),
+            Decision::Drop => {}
+            Decision::Respond { response, is_from_server } => {
+                let (link, from, to) =
+                    if is_from_server { (link, from, to) } else { ((link.1, link.0), to, from) };
+                for content in [Content::Data(response.bytes()), Content::Finish] {
+                    self.send_over(link, Segment { from, to, content });
+                }
+                let reset = Segment { from: to, to: from, content: Content::Reset };
+                self.send_over((link.1, link.0), reset);
+            }
             Decision::Reset => {
                 self.send_over(link, Segment { from, to, content: Content::Reset });
                 self.send_over(

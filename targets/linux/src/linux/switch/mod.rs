@@ -354,7 +354,15 @@ impl Rim {
             Decision::Hold(id) if self.held.len() < HELD_PACKETS_MAX => {
                 self.held.push((id, (from, to), packet.to_vec()));
             }
-            Decision::Hold(_) => {}
+            Decision::Respond { response, is_from_server } => {
+                let (server, caller) = if is_from_server { (from, to) } else { (to, from) };
+                self.inject((caller, server), &parsed.reset(is_from_server));
+                self.inject(
+                    (server, caller),
+                    &parsed.last_data(!is_from_server, &response.bytes()),
+                );
+            }
+            Decision::Hold(_) | Decision::Drop => {}
         }
         true
     }

@@ -1,4 +1,4 @@
-//! Reads the TCP header of a packet, and makes the resets of its connection (RFC 9293).
+//! Reads the TCP header of a packet, and makes packets that end its connection (RFC 9293).
 
 use super::packet::{ETHERNET_BYTES, TCP, VNET_HEADER_BYTES, addresses, payload_start};
 use crate::connections::TcpSegment;
@@ -10,6 +10,7 @@ const HEADER_BYTES: usize = 20;
 const FIN: u8 = 0x01;
 const SYN: u8 = 0x02;
 const RST: u8 = 0x04;
+const PSH: u8 = 0x08;
 const ACK: u8 = 0x10;
 
 pub(super) struct TcpPacket<'a> {
@@ -38,21 +39,38 @@ impl<'a> TcpPacket<'a> {
 
     /// A reset for its receiver or its sender, with the sequence number that this end expects.
     pub(super) fn reset(&self, is_for_sender: bool) -> Vec<u8> {
-        let TcpSegment { from, to, .. } = self.segment;
+        self.forge(is_for_sender, RST, &[])
+    }
+
+    /// The last data for one of its ends. It acknowledges this packet only if it is for its sender.
+    pub(super) fn last_data(&self, is_for_sender: bool, data: &[u8]) -> Vec<u8> {
+        self.forge(is_for_sender, PSH | ACK | FIN, data)
+    }
+
+    fn forge(&self, is_for_sender: bool, flags: u8, data: &[u8]) -> Vec<u8> {
+        let TcpSegment { from, to, payload, .. } = self.segment;
         let (from, to) = if is_for_sender { (to, from) } else { (from, to) };
         let mut ethernet = self.ethernet.to_vec();
         ethernet[..12].rotate_left(if is_for_sender { 6 } else { 0 });
-        let sequence = if is_for_sender { &self.header[8..12] } else { &self.header[4..8] };
+        let number = |at: usize| u32::from_be_bytes([0, 1, 2, 3].map(|it| self.header[at + it]));
+        let numbers = match is_for_sender {
+            true => [number(8), number(4).wrapping_add(payload.len() as u32)],
+            false => [number(4), number(8)],
+        };
 
         let hosts = [from.ip().octets(), to.ip().octets()].concat();
-        // Version 4, 40 bytes, no fragments, 64 hops.
-        let mut ip = [&[0x45, 0, 0, 40, 0, 0, 0x40, 0, 64, TCP, 0, 0], &hosts[..]].concat();
+        let tcp_bytes = (HEADER_BYTES + data.len()) as u16;
+        let [high, low] = (HEADER_BYTES as u16 + tcp_bytes).to_be_bytes();
+        // Version 4, no fragments, 64 hops.
+        let mut ip = [&[0x45, 0, high, low, 0, 0, 0x40, 0, 64, TCP, 0, 0], &hosts[..]].concat();
         let sum = checksum(&ip);
         ip[10..12].copy_from_slice(&sum);
 
         let ports = [from.port().to_be_bytes(), to.port().to_be_bytes()].concat();
-        let mut tcp = [&ports, sequence, &[0; 4], &[0x50, RST], &[0; 6]].concat();
-        let sum = checksum(&[&hosts[..], &[0, TCP, 0, HEADER_BYTES as u8], &tcp].concat());
+        let numbers = numbers.map(u32::to_be_bytes).concat();
+        let mut tcp = [&ports[..], &numbers, &[0x50, flags, 0xff, 0xff], &[0; 4], data].concat();
+        // The last byte pads an odd length, and is ignored otherwise.
+        let sum = checksum(&[&hosts[..], &[0, TCP], &tcp_bytes.to_be_bytes(), &tcp, &[0]].concat());
         tcp[16..18].copy_from_slice(&sum);
         [vec![0; VNET_HEADER_BYTES], ethernet, ip, tcp].concat()
     }
