@@ -277,7 +277,8 @@ impl Drop for Project {
 pub(super) fn active_profiles(file: &Path) -> String {
     std::env::var("COMPOSE_PROFILES").unwrap_or_else(|_| {
         let file = std::fs::read_to_string(file.with_file_name(".env")).unwrap_or_default();
-        let value = file.lines().rev().find_map(|line| line.strip_prefix("COMPOSE_PROFILES="));
+        let mut lines = file.lines().rev().map(|line| line.trim_start_matches("export "));
+        let value = lines.find_map(|line| line.strip_prefix("COMPOSE_PROFILES="));
         value.unwrap_or_default().trim_matches(['"', '\'', ' ']).to_owned()
     })
 }
