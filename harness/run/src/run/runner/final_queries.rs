@@ -14,8 +14,10 @@ use targets::inspection::{CommandResult, Evaluation, Query};
 use targets::secrets::mask;
 
 const PAUSE: Duration = Duration::from_millis(500);
-/// A shrinking backlog or a redelivery is awaited for so many times `converge-within`.
+/// A shrinking backlog is awaited for so many times `converge-within`.
 const BACKLOG_FACTOR: u32 = 60;
+/// The same for values that stay in a broker, which may never deliver them again.
+const REDELIVERY_FACTOR: u32 = 10;
 const UNREQUESTED_MAX: usize = 10;
 
 #[derive(Debug, Default)]
@@ -113,10 +115,13 @@ impl FinalQueries {
         let wait = match listing.error {
             None if comparison.has_final_violation() && !may_be_lost => Duration::ZERO,
             None if comparison.is_complete() => self.quiet,
+            None if comparison.awaits_redelivery() => {
+                self.patience.saturating_mul(REDELIVERY_FACTOR)
+            }
             _ => self.patience.max(self.quiet),
         };
-        let is_settled = stalled >= wait && (wait.is_zero() || !comparison.awaits_redelivery());
-        if is_settled || waited >= self.patience.max(wait).saturating_mul(BACKLOG_FACTOR) {
+        if stalled >= wait || waited >= self.patience.max(self.quiet).saturating_mul(BACKLOG_FACTOR)
+        {
             recorder.record(now_ns, &listing);
             (self.effects, self.first_ns) = (None, None);
         }
