@@ -220,10 +220,10 @@ pub fn plan_among(
 }
 
 /// Drops windows until each is followed by a rest of three times its length, in which the system
-/// can start, reconnect and serve.
+/// can start, reconnect and serve. Few windows remain, so the classes take turns in them.
 #[doc(hidden)]
 pub fn keep_outages_apart(plan: &mut Vec<PlannedFault>) {
-    let mut free_ms = 0;
+    let (mut free_ms, mut unused, mut used) = (0, plan.clone(), Vec::new());
     plan.retain(|planned| {
         let is_free = planned.start_ms >= free_ms;
         if is_free {
@@ -231,7 +231,19 @@ pub fn keep_outages_apart(plan: &mut Vec<PlannedFault>) {
         }
         is_free
     });
-    plan.iter_mut().zip(1..).for_each(|(planned, id)| planned.id = id);
+    let class_of = |planned: &PlannedFault| catalogue::fault(&planned.fault).map(|it| it.class);
+    for (window, id) in plan.iter_mut().zip(1..) {
+        let rank = |at: &usize| {
+            let class = class_of(&unused[*at]);
+            let turns = used.iter().filter(|it| **it == class).count();
+            // Kills and partitions expose the most bugs.
+            (turns, !matches!(class, Some(Class::Kill | Class::Partition)))
+        };
+        let next = (0..unused.len()).min_by_key(rank).expect("no window was added");
+        let next = unused.remove(next);
+        used.push(class_of(&next));
+        (window.id, window.fault, window.does) = (id, next.fault, next.does);
+    }
 }
 
 /// When the first window may begin, and when the last one must end.
