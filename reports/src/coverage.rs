@@ -7,6 +7,8 @@ use crate::recovery::Clockwork;
 use crate::series::Quantiles;
 use crate::text;
 use checkers::history::Symbol;
+use checkers::service::Record;
+use checkers::service::calls::Calls;
 use checkers::sorting::SharedSort;
 use checkers::verdict::{Judgement, Verdict};
 use rustc_hash::FxHashMap;
@@ -53,6 +55,17 @@ pub(crate) struct Coverage {
     pub(crate) functions: Table<TallyRow>,
     pub(crate) nodes: Table<TallyRow>,
     pub(crate) errors: Table<Fact>,
+    pub(crate) calls: Table<CallRow>,
+}
+
+/// One kind of call between two roles.
+#[derive(Clone, Debug)]
+pub(crate) struct CallRow {
+    pub(crate) roles: String,
+    pub(crate) name: String,
+    pub(crate) count: String,
+    /// Empty if no fault has hit it.
+    pub(crate) faults: String,
 }
 
 impl Coverage {
@@ -94,6 +107,7 @@ impl Coverage {
             functions: Table::cut(group_rows(operations, functions, &[])),
             nodes: node_rows(operations, nodes),
             errors: error_rows(operations, errors),
+            calls: call_rows(operations),
         }
     }
 }
@@ -176,6 +190,25 @@ fn error_rows(operations: &Operations<'_>, errors: FxHashMap<Symbol, (Tally, u64
         Fact::new(&said, format!("{} × {outcome}", text::count(count)))
     });
     Table::cut(facts.collect())
+}
+
+/// Calls from the most to the least frequent.
+fn call_rows(operations: &Operations<'_>) -> Table<CallRow> {
+    let mut calls =
+        Calls::all_in(operations.history).last().map(|(_, it)| it.calls).unwrap_or_default();
+    calls.retain(|call| call.count > 0 || !call.faults.is_empty());
+    calls.shared_sort_by_key(|call| std::cmp::Reverse(call.count));
+    let rows = calls.iter().map(|call| {
+        let faults =
+            call.faults.iter().map(|(name, hits)| format!("{} × {name}", text::count(*hits)));
+        CallRow {
+            roles: text::bounded(&format!("{} → {}", call.caller, call.server), 120),
+            name: text::bounded(&call.name, 100),
+            count: text::count(call.count),
+            faults: text::bounded(&Vec::from_iter(faults).join(", "), 160),
+        }
+    });
+    Table::cut(rows.collect())
 }
 
 /// Why nothing, or less than it seems, was decided.

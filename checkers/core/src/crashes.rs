@@ -4,10 +4,12 @@
 //! The text of a `died` note is the exit status, followed by lines of the node's log.
 
 pub use crate::compat::messages::is_clean_exit;
+use crate::history::fault_action::FaultAction;
 use crate::history::notes::{FaultStep, Note};
 use crate::history::{Datum, Event, EventType, History, Process};
 use crate::reason::Reason;
 use crate::service::Record;
+use crate::service::listing::numbers_in;
 use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
 use serde::{Deserialize, Serialize};
@@ -72,6 +74,9 @@ impl DiskFault {
 #[doc(hidden)]
 pub struct Supervised {
     pub nodes: Vec<String>,
+    /// For each, the nodes that it was seen to depend on. If none is known, any node may be one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub dependencies: BTreeMap<String, Vec<String>>,
 }
 
 impl Record for Supervised {
@@ -87,32 +92,66 @@ impl Supervised {
 
     /// The indexes of the deaths that are such exits. A signal is a crash under any supervisor.
     pub fn exits(history: &History) -> BTreeSet<usize> {
-        let Some((_, Self { nodes })) = Self::all_in(history).next() else {
-            return BTreeSet::new();
+        let Some((_, supervised)) = Self::all_in(history).last() else { return BTreeSet::new() };
+        let faults = FaultSpan::all_in(history);
+        let is_excused = |index: &usize| {
+            let event = &history.events()[*index];
+            let Some(Note::Died { node, how }) = Note::from_event(history, event) else {
+                return false;
+            };
+            let hinders = |fault: &FaultSpan| match supervised.dependencies.get(&node) {
+                Some(others) => others.iter().chain([&node]).any(|it| fault.may_affect(it)),
+                None => true,
+            };
+            supervised.nodes.contains(&node)
+                && is_voluntary_exit(&how)
+                && faults.iter().any(|it| it.time_ns.contains(&event.time_ns) && hinders(it))
         };
-        let (mut faults, mut exits) = (BTreeMap::new(), Vec::new());
-        for &index in history.notes() {
-            let event = &history.events()[index as usize];
-            match Note::from_event(history, event) {
-                Some(Note::Fault(note)) if note.step == FaultStep::Asked => {
-                    faults.insert(note.id, event.time_ns.saturating_sub(NOTE_DELAY_NS)..u64::MAX);
+        history.notes().iter().map(|index| *index as usize).filter(is_excused).collect()
+    }
+}
+
+/// Shells and container engines report a death by signal N as the exit code 128 + N.
+fn is_voluntary_exit(how: &str) -> bool {
+    let code = how.strip_prefix("exit code ").and_then(|rest| numbers_in(rest).next());
+    code.is_some_and(|code| !(129..160).contains(&code))
+}
+
+/// When a fault may make a program exit: while it holds, and for a while after that.
+struct FaultSpan {
+    time_ns: std::ops::Range<u64>,
+    /// Empty if it may affect any node.
+    targets: Vec<String>,
+}
+
+impl FaultSpan {
+    fn all_in(history: &History) -> Vec<Self> {
+        let mut faults = BTreeMap::new();
+        for event in history.notes().iter().map(|index| &history.events()[*index as usize]) {
+            let Some(Note::Fault(note)) = Note::from_event(history, event) else { continue };
+            match note.step {
+                FaultStep::Asked => {
+                    let action = FaultAction::deserialize(&note.seen[FaultAction::KEY]).ok();
+                    let is_local = |it: &FaultAction| {
+                        it.sides.is_none() && it.cuts.is_empty() && !it.has_unrecorded_steps
+                    };
+                    let targets = action.filter(is_local).map(|it| it.nodes).unwrap_or_default();
+                    let time_ns = event.time_ns.saturating_sub(NOTE_DELAY_NS)..u64::MAX;
+                    faults.insert(note.id, Self { time_ns, targets });
                 }
-                Some(Note::Fault(note)) if note.step == FaultStep::Skipped => {
-                    faults.remove(&note.id);
-                }
-                Some(Note::Fault(note)) if note.step == FaultStep::Healed => {
-                    faults.entry(note.id).and_modify(|it| it.end = event.time_ns + EXITS_WITHIN_NS);
-                }
-                Some(Note::Died { node, how })
-                    if nodes.contains(&node) && how.starts_with("exit code") =>
-                {
-                    exits.push((index as usize, event.time_ns));
+                FaultStep::Skipped => _ = faults.remove(&note.id),
+                FaultStep::Healed => {
+                    let end_ns = event.time_ns + EXITS_WITHIN_NS;
+                    faults.entry(note.id).and_modify(|it| it.time_ns.end = end_ns);
                 }
                 _ => {}
             }
         }
-        exits.retain(|(_, time_ns)| faults.values().any(|span| span.contains(time_ns)));
-        exits.into_iter().map(|(index, _)| index).collect()
+        faults.into_values().collect()
+    }
+
+    fn may_affect(&self, node: &String) -> bool {
+        self.targets.is_empty() || self.targets.contains(node)
     }
 }
 
@@ -387,14 +426,26 @@ mod tests {
 
     /// The verdict if a node dies at this time, around fault 1 from second 10 to 20.
     fn verdict(died_ms: u64, node: &str, how: &str, faults: &[DiskFault]) -> Verdict {
-        let mut run = Builder::default();
+        verdict_after(Builder::default(), (died_ms, node, how), faults)
+    }
+
+    /// The same after these first events. The fault is on the node `db`.
+    fn verdict_after(
+        mut run: Builder,
+        (died_ms, node, how): (u64, &str, &str),
+        faults: &[DiskFault],
+    ) -> Verdict {
         let mut times =
             [(10_000, Some(FaultStep::Asked)), (20_000, Some(FaultStep::Healed)), (died_ms, None)];
         times.sort_by_key(|(ms, _)| *ms);
         for (ms, step) in times {
             run.at_ms(ms);
             match step {
-                Some(step) => run.fault(1, step),
+                Some(step) => {
+                    let (fault, text) = ("kill-one".to_owned(), String::new());
+                    let seen = serde_json::json!({"fault_action": {"nodes": ["db"]}});
+                    run.note(&Note::Fault(FaultNote { id: 1, fault, step, text, seen }));
+                }
                 None => run.note(&Note::Died { node: node.to_owned(), how: how.to_owned() }),
             }
         }
@@ -473,7 +524,7 @@ mod tests {
     }
 
     #[test]
-    fn a_supervised_node_may_exit_only_around_a_fault() {
+    fn a_supervised_node_may_exit_only_around_a_fault_of_its_dependencies() {
         use crate::service::Record;
         for (died_ms, node, how, expected) in [
             (15_000, "worker", "exit code 1", "valid"),
@@ -481,26 +532,21 @@ mod tests {
             (31_000, "worker", "exit code 1", "invalid"),
             (5000, "worker", "exit code 1", "invalid"),
             (15_000, "worker", "signal 11", "invalid"),
+            (15_000, "worker", "exit code 139", "invalid"),
             (15_000, "db", "exit code 1", "invalid"),
+            (15_000, "mailer", "exit code 1", "invalid"),
+            (15_000, "silent", "exit code 1", "valid"),
         ] {
             let mut run = Builder::default();
-            let supervised = super::Supervised { nodes: vec!["worker".to_owned()] };
+            let supervised = serde_json::json!({
+                "nodes": ["worker", "mailer", "silent"],
+                "dependencies": {"worker": ["db"], "mailer": ["queue"]},
+            });
+            let supervised: super::Supervised = serde_json::from_value(supervised).unwrap();
             let event = supervised.to_event(0, &mut run.history.symbols);
             run.history.push(event);
-            let mut times = [
-                (10_000, Some(FaultStep::Asked)),
-                (20_000, Some(FaultStep::Healed)),
-                (died_ms, None),
-            ];
-            times.sort_by_key(|(ms, _)| *ms);
-            for (ms, step) in times {
-                run.at_ms(ms);
-                match step {
-                    Some(step) => run.fault(1, step),
-                    None => run.note(&Note::Died { node: node.to_owned(), how: how.to_owned() }),
-                }
-            }
-            assert_eq!(check("db", &run.history, &[]).verdict.word(), expected, "{died_ms} {how}");
+            let verdict = verdict_after(run, (died_ms, node, how), &[]);
+            assert_eq!(verdict.word(), expected, "{died_ms} {node} {how}");
         }
     }
 

@@ -102,7 +102,7 @@ impl Profile {
                 || system == Hunted::Disposable
                     && (it.feature == Some(Feature::Threads)
                         || it.feature == Some(Feature::Connections) && case.is_service())
-                    && (it.name != "error-responses" || !roster.mocks.is_empty())
+                    && (!it.responds_with_errors() || !roster.mocks.is_empty())
                     && case.why_never(it).is_none()
         };
         let (mut faults, mut requested) = (Vec::<String>::new(), BTreeMap::new());

@@ -51,6 +51,10 @@ fn the_report_of_a_double_charge_shows_its_attempts_fault_and_log_lines() {
     for part in ["attempt 1", "attempt 2", "fault 1", " failed: ", " is paid", "api-1", "api-2"] {
         assert!(trail.contains(part), "{part}: {trail}");
     }
+    let calls = browser.evaluate("$('#calls').textContent").to_string();
+    for part in ["clients → apiPOST /orders", "api → db", "1 × lost-replies"] {
+        assert!(calls.contains(part), "{part}: {calls}");
+    }
 }
 
 #[test]
@@ -250,9 +254,11 @@ fn equal_requests_at_once_find_a_race_without_any_fault() {
 
 #[test]
 fn a_client_program_that_sees_a_wrong_answer_or_dies_does_not_pass() {
-    for (reaction, result) in [
-        ("kind = 'wrong'", (1, "wrong answer: reads as unpaid")),
-        ("sys.exit(1)", (2, "client program exited")),
+    let after_fault = "pause n1; wait 100ms; heal; wait 1s";
+    for (reaction, steps, result) in [
+        ("kind = 'wrong'", "wait 0s", (1, "wrong answer: reads as unpaid")),
+        ("sys.exit(1)", "wait 0s", (2, "client program exited")),
+        ("assert False, 'unpaid'", after_fault, (2, "AssertionError: unpaid")),
     ] {
         let Some(shop) = shop() else { return };
         let client = format!(
@@ -266,7 +272,7 @@ fn a_client_program_that_sees_a_wrong_answer_or_dies_does_not_pass() {
             "[system]\nname = 'shop'\nnodes = 1\nstart = 'python3 shop.py atomic'\nready = 8080\n\
             [client]\nprogram = 'python3 client.py'\n[effects]\nrun = 'seq 200'\n",
         );
-        expect(&shop, "--set first-value=1 --check duplicates-within=1s", "wait 0s", result);
+        expect(&shop, "--set first-value=1 --check duplicates-within=1s", steps, result);
     }
 }
 
@@ -293,6 +299,35 @@ fn a_worker_starts_after_its_database_and_may_exit_only_while_that_is_faulted() 
 }
 
 #[test]
+fn a_restart_of_the_workers_frees_a_stranded_job_but_does_not_excuse_a_stalled_worker() {
+    // The worker requeues its unfinished jobs only when it starts.
+    let work = "r() { redis-cli -h db \"$@\"; }
+        while [ -n \"$(r rpoplpush taken charges)\" ]; do :; done
+        while :; do
+            job=$(r brpoplpush charges taken 1) || $ON_ERROR
+            [ -z \"$job\" ] || r eval \"redis.call('lrem', 'taken', 1, $job + 0)
+                redis.call('rpush', 'done', $job + 0)\" 0
+        done";
+    for (on_error, result) in [
+        ("continue", (0, "stayed in the broker until the workers were restarted")),
+        ("exec sleep 1000", (2, "the broker still holds")),
+    ] {
+        let Some(shop) = shop() else { return };
+        shop.write("work.sh", &work.replace("$ON_ERROR", on_error));
+        shop.write(
+            "held.sh",
+            "for list in charges taken; do redis-cli -h db lrange $list 0 -1; done",
+        );
+        shop.edit("tribunal.toml", "lrange charges", "lrange done");
+        shop.edit("tribunal.toml", "[effects]", "[effects]\npending = 'sh held.sh'");
+        add_tables(&shop, "[roles.worker]\nstart = 'sh work.sh'\nclients = false\nafter = 'db'");
+        let steps = "wait 1s; drop a reply from db to worker matching \"brpoplpush\"; \
+            drop a reply from db to api; wait 3s";
+        expect(&shop, "--rate 5 --check converge-within=1s", steps, result);
+    }
+}
+
+#[test]
 fn a_mock_loses_replies_but_is_never_killed() {
     let Some(shop) = shop() else { return };
     shop.edit("tribunal.toml", "clients = false", "mock = true");
@@ -312,6 +347,9 @@ fn a_default_run_loses_replies_and_leaves_the_service_up_most_of_the_time() {
     };
     let down_s: f64 = text.lines().filter_map(|it| length(it.split_whitespace().nth(1)?)).sum();
     assert!((5.0..30.0).contains(&down_s), "{down_s}: {text}");
+    let (_, text) = tribunal(shop.0.path(), &words("run --dry-run"));
+    let windows = Vec::from_iter(text.lines().filter(|it| it.contains(".."))).concat();
+    assert!(windows.contains("kill-one") && windows.contains("partition-"), "{text}");
 }
 
 #[test]

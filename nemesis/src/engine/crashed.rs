@@ -36,6 +36,8 @@ pub(super) struct Exits {
     state_since_ms: u64,
     restart_ms: u64,
     backoff_ms: u64,
+    /// It was asked to shut down, and is started again when it has.
+    is_being_replaced: bool,
 }
 
 impl Exits {
@@ -71,13 +73,30 @@ impl Exits {
 impl<E: Environment> Engine<E> {
     /// Whether a node that crashes is started again before the final heal.
     pub fn restarts_crashed(&self) -> bool {
-        self.roster.restarts_crashed && !self.roster.is_existing_service && self.lost.is_none()
+        self.roster.restarts_crashed && self.owns_nodes()
     }
 
     fn is_supervised(&self, node: NodeId) -> bool {
-        self.roster.supervised.contains(&node)
-            && !self.roster.is_existing_service
-            && self.lost.is_none()
+        self.roster.supervised.contains(&node) && self.owns_nodes()
+    }
+
+    fn owns_nodes(&self) -> bool {
+        !self.roster.is_existing_service && self.lost.is_none()
+    }
+
+    /// Restarts the supervised nodes gracefully, as a deployment does, unless faults spare them.
+    #[doc(hidden)]
+    pub fn replace_workers(&mut self) {
+        for node in self.roster.victims() {
+            if self.is_supervised(node) && self.state(node) == NodeState::Up {
+                let is_asked = self.environment.begin_stop(node).is_ok();
+                self.exits[usize::from(node.0)].is_being_replaced |= is_asked;
+            }
+        }
+    }
+
+    pub(super) fn is_replacing_workers(&self) -> bool {
+        self.exits.iter().any(|it| it.is_being_replaced)
     }
 
     /// Counts an exit, unless the node's disk is failing or has lost its data.
@@ -134,11 +153,17 @@ impl<E: Environment> Engine<E> {
 
     pub(super) fn restart_crashed(&mut self) {
         for node in self.all_nodes() {
+            let index = usize::from(node.0);
+            if self.exits[index].is_being_replaced && self.environment.has_stopped(node).is_some() {
+                self.exits[index].is_being_replaced = false;
+                self.gone(node, None);
+                self.count_exit(node);
+            }
             let is_due = self.restart_ms(node).is_some_and(|ms| ms <= self.now_ms);
             if is_due && !self.start(&[node]).is_empty() {
                 self.count_exit(node);
             }
-            if std::mem::take(&mut self.exits[usize::from(node.0)].needs_report) {
+            if std::mem::take(&mut self.exits[index].needs_report) {
                 self.report(Happened::Died { node, how: NOT_RESTARTED.to_owned() });
             }
         }

@@ -7,6 +7,7 @@ use super::observe::Observation;
 use super::{Engine, Stage, Step, action, vanishes};
 use crate::fault::{Fault, Scope};
 use crate::plan::PlannedFault;
+use crate::registry;
 use crate::scenario::directed::{Directed, Effect, Wording};
 use crate::shape::list;
 use serde_json::{Value, json};
@@ -151,8 +152,10 @@ impl<E: Environment> Engine<E> {
         self.active[index].intercepts = false;
         if hits.count == 0 && self.active[index].is_confirmed {
             let seen = json!({ "refuted": true, "reason": Reason::Unconfirmed });
-            let text = match planned.fault.as_str() {
-                "error-responses" => "it hit nothing; it cannot read encrypted traffic",
+            let text = match registry::find(&planned.fault) {
+                Some(fault) if fault.responds_with_errors() => {
+                    "it hit nothing; it cannot read encrypted traffic"
+                }
                 _ => "it hit nothing",
             };
             self.report_step(&planned, Step::Indeterminate, text.to_owned(), seen);

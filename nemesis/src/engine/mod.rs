@@ -44,6 +44,7 @@ mod adapt;
 mod at_event;
 mod audit;
 mod branch;
+mod calls;
 mod commands;
 mod crashed;
 mod damage;
@@ -336,6 +337,7 @@ pub struct Engine<E> {
     /// The results of `assert` steps, with times of the main phase.
     evaluations: Vec<targets::inspection::Evaluation>,
     audits: Vec<targets::inspection::AuditStep>,
+    calls: calls::CallCount,
     service: Option<ServiceReport>,
     active: Vec<Active>,
     nodes: Vec<NodeState>,
@@ -406,6 +408,7 @@ impl<E: Environment> Engine<E> {
             requests: requests::Requests::default(),
             evaluations: Vec::new(),
             audits: Vec::new(),
+            calls: calls::CallCount::default(),
             service: None,
             waiting: plan.into(),
             schedule: None,
@@ -444,6 +447,7 @@ impl<E: Environment> Engine<E> {
         self.now_ns = since_main_start.as_nanos() as u64;
         self.now_ms = since_main_start.as_millis() as u64;
         self.stirred = false;
+        self.begin_counting_calls();
         self.collect_news();
         if let Some(Healing::Asked) = self.healing {
             self.heal();

@@ -51,6 +51,7 @@ impl<E: Environment> Engine<E> {
         self.drop_queued();
         self.end_scenarios();
         self.end_requests();
+        self.end_counting_calls();
         // Disks first: whoever is started should be able to read its records.
         let disks = |active: &&Active| matches!(active.planned.does, Fault::Disks { .. });
         let (first, then): (Vec<&Active>, Vec<&Active>) = self.active.iter().partition(disks);

@@ -31,7 +31,8 @@ impl<E: Environment> Engine<E> {
         };
         let is_adapting =
             self.schedule.as_ref().is_some_and(super::adapt::Schedule::has_queued_faults);
-        let step_ms = (self.follows_steps() || is_adapting).then_some(self.now_ms + STEPS_EVERY_MS);
+        let step_ms = (self.follows_steps() || is_adapting || self.is_replacing_workers())
+            .then_some(self.now_ms + STEPS_EVERY_MS);
         active
             .chain(start_ms)
             .chain(heal_ms)

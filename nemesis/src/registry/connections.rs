@@ -43,3 +43,28 @@ pub(super) const ERROR_RESPONSES: FaultType = of_connections(
     ConnectionEffect::ReplaceReply,
     "For each kind of HTTP request in turn, responds with 503, before or after its delivery.",
 );
+
+/// The fault of the registry that has this effect.
+#[doc(hidden)]
+pub fn name_of_connection_fault(effect: ConnectionEffect) -> &'static str {
+    match effect {
+        ConnectionEffect::DropReply => LOST_REPLIES.name,
+        ConnectionEffect::HoldReply => LATE_REPLIES.name,
+        _ if effect.is_error_response() => ERROR_RESPONSES.name,
+        _ => RESET_CONNECTIONS.name,
+    }
+}
+
+/// What a service gets by default beside `mixed`, in runs and in hunts.
+#[doc(hidden)]
+pub fn service_faults(has_mock: bool) -> impl Iterator<Item = &'static FaultType> {
+    [&LOST_REPLIES, &LATE_REPLIES].into_iter().chain(has_mock.then_some(&ERROR_RESPONSES))
+}
+
+impl FaultType {
+    /// Whether it answers calls with errors, which needs unencrypted HTTP.
+    #[doc(hidden)]
+    pub fn responds_with_errors(&self) -> bool {
+        matches!(self.mechanism, Mechanism::Connections(effect) if effect.is_error_response())
+    }
+}

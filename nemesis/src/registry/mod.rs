@@ -18,6 +18,8 @@ mod shutdown;
 mod threads;
 mod verbs;
 
+#[doc(hidden)]
+pub use connections::{name_of_connection_fault, service_faults};
 pub use selection::{DEFAULT, FaultSelection, SelectionError, expand_default};
 pub use verbs::{VERBS, Verb, verb};
 

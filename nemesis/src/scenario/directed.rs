@@ -1,6 +1,7 @@
 //! Faults of the traffic from one service to another.
 
-use targets::connections::{ConnectionEffect, ConnectionFault};
+use crate::registry::name_of_connection_fault;
+use targets::connections::ConnectionFault;
 use targets::links::Link;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -48,12 +49,7 @@ impl Directed {
             Effect::Link(link) if link.drop => same("partition-one-way"),
             Effect::Link(link) if link.delay_us > 0 => ("delay", "slow-node"),
             Effect::Link(_) => ("throttle", "narrow-node"),
-            Effect::Connections(fault) => same(match fault.effect {
-                ConnectionEffect::DropReply => "lost-replies",
-                ConnectionEffect::HoldReply => "late-replies",
-                effect if effect.is_error_response() => "error-responses",
-                _ => "reset-connections",
-            }),
+            Effect::Connections(fault) => same(name_of_connection_fault(fault.effect)),
         }
     }
 }

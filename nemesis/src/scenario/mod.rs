@@ -65,6 +65,9 @@ pub struct Roster {
     /// Whether the nodes are a service that was running before. One that goes down by itself is
     /// then not started, and is a [breach](crate::engine::Engine::breach).
     pub is_existing_service: bool,
+    /// Whether the system is a service, whose calls between roles are counted.
+    #[doc(hidden)]
+    pub is_service: bool,
     /// Whether a node that crashes is restarted at once. One that keeps crashing stays down, and
     /// ends the main phase.
     pub restarts_crashed: bool,

@@ -30,6 +30,15 @@ pub fn is_operational_error(text: &str) -> bool {
     OPERATIONAL_ERROR.is_match(text)
 }
 
+/// Whether a text has the message of a failed assertion of Python, Node.js, Java, Rust or C.
+#[doc(hidden)]
+pub fn names_failed_assertion(text: &str) -> bool {
+    static PATTERN: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"\bAssertionError\b|\b[Aa]ssertion (`.*[`'] )?failed\b").expect("it is valid")
+    });
+    PATTERN.is_match(text)
+}
+
 /// Why an output does not satisfy `equals`, or `contains` although it has that text.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Mismatch {

@@ -41,7 +41,7 @@ mod steps;
 mod supervisor;
 pub mod user_workload;
 
-pub use conditions::is_operational_error;
+pub use conditions::{is_operational_error, names_failed_assertion};
 pub use effects::Effects;
 pub use file::SystemFile;
 pub use leader::LeaderWatch;
@@ -49,6 +49,8 @@ pub use maelstrom::is_missing_key;
 pub use membership::Membership;
 pub use node_probe::NodeProbe;
 pub use operator::{Operator, StepError};
+#[doc(hidden)]
+pub use pages::PARTIAL_LISTING;
 pub use roles::{Role, Topology, TopologyNode, Upgrade};
 pub use seat::CONFIG_DIRECTORY;
 pub use simulated_clients::{CLIENTS_FLAG, serve_clients};

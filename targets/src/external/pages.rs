@@ -5,7 +5,8 @@ use super::effects::Effects;
 use serde_json::Value;
 
 /// A line of a listing that keeps a missing value from counting as lost.
-const PARTIAL: &str = "there is a further page; set `next` in [effects]";
+#[doc(hidden)]
+pub const PARTIAL_LISTING: &str = "there is a further page; set `next` in [effects]";
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum PageError {
@@ -31,7 +32,7 @@ pub(super) fn read(effects: &Effects, page: Page) -> Result<(String, Option<Stri
         Some(Value::Null) | None => linked,
         Some(_) => return Err(PageError::NotUrl),
     };
-    let partial = (next.is_none() && announces_more(&document)).then(|| PARTIAL.to_owned());
+    let partial = (next.is_none() && announces_more(&document)).then(|| PARTIAL_LISTING.to_owned());
     let lines = values.into_iter().map(Value::to_string).chain(partial).chain([other_text]);
     Ok((lines.map(|line| line + "\n").collect(), next))
 }

@@ -74,12 +74,12 @@ impl Operator {
         let (name, began, mut requested) = (shown(&step), Instant::now(), BTreeSet::new());
         loop {
             let (result, page) = self.run_unmasked(&step, (node, node), timeout, cancelled);
-            let text = mask(&page.text).into_owned();
+            let text = page.text.clone();
             let fail = |why: &dyn Display| StepError {
                 step: name.clone(),
                 node,
                 why: mask(&why.to_string()).into_owned(),
-                output: text.clone(),
+                output: mask(&text).into_owned(),
             };
             let too_long = |limit: usize| {
                 fail(&format!("its output reaches the limit of {} MiB", limit >> 20))

@@ -34,6 +34,7 @@ pub struct Submissions(BTreeMap<i64, Submission>);
 /// How a listing differs from the submissions.
 #[derive(Debug, Default)]
 pub struct Comparison {
+    /// Acknowledged, and neither listed nor held by a broker.
     missing: Vec<i64>,
     /// Each value with its count.
     duplicated: Vec<(i64, usize)>,
@@ -41,8 +42,10 @@ pub struct Comparison {
     /// A value, and one that overtook it; only if order is guaranteed.
     reordered: Option<(i64, i64)>,
     unrequested: Option<String>,
-    /// How many of the missing values a broker still holds. They are the last in `missing`.
-    pending: usize,
+    /// Acknowledged and not listed, but still held by a broker.
+    pending: Vec<i64>,
+    /// Whether the last acknowledged value is listed.
+    has_latest: bool,
     allows_loss: bool,
     allows_duplicates: bool,
 }
@@ -50,12 +53,22 @@ pub struct Comparison {
 impl Comparison {
     /// Whether every acknowledged value is listed.
     pub fn is_complete(&self) -> bool {
-        self.missing.is_empty()
+        self.missing.is_empty() && self.pending.is_empty()
     }
 
     /// Whether values are missing, and a broker still holds all of them.
     pub fn awaits_redelivery(&self) -> bool {
-        self.pending > 0 && self.pending == self.missing.len()
+        self.missing.is_empty() && !self.pending.is_empty()
+    }
+
+    /// Whether the workers have passed those values over, and have not just stopped working.
+    #[doc(hidden)]
+    pub fn has_stranded_values(&self) -> bool {
+        self.awaits_redelivery() && self.has_latest
+    }
+
+    fn unlisted(&self) -> impl Iterator<Item = &i64> {
+        self.missing.iter().chain(&self.pending)
     }
 
     /// Whether it has a violation that further effects cannot mend.
@@ -137,9 +150,10 @@ impl Submissions {
             }
         }
         let is_pending = |value: &mut i64| listing.pending.contains(value);
-        let pending = Vec::from_iter(comparison.missing.extract_if(.., is_pending));
-        comparison.pending = pending.len();
-        comparison.missing.extend(pending);
+        comparison.pending = comparison.missing.extract_if(.., is_pending).collect();
+        let acknowledged = self.0.iter().filter(|(_, it)| it.acknowledged.is_some());
+        let latest = acknowledged.max_by_key(|(_, it)| it.invoked);
+        comparison.has_latest = latest.is_some_and(|(value, _)| counts.contains_key(value));
         // A listing without any submitted value more likely shows another column.
         let is_certain = !listing.lacks_baseline && listing.count() > 0;
         comparison.unrequested = listing.unrequested.first().filter(|_| is_certain).cloned();
@@ -201,7 +215,11 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
             return unknown(Reason::CommandFailed, why);
         }
         Ok(None) => Verdict::Valid,
-        Ok(Some((_, values, sentence))) => {
+        Ok(Some((kind, values, mut sentence))) => {
+            if kind == "duplicated" && listing.values.len() > 1 {
+                sentence += "; the listings of the nodes are added, so name only one in `on` of \
+                             [effects] if they are replicas of one store";
+            }
             violation(evidence_of(history, &values, index), sentence)
         }
     };
@@ -209,13 +227,13 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
         ("submitted", submissions.0.len()),
         ("retried", Attempt::by_operation(history).len()),
         ("effects", listing.count()),
-        ("missing", comparison.missing.len()),
+        ("missing", comparison.unlisted().count()),
         ("duplicated", comparison.duplicated.len()),
         ("other values", listing.foreign_values),
     ];
     let mut figures = Vec::from(figures.map(|(name, count)| (name.to_owned(), count.to_string())));
     if !comparison.is_complete() {
-        let first = comparison.missing.iter().take(MISSING_SHOWN_MAX).map(i64::to_string);
+        let first = comparison.unlisted().take(MISSING_SHOWN_MAX).map(i64::to_string);
         figures.push(("(first missing values)".to_owned(), Vec::from_iter(first).join(", ")));
     }
     judgement(verdict, figures)
@@ -255,8 +273,8 @@ type Doubt = (Reason, String);
 
 /// A lost value with its sentence, if there is one.
 fn loss(listing: &Listing, comparison: &Comparison) -> Result<Option<WrongEffect>, Doubt> {
-    let Some(value) = comparison.missing.first() else { return Ok(None) };
-    let missing = comparison.missing.len();
+    let Some(value) = comparison.unlisted().next() else { return Ok(None) };
+    let missing = comparison.unlisted().count();
     if let Some(text) = &listing.other_text {
         return Err((
             Reason::CommandFailed,
@@ -290,7 +308,7 @@ fn loss(listing: &Listing, comparison: &Comparison) -> Result<Option<WrongEffect
     let sentence = format!(
         "{value} was acknowledged, but its effect is missing (missing values: \
         {}; no new effect for {} s, see --check converge-within)",
-        missing - comparison.pending,
+        comparison.missing.len(),
         stalled_ms / 1000
     );
     Ok((!comparison.allows_loss).then(|| ("lost", vec![*value], sentence)))

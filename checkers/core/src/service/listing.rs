@@ -59,6 +59,10 @@ pub struct Listing {
     /// Whether each node lists only its own effects.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_separate: bool,
+    /// How many values took effect only after the workers were restarted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub after_restart: Option<usize>,
 }
 
 impl Record for Listing {

@@ -2,12 +2,15 @@
 //! so checking a stored run executes nothing.
 //!
 //! ```text
+//!   calls          the kinds of call between roles
 //!   effects        submitted values against those that took effect
 //!   listing        the parser of a command's list of values
 //!   verify         invariants that are commands
 //!   test_command   the command of `tribunal exec`
 //! ```
 
+#[doc(hidden)]
+pub mod calls;
 pub mod effects;
 pub mod listing;
 pub mod test_command;

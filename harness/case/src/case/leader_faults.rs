@@ -39,7 +39,9 @@ pub fn leave_out(case: &mut TestCase) -> Result<Warnings, Failure> {
     let names: Vec<&str> = left_out.iter().map(|entry| entry.name).collect();
     let text = not_injected(&why, &names);
     let add = if named.is_empty() { Warnings::note } else { Warnings::warn };
-    add(&mut said, Reason::NoLeader, [text]);
+    // Nobody expects a service to have a leader.
+    let is_expected = named.is_empty() && case.roster().is_service && !case.is_exec();
+    add(&mut said, Reason::NoLeader, (!is_expected).then_some(text));
     case.faults = kept;
     Ok(said)
 }

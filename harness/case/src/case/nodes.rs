@@ -18,7 +18,13 @@ impl TestCase {
 
     /// What faults and scenarios can refer to.
     pub fn roster(&self) -> Roster {
-        roster(self.description().as_ref(), &self.spec)
+        let mut roster = roster(self.description().as_ref(), &self.spec);
+        // Stored simulations without an audit replay only if their calls are not observed.
+        roster.is_service = self.system.configuration.is_some_and(|it| {
+            (it.description.is_service() || self.is_exec())
+                && self.checks().enforces(checkers::audit::CHECKER)
+        });
+        roster
     }
 
     /// How many of the first nodes clients connect to.

@@ -277,18 +277,12 @@ impl TestCase {
 
 /// A service also gets lost and late replies, where the environment supports them.
 fn default_faults(system: SystemUnderTest, environment: &Selection) -> Vec<String> {
-    let is_service = system.configuration.is_some_and(|it| it.description.is_service());
-    let is_supported = |name: &&str| {
-        let fault = registry::find(name);
-        is_service && fault.is_some_and(|it| why_never(environment.backend, it, true).is_none())
-    };
-    let has_mock = system
-        .configuration
-        .is_some_and(|it| !it.description.topology(it.description.system.nodes).mocks().is_empty());
-    let of_mocks = has_mock.then_some("error-responses");
-    let of_replies = ["lost-replies", "late-replies"].into_iter().chain(of_mocks);
-    let of_replies = of_replies.filter(is_supported);
-    [DEFAULT_FAULTS].into_iter().chain(of_replies).map(String::from).collect()
+    let service = system.configuration.map(|it| &it.description).filter(|it| it.is_service());
+    let of_replies = service.into_iter().flat_map(|file| {
+        registry::service_faults(!file.topology(file.system.nodes).mocks().is_empty())
+    });
+    let supported = of_replies.filter(|it| why_never(environment.backend, it, true).is_none());
+    [DEFAULT_FAULTS].into_iter().chain(supported.map(|it| it.name)).map(String::from).collect()
 }
 
 /// Whether a name after `--faults` is this fault or a group with it.

@@ -4,6 +4,7 @@ use super::TestCase;
 use crate::backends::{Nodes, Site, missing_feature};
 use crate::config::checks::{CheckSetting, FIRST_START};
 use checkers::crashes::Supervised;
+use checkers::service::calls::Calls;
 use checkers::service::test_command;
 use nemesis::registry::FaultType;
 use nemesis::scenario::{Roster, Scenario};
@@ -72,12 +73,25 @@ impl TestCase {
     }
 
     /// What the crash check has to know of the nodes that rely on a supervisor, if there are any.
-    pub fn supervised(&self) -> Option<Supervised> {
+    pub fn supervised(&self, calls: &Calls) -> Option<Supervised> {
         self.system.configuration?;
         let Roster { supervised, labels, .. } = self.roster();
-        let nodes =
-            Vec::from_iter(supervised.iter().map(|it| labels[usize::from(it.0)].name.clone()));
-        (!nodes.is_empty()).then_some(Supervised { nodes })
+        let supervised = supervised.iter().map(|it| &labels[usize::from(it.0)]);
+        let nodes = Vec::from_iter(supervised.clone().map(|it| it.name.clone()));
+        let dependencies = supervised.filter_map(|worker| {
+            let roles = calls.dependencies_of(&worker.role);
+            let others = labels.iter().filter(|it| roles.contains(it.role.as_str()));
+            let others = Vec::from_iter(others.map(|it| it.name.clone()));
+            (!others.is_empty()).then(|| (worker.name.clone(), others))
+        });
+        (!nodes.is_empty()).then(|| Supervised { nodes, dependencies: dependencies.collect() })
+    }
+
+    /// Whether it has supervised nodes that may be restarted gracefully.
+    pub fn has_replaceable_workers(&self) -> bool {
+        let roster = self.roster();
+        roster.victims().iter().any(|node| roster.supervised.contains(node))
+            && roster.select_faults(&self.spec.faults).is_ok_and(|it| !it.excludes("restart"))
     }
 
     /// Whether power failures spare what the nodes wrote before the workload began.

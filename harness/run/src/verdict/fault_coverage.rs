@@ -13,7 +13,7 @@ use checkers::history::Event;
 use checkers::history::History;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use checkers::reason::Reason;
-use checkers::service::Attempt;
+use checkers::service::{Attempt, Record};
 use nemesis::catalogue::{self, Class, Entry};
 use nemesis::plan::PlannedFault;
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,6 +56,16 @@ pub fn unplanned(
 ) -> Vec<&'static Entry> {
     let named = offered.iter().filter(|it| requested.iter().any(|name| name == it.name));
     named.copied().filter(|entry| plan.iter().all(|it| it.fault != entry.name)).collect()
+}
+
+/// A client program has died of a failed assertion, which no fault excuses.
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(crate) struct ClientAssertion {
+    pub(crate) line: String,
+}
+
+impl Record for ClientAssertion {
+    const NAME: &str = "client-assertion";
 }
 
 /// What became of the faults of a run.
@@ -254,8 +264,12 @@ impl FaultCoverage {
             let mut earlier = history.events().iter().take_while(|it| it.time_ns <= latest_ns);
             let follows_fault =
                 earlier.any(|it| matches!(Note::from_event(history, it), Some(Note::Fault(_))));
-            let list = if follows_fault { &mut self.warnings } else { &mut self.reasons };
-            list.push((Reason::CommandFailed, text.to_owned()));
+            let (list, text) = match ClientAssertion::all_in(history).next() {
+                Some((_, it)) => (&mut self.reasons, format!("{text}: {}", harmless(&it.line))),
+                None if follows_fault => (&mut self.warnings, text.to_owned()),
+                None => (&mut self.reasons, text.to_owned()),
+            };
+            list.push((Reason::CommandFailed, text));
         }
         // The command decides how long the run is, and whether it uses the links that it cuts.
         if case.is_exec() && self.reasons.len() <= CAUSES_MAX {

@@ -4,9 +4,10 @@
 //! A reply is the first data of a server after data of its caller. The kind of an exchange is the
 //! size of its request and of the request before, which TLS does not hide.
 
-use super::requests::{self, contains, is_handshake, is_http2_control};
+use super::http2::RequestReader;
+use super::requests::{self, UNNAMED, contains, is_handshake, is_http2_control};
 use super::responses::ErrorResponse;
-use super::{ConnectionEffect, ConnectionFault, Hit, Hits, Replies};
+use super::{Call, ConnectionEffect, ConnectionFault, Hit, Hits, OBSERVER_ID, Replies};
 use crate::links::Endpoint;
 use crate::seed::{Seed, Stream};
 use crate::vec_map::VecMap;
@@ -17,6 +18,8 @@ use std::net::SocketAddrV4;
 const REQUEST_BYTES_MAX: usize = 4096;
 const CONNECTIONS_MAX: usize = 4096;
 const HITS_MAX: usize = 100;
+/// Further names of calls are counted together.
+const CALLS_MAX: usize = 500;
 /// Linux gives callers their ports from here on.
 const EPHEMERAL_PORT_MIN: u16 = 32_768;
 /// After a hit, the caller gets so long to reconnect and retry.
@@ -33,6 +36,8 @@ pub struct TcpSegment<'a> {
     pub opens: bool,
     pub finishes: bool,
     pub resets: bool,
+    /// Nothing if data is never sent twice.
+    pub sequence: Option<u32>,
     pub payload: &'a [u8],
 }
 
@@ -57,8 +62,64 @@ pub enum Decision {
 struct Connection {
     /// The beginning of the request that awaits its reply.
     request: Option<Vec<u8>>,
+    /// The decoded request lines of the latest HTTP/2 requests.
+    request_lines: String,
+    http2: Option<RequestReader>,
+    /// The TCP sequence number that follows the caller's data.
+    next_sequence: Option<u32>,
+    /// Of the latest call.
+    name: String,
     previous_size: usize,
     decision: Decision,
+}
+
+impl Connection {
+    /// Takes data of the caller, and returns the names of the calls that begin with it.
+    fn add_request(&mut self, segment: TcpSegment<'_>, is_control: bool) -> Vec<String> {
+        let (payload, unseen) = (segment.payload, self.unseen_part(segment));
+        self.http2 = self.http2.take().or_else(|| RequestReader::for_connection(unseen));
+        let is_new = !is_control && self.request.is_none() && !unseen.is_empty();
+        if is_new {
+            self.request_lines.clear();
+        }
+        if !is_control {
+            let request = self.request.get_or_insert_default();
+            request.extend(payload.iter().take(REQUEST_BYTES_MAX - request.len()));
+        }
+        let names = match self.http2.as_mut().map(|it| it.read(unseen)) {
+            Some(Ok(lines)) => {
+                if self.request_lines.len() < REQUEST_BYTES_MAX {
+                    self.request_lines.extend(lines.iter().map(String::as_str));
+                }
+                lines.iter().map(|line| requests::name(line.as_bytes())).collect()
+            }
+            _ => {
+                self.http2 = None;
+                Vec::from_iter(is_new.then(|| requests::name(payload)))
+            }
+        };
+        if let Some(name) = names.last() {
+            self.name.clone_from(name);
+        }
+        names
+    }
+
+    /// Leaves out what TCP sends again. After a gap, the state of HPACK is unknown.
+    fn unseen_part<'a>(
+        &mut self,
+        TcpSegment { sequence, payload, .. }: TcpSegment<'a>,
+    ) -> &'a [u8] {
+        let Some(sequence) = sequence else { return payload };
+        let repeated = self.next_sequence.unwrap_or(sequence).wrapping_sub(sequence).cast_signed();
+        if repeated < 0 {
+            self.http2 = None;
+        }
+        let unseen = payload.get(usize::try_from(repeated).unwrap_or(0)..).unwrap_or_default();
+        if !unseen.is_empty() {
+            self.next_sequence = Some(sequence.wrapping_add(payload.len() as u32));
+        }
+        unseen
+    }
 }
 
 /// The server's port, and the size classes of two requests in a row.
@@ -68,6 +129,8 @@ type Kind = (u16, usize, usize);
 #[derive(Clone, Copy)]
 struct Exchange<'a> {
     request: &'a [u8],
+    request_lines: &'a str,
+    name: &'a str,
     kind: Kind,
     is_delivered: bool,
 }
@@ -89,10 +152,34 @@ pub struct Interceptor {
     faults: VecMap<u32, ActiveFault>,
     /// By the addresses of the caller and the server.
     connections: BTreeMap<(SocketAddrV4, SocketAddrV4), Connection>,
+    calls: CallTable,
+}
+
+/// The calls that an observer has seen, by caller, server and name.
+#[derive(Debug, Default)]
+struct CallTable(BTreeMap<(Endpoint, Endpoint, String), Call>);
+
+impl CallTable {
+    fn entry(&mut self, (caller, server): (Endpoint, Endpoint), name: &str) -> &mut Call {
+        let mut key = (caller, server, name.to_owned());
+        if name.is_empty() || self.0.len() >= CALLS_MAX && !self.0.contains_key(&key) {
+            key.2 = "other requests".to_owned();
+        }
+        self.0.entry(key).or_insert_with_key(|(.., name)| Call {
+            caller,
+            server,
+            name: name.clone(),
+            count: 0,
+            hits: BTreeMap::new(),
+        })
+    }
 }
 
 impl Interceptor {
     pub fn begin(&mut self, id: u32, fault: ConnectionFault) {
+        if id == OBSERVER_ID {
+            self.calls.0.values_mut().for_each(|call| call.count = 0);
+        }
         let seed = if let Replies::EachKind(seed) = fault.replies { seed } else { 0 };
         let (matches, kinds_hit, last_hit_ns, count, hits) = Default::default();
         let stream = Seed(seed).stream("replies");
@@ -104,13 +191,29 @@ impl Interceptor {
 
     pub fn end(&mut self, id: u32, now_ns: u64) -> Hits {
         let Some(ended) = self.faults.remove(&id) else { return Hits::default() };
-        self.connections
-            .retain(|_, it| !self.faults.is_empty() && it.decision != Decision::Hold(id));
+        if self.faults.is_empty() {
+            self.connections.clear();
+        }
+        for connection in self.connections.values_mut() {
+            match connection.decision {
+                Decision::Hold(holder) if holder == id => {
+                    (connection.decision, connection.request) = (Decision::Pass, None);
+                }
+                // Its response may have been lost, and the caller must not wait for ever.
+                Decision::Respond { .. } if ended.fault.effect.is_error_response() => {
+                    connection.decision = Decision::Reset;
+                }
+                _ => {}
+            }
+        }
         let hit = |(time_ns, text): (u64, String)| Hit {
             age_us: now_ns.saturating_sub(time_ns) / 1000,
             text,
         };
-        Hits { count: ended.count, first: ended.hits.into_iter().map(hit).collect() }
+        let calls =
+            if id == OBSERVER_ID { std::mem::take(&mut self.calls.0) } else { BTreeMap::new() };
+        let first = ended.hits.into_iter().map(hit).collect();
+        Hits { count: ended.count, first, calls: calls.into_values().collect() }
     }
 
     pub fn is_idle(&self) -> bool {
@@ -129,7 +232,15 @@ impl Interceptor {
         segment: TcpSegment<'_>,
         now_ns: u64,
     ) -> Decision {
-        if segment.resets || self.links().all(|it| it != link) {
+        if self.links().all(|it| it != link) {
+            return Decision::Pass;
+        }
+        if segment.resets || segment.finishes && segment.payload.is_empty() {
+            for ends in [(segment.from, segment.to), (segment.to, segment.from)] {
+                self.connections.entry(ends).and_modify(|it| it.http2 = None);
+            }
+        }
+        if segment.resets {
             return Decision::Pass;
         }
         let Some(ends) = self.track(segment) else { return Decision::Pass };
@@ -147,27 +258,41 @@ impl Interceptor {
             held @ Decision::Hold(_) if is_from_server && (has_data || segment.finishes) => {
                 return held;
             }
-            Decision::Pass if has_data => {}
+            Decision::Pass | Decision::Hold(_) if has_data => {}
             _ => return Decision::Pass,
         }
         let is_control = is_http2_control(segment.payload);
+        let call_link = if is_from_server { (link.1, link.0) } else { link };
+        let is_observed = self.faults.contains_key(&OBSERVER_ID);
         let request = connection.request.take_if(|_| is_from_server && !is_control);
-        if !is_from_server && !is_control {
-            let request = connection.request.get_or_insert_default();
-            request.extend(segment.payload.iter().take(REQUEST_BYTES_MAX - request.len()));
+        if !is_from_server {
+            for name in connection.add_request(segment, is_control).iter().filter(|_| is_observed) {
+                self.calls.entry(call_link, name).count +=
+                    u64::from(!is_handshake(segment.payload));
+            }
+        }
+        if connection.decision != Decision::Pass {
+            return Decision::Pass;
         }
         let request = if is_from_server || is_control { &request } else { &connection.request };
         let exchange = request.as_deref().map(|request| Exchange {
             request,
+            request_lines: &connection.request_lines,
+            name: &connection.name,
             kind: (ends.1.port(), connection.previous_size, size_class(request.len())),
             is_delivered: is_from_server,
         });
-        let decision =
-            self.faults.iter_mut().find_map(|(id, it)| it.decide(*id, link, exchange, now_ns));
+        let hit = self
+            .faults
+            .iter_mut()
+            .find_map(|(id, it)| Some((it.decide(*id, link, exchange, now_ns)?, it.fault.effect)));
+        if let Some(((_, effect), exchange)) = hit.zip(exchange).filter(|_| is_observed) {
+            *self.calls.entry(call_link, exchange.name).hits.entry(effect).or_default() += 1;
+        }
         if let Some(Exchange { kind: (.., size), is_delivered: true, .. }) = exchange {
             connection.previous_size = size;
         }
-        connection.decision = decision.unwrap_or_default();
+        connection.decision = hit.map(|(decision, _)| decision).unwrap_or_default();
         connection.decision
     }
 
@@ -180,7 +305,10 @@ impl Interceptor {
             return known;
         }
         if self.connections.len() >= CONNECTIONS_MAX {
-            self.connections.retain(|_, it| matches!(it.decision, Decision::Hold(_)));
+            // These would be forgotten for good: a held reply, and the state of HPACK.
+            let is_needed =
+                |it: &Connection| matches!(it.decision, Decision::Hold(_)) || it.http2.is_some();
+            self.connections.retain(|_, it| is_needed(it));
         }
         // Of an older connection, the ports tell; if they do not, the caller speaks first.
         let is_reply =
@@ -204,12 +332,14 @@ impl ActiveFault {
         exchange: Option<Exchange<'_>>,
         now_ns: u64,
     ) -> Option<Decision> {
-        let (decision, text) = if self.fault.effect == ConnectionEffect::Reset {
-            let (from, to) = link;
-            self.fault.links.iter().find(|it| [link, (to, from)].contains(it))?;
-            (Decision::Reset, format!("a connection between {from} and {to} is reset"))
-        } else {
-            self.decide_exchange(id, link, exchange?, now_ns)?
+        let (decision, text) = match self.fault.effect {
+            ConnectionEffect::Observe => return None,
+            ConnectionEffect::Reset => {
+                let (from, to) = link;
+                self.fault.links.iter().find(|it| [link, (to, from)].contains(it))?;
+                (Decision::Reset, format!("a connection between {from} and {to} is reset"))
+            }
+            _ => self.decide_exchange(id, link, exchange?, now_ns)?,
         };
         (self.count, self.last_hit_ns) = (self.count + 1, Some(now_ns));
         self.hits.extend((self.hits.len() < HITS_MAX).then_some((now_ns, text)));
@@ -220,9 +350,10 @@ impl ActiveFault {
         &mut self,
         id: u32,
         (from, to): (Endpoint, Endpoint),
-        Exchange { request, kind, is_delivered }: Exchange<'_>,
+        exchange: Exchange<'_>,
         now_ns: u64,
     ) -> Option<(Decision, String)> {
+        let Exchange { request, name, is_delivered, .. } = exchange;
         let ConnectionFault { effect, replies, status, .. } = self.fault;
         let (server, caller) = if is_delivered { (from, to) } else { (to, from) };
         let is_due = is_delivered != (effect == ConnectionEffect::RejectRequest);
@@ -242,16 +373,19 @@ impl ActiveFault {
             _ if effect == ConnectionEffect::HoldReply => (Decision::Hold(id), "held".to_owned()),
             _ => (Decision::Reset, "lost".to_owned()),
         };
-        self.selects(request, kind, now_ns).then(|| {
-            let name = requests::name(request).unwrap_or("a request");
+        self.selects(exchange, now_ns).then(|| {
+            // The request may be older than the first fault.
+            let name = if name.is_empty() { UNNAMED } else { name };
             (decision, format!("the reply of {server} to {name} from {caller} is {fate}"))
         })
     }
 
-    fn selects(&mut self, request: &[u8], kind: Kind, now_ns: u64) -> bool {
+    fn selects(&mut self, exchange: Exchange<'_>, now_ns: u64) -> bool {
+        let Exchange { request, request_lines, kind, .. } = exchange;
         // After a lost handshake, the request that matters is never sent.
         let is_skipped = self.fault.matching.is_empty() && is_handshake(request);
-        if is_skipped || !contains(request, &self.fault.matching) {
+        let texts = [request, request_lines.as_bytes()];
+        if is_skipped || !texts.iter().any(|it| contains(it, &self.fault.matching)) {
             return false;
         }
         self.matches = self.matches.saturating_add(1);

@@ -1,6 +1,7 @@
 //! Faults of single TCP connections. A cut link only delays a reply, because TCP sends it again;
 //! these reset its connection, or stall it while the others go on.
 
+mod http2;
 mod interceptor;
 mod requests;
 mod responses;
@@ -14,9 +15,14 @@ pub use responses::ErrorResponse;
 
 use crate::links::Endpoint;
 use serde::Serialize;
+use std::collections::BTreeMap;
+
+/// The id under which [`ConnectionEffect::Observe`] is active. No fault has it.
+#[doc(hidden)]
+pub const OBSERVER_ID: u32 = u32::MAX;
 
 /// What happens to a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum ConnectionEffect {
     /// It is reset instead of carrying any data.
@@ -29,6 +35,9 @@ pub enum ConnectionEffect {
     RejectRequest,
     /// The request arrives, and its caller gets an HTTP error in place of the reply.
     ReplaceReply,
+    /// Nothing happens to it, and its calls are counted.
+    #[doc(hidden)]
+    Observe,
 }
 
 impl ConnectionEffect {
@@ -93,12 +102,28 @@ pub struct Hits {
     pub count: u64,
     /// The first of them.
     pub first: Vec<Hit>,
+    /// What an observer has seen.
+    #[doc(hidden)]
+    pub calls: Vec<Call>,
+}
+
+/// The calls of one name from one endpoint to another.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Call {
+    pub caller: Endpoint,
+    pub server: Endpoint,
+    pub name: String,
+    /// Since the observer last began, without handshakes.
+    pub count: u64,
+    pub hits: BTreeMap<ConnectionEffect, u64>,
 }
 
 impl Hits {
     /// `first` has the age in microseconds and the text of each.
     #[doc(hidden)]
     pub fn new(count: u64, first: impl Iterator<Item = (u64, String)>) -> Self {
-        Self { count, first: first.map(|(age_us, text)| Hit { age_us, text }).collect() }
+        let first = first.map(|(age_us, text)| Hit { age_us, text }).collect();
+        Self { count, first, calls: Vec::new() }
     }
 }

@@ -3,12 +3,11 @@
 
 pub(super) const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const REDIS_HANDSHAKE: [&str; 5] = ["AUTH", "CLIENT", "HELLO", "PING", "SELECT"];
-/// A request may hold secrets, so only these words of it are recorded.
-const KEYWORDS: [&str; 11] = [
-    "COMMIT", "ROLLBACK", "BEGIN", "INSERT", "UPDATE", "DELETE", "SELECT", "POST", "PUT", "PATCH",
-    "GET",
-];
+/// A statement may hold secrets, so only these words of it are recorded.
+const KEYWORDS: [&str; 7] = ["COMMIT", "ROLLBACK", "BEGIN", "INSERT", "UPDATE", "DELETE", "SELECT"];
 const KEYWORD_WITHIN_BYTES: usize = 24;
+const NAME_CHARS_MAX: usize = 100;
+pub(super) const UNNAMED: &str = "a request";
 
 /// Whether a caller only logs in or negotiates with this data.
 pub(super) fn is_handshake(data: &[u8]) -> bool {
@@ -54,10 +53,31 @@ pub(super) fn is_http2_control(data: &[u8]) -> bool {
     rest.is_empty()
 }
 
-/// The command or the method of a request.
-pub(super) fn name(request: &[u8]) -> Option<&str> {
+/// The command of a request, or its method and path.
+pub(super) fn name(request: &[u8]) -> String {
+    // Only the request line matters, so an error about its version or headers is ignored.
+    let mut parsed = httparse::Request::new(&mut []);
+    let _ = parsed.parse(request);
+    if let (Some(method), Some(path)) =
+        (parsed.method, parsed.path.filter(|it| it.starts_with('/')))
+    {
+        let parts = path.split('?').next().unwrap_or_default().split('/');
+        let path = Vec::from_iter(parts.map(|part| if is_word(part) { part } else { "*" }));
+        return format!("{method} {}", path.join("/")).chars().take(NAME_CHARS_MAX).collect();
+    }
     let start = &request[..request.len().min(KEYWORD_WITHIN_BYTES)];
-    redis_commands(request).next().or_else(|| KEYWORDS.into_iter().find(|it| contains(start, it)))
+    let keyword = || KEYWORDS.into_iter().find(|it| contains(start, it));
+    redis_commands(request).next().or_else(keyword).unwrap_or(UNNAMED).to_owned()
+}
+
+/// Whether a part of a path is a name, such as `orders` or `shop.v1.Ledger`, and not an id or a
+/// token, which would make each call a kind of its own and may be secret.
+fn is_word(part: &str) -> bool {
+    part.split(['.', '-', '_']).all(|word| {
+        let letters = word.strip_suffix(|c: char| c.is_ascii_digit()).filter(|it| *it == "v");
+        let letters = letters.unwrap_or(word);
+        letters.len() <= KEYWORD_WITHIN_BYTES && letters.bytes().all(|it| it.is_ascii_alphabetic())
+    })
 }
 
 pub(super) fn contains(bytes: &[u8], text: &str) -> bool {
@@ -118,7 +138,19 @@ mod tests {
             let shown = data.escape_ascii();
             assert_eq!(is_handshake(data) || is_http2_control(data), is_skipped, "{shown}");
         }
-        assert_eq!(name(b"*2\r\n$5\r\nRPUSH\r\n$6\r\nsecret\r\n"), Some("RPUSH"));
+    }
+
+    #[test]
+    fn a_name_has_no_argument_id_or_query() {
+        for (request, expected) in [
+            (&b"*2\r\n$5\r\nRPUSH\r\n$6\r\nsecret\r\n"[..], "RPUSH"),
+            (b"Q\0\0\0\x0bcommit\0", "COMMIT"),
+            (b"PUT /v2/line-items/7a1/pay?key=secret HTTP/1.1\r\n", "PUT /v2/line-items/*/pay"),
+            (b"POST /shop.v1.Ledger/Charge HTTP/2\r\n", "POST /shop.v1.Ledger/Charge"),
+            (b"PUB secret 5\r\n", "a request"),
+        ] {
+            assert_eq!(name(request), expected);
+        }
     }
 
     #[test]
@@ -129,7 +161,7 @@ mod tests {
             let at = stream.below(data.len() as u64) as usize;
             data[at] = stream.draw() as u8;
             assert!(!(is_handshake(&data) && is_http2_control(&data)));
-            assert!(name(&data).is_none_or(|it| it.len() <= 24 && !it.contains(char::is_control)));
+            assert!(name(&data).len() <= 100 && !name(&data).contains(char::is_control));
         }
     }
 }

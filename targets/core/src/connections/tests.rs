@@ -23,6 +23,7 @@ fn hit_requests(mut fault: ConnectionFault, link: (Endpoint, Endpoint)) -> Vec<u
                 opens: false,
                 finishes: false,
                 resets: false,
+                sequence: None,
                 payload: text.as_bytes(),
             };
             interceptor.inspect(link, segment, now_ns)
@@ -53,4 +54,37 @@ fn only_the_selected_reply_is_hit() {
     fault.matching = "commit".to_owned();
     assert_eq!(hit_requests(fault.clone(), (SERVER, Endpoint::Clients)), [5]);
     assert!(hit_requests(fault, (Endpoint::Clients, SERVER)).is_empty());
+}
+
+#[test]
+fn an_observer_counts_calls_and_lets_a_fault_match_an_indexed_method() {
+    let mut interceptor = Interceptor::default();
+    let mut begin = |id, effect, replies, matching: &str| {
+        let mut fault = ConnectionFault::new(effect, replies);
+        (fault.links, fault.matching) = (vec![(SERVER, Endpoint::Clients)], matching.to_owned());
+        interceptor.begin(id, fault);
+    };
+    begin(OBSERVER_ID, ConnectionEffect::Observe, Replies::All, "");
+    begin(1, ConnectionEffect::DropReply, Replies::Nth(2), "charge");
+    let [caller, server] = [40_000, 50_051].map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it));
+    let paths = ["/Ledger/Charge", "/Ledger/List", "/Ledger/Charge"];
+    let mut next_sequence = u32::MAX - 40;
+    let decisions = http2::tests::segments(&paths).into_iter().map(|request| {
+        let (opens, finishes, resets) = Default::default();
+        let sequence = Some(next_sequence);
+        next_sequence = next_sequence.wrapping_add(request.len() as u32);
+        let mut send = |link, from, to, payload| {
+            let segment = TcpSegment { from, to, opens, finishes, resets, sequence, payload };
+            interceptor.inspect(link, segment, 0)
+        };
+        // The second is a retransmission.
+        for _ in 0..2 {
+            send((Endpoint::Clients, SERVER), caller, server, &request[..]);
+        }
+        send((SERVER, Endpoint::Clients), server, caller, b"ok") == Decision::Reset
+    });
+    assert_eq!(Vec::from_iter(decisions), [false, false, false, true]);
+    let calls = interceptor.end(OBSERVER_ID, 0).calls;
+    let rows = Vec::from_iter(calls.iter().map(|it| (it.name.as_str(), it.count, it.hits.len())));
+    assert_eq!(rows, [("POST /Ledger/Charge", 2, 1), ("POST /Ledger/List", 1, 0)]);
 }

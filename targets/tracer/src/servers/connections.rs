@@ -26,6 +26,7 @@ impl ServerWorld {
             opens: *content == Content::Open,
             finishes: *content == Content::Finish,
             resets: *content == Content::Reset,
+            sequence: None,
             payload: content.payload(),
         };
         let ends = [link.0, link.1].map(|it| Endpoint::at(it, self.clients_at())).into();

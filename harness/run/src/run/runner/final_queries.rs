@@ -14,9 +14,10 @@ use targets::inspection::{CommandResult, Evaluation, Query};
 use targets::secrets::mask;
 
 const PAUSE: Duration = Duration::from_millis(500);
-/// A shrinking backlog is awaited for so many times `converge-within`.
+/// A shrinking backlog, or values that working workers have passed over, are awaited for so many
+/// times `converge-within`.
 const BACKLOG_FACTOR: u32 = 60;
-/// The same for values that stay in a broker, which may never deliver them again.
+/// The same for values that stay in a broker whose workers may have stopped for good.
 const REDELIVERY_FACTOR: u32 = 10;
 const UNREQUESTED_MAX: usize = 10;
 
@@ -39,6 +40,21 @@ pub(super) struct FinalQueries {
     /// The length of the longest listing, and when it last grew or a value left the broker.
     longest: Option<(usize, u64)>,
     last_pending: BTreeSet<i64>,
+    restarts: WorkerRestarts,
+    /// Why the listing is repeated, for the progress line.
+    pub(super) waits_for: Option<&'static str>,
+}
+
+/// Some brokers redeliver a message only once the worker that it was assigned to is gone, or only
+/// when a worker starts. If the reply with that message was lost, nothing else would free it.
+#[derive(Debug, Default)]
+struct WorkerRestarts {
+    is_allowed: bool,
+    is_due: bool,
+    /// Since the listing last moved. Each doubles the next wait, so that a slow job can finish.
+    count: u32,
+    /// The length of the listing at the first restart.
+    first_length: Option<usize>,
 }
 
 impl FinalQueries {
@@ -52,6 +68,11 @@ impl FinalQueries {
             first,
             effects: effects.map(|it| (Submissions::of(history), it)),
             has_verify: !file.cluster.verify.is_empty(),
+            restarts: WorkerRestarts {
+                is_allowed: case.has_replaceable_workers()
+                    && history.symbols.get("fault").is_some(),
+                ..WorkerRestarts::default()
+            },
             awaits_losses: case.audits_after_violation(),
             patience: checks.converge_within,
             quiet: checks.duplicates_within.unwrap_or(checks.converge_within),
@@ -105,6 +126,9 @@ impl FinalQueries {
                 listing.count() > count || !self.last_pending.is_subset(&listing.pending);
             self.longest =
                 Some((count.max(listing.count()), if has_moved { now_ns } else { since_ns }));
+            if has_moved {
+                self.restarts.count = 0;
+            }
             self.last_pending.clone_from(&listing.pending);
         }
         let stalled =
@@ -112,19 +136,35 @@ impl FinalQueries {
         listing.stalled_ms = (stalled >= self.patience).then_some(stalled.as_millis() as u64);
         let comparison = submissions.compare(&listing);
         let may_be_lost = self.awaits_losses && !comparison.is_complete();
-        let wait = match listing.error {
-            None if comparison.has_final_violation() && !may_be_lost => Duration::ZERO,
-            None if comparison.is_complete() => self.quiet,
+        let (wait, waits_for) = match listing.error {
+            None if comparison.has_final_violation() && !may_be_lost => (Duration::ZERO, None),
+            None if comparison.is_complete() => (self.quiet, Some("awaiting late effects")),
             None if comparison.awaits_redelivery() => {
-                self.patience.saturating_mul(REDELIVERY_FACTOR)
+                let is_working = comparison.has_stranded_values();
+                let factor = if is_working { BACKLOG_FACTOR } else { REDELIVERY_FACTOR };
+                (self.patience.saturating_mul(factor), Some("awaiting redelivery"))
             }
-            _ => self.patience.max(self.quiet),
+            _ => (self.patience.max(self.quiet), Some("awaiting effects")),
         };
+        self.waits_for = waits_for;
         if stalled >= wait || waited >= self.patience.max(self.quiet).saturating_mul(BACKLOG_FACTOR)
         {
+            let gained = self.restarts.first_length.map(|it| listing.count().saturating_sub(it));
+            listing.after_restart = gained.filter(|count| *count > 0);
             recorder.record(now_ns, &listing);
-            (self.effects, self.first_ns) = (None, None);
+            (self.effects, self.first_ns, self.waits_for) = (None, None, None);
+        } else if self.restarts.is_allowed
+            && comparison.has_stranded_values()
+            && stalled >= self.patience.saturating_mul(2_u32.saturating_pow(self.restarts.count))
+        {
+            self.restarts.first_length.get_or_insert(listing.count());
+            (self.restarts.is_due, self.restarts.count) = (true, self.restarts.count + 1);
         }
+    }
+
+    /// Whether the workers should be restarted now.
+    pub(super) fn take_restart(&mut self) -> bool {
+        std::mem::take(&mut self.restarts.is_due)
     }
 
     fn read_listing(

@@ -4,7 +4,7 @@
 use crate::case::TestCase;
 use checkers::service::listing::parse_line;
 use std::collections::BTreeSet;
-use targets::external::is_operational_error;
+use targets::external::{PARTIAL_LISTING, is_operational_error, names_failed_assertion};
 use targets::inspection::{CommandResult, Query};
 
 pub(super) const VERIFY: Query = Query::Invariant { name: None, nodes: None };
@@ -50,7 +50,7 @@ impl FirstQueries {
             for line in results.iter().flat_map(|it| it.output.lines()).map(str::trim) {
                 match parse_line(line) {
                     Some(numbers) => values.extend(numbers),
-                    None if is_operational_error(line) => {}
+                    None if is_operational_error(line) || line == PARTIAL_LISTING => {}
                     None => _ = self.usual_lines.insert(without_digits(line)),
                 }
             }
@@ -73,7 +73,7 @@ impl FirstQueries {
 /// silently.
 fn script_failure(result: &CommandResult) -> Option<(String, String)> {
     let has_failed = result.error.as_deref() == Some("exit code 1");
-    (has_failed && !result.output.trim().is_empty())
+    (has_failed && !result.output.trim().is_empty() && !names_failed_assertion(&result.output))
         .then(|| (result.command.clone(), result.output.clone()))
 }
 

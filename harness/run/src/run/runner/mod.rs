@@ -17,6 +17,7 @@
 //! faults are undone, and there are no final reads.
 
 mod branches;
+mod calls;
 pub(crate) mod crash_states;
 pub(crate) mod disks;
 pub mod driver;
@@ -135,7 +136,9 @@ impl<C: Client> RealRun<'_, C> {
             scheduler.begin_main();
         }
         driver.call_roll(RollCaller::baseline(case, clock.now_ns()), &mut scheduler).await;
-        case.supervised().iter().for_each(|it| driver.recorder.record(clock.now_ns(), it));
+        case.supervised(&Default::default())
+            .iter()
+            .for_each(|it| driver.recorder.record(clock.now_ns(), it));
         driver.note(&Note::Phase(Phase::Main));
         progress.phase("main", clock.now_ns());
         nemesis.start();
@@ -188,7 +191,8 @@ impl<C: Client> RealRun<'_, C> {
             nemesis.note_stop();
         }
         let healed = driver.wait_for(nemesis.heal()).await;
-        let (evaluations, audits) = driver.wait_for(nemesis.take_evaluations()).await;
+        let (evaluations, audits, calls) = driver.wait_for(nemesis.take_evaluations()).await;
+        calls::record(case, &calls, clock.now_ns(), &mut driver.recorder);
         audits.iter().for_each(|audit| driver.recorder.record(clock.now_ns(), audit));
         for mut evaluation in evaluations {
             evaluation.time_ns += main_ns;
@@ -237,9 +241,9 @@ impl<C: Client> RealRun<'_, C> {
             driver.await_recovery(wait, &mut scheduler, observe).await;
             if let Some(start) = &self.queries {
                 let queries = FinalQueries::new(case, driver.history(), first_queries);
-                let observe =
-                    |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
-                run_final_queries(queries, start, &mut driver, (clock, interrupts), observe).await;
+                let (cluster, progress) = ((start, nemesis), &mut progress);
+                run_final_queries(queries, cluster, &mut driver, (clock, interrupts), progress)
+                    .await;
             }
             complete = !interrupts.interrupted();
         }
@@ -258,16 +262,24 @@ impl<C: Client> RealRun<'_, C> {
 
 async fn run_final_queries<C: Client>(
     mut queries: FinalQueries,
-    start: &StartQuery,
+    (start, nemesis): (&StartQuery, &NemesisThread),
     driver: &mut Driver<C>,
     (clock, interrupts): (RunClock, &Interrupts),
-    mut observe: impl FnMut(&Recorder, u64),
+    progress: &mut Progress,
 ) {
+    let mut shown = None;
     while let Some((pause, query)) = queries.next() {
         driver.wait_for(rest(pause, interrupts)).await;
-        let results = await_results(start(query), driver, (clock, interrupts), &mut observe);
+        if let Some(wait) = queries.waits_for.filter(|it| shown.replace(*it) != Some(*it)) {
+            progress.phase(wait, clock.now_ns());
+        }
+        let observe = |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
+        let results = await_results(start(query), driver, (clock, interrupts), observe);
         let Some(results) = results.await else { return };
         queries.observe(&results, clock.now_ns(), &mut driver.recorder);
+        if queries.take_restart() {
+            nemesis.replace_workers();
+        }
     }
 }
 

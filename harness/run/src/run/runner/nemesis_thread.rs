@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
+use targets::connections::Call;
 use targets::environment::Environment;
 use targets::inspection::Evaluation;
 use tokio::sync::mpsc::UnboundedSender;
@@ -46,8 +47,12 @@ enum Order {
     Heal(oneshot::Sender<bool>),
     /// Take these steps, and say how that went.
     Steps(Scenario, oneshot::Sender<(Result<(), String>, ClusterStatus)>),
-    Evaluations(oneshot::Sender<(Vec<Evaluation>, Vec<AuditStep>)>),
+    Evaluations(oneshot::Sender<Records>),
+    ReplaceWorkers,
 }
+
+/// What the engine has gathered for the history, beside its notes.
+type Records = (Vec<Evaluation>, Vec<AuditStep>, Vec<Call>);
 
 /// What the driver and the nemesis tell each other all the time.
 #[derive(Debug, Default)]
@@ -150,6 +155,11 @@ impl NemesisThread {
         let _ = self.orders.send(Order::NoteStop);
     }
 
+    /// See [`Engine::replace_workers`].
+    pub(super) fn replace_workers(&self) {
+        let _ = self.orders.send(Order::ReplaceWorkers);
+    }
+
     /// Undoes every fault; true if nothing of them can be left behind.
     pub async fn heal(&self) -> bool {
         self.ask(Order::Heal).await.unwrap_or(false)
@@ -161,8 +171,8 @@ impl NemesisThread {
         taken.unwrap_or_else(|| (Err("the run has ended".to_owned()), ClusterStatus::default()))
     }
 
-    /// See [`Engine::take_evaluations`] and [`Engine::take_audits`].
-    pub(super) async fn take_evaluations(&self) -> (Vec<Evaluation>, Vec<AuditStep>) {
+    /// See [`Engine::take_evaluations`], [`Engine::take_audits`] and [`Engine::take_calls`].
+    pub(super) async fn take_evaluations(&self) -> Records {
         self.ask(Order::Evaluations).await.unwrap_or_default()
     }
 
@@ -222,8 +232,13 @@ fn follow<E: Environment>(
                 requests.insert(last_request, answer);
             }
             Ok(Order::Evaluations(answer)) => {
-                drop(answer.send((engine.take_evaluations(), engine.take_audits())));
+                drop(answer.send((
+                    engine.take_evaluations(),
+                    engine.take_audits(),
+                    engine.take_calls(),
+                )));
             }
+            Ok(Order::ReplaceWorkers) => engine.replace_workers(),
             Err(mpsc::TryRecvError::Empty) => {}
             Err(mpsc::TryRecvError::Disconnected) => return engine.into_environment(),
         }

@@ -170,6 +170,9 @@ fn simulate(
     } else if case.watches_events() {
         world.watch_events();
     }
+    if case.roster().counts_calls() {
+        case.roster().observe_calls(&mut world);
+    }
     let (news, commands) = match world.servers() {
         Some(servers) => {
             progress.phase("set-up", 0);
@@ -347,7 +350,9 @@ impl Stage<'_> {
         }
         self.main_ns = self.now_ns();
         baseline.iter().for_each(|it| self.recorder.record(self.main_ns, it));
-        case.supervised().iter().for_each(|it| self.recorder.record(self.main_ns, it));
+        case.supervised(&Default::default())
+            .iter()
+            .for_each(|it| self.recorder.record(self.main_ns, it));
     }
 
     /// The rest of the run; says whether it got to its end.
@@ -372,6 +377,7 @@ impl Stage<'_> {
         }
         self.phase(Phase::Heal, "heal");
         self.heal();
+        super::calls::record(case, &self.engine.take_calls(), self.now_ns(), &mut self.recorder);
         if case.audits_after_violation() {
             self.recorder.stop_only_at_crash();
             self.scheduler.set_stopped(self.recorder.is_over());
@@ -420,6 +426,10 @@ impl Stage<'_> {
             self.wait_until(self.now_ns() + pause.as_nanos() as u64);
             let Some(results) = self.run_query(query) else { return };
             queries.observe(&results, self.now_ns(), &mut self.recorder);
+            if queries.take_restart() {
+                self.engine.replace_workers();
+                self.poll();
+            }
         }
     }
 

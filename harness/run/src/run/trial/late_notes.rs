@@ -2,15 +2,18 @@
 
 use crate::run::runner::Recorded;
 use crate::store::RunDir;
+use crate::verdict::fault_coverage::ClientAssertion;
 use crate::verdict::log_search::LogSearch;
 use crate::verdict::report_page::StoredContext;
 use checkers::crashes::{LOG_GAP_NOTE, LOG_MATCH_NOTE, LoggedPanic};
 use checkers::history::jsonl::Writer;
 use checkers::history::notes::text_note;
 use checkers::history::{Event, Symbols};
-use checkers::service::Record;
+use checkers::service::{Record, output_excerpt};
 use std::fs::File;
-use std::io;
+use std::io::{self, BufRead, BufReader, Read};
+use targets::external::clients::PROGRAM_HAS_EXITED;
+use targets::external::names_failed_assertion;
 
 /// Appends an event for each item, in memory and in the history's file.
 pub(super) fn append<T>(
@@ -39,8 +42,23 @@ pub(super) fn append<T>(
     }
 }
 
-/// Appends the panics in the nodes' logs, and the lines that match the user's patterns.
+/// The first line in which a client program has reported a failed assertion.
+fn failed_client_assertion(run: &RunDir) -> Option<String> {
+    const SEARCHED_BYTES_MAX: u64 = 64 << 20;
+    let log = File::open(run.file("clients.log")).ok()?.take(SEARCHED_BYTES_MAX);
+    BufReader::new(log).split(b'\n').map_while(Result::ok).find_map(|line| {
+        let line = String::from_utf8_lossy(&line);
+        names_failed_assertion(&line).then(|| output_excerpt(&line))
+    })
+}
+
+/// Appends the panics in the nodes' logs, the lines that match the user's patterns, and a failed
+/// assertion of a client program.
 pub(super) fn append_from_logs(search: LogSearch, run: &RunDir, recorded: &mut Recorded) {
+    let has_exited = recorded.history.symbols.get(PROGRAM_HAS_EXITED).is_some();
+    let assertion = has_exited.then(|| failed_client_assertion(run)).flatten();
+    let assertion = assertion.map(|line| ClientAssertion { line });
+    append(run, recorded, assertion.as_slice(), ClientAssertion::to_event);
     let outputs = search.finish().unwrap_or_else(|error| {
         let why = format!("the logs of the nodes could not be searched: {error}");
         recorded.file = Err(io::Error::other(why));

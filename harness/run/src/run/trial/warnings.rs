@@ -15,6 +15,8 @@ use crate::verdict::fault_coverage::FaultCoverage;
 use crate::verdict::watch::Watch;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use checkers::reason::Reason;
+use checkers::service::Record;
+use checkers::service::listing::Listing;
 use checkers::verdict::Verdict;
 use nemesis::catalogue::{Entry, fault};
 use nemesis::fault::Need;
@@ -253,6 +255,10 @@ pub(super) fn of_history(
     found.note(Reason::NodeDied, count(what, deaths - supervised));
     let what = "exits of supervised nodes during faults, each followed by a restart";
     found.note(Reason::SupervisorRestart, count(what, supervised));
+    let listing = Listing::all_in(history).last();
+    let what = "values that stayed in the broker until the workers were restarted";
+    let stranded = listing.and_then(|(_, it)| it.after_restart);
+    found.warn(Reason::ReplicationLag, count(what, stranded.unwrap_or(0)));
     found
 }
 

@@ -32,6 +32,7 @@ impl<'a> TcpPacket<'a> {
             opens: flags & (SYN | ACK) == SYN,
             finishes: flags & FIN != 0,
             resets: flags & RST != 0,
+            sequence: Some(u32::from_be_bytes([4, 5, 6, 7].map(|at| header[at]))),
             payload: packet.get(payload_start(packet)?..)?,
         };
         Some(Self { segment, ethernet: &packet[VNET_HEADER_BYTES..IP_START], header })

@@ -1,0 +1,38 @@
+//! The kinds of call between the roles of a service, and the faults that each has had.
+
+use super::Record;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The calls of one role to another that have the same command, or the same method and path.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Call {
+    pub caller: String,
+    pub server: String,
+    pub name: String,
+    /// In the main phase. It is zero for a handshake, and for a call that was only made earlier.
+    pub count: u64,
+    /// How often each fault has hit it.
+    pub faults: BTreeMap<String, u64>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Calls {
+    pub calls: Vec<Call>,
+}
+
+impl Record for Calls {
+    const NAME: &str = "calls";
+}
+
+impl Calls {
+    /// The roles that this one calls, directly or through others.
+    pub fn dependencies_of<'a>(&'a self, role: &'a str) -> BTreeSet<&'a str> {
+        let (mut found, mut callers) = (BTreeSet::new(), vec![role]);
+        while let Some(caller) = callers.pop() {
+            let calls = self.calls.iter().filter(|call| call.caller == caller);
+            callers.extend(calls.map(|call| call.server.as_str()).filter(|it| found.insert(*it)));
+        }
+        found
+    }
+}

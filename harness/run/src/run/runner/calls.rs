@@ -1,0 +1,38 @@
+//! Records the calls that were seen between nodes as calls between roles. Pure.
+
+use super::recorder::Recorder;
+use crate::case::TestCase;
+use checkers::service::calls::{Call, Calls};
+use std::collections::BTreeMap;
+use targets::links::Endpoint;
+use targets::secrets::mask;
+
+pub(super) fn record(
+    case: &TestCase,
+    seen: &[targets::connections::Call],
+    now_ns: u64,
+    recorder: &mut Recorder,
+) {
+    if seen.is_empty() {
+        return;
+    }
+    let labels = case.roster().labels;
+    let role = |endpoint| match endpoint {
+        Endpoint::Node(node) => labels[usize::from(node.0)].role.clone(),
+        Endpoint::Clients => "clients".to_owned(),
+    };
+    let mut kinds = BTreeMap::new();
+    for call in seen {
+        let key = (role(call.caller), role(call.server), mask(&call.name).into_owned());
+        let (caller, server, name) = key.clone();
+        let kind = kinds.entry(key).or_insert(Call { caller, server, name, ..Call::default() });
+        kind.count += call.count;
+        for (effect, hits) in &call.hits {
+            let fault = nemesis::registry::name_of_connection_fault(*effect);
+            *kind.faults.entry(fault.to_owned()).or_default() += hits;
+        }
+    }
+    let calls = Calls { calls: kinds.into_values().collect() };
+    recorder.record(now_ns, &calls);
+    case.supervised(&calls).iter().for_each(|it| recorder.record(now_ns, it));
+}

@@ -1,0 +1,65 @@
+//! Counts the calls between roles during the main phase.
+
+use super::Engine;
+use crate::scenario::Roster;
+use targets::connections::{Call, ConnectionEffect, ConnectionFault, OBSERVER_ID, Replies};
+use targets::environment::Environment;
+use targets::links::{Endpoint, NodeId};
+
+#[derive(Debug, Default)]
+pub(super) enum CallCount {
+    #[default]
+    NotBegun,
+    Running,
+    Ended(Vec<Call>),
+}
+
+impl Roster {
+    /// Begins to count calls, or begins again; returns whether the environment can. HTTP/2
+    /// connections can be read only if this is first done before the nodes start.
+    #[doc(hidden)]
+    pub fn observe_calls(&self, environment: &mut dyn Environment) -> bool {
+        let nodes = self.labels.iter().zip(0..);
+        let ends = nodes.map(|(label, id)| (Endpoint::Node(NodeId(id)), Some(&label.role)));
+        let clients = (!self.spares_clients).then_some((Endpoint::Clients, None));
+        let ends = Vec::from_iter(ends.chain(clients));
+        let mut observer = ConnectionFault::new(ConnectionEffect::Observe, Replies::All);
+        for (server, role) in &ends {
+            let callers = ends.iter().filter(|(_, other)| other != role);
+            observer.links.extend(callers.map(|(caller, _)| (*server, *caller)));
+        }
+        environment.begin_connection_fault(OBSERVER_ID, &observer).is_ok()
+    }
+
+    /// Whether the report lists the calls. Traffic of an existing service is left alone.
+    #[doc(hidden)]
+    pub fn counts_calls(&self) -> bool {
+        self.is_service && !self.is_existing_service
+    }
+}
+
+impl<E: Environment> Engine<E> {
+    pub(super) fn begin_counting_calls(&mut self) {
+        if let CallCount::NotBegun = self.calls {
+            let is_running =
+                self.roster.counts_calls() && self.roster.observe_calls(&mut self.environment);
+            self.calls = if is_running { CallCount::Running } else { CallCount::Ended(Vec::new()) };
+        }
+    }
+
+    pub(super) fn end_counting_calls(&mut self) {
+        if let CallCount::Running = self.calls {
+            let hits = self.environment.end_interception(OBSERVER_ID);
+            self.calls = CallCount::Ended(hits.unwrap_or_default().calls);
+        }
+    }
+
+    /// The calls between nodes, once the final heal has begun.
+    #[doc(hidden)]
+    pub fn take_calls(&mut self) -> Vec<Call> {
+        match &mut self.calls {
+            CallCount::Ended(calls) => std::mem::take(calls),
+            CallCount::NotBegun | CallCount::Running => Vec::new(),
+        }
+    }
+}
