@@ -1,23 +1,40 @@
-//! `tribunal do`: passes scenario steps to the `tribunal exec` that it runs in.
+//! `tribunal do`: passes scenario steps to the `tribunal exec` that it runs in, or to `tribunal up`.
 
 use crate::cli::exec::DoFlags;
 use crate::control::{Reply, Request, Socket, StepError, VARIABLE};
 use crate::exit::{Ending, Failure};
 use crate::terminal::output::{say_json, tell};
+use crate::terminal::shell;
 use harness_run::run::runner::event_loop;
+use std::path::Path;
 
-pub(super) fn do_steps(DoFlags { steps, test, result, json }: DoFlags) -> Result<Ending, Failure> {
-    let Some(path) = std::env::var_os(VARIABLE).filter(|path| !path.is_empty()) else {
-        return Err(Failure::Usage(format!(
-            "`do` works only inside a command that `tribunal exec` runs, which sets {VARIABLE}\n\
-             for example: tribunal exec -- pytest"
-        )));
-    };
+/// The variable has priority, so that the command of `exec` never reaches another cluster.
+fn find_socket(store: &Path) -> Result<Socket, Failure> {
+    if let Some(path) = std::env::var_os(VARIABLE).filter(|path| !path.is_empty()) {
+        return Ok(Socket(path.into()));
+    }
+    match &Socket::of_held_clusters(store)[..] {
+        [only] => Ok(only.clone()),
+        [] => Err(Failure::Usage(format!(
+            "no cluster is up in {}: run `do` in the directory of a running `tribunal up`, or \
+             inside a command of `tribunal exec`",
+            store.display()
+        ))),
+        several => {
+            let choices = several.iter().map(|it| format!("\n{VARIABLE}={}", shell::path(&it.0)));
+            let choices = String::from_iter(choices);
+            Err(Failure::Usage(format!("several clusters are up; choose one with{choices}")))
+        }
+    }
+}
+
+pub(super) fn do_steps(flags: DoFlags) -> Result<Ending, Failure> {
+    let DoFlags { steps, test, result, json, store } = flags;
     let (socket, request) =
-        (Socket(path.into()), Request::Do { steps: steps.join(" "), test, result });
+        (find_socket(&store.store)?, Request::Do { steps: steps.join(" "), test, result });
     let reply = event_loop()?.block_on(async { socket.open(&request).await?.receive().await });
     let Reply { error, mut status } = reply.map_err(|error| {
-        Failure::ControlLost(format!("cannot reach `tribunal exec`, which may have ended: {error}"))
+        Failure::ControlLost(format!("cannot reach the cluster, whose run may have ended: {error}"))
     })?;
     if json {
         status["error"] = error.as_ref().map(ToString::to_string).into();

@@ -60,6 +60,7 @@ pub fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
             conclude(print_json(&cli::system_schema::schema()))
         }
         Action::Exec(flags) => exec::exec(*flags),
+        Action::Up(flags) => exec::up(*flags),
         Action::Do(flags) => conclude(do_steps::do_steps(flags)),
         Action::Init { args, flags } => conclude(init::init(&args, &flags)),
         Action::Try { args, seed } => try_system::try_system(&args, seed, environment),

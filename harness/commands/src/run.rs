@@ -8,6 +8,8 @@ use crate::backends::docker::antithesis::Project;
 use crate::case::{CaseDraft, TestCase};
 use crate::cli::invocation::RunFlags;
 use crate::config::CaseSpec;
+use crate::control::UP_COMMAND;
+use crate::control::supervisor::Supervisor;
 use crate::exit::{Failure, conclude};
 use crate::store::RunDir;
 use harness_run::run::runner::interrupt::Interrupts;
@@ -48,6 +50,11 @@ pub fn run_with(
             return Ok(conclude(run_all::run_all(&draft)));
         }
         let (case, run) = prepare(draft, script)?;
+        // The controller may leave the host's network, where `up` has to listen.
+        let is_up = case.spec.command == UP_COMMAND;
+        let supervisor = is_up.then(|| Supervisor::start(&case.spec, run.path(), true)).transpose();
+        let _supervisor = supervisor
+            .map_err(|error| Failure::SetUp(format!("cannot forward the ports: {error}")))?;
         Ok(case.launch(&run, |site| trial::run_test(&case, &run, site)))
     });
     ended.unwrap_or_else(|failure| conclude(Err(failure)))

@@ -1,4 +1,4 @@
-//! `tribunal exec` and `tribunal do` on local nodes.
+//! `tribunal exec`, `tribunal up` and `tribunal do` on local nodes.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
@@ -10,9 +10,11 @@ use crate::your_system::said;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, geteuid};
 use std::fs;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 const NOBODY: u32 = 65534;
@@ -32,11 +34,13 @@ fn shell(directory: &Path, script: &str) -> Command {
 }
 
 /// The example passes and its twin fails, without privileges. `as_root` prepares the directory.
-fn check_example(as_root: &str, test_command: &str, test: &str) {
+/// `test_command` gets the flags of the cluster in `$FLAGS`.
+fn check_example(as_root: &str, test_command: &str, test: &str, messages: [&str; 2]) {
     let Some(shop) = shop() else { return };
     let directory = shop.0.path();
     let as_root = format!("chown -R {NOBODY} .; {as_root}");
-    let prepare = r#"cp -r "$0/../examples/service/tests" .; cp "$1" .;"#.to_owned()
+    let prepare = r#"cp -r "$0/../examples/service/tests" .; cp "$1" "$0"/python/*.py .;"#
+        .to_owned()
         + if geteuid().is_root() { &as_root } else { "" };
     let sources = [env!("CARGO_MANIFEST_DIR"), env!("CARGO_BIN_EXE_tribunal")];
     assert!(shell(directory, &prepare).args(sources).status().unwrap().success());
@@ -52,27 +56,35 @@ fn check_example(as_root: &str, test_command: &str, test: &str) {
     if !require(Prerequisite::Unprivileged, (!probe.status.success()).then(|| said(&probe))) {
         return;
     }
-    for (mode, code, message) in
-        [("atomic", 0, "0 failed"), ("ignores-key", 1, &*format!("failed: {test}"))]
-    {
-        let output = run(&format!("./tribunal exec --set vary.mode={mode} -- {test_command}"));
+    for (mode, code, message) in [("atomic", 0, messages[0]), ("ignores-key", 1, messages[1])] {
+        let output =
+            run(&format!("PATH=$PWD:$PATH FLAGS='--set vary.mode={mode}'; {test_command}"));
         let text = said(&output);
         assert!(output.status.code() == Some(code) && text.contains(message), "{text}");
         assert!(stored(&shop, "report.html").contains(test));
     }
 }
 
+fn check_example_under_exec(as_root: &str, test_command: &str, test: &str) {
+    let messages = ["0 failed", &format!("failed: {test}")];
+    check_example(as_root, &format!("tribunal exec $FLAGS -- {test_command}"), test, messages);
+}
+
 #[test]
 fn the_pytest_example_passes_and_its_twin_fails() {
     if require_command(Prerequisite::Python, &["/usr/bin/python3", "-c", "import pytest"]) {
-        check_example("", "/usr/bin/python3 -m pytest", "test_a_retry_charges_once");
+        let pytest = "/usr/bin/python3 -m pytest -p pytest_tribunal";
+        let test = "tests/test_shop.py::test_a_retry_charges_once";
+        let messages = ["2 passed", "steps: drop a reply from db to api"];
+        check_example("", &format!("{pytest} --tribunal-args=\"$FLAGS\""), test, messages);
+        check_example_under_exec("", pytest, test);
     }
 }
 
 #[test]
 fn the_go_example_passes_and_its_twin_fails() {
     if require_command(Prerequisite::Go, &["go", "version"]) {
-        check_example("", "go test -count=1 ./...", "TestARetryChargesOnce");
+        check_example_under_exec("", "go test -count=1 ./...", "TestARetryChargesOnce");
     }
 }
 
@@ -81,7 +93,7 @@ fn the_cargo_example_passes_and_its_twin_fails() {
     // Another user may be unable to enter the directory of root's rustup.
     let copy = r#"from=$(cd "$0"; rustc --print sysroot)
         case $from in */toolchains/*) cp -r "$from/bin" "$from/lib" . ;; esac"#;
-    check_example(copy, "cargo test -- --test-threads=1", "a_retry_charges_once");
+    check_example_under_exec(copy, "cargo test -- --test-threads=1", "a_retry_charges_once");
 }
 
 /// The example without its client and workload.
@@ -196,4 +208,53 @@ fn nothing_outlives_a_hang_an_interrupt_or_a_killed_controller() {
     expect(&cluster, "--time 3s", script, (1, "did not end within"));
     expect(&cluster, "", "tribunal do 'pause db'; kill -SEGV $$", (1, "1 healed"));
     wait_until("every process has ended", || processes_in(directory) == 0);
+}
+
+/// Starts `tribunal up --json`, and returns it with the address of the database.
+fn start_up(directory: &Path) -> (Child, String) {
+    let mut command = shell(directory, r#"exec "$0" up --json"#);
+    command.arg(env!("CARGO_BIN_EXE_tribunal")).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let (mut up, mut line) = (command.spawn().unwrap(), String::new());
+    BufReader::new(up.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+    let announced: serde_json::Value = serde_json::from_str(&line).unwrap();
+    (up, announced["environment"]["TRIBUNAL_DB_ADDRESS"].as_str().unwrap().to_owned())
+}
+
+fn answers_ping(address: &str) -> bool {
+    let mut reply = [0; 5];
+    let exchange = |mut it: TcpStream| it.write_all(b"PING\r\n").and(it.read_exact(&mut reply));
+    TcpStream::connect(address).and_then(exchange).is_ok() && reply == *b"+PONG"
+}
+
+#[test]
+fn up_forwards_ports_through_faults_and_leaves_nothing_behind() {
+    let Some(cluster) = cluster() else { return };
+    let directory = cluster.0.path();
+    for is_killed in [false, true] {
+        let (mut up, address) = start_up(directory);
+        assert!(address.starts_with("127.0.0.1:") && answers_ping(&address), "{address}");
+        for (step, answers) in [("reset db to clients", false), ("heal", true)] {
+            assert_eq!(tribunal(directory, &["do", step]).0, 0);
+            assert_eq!(answers_ping(&address), answers, "{step}");
+        }
+        if is_killed {
+            up.kill().unwrap();
+        }
+        // This closes its input.
+        assert_eq!(up.wait_with_output().unwrap().status.success(), !is_killed);
+        wait_until("every process has ended", || processes_in(directory) == 0);
+        assert_eq!(tribunal(directory, &["do", "heal"]).0, 64);
+    }
+}
+
+#[test]
+fn a_published_port_is_on_localhost_and_is_named_if_it_is_busy() {
+    let Some(cluster) = cluster() else { return };
+    let busy = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = busy.local_addr().unwrap().port();
+    cluster.edit("tribunal.toml", "clients = false", &format!("clients = false\npublish = {port}"));
+    let (code, text) = tribunal(cluster.0.path(), &["up"]);
+    assert!(code == 2 && text.contains(&format!("127.0.0.1:{port} for db")), "{text}");
+    // A local command has a loopback interface of its own.
+    expect(&cluster, "", &format!("redis-cli -p {port} ping"), (0, "PONG"));
 }

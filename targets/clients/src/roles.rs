@@ -46,6 +46,9 @@ pub struct Role {
     /// Whether it stands in for somebody else's service: its calls get faults, and it gets none.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub mock: bool,
+    /// Under `up` and `exec`, the port on the loopback interface that leads to its first node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub publish: Option<u16>,
     /// Its service, if that runs on hosts already.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub runs: Option<String>,

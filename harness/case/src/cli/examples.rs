@@ -78,6 +78,14 @@ Examples:
   # Run an unchanged test suite under random faults
   tribunal exec shop.toml --faults lost-replies,slow -- go test -count=1 ./...";
 
+pub(crate) const UP: &str = "\
+Examples:
+  # Hold the cluster of ./tribunal.toml until Ctrl-C; use `tribunal do` in another terminal
+  tribunal up
+
+  # From a test helper: read one line of JSON, and close standard input at the end
+  tribunal up shop.toml --json";
+
 pub(crate) const DO: &str = "\
 Examples:
   # Partition a node, and undo that

@@ -1,6 +1,6 @@
-//! The flags of `tribunal exec` and `tribunal do`.
+//! The flags of `tribunal exec`, `tribunal up` and `tribunal do`.
 
-use super::examples;
+use super::{StoreArgs, examples};
 use crate::config::PartialSpec;
 use clap::Args;
 
@@ -46,6 +46,24 @@ pub struct ExecFlags {
     pub words: Vec<String>,
 }
 
+#[derive(Debug, Args)]
+#[command(after_help = examples::UP)]
+#[doc(hidden)]
+pub struct UpFlags {
+    #[command(flatten)]
+    pub given: PartialSpec,
+}
+
+/// As for `exec`, but without a command.
+pub(super) fn adjust_flags_of_up(command: clap::Command) -> clap::Command {
+    adjust_flags(command).mut_args(|flag| match flag.get_id().as_str() {
+        "time" => flag.help("How long the cluster is held at most [default: 24h]"),
+        "faults" => flag.help("Random faults to inject while it is held [default: none]"),
+        "json" => flag.help("Print the addresses as JSON, and end when standard input closes"),
+        _ => flag,
+    })
+}
+
 /// Hides the flags of workloads, and describes those that have another default.
 pub(super) fn adjust_flags(command: clap::Command) -> clap::Command {
     command.mut_args(|flag| match flag.get_id().as_str() {
@@ -79,4 +97,7 @@ pub struct DoFlags {
     /// Print the nodes, the leader and the active faults after the steps
     #[arg(long)]
     pub json: bool,
+
+    #[command(flatten)]
+    pub store: StoreArgs,
 }

@@ -1,7 +1,7 @@
 //! The commands of the program, and its parser. A public argument struct cannot grow, so newer
 //! flags stand beside it in its command.
 
-use super::exec::{DoFlags, ExecFlags};
+use super::exec::{DoFlags, ExecFlags, UpFlags};
 use super::explain::ExplainFlags;
 use super::functions::FunctionArgs;
 use super::hunt::HuntFlags;
@@ -55,7 +55,9 @@ pub enum Action {
     Run(Box<RunFlags>),
     /// Start a cluster, and run your own test command against it
     Exec(Box<ExecFlags>),
-    /// Inside `tribunal exec`: take a scenario step, and wait until it has taken effect
+    /// Start a cluster, and forward its ports to 127.0.0.1 until you end it
+    Up(Box<UpFlags>),
+    /// Under `up` or `exec`: take a scenario step, and wait until it has taken effect
     Do(DoFlags),
     /// Create a system file (tribunal.toml) for your own system
     Init {
@@ -273,7 +275,7 @@ impl Invocation {
         let command = words
             .iter()
             .skip(1)
-            .take_while(|word| *word != "exec" && *word != "do")
+            .take_while(|word| *word != "exec" && *word != "up" && *word != "do")
             .find(|word| *word == "run" || *word == "hunt");
         if let Some(is_run) = command.map(|word| word == "run") {
             jepsen_values::translate(&mut words, is_run);
@@ -296,6 +298,7 @@ pub fn parser() -> clap::Command {
     super::overview::with_grouped_commands(Invocation::command())
         .mut_subcommands(with_all_backends)
         .mut_subcommand("exec", super::exec::adjust_flags)
+        .mut_subcommand("up", super::exec::adjust_flags_of_up)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use clap::Command;
 use std::fmt::Write;
 
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Test a system", &["init", "try", "run", "hunt", "suite", "exec", "do"]),
+    ("Test a system", &["init", "try", "run", "hunt", "suite", "exec", "up", "do"]),
     ("Investigate a failure", &["verify", "replay", "shrink", "explain", "scenario"]),
     ("Histories and results", &["check", "report", "serve", "compare", "merge", "export"]),
     ("Machines and clusters", &["doctor", "inventory", "heal", "member", "agent"]),

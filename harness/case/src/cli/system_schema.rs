@@ -115,6 +115,7 @@ impl Types {
             ("after", &json!({ "anyOf": [text, texts] }), "The roles that start before this one"),
             ("supervised", switch, "Whether this role is restarted, and may exit during faults"),
             ("mock", switch, "Whether only the calls to this role get faults"),
+            ("publish", number, "The port on 127.0.0.1 that leads to this role, under up and exec"),
             ("runs", text, "This role's existing service on SSH hosts"),
             ("restart", text, "The command that restarts that service"),
             ("upgrade", &upgrade, "What the upgrade step replaces"),

@@ -1,4 +1,4 @@
-//! The control socket of `tribunal exec`, and the processes that use it.
+//! The control socket of `tribunal exec` and `tribunal up`, and the processes that use it.
 //!
 //! ```text
 //!   controller <--socket-- supervisor --starts--> the user's command --> tribunal do --.
@@ -10,6 +10,8 @@
 //! while the controller is in a container.
 
 mod descendants;
+mod forwarding;
+mod holding;
 pub mod supervisor;
 mod variables;
 
@@ -27,6 +29,8 @@ use tokio::net::UnixStream;
 
 /// The environment variable with the path of the socket.
 pub const VARIABLE: &str = "TRIBUNAL_CONTROL";
+/// The command of a run that only holds its cluster. The supervisor does that itself.
+pub const UP_COMMAND: [&str; 2] = ["tribunal", "up"];
 const MESSAGE_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -50,9 +54,19 @@ pub struct Node {
     pub role: String,
     pub host: IpAddr,
     pub port: Option<u16>,
+    /// The port on the loopback interface that has to lead to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub publish: Option<u16>,
 }
 
 impl Node {
+    /// As `do --json` and `up --json` print it.
+    pub fn describe(&self) -> serde_json::Value {
+        let mut described = serde_json::json!(self);
+        described["address"] = self.address().into();
+        described
+    }
+
     pub fn address(&self) -> String {
         self.port.map_or(self.host.to_string(), |port| {
             std::net::SocketAddr::new(self.host, port).to_string()
@@ -111,6 +125,26 @@ impl Socket {
 
     fn directory(&self) -> &Path {
         self.0.parent().unwrap_or(&self.0)
+    }
+
+    /// A file that tells the cluster of `tribunal up` from one that belongs to a test command.
+    fn marker_of_up(&self) -> PathBuf {
+        self.directory().join("up")
+    }
+
+    /// Those of the clusters that `tribunal up` holds, among the runs in this store.
+    pub fn of_held_clusters(store: &Path) -> Vec<Self> {
+        let entries = |path: &Path| fs::read_dir(path).into_iter().flatten().flatten();
+        let tests = entries(store).filter(|it| it.file_type().is_ok_and(|kind| kind.is_dir()));
+        let runs = tests.flat_map(|test| entries(&test.path()));
+        let runs = runs.filter(|it| it.file_type().is_ok_and(|kind| kind.is_dir()));
+        let sockets = runs.map(|run| Self(run.path().join("control/socket")));
+        // A run that was killed leaves its files behind.
+        let is_served = |socket: &Self| {
+            let connect = |(_directory, path)| std::os::unix::net::UnixStream::connect(path);
+            socket.short_path().and_then(connect).is_ok()
+        };
+        sockets.filter(|it| it.marker_of_up().exists() && is_served(it)).collect()
     }
 
     /// An address holds only 107 bytes, so it names the directory by a descriptor.

@@ -1,19 +1,19 @@
-//! Runs the command of `tribunal exec`, and ends it with the run.
+//! Runs the command of `tribunal exec`, or stands in for one under `tribunal up`, and ends it with
+//! the run.
 
-use super::{Node, Request, Socket, VARIABLE, descendants, variables};
+use super::{Node, Request, Socket, UP_COMMAND, VARIABLE};
+use super::{descendants, forwarding, holding, variables};
 use crate::config::CaseSpec;
 use checkers::service::test_command::CommandEnd;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::{Pid, getppid};
 use serde::{Deserialize, Serialize};
 use std::io::{self, IsTerminal, Read, Write};
-use std::net::Ipv4Addr;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
-use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
@@ -29,6 +29,7 @@ struct Settings {
     socket: Socket,
     forwards: bool,
     parent: u32,
+    as_json: bool,
 }
 
 /// Dropping it waits until the command is gone, so its connection has to be closed first.
@@ -41,17 +42,22 @@ pub struct Supervisor {
 
 impl Supervisor {
     /// With `forwards`, the command reaches the nodes through ports on the loopback interface.
-    pub fn start(spec: &CaseSpec, run: &Path, forwards: bool) -> io::Result<Self> {
-        let settings =
-            Settings { socket: Socket::in_run(run)?, forwards, parent: std::process::id() };
+    /// Returns nothing if the run has a supervisor: the first process that can starts it, because
+    /// only that one is sure to be in the host's network.
+    pub fn start(spec: &CaseSpec, run: &Path, forwards: bool) -> io::Result<Option<Self>> {
+        let (socket, parent) = (Socket::in_run(run)?, std::process::id());
+        let settings = Settings { socket, forwards, parent, as_json: spec.json };
         let program = std::env::current_exe()?;
-        std::os::unix::fs::symlink(&program, settings.socket.directory().join("tribunal"))?;
+        match std::os::unix::fs::symlink(&program, settings.socket.directory().join("tribunal")) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Ok(None),
+            linked => linked?,
+        }
         let mut command = Command::new(program);
         command.arg(FLAG).arg(serde_json::to_string(&settings)?).args(&spec.command);
-        if spec.json {
+        if spec.json && spec.command != UP_COMMAND {
             command.stdout(io::stderr());
         }
-        Ok(Self { process: command.spawn()?, socket: settings.socket })
+        Ok(Some(Self { process: command.spawn()?, socket: settings.socket }))
     }
 }
 
@@ -77,7 +83,7 @@ pub fn main(settings: &str, words: &[std::ffi::OsString]) -> io::Result<()> {
 }
 
 async fn supervise(
-    Settings { socket, forwards, parent }: &Settings,
+    Settings { socket, forwards, parent, as_json }: &Settings,
     words: &[std::ffi::OsString],
 ) -> io::Result<()> {
     let mut controller = loop {
@@ -92,23 +98,27 @@ async fn supervise(
         }
     };
     let mut nodes: Vec<Node> = controller.receive().await?;
-    for (index, node) in
-        nodes.iter_mut().enumerate().filter(|(_, it)| *forwards && it.port.is_some())
-    {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
-        (node.host, node.port) = (Ipv4Addr::LOCALHOST.into(), Some(listener.local_addr()?.port()));
-        tokio::spawn(forward(listener, socket.clone(), index));
-    }
+    let forwarded = forwarding::start(&mut nodes, socket, *forwards).await;
     controller.send(&nodes).await?;
 
     let (copying, copied) = channel();
-    let end = match start_command(words, socket, &nodes, copying).await {
-        Ok(mut child) => tokio::select! {
-            status = child.wait() => describe(status?),
-            _ = controller.receive::<()>() => stop(&mut child).await,
+    let end = match forwarded {
+        Err(error) => CommandEnd::NotRun(error.to_string()),
+        Ok(()) if words == UP_COMMAND => tokio::select! {
+            end = holding::hold_cluster(socket, &nodes, *as_json) => end?,
+            _ = controller.receive::<()>() => CommandEnd::Interrupted,
         },
-        Err(error) => CommandEnd::NotRun(format!("cannot start {}: {error}", words[0].display())),
+        Ok(()) => match start_command(words, socket, &nodes, copying.clone()).await {
+            Ok(mut child) => tokio::select! {
+                status = child.wait() => describe(status?),
+                _ = controller.receive::<()>() => stop(&mut child).await,
+            },
+            Err(error) => {
+                CommandEnd::NotRun(format!("cannot start {}: {error}", words[0].display()))
+            }
+        },
     };
+    drop(copying);
     descendants::kill_all();
     let _ = copied.recv_timeout(DRAINED_WITHIN);
     // A controller that has stopped the command no longer listens.
@@ -157,24 +167,6 @@ async fn tee(
         drop(copying);
     });
     Ok(writer.into())
-}
-
-async fn forward(listener: TcpListener, socket: Socket, node: usize) {
-    loop {
-        let Ok((mut stream, _)) = listener.accept().await else {
-            sleep(Duration::from_millis(20)).await;
-            continue;
-        };
-        let socket = socket.clone();
-        tokio::spawn(async move {
-            stream.set_nodelay(true)?;
-            tokio::io::copy_bidirectional(
-                &mut stream,
-                &mut socket.open(&Request::Forward(node)).await?.0,
-            )
-            .await
-        });
-    }
 }
 
 async fn stop(child: &mut tokio::process::Child) -> CommandEnd {

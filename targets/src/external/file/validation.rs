@@ -194,11 +194,12 @@ impl<'a> Validation<'a> {
                 faults: allowed.faults,
                 supervised: allowed.supervised,
                 mock: allowed.mock,
+                publish: allowed.publish,
                 ..
             } = role.clone();
             if *role != allowed {
                 return Err("the Compose file defines how a service starts: only count, port, \
-                            ready, clients, faults, supervised and mock apply"
+                            ready, clients, faults, supervised, mock and publish apply"
                     .into());
             }
             let services = self.labels.iter().map(|label| label.name.clone()).collect();

@@ -80,7 +80,7 @@ impl Session<'_> {
         result
     }
 
-    fn start_supervisor(&self) -> io::Result<Supervisor> {
+    fn start_supervisor(&self) -> io::Result<Option<Supervisor>> {
         let (network, spec, run) = (self.network, &self.case.spec, self.run.path());
         let start =
             || network.enter_for_program().and_then(|()| Supervisor::start(spec, run, false));
@@ -93,10 +93,7 @@ impl Session<'_> {
 impl Server<'_> {
     async fn run(&self, supervisor: &mut Option<Supervisor>) -> io::Result<CommandEnd> {
         let listener = Socket::in_run(self.session.run.path())?.listen()?;
-        // If another process has started this controller, it also starts the supervisor.
-        if self.session.case.environment.backend.inherited_run().is_none() {
-            *supervisor = Some(self.session.start_supervisor()?);
-        }
+        *supervisor = self.session.start_supervisor()?;
         let mut connections = FuturesUnordered::new();
         loop {
             tokio::select! {
@@ -164,7 +161,10 @@ impl Server<'_> {
         let (label, address) = (self.roster.labels.get(index)?.clone(), addresses.get(index)?);
         let config = self.session.case.system.configuration;
         let port = config.map_or(Some(address.port()), |it| it.service_port(index, &addresses));
-        Some(Node { name: label.name, role: label.role, host: address.ip(), port })
+        let role = config.and_then(|it| it.description.roles.get(&label.role));
+        let earlier = self.roster.labels[..index].iter().filter(|it| it.role == label.role);
+        let publish = role.and_then(|it| it.publish?.checked_add(earlier.count() as u16));
+        Some(Node { name: label.name, role: label.role, host: address.ip(), port, publish })
     }
 
     fn note_test(&self, name: &str, result: Option<String>) {
@@ -203,8 +203,8 @@ impl Server<'_> {
 
     fn describe(&self, status: &ClusterStatus) -> Value {
         let node = |(node, state): (&Node, &&str)| {
-            let mut described = json!(node);
-            (described["address"], described["state"]) = (node.address().into(), (*state).into());
+            let mut described = node.describe();
+            described["state"] = (*state).into();
             described
         };
         let nodes = Vec::from_iter(self.nodes.borrow().iter().zip(&status.states).map(node));
