@@ -168,10 +168,13 @@ pub(super) fn read_config(program: &[&str], file: &Path) -> Result<Yaml, Failure
             .block_on(async { tokio::time::timeout(ANSWERS_WITHIN, command.output()).await })
             .map_err(|_| invalid(&format!("no result after {ANSWERS_WITHIN:?}")))?
             .map_err(|error| invalid(&error))?;
-        match output.status.success() {
-            true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
-            false => Err(invalid(&String::from_utf8_lossy(&output.stderr))),
+        if output.status.success() {
+            return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
         }
+        // A missing `.env` file causes a warning for each variable, and these would hide the error.
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let errors = stderr.lines().filter(|line| !line.contains("variable is not set"));
+        Err(invalid(&Vec::from_iter(errors).join(" ")))
     };
     // Only later versions have profiles.
     let profiles = run(&["config", "--profiles"]).unwrap_or_default();
