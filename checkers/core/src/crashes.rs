@@ -94,6 +94,7 @@ impl Supervised {
     pub fn exits(history: &History) -> BTreeSet<usize> {
         let Some((_, supervised)) = Self::all_in(history).last() else { return BTreeSet::new() };
         let faults = FaultSpan::all_in(history);
+        let mut last_exits_ns = BTreeMap::new();
         let is_excused = |index: &usize| {
             let event = &history.events()[*index];
             let Some(Note::Died { node, how }) = Note::from_event(history, event) else {
@@ -103,9 +104,16 @@ impl Supervised {
                 Some(others) => others.iter().chain([&node]).any(|it| fault.may_affect(it)),
                 None => true,
             };
+            // A process that gives up during a fault may take any time to shut down, as when it
+            // joins a thread that waits for a timeout. So any fault in its life excuses a clean exit.
+            let started_ns = last_exits_ns.insert(node.clone(), event.time_ns).unwrap_or(0);
+            let is_clean = how.lines().next().is_some_and(is_clean_exit);
+            let since_ns = if is_clean { started_ns } else { event.time_ns };
+            let overlaps =
+                |it: &FaultSpan| it.time_ns.start <= event.time_ns && since_ns < it.time_ns.end;
             supervised.nodes.contains(&node)
                 && is_voluntary_exit(&how)
-                && faults.iter().any(|it| it.time_ns.contains(&event.time_ns) && hinders(it))
+                && faults.iter().any(|it| overlaps(it) && hinders(it))
         };
         history.notes().iter().map(|index| *index as usize).filter(is_excused).collect()
     }
@@ -530,6 +538,8 @@ mod tests {
             (15_000, "worker", "exit code 1", "valid"),
             (25_000, "worker", "exit code 0", "valid"),
             (31_000, "worker", "exit code 1", "invalid"),
+            (90_000, "worker", "exit code 0\nquitting", "valid"),
+            (5000, "worker", "exit code 0", "invalid"),
             (5000, "worker", "exit code 1", "invalid"),
             (15_000, "worker", "signal 11", "invalid"),
             (15_000, "worker", "exit code 139", "invalid"),
