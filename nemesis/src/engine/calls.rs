@@ -30,19 +30,13 @@ impl Roster {
         }
         environment.begin_connection_fault(OBSERVER_ID, &observer).is_ok()
     }
-
-    /// Whether the report lists the calls. Traffic of an existing service is left alone.
-    #[doc(hidden)]
-    pub fn counts_calls(&self) -> bool {
-        self.is_service && !self.is_existing_service
-    }
 }
 
 impl<E: Environment> Engine<E> {
     pub(super) fn begin_counting_calls(&mut self) {
         if let CallCount::NotBegun = self.calls {
             let is_running =
-                self.roster.counts_calls() && self.roster.observe_calls(&mut self.environment);
+                self.roster.counts_calls && self.roster.observe_calls(&mut self.environment);
             self.calls = if is_running { CallCount::Running } else { CallCount::Ended(Vec::new()) };
         }
     }

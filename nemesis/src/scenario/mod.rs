@@ -65,9 +65,9 @@ pub struct Roster {
     /// Whether the nodes are a service that was running before. One that goes down by itself is
     /// then not started, and is a [breach](crate::engine::Engine::breach).
     pub is_existing_service: bool,
-    /// Whether the system is a service, whose calls between roles are counted.
+    /// Whether the calls between roles are counted for the report.
     #[doc(hidden)]
-    pub is_service: bool,
+    pub counts_calls: bool,
     /// Whether a node that crashes is restarted at once. One that keeps crashing stays down, and
     /// ends the main phase.
     pub restarts_crashed: bool,

@@ -20,7 +20,7 @@ impl TestCase {
     pub fn roster(&self) -> Roster {
         let mut roster = roster(self.description().as_ref(), &self.spec);
         // Stored simulations without an audit replay only if their calls are not observed.
-        roster.is_service = self.system.configuration.is_some_and(|it| {
+        roster.counts_calls = self.system.configuration.is_some_and(|it| {
             (it.description.is_service() || self.is_exec())
                 && self.checks().enforces(checkers::audit::CHECKER)
         });

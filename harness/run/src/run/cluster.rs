@@ -77,7 +77,7 @@ pub fn start_with(
     if case.watches_events() {
         environment.watch_events(&run.file("nodes"));
     }
-    if !deployment.outlives_run() && case.roster().counts_calls() {
+    if !deployment.outlives_run() && case.roster().counts_calls {
         case.roster().observe_calls(&mut environment);
     }
     environment.ask_for_members(case.target.system);

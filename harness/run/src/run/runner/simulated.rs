@@ -170,7 +170,7 @@ fn simulate(
     } else if case.watches_events() {
         world.watch_events();
     }
-    if case.roster().counts_calls() {
+    if case.roster().counts_calls {
         case.roster().observe_calls(&mut world);
     }
     let (news, commands) = match world.servers() {

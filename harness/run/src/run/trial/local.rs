@@ -86,6 +86,8 @@ pub(super) fn take_place(
     let mut engine = Engine::new(environment, case.plan.clone(), ledger, stream, options)
         .map_err(|error| Failure::SetUp(error.to_string()))?;
     let mut roster = case.roster();
+    // The traffic of an existing service passes through the switch only during a fault.
+    roster.counts_calls &= !deployment.outlives_run();
     guard.iter().for_each(|guard| guard.limit(&mut roster));
     engine.follow(scenarios, roster, steps.as_ref().map(ClusterSteps::command_runner));
     engine.hear(news);
