@@ -1,43 +1,70 @@
-//! Run with: `tribunal exec -- cargo test -- --test-threads=1`
+//! Run with: `cargo test`
 
-use std::io::{self, Write};
+use std::io::{self, BufRead, BufReader, Write};
 use std::net::TcpStream;
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
+use std::{env, thread};
 
-fn tribunal_do(arguments: &[&str]) {
-    let status = Command::new("tribunal").arg("do").args(arguments).status();
-    assert!(status.is_ok_and(|it| it.success()) || std::thread::panicking(), "{arguments:?}");
+/// A cluster for one test, so that tests can run in parallel.
+struct Cluster {
+    up: Child,
+    /// The line of JSON with its addresses.
+    announcement: String,
+    test: &'static str,
 }
 
-/// Names a test in the report, and heals its faults when it ends.
-struct Test(&'static str);
+impl Cluster {
+    fn start(test: &'static str) -> Self {
+        let mut command = Command::new("tribunal");
+        command.args(["up", "--json"]);
+        command.args(env::var("UP_ARGS").unwrap_or_default().split_whitespace());
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let up = command.spawn().expect("tribunal is installed");
+        let mut cluster = Self { up, announcement: String::new(), test };
+        let output = cluster.up.stdout.as_mut().expect("it is piped");
+        BufReader::new(output).read_line(&mut cluster.announcement).expect("it prints text");
+        cluster.step(&["--test", test]);
+        cluster
+    }
 
-impl Test {
-    fn begin(name: &'static str) -> Self {
-        tribunal_do(&["--test", name]);
-        Self(name)
+    /// A project that depends on `serde_json` would parse the line with that.
+    fn field(&self, name: &str) -> Option<&str> {
+        self.announcement.split_once(&format!("\"{name}\":\""))?.1.split('"').next()
+    }
+
+    fn step(&self, arguments: &[&str]) {
+        let status = self.field("TRIBUNAL_CONTROL").and_then(|control| {
+            let mut command = Command::new("tribunal");
+            command.arg("do").args(arguments).env("TRIBUNAL_CONTROL", control).status().ok()
+        });
+        assert!(status.is_some_and(|it| it.success()) || thread::panicking(), "{arguments:?}");
+    }
+
+    fn request(&self, line: &str) -> String {
+        let address = self.field("TRIBUNAL_API_ADDRESS").expect("the API has a port");
+        let mut api = TcpStream::connect(address).expect("the service listens");
+        write!(api, "{line} HTTP/1.0\r\nIdempotency-Key: 2\r\n\r\n").expect("the service reads");
+        io::read_to_string(api).expect("the service responds")
     }
 }
 
-impl Drop for Test {
+impl Drop for Cluster {
     fn drop(&mut self) {
-        let result = if std::thread::panicking() { "failed" } else { "passed" };
-        tribunal_do(&["heal", "--test", self.0, "--result", result]);
+        let result = if thread::panicking() { "failed" } else { "passed" };
+        self.step(&["heal", "--test", self.test, "--result", result]);
+        drop(self.up.stdin.take());
+        let verdict = self.up.stdout.take().map(io::read_to_string);
+        let is_valid = self.up.wait().is_ok_and(|it| it.success());
+        println!("report: {}", self.field("report").unwrap_or("none"));
+        assert!(is_valid || thread::panicking(), "{verdict:?}");
     }
-}
-
-fn request(line: &str) -> String {
-    let address = std::env::var("TRIBUNAL_API_ADDRESS").expect("run this with tribunal exec");
-    let mut api = TcpStream::connect(address).expect("the service listens");
-    write!(api, "{line} HTTP/1.0\r\nIdempotency-Key: 2\r\n\r\n").expect("the service reads");
-    io::read_to_string(api).expect("the service responds")
 }
 
 #[test]
 fn a_retry_charges_once() {
-    let _test = Test::begin("a_retry_charges_once");
-    tribunal_do(&["drop a reply from db to api"]);
-    assert!(request("POST /orders").starts_with("HTTP/1.0 503"));
-    assert!(request("POST /orders").starts_with("HTTP/1.0 200"));
-    assert_eq!(request("GET /charges").lines().filter(|order| *order == "2").count(), 1);
+    let shop = Cluster::start("a_retry_charges_once");
+    shop.step(&["drop a reply from db to api"]);
+    assert!(shop.request("POST /orders").starts_with("HTTP/1.0 503"));
+    assert!(shop.request("POST /orders").starts_with("HTTP/1.0 200"));
+    assert_eq!(shop.request("GET /charges").lines().filter(|order| *order == "2").count(), 1);
 }

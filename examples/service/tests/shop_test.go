@@ -1,13 +1,48 @@
-// Run with: tribunal exec -- go test -count=1 ./...
+// Run with: go test -count=1 ./...
 package shop
 
 import (
+	"encoding/json"
 	"io"
+	"log"
 	"net/http"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 )
+
+// TestMain holds a cluster while the tests run, unless `tribunal exec` does.
+func TestMain(m *testing.M) {
+	if os.Getenv("TRIBUNAL_CONTROL") != "" {
+		os.Exit(m.Run())
+	}
+	arguments := append([]string{"up", "--json"}, strings.Fields(os.Getenv("UP_ARGS"))...)
+	up := exec.Command("tribunal", arguments...)
+	up.Dir, up.Stderr = "..", os.Stderr
+	input, _ := up.StdinPipe()
+	output, _ := up.StdoutPipe()
+	if err := up.Start(); err != nil {
+		log.Fatal(err)
+	}
+	var cluster struct {
+		Environment map[string]string
+		Report      string
+	}
+	if err := json.NewDecoder(output).Decode(&cluster); err != nil || cluster.Environment == nil {
+		log.Fatal("the cluster did not start; run `tribunal up` to see why")
+	}
+	for name, value := range cluster.Environment {
+		os.Setenv(name, value)
+	}
+	code := m.Run()
+	input.Close()
+	io.Copy(io.Discard, output)
+	if up.Wait() != nil {
+		log.Fatal("the run is not valid: ", cluster.Report)
+	}
+	os.Exit(code)
+}
 
 func do(t *testing.T, arguments ...string) {
 	t.Helper()

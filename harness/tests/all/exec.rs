@@ -34,7 +34,7 @@ fn shell(directory: &Path, script: &str) -> Command {
 }
 
 /// The example passes and its twin fails, without privileges. `as_root` prepares the directory.
-/// `test_command` gets the flags of the cluster in `$FLAGS`.
+/// `test_command` gets the flags of the cluster in `$UP_ARGS`.
 fn check_example(as_root: &str, test_command: &str, test: &str, messages: [&str; 2]) {
     let Some(shop) = shop() else { return };
     let directory = shop.0.path();
@@ -57,17 +57,13 @@ fn check_example(as_root: &str, test_command: &str, test: &str, messages: [&str;
         return;
     }
     for (mode, code, message) in [("atomic", 0, messages[0]), ("ignores-key", 1, messages[1])] {
-        let output =
-            run(&format!("PATH=$PWD:$PATH FLAGS='--set vary.mode={mode}'; {test_command}"));
+        let output = run(&format!(
+            "export PATH=$PWD:$PATH UP_ARGS='--set vary.mode={mode}'; {test_command}"
+        ));
         let text = said(&output);
         assert!(output.status.code() == Some(code) && text.contains(message), "{text}");
         assert!(stored(&shop, "report.html").contains(test));
     }
-}
-
-fn check_example_under_exec(as_root: &str, test_command: &str, test: &str) {
-    let messages = ["0 failed", &format!("failed: {test}")];
-    check_example(as_root, &format!("tribunal exec $FLAGS -- {test_command}"), test, messages);
 }
 
 #[test]
@@ -76,15 +72,16 @@ fn the_pytest_example_passes_and_its_twin_fails() {
         let pytest = "/usr/bin/python3 -m pytest -p pytest_tribunal";
         let test = "tests/test_shop.py::test_a_retry_charges_once";
         let messages = ["2 passed", "steps: drop a reply from db to api"];
-        check_example("", &format!("{pytest} --tribunal-args=\"$FLAGS\""), test, messages);
-        check_example_under_exec("", pytest, test);
+        check_example("", &format!("{pytest} --tribunal-args=\"$UP_ARGS\""), test, messages);
+        let under_exec = format!("tribunal exec $UP_ARGS -- {pytest}");
+        check_example("", &under_exec, test, ["0 failed", &format!("failed: {test}")]);
     }
 }
 
 #[test]
 fn the_go_example_passes_and_its_twin_fails() {
     if require_command(Prerequisite::Go, &["go", "version"]) {
-        check_example_under_exec("", "go test -count=1 ./...", "TestARetryChargesOnce");
+        check_example("", "go test -count=1 ./...", "TestARetryChargesOnce", ["ok  ", "charges: "]);
     }
 }
 
@@ -93,7 +90,8 @@ fn the_cargo_example_passes_and_its_twin_fails() {
     // Another user may be unable to enter the directory of root's rustup.
     let copy = r#"from=$(cd "$0"; rustc --print sysroot)
         case $from in */toolchains/*) cp -r "$from/bin" "$from/lib" . ;; esac"#;
-    check_example_under_exec(copy, "cargo test -- --test-threads=1", "a_retry_charges_once");
+    let messages = ["ok. 1 passed", "left: 2"];
+    check_example(copy, "cargo test", "a_retry_charges_once", messages);
 }
 
 /// The example without its client and workload.
