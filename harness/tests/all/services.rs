@@ -328,6 +328,13 @@ fn a_restart_of_the_workers_frees_a_stranded_job_but_does_not_excuse_a_stalled_w
 }
 
 #[test]
+fn a_long_delay_is_in_the_history_from_its_start() {
+    let Some(shop) = shop() else { return };
+    let steps = format!("wait 1s; delay db to api 40s; wait 3s; heal; {LOST_REPLY}");
+    expect(&shop, "--check duplicates-within=1s", &steps, (0, "2 observed"));
+}
+
+#[test]
 fn a_mock_loses_replies_but_is_never_killed() {
     let Some(shop) = shop() else { return };
     shop.edit("tribunal.toml", "clients = false", "mock = true");

@@ -7,6 +7,7 @@
 //!   cut or held              not one probe arrives; one that does proves the contrary at once
 //!   lossless, quick          at least one probe arrives
 //!   delayed                  the median takes at least four fifths of the delay
+//!   delayed for long         in real time, no probe arrives within a second
 //!   lossy                    some probes are missing, over all such links together
 //!   mangled, narrow          the environment's counters moved while the probes passed
 //!   a few more packets       not every probe arrives: more are sent than may pass
@@ -34,6 +35,8 @@ const SENDING: Duration = Duration::from_micros(20);
 const MISS_CHANCE: f64 = 1e-6;
 /// Probes get at most so many times as long as at the first look.
 const LONGER_MAX: u32 = 16;
+/// The engine reports nothing while it probes, so in real time it does not await a longer delay.
+const AWAITED_DELAY_US_MAX: u32 = 1_000_000;
 /// Contradictions that are written down; the rest is counted.
 const MOST_CONTRADICTIONS: usize = 8;
 
@@ -140,9 +143,16 @@ impl Focus<'_> {
         ((MISS_CHANCE.ln() / per_probe).ceil() as u32).clamp(least, self.probes_max)
     }
 
+    fn outlasts_probes(&self, link: &Link) -> bool {
+        self.in_real_time && link.delay_us > AWAITED_DELAY_US_MAX
+    }
+
     /// Long enough to measure the delays that are of interest.
     fn wait(&self) -> Duration {
-        let delay = |link: &Link| u64::from(link.delay_us) + u64::from(link.jitter_us);
+        let delay = |link: &Link| match self.outlasts_probes(link) {
+            true => u64::from(AWAITED_DELAY_US_MAX),
+            false => u64::from(link.delay_us) + u64::from(link.jitter_us),
+        };
         let longest = self.visible().map(|(link, effective)| match self.when {
             When::Installed => delay(effective),
             When::Undone => delay(effective) + delay(link),
@@ -206,6 +216,8 @@ struct Tally {
     sent: u64,
     lost: u64,
     measured: u32,
+    /// Links with a long delay, whose probes are still under way.
+    held_back: u32,
     slowest_us: u32,
     quickest_us: Option<u32>,
     mangled: u64,
@@ -282,6 +294,10 @@ impl Tally {
             }
             return;
         }
+        if arrived == 0 && focus.outlasts_probes(effective) {
+            (self.silent, self.held_back) = (self.silent + 1, self.held_back + 1);
+            return;
+        }
         let longest_us = u64::from(effective.delay_us) + u64::from(effective.jitter_us);
         let in_time = u128::from(longest_us) <= wait.as_micros() / 2 || !layer.is_clear();
         let surely = effective.loss_ppm == 0
@@ -342,7 +358,7 @@ impl Tally {
             self.contradictions.push("hidden behind the cuts of other faults".to_owned());
             return;
         }
-        if asks(|link| link.delay_us > 0) && self.measured == 0 {
+        if asks(|link| link.delay_us > 0) && self.measured + self.held_back == 0 {
             self.contradictions.push("no probe came through whose delay could be seen".to_owned());
         }
         if asks(|link| link.loss_ppm > 0) && self.lost == 0 {
