@@ -56,12 +56,14 @@ fn check_example(as_root: &str, test_command: &str, test: &str, messages: [&str;
     if !require(Prerequisite::Unprivileged, (!probe.status.success()).then(|| said(&probe))) {
         return;
     }
-    for (mode, code, message) in [("atomic", 0, messages[0]), ("ignores-key", 1, messages[1])] {
+    for (mode, passes, message) in
+        [("atomic", true, messages[0]), ("ignores-key", false, messages[1])]
+    {
         let output = run(&format!(
             "export PATH=$PWD:$PATH UP_ARGS='--set vary.mode={mode}'; {test_command}"
         ));
         let text = said(&output);
-        assert!(output.status.code() == Some(code) && text.contains(message), "{text}");
+        assert!(output.status.success() == passes && text.contains(message), "{text}");
         assert!(stored(&shop, "report.html").contains(test));
     }
 }

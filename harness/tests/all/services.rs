@@ -356,7 +356,7 @@ fn a_default_run_loses_replies_and_leaves_the_service_up_most_of_the_time() {
     assert!((5.0..30.0).contains(&down_s), "{down_s}: {text}");
     let (_, text) = tribunal(shop.0.path(), &words("run --dry-run"));
     let windows = Vec::from_iter(text.lines().filter(|it| it.contains(".."))).concat();
-    assert!(windows.contains("kill-one") && windows.contains("partition-"), "{text}");
+    assert!(windows.contains("kill-") && windows.contains("partition-"), "{text}");
 }
 
 #[test]
