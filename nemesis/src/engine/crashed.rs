@@ -88,9 +88,11 @@ impl<E: Environment> Engine<E> {
     #[doc(hidden)]
     pub fn replace_workers(&mut self) {
         for node in self.roster.victims() {
-            if self.is_supervised(node) && self.state(node) == NodeState::Up {
-                let is_asked = self.environment.begin_stop(node).is_ok();
-                self.exits[usize::from(node.0)].is_being_replaced |= is_asked;
+            // Many workers take a second signal as the order to abandon their jobs.
+            let index = usize::from(node.0);
+            let is_up = self.state(node) == NodeState::Up && !self.exits[index].is_being_replaced;
+            if is_up && self.is_supervised(node) {
+                self.exits[index].is_being_replaced = self.environment.begin_stop(node).is_ok();
             }
         }
     }

@@ -19,6 +19,8 @@ const PAUSE: Duration = Duration::from_millis(500);
 const BACKLOG_FACTOR: u32 = 60;
 /// The same for values that stay in a broker whose workers may have stopped for good.
 const REDELIVERY_FACTOR: u32 = 10;
+/// The longest pause between two restarts of the workers, in the same unit.
+const RESTART_FACTOR_MAX: u32 = 4;
 const UNREQUESTED_MAX: usize = 10;
 
 #[derive(Debug, Default)]
@@ -51,10 +53,19 @@ pub(super) struct FinalQueries {
 struct WorkerRestarts {
     is_allowed: bool,
     is_due: bool,
-    /// Since the listing last moved. Each doubles the next wait, so that a slow job can finish.
-    count: u32,
+    /// How long the listing had stalled at the last one. The pauses grow, so that a slow job can
+    /// finish.
+    last: Duration,
     /// The length of the listing at the first restart.
     first_length: Option<usize>,
+}
+
+impl WorkerRestarts {
+    /// How long the listing has to stall until the next one.
+    fn next(&self, patience: Duration) -> Duration {
+        let pause = self.last.clamp(patience, patience.saturating_mul(RESTART_FACTOR_MAX));
+        self.last.saturating_add(pause)
+    }
 }
 
 impl FinalQueries {
@@ -127,7 +138,7 @@ impl FinalQueries {
             self.longest =
                 Some((count.max(listing.count()), if has_moved { now_ns } else { since_ns }));
             if has_moved {
-                self.restarts.count = 0;
+                self.restarts.last = Duration::ZERO;
             }
             self.last_pending.clone_from(&listing.pending);
         }
@@ -155,10 +166,10 @@ impl FinalQueries {
             (self.effects, self.first_ns, self.waits_for) = (None, None, None);
         } else if self.restarts.is_allowed
             && comparison.has_stranded_values()
-            && stalled >= self.patience.saturating_mul(2_u32.saturating_pow(self.restarts.count))
+            && stalled >= self.restarts.next(self.patience)
         {
             self.restarts.first_length.get_or_insert(listing.count());
-            (self.restarts.is_due, self.restarts.count) = (true, self.restarts.count + 1);
+            (self.restarts.is_due, self.restarts.last) = (true, stalled);
         }
     }
 
