@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The calls of one role to another that have the same command, or the same method and path.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct Call {
     pub caller: String,
     pub server: String,
@@ -17,6 +18,7 @@ pub struct Call {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct Calls {
     pub calls: Vec<Call>,
 }
