@@ -105,7 +105,7 @@ impl Supervised {
                 None => true,
             };
             // A process that gives up during a fault may take any time to shut down, as when it
-            // joins a thread that waits for a timeout. So any fault in its life excuses a clean exit.
+            // joins a thread that awaits a timeout. So any fault in its life excuses a clean exit.
             let started_ns = last_exits_ns.insert(node.clone(), event.time_ns).unwrap_or(0);
             let is_clean = how.lines().next().is_some_and(is_clean_exit);
             let since_ns = if is_clean { started_ns } else { event.time_ns };

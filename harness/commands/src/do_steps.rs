@@ -1,4 +1,4 @@
-//! `tribunal do`: passes scenario steps to the `tribunal exec` that it runs in, or to `tribunal up`.
+//! `tribunal do`: passes scenario steps to the `exec` that it runs in, or to a running `up`.
 
 use crate::cli::exec::DoFlags;
 use crate::control::{Reply, Request, Socket, StepError, VARIABLE};
