@@ -18,8 +18,6 @@ pub(super) struct VictimProbes {
     probe: NodeProbe,
     /// The nodes that need a probe, by name.
     nodes: BTreeMap<String, NodeId>,
-    /// The supervised nodes, which often have no port to probe.
-    workers: Vec<NodeId>,
     /// Whether nothing but the nodes can answer an operation.
     is_self_contained: bool,
     /// Whether supervisors, tunnels or a service mesh may be involved.
@@ -52,7 +50,6 @@ impl VictimProbes {
         let probes = Arc::new(Self {
             probe: NodeProbe::new(&config, case.workload.interface, cluster, log),
             nodes: nodes.filter(|(_, node)| is_indirect(node)).collect(),
-            workers: case.roster().supervised,
             is_self_contained: is_program
                 && !case.is_exec()
                 && !is_balanced
@@ -74,10 +71,6 @@ impl VictimProbes {
         if self.identity(node) != Identity::Confirmed && self.probe.owns_port(node) {
             self.confirmed.lock().unwrap_or_else(PoisonError::into_inner).insert(node);
         }
-    }
-
-    fn is_own_worker(&self, node: NodeId) -> bool {
-        !self.is_remote && self.workers.contains(&node) && self.probe.port(node).is_none()
     }
 
     fn identity(&self, node: NodeId) -> Identity {
@@ -115,7 +108,6 @@ impl VictimProbes {
     pub(super) fn doubts(&self, history: &History) -> Doubts {
         let results = self.results.lock().unwrap_or_else(PoisonError::into_inner);
         let probe = |id, name: &str| match self.nodes.get(name) {
-            Some(node) if self.is_own_worker(*node) => Probe::Unnecessary,
             Some(node) => results.get(&(id, *node)).copied().unwrap_or(Probe::Inconclusive),
             None => Probe::Unnecessary,
         };
