@@ -322,6 +322,13 @@ impl Phases {
         true
     }
 
+    /// The same after the final reads.
+    #[doc(hidden)]
+    pub fn resume_main(&mut self, length: Duration) -> bool {
+        self.reading = false;
+        self.extend_main(length)
+    }
+
     /// Turns the switch: faults are healed, the system has settled, and the main phase is over,
     /// done or not.
     pub fn begin_final_reads(&mut self) {

@@ -37,7 +37,14 @@ pub const KILLED_BY_PROBE: &str = "killed after its liveness probe failed";
 const FAIL_STOP_WITHIN_NS: u64 = 5_000_000_000;
 
 /// A supervised node may notice a broken connection, or end a timeout, this long after a fault.
-const EXITS_WITHIN_NS: u64 = 10_000_000_000;
+#[doc(hidden)]
+pub const EXITS_WITHIN_S: u64 = 10;
+const EXITS_WITHIN_NS: u64 = EXITS_WITHIN_S * 1_000_000_000;
+
+/// Begins a `reached` note before the exit of a supervised node, and is followed by a number. A
+/// process that awaits a timeout sends nothing, so those seconds are added to [`EXITS_WITHIN_S`].
+#[doc(hidden)]
+pub const SILENCE_BEFORE_EXIT: &str = "seconds without traffic before an exit: ";
 
 /// A fault may take effect this long before its note reaches the history.
 #[doc(hidden)]
@@ -94,21 +101,24 @@ impl Supervised {
     pub fn exits(history: &History) -> BTreeSet<usize> {
         let Some((_, supervised)) = Self::all_in(history).last() else { return BTreeSet::new() };
         let faults = FaultSpan::all_in(history);
-        let mut last_exits_ns = BTreeMap::new();
+        let mut silences_s = BTreeMap::<String, u32>::new();
         let is_excused = |index: &usize| {
             let event = &history.events()[*index];
-            let Some(Note::Died { node, how }) = Note::from_event(history, event) else {
-                return false;
+            let (node, how) = match Note::from_event(history, event) {
+                Some(Note::Died { node, how }) => (node, how),
+                Some(Note::Reached { node, place }) => {
+                    let seconds = place.strip_prefix(SILENCE_BEFORE_EXIT).map(str::parse);
+                    silences_s.extend(seconds.and_then(Result::ok).map(|it| (node, it)));
+                    return false;
+                }
+                _ => return false,
             };
             let hinders = |fault: &FaultSpan| match supervised.dependencies.get(&node) {
                 Some(others) => others.iter().chain([&node]).any(|it| fault.may_affect(it)),
                 None => true,
             };
-            // A process that gives up during a fault may take any time to shut down, as when it
-            // joins a thread that awaits a timeout. So any fault in its life excuses a clean exit.
-            let started_ns = last_exits_ns.insert(node.clone(), event.time_ns).unwrap_or(0);
-            let is_clean = how.lines().next().is_some_and(is_clean_exit);
-            let since_ns = if is_clean { started_ns } else { event.time_ns };
+            let silent_ns = u64::from(silences_s.remove(&node).unwrap_or(0)) * 1_000_000_000;
+            let since_ns = event.time_ns.saturating_sub(silent_ns);
             let overlaps =
                 |it: &FaultSpan| it.time_ns.start <= event.time_ns && since_ns < it.time_ns.end;
             supervised.nodes.contains(&node)
@@ -538,7 +548,9 @@ mod tests {
             (15_000, "worker", "exit code 1", "valid"),
             (25_000, "worker", "exit code 0", "valid"),
             (31_000, "worker", "exit code 1", "invalid"),
-            (90_000, "worker", "exit code 0\nquitting", "valid"),
+            (90_000, "worker", "exit code 0\nquitting", "invalid"),
+            (85_000, "blocked", "exit code 1", "valid"),
+            (95_000, "blocked", "exit code 1", "invalid"),
             (5000, "worker", "exit code 0", "invalid"),
             (5000, "worker", "exit code 1", "invalid"),
             (15_000, "worker", "signal 11", "invalid"),
@@ -549,12 +561,14 @@ mod tests {
         ] {
             let mut run = Builder::default();
             let supervised = serde_json::json!({
-                "nodes": ["worker", "mailer", "silent"],
+                "nodes": ["worker", "mailer", "silent", "blocked"],
                 "dependencies": {"worker": ["db"], "mailer": ["queue"]},
             });
             let supervised: super::Supervised = serde_json::from_value(supervised).unwrap();
             let event = supervised.to_event(0, &mut run.history.symbols);
             run.history.push(event);
+            let place = format!("{}60", super::SILENCE_BEFORE_EXIT);
+            run.note(&Note::Reached { node: "blocked".to_owned(), place });
             let verdict = verdict_after(run, (died_ms, node, how), &[]);
             assert_eq!(verdict.word(), expected, "{died_ms} {node} {how}");
         }

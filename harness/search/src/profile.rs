@@ -97,12 +97,15 @@ impl Profile {
             (false, true) => Hunted::Disposable,
             (false, false) => Hunted::Bundled,
         };
+        let is_for_services = |fault: &FaultType| {
+            let defaults = registry::service_faults(!roster.mocks.is_empty()).map(|it| it.name);
+            defaults.chain(["reset-connections"]).any(|name| name == fault.name)
+        };
         let is_claimed = |it: &FaultType| {
             system == Hunted::Bundled && case.target.system.survives().contains(&it.name)
                 || system == Hunted::Disposable
                     && (it.feature == Some(Feature::Threads)
-                        || it.feature == Some(Feature::Connections) && case.is_service())
-                    && (!it.responds_with_errors() || !roster.mocks.is_empty())
+                        || case.is_service() && is_for_services(it))
                     && case.why_never(it).is_none()
         };
         let (mut faults, mut requested) = (Vec::<String>::new(), BTreeMap::new());

@@ -299,7 +299,7 @@ fn a_worker_starts_after_its_database_and_may_exit_only_while_that_is_faulted() 
 }
 
 #[test]
-fn a_restart_of_the_workers_frees_a_stranded_job_but_does_not_excuse_a_stalled_worker() {
+fn a_restart_of_the_workers_frees_a_skipped_job_but_does_not_excuse_a_stalled_worker() {
     // The worker requeues its unfinished jobs only when it starts.
     let work = "r() { redis-cli -h db \"$@\"; }
         while [ -n \"$(r rpoplpush taken charges)\" ]; do :; done
@@ -325,6 +325,35 @@ fn a_restart_of_the_workers_frees_a_stranded_job_but_does_not_excuse_a_stalled_w
             drop a reply from db to api; wait 3s";
         expect(&shop, "--rate 5 --check converge-within=1s", steps, result);
     }
+}
+
+#[test]
+fn a_late_exit_is_excused_only_if_the_worker_was_blocked_since_the_fault() {
+    let steps = "wait 1s; kill db; wait 1s; heal; drop a reply from api to clients; wait 2s";
+    for (until_exit, result) in [
+        ("sleep 25; exit 1", (0, "exits of supervised nodes")),
+        ("for _ in $(seq 100); do redis-cli -h db ping; sleep 0.3; done", (1, "worker died")),
+    ] {
+        let Some(shop) = shop() else { return };
+        shop.write("work.sh", &format!("redis-cli -h db blpop jobs 0; {until_exit}"));
+        add_tables(&shop, "[roles.worker]\nstart = 'sh work.sh'\nclients = false\nafter = 'db'");
+        expect(&shop, "--check duplicates-within=40s", steps, result);
+    }
+}
+
+#[test]
+fn the_workload_resumes_for_a_broker_that_redelivers_only_under_load() {
+    let Some(shop) = shop() else { return };
+    // The first value is listed once the list has grown since the first final listing.
+    let listing = r#"length=$(redis-cli -h db llen charges)
+        [ "$length" != 0 ] || exit 0
+        [ -e length ] || echo "$length" >length
+        redis-cli -h db lrange charges $((length == $(cat length))) -1"#;
+    shop.write("list.sh", listing);
+    shop.edit("tribunal.toml", LISTING, "sh list.sh");
+    let table = "[effects]\npending = 'redis-cli -h db lindex charges 0'";
+    shop.edit("tribunal.toml", "[effects]", table);
+    expect(&shop, "--check converge-within=1s", LOST_REPLY, (0, "0 missing"));
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Restarts nodes that crash, if the roster says so, and gives up on those that keep crashing.
 
 use super::nodes::NodeState;
+use super::restart::STOP_WITHIN_MS;
 use super::{Active, Engine, Happened, Stage};
 use crate::fault::Fault;
 use targets::environment::Environment;
@@ -36,8 +37,8 @@ pub(super) struct Exits {
     state_since_ms: u64,
     restart_ms: u64,
     backoff_ms: u64,
-    /// It was asked to shut down, and is started again when it has.
-    is_being_replaced: bool,
+    /// When it is killed, if it was asked to shut down so that it can be started again.
+    stop_deadline_ms: Option<u64>,
 }
 
 impl Exits {
@@ -90,15 +91,18 @@ impl<E: Environment> Engine<E> {
         for node in self.roster.victims() {
             // Many workers take a second signal as the order to abandon their jobs.
             let index = usize::from(node.0);
-            let is_up = self.state(node) == NodeState::Up && !self.exits[index].is_being_replaced;
-            if is_up && self.is_supervised(node) {
-                self.exits[index].is_being_replaced = self.environment.begin_stop(node).is_ok();
+            if self.state(node) == NodeState::Up
+                && self.exits[index].stop_deadline_ms.is_none()
+                && self.is_supervised(node)
+                && self.environment.begin_stop(node).is_ok()
+            {
+                self.exits[index].stop_deadline_ms = Some(self.now_ms + STOP_WITHIN_MS);
             }
         }
     }
 
     pub(super) fn is_replacing_workers(&self) -> bool {
-        self.exits.iter().any(|it| it.is_being_replaced)
+        self.exits.iter().any(|it| it.stop_deadline_ms.is_some())
     }
 
     /// Counts an exit, unless the node's disk is failing or has lost its data.
@@ -156,8 +160,11 @@ impl<E: Environment> Engine<E> {
     pub(super) fn restart_crashed(&mut self) {
         for node in self.all_nodes() {
             let index = usize::from(node.0);
-            if self.exits[index].is_being_replaced && self.environment.has_stopped(node).is_some() {
-                self.exits[index].is_being_replaced = false;
+            if let Some(deadline_ms) = self.exits[index].stop_deadline_ms
+                && (self.environment.has_stopped(node).is_some()
+                    || self.now_ms > deadline_ms && self.environment.kill(node).is_ok())
+            {
+                self.exits[index].stop_deadline_ms = None;
                 self.gone(node, None);
                 self.count_exit(node);
             }

@@ -12,7 +12,7 @@ use targets::environment::Environment;
 use targets::links::NodeId;
 
 /// How long a node may take to shut down before it is killed.
-const STOP_WITHIN_MS: u64 = 30_000;
+pub(super) const STOP_WITHIN_MS: u64 = 30_000;
 
 /// A node that is shutting down.
 #[derive(Debug)]

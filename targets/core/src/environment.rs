@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 // What the nemesis records of a fault.
+#[doc(hidden)]
+pub use checkers::crashes::{EXITS_WITHIN_S, SILENCE_BEFORE_EXIT};
 pub use checkers::history::fault_action::{FaultAction, FaultKind};
 pub use checkers::reason::Reason;
 

@@ -63,7 +63,7 @@ impl Comparison {
 
     /// Whether the workers have passed those values over, and have not just stopped working.
     #[doc(hidden)]
-    pub fn has_stranded_values(&self) -> bool {
+    pub fn has_skipped_values(&self) -> bool {
         self.awaits_redelivery() && self.has_latest
     }
 

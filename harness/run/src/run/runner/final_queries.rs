@@ -7,7 +7,7 @@ use crate::case::TestCase;
 use checkers::history::History;
 use checkers::service::effects::Submissions;
 use checkers::service::listing::{Listing, numbers_in};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use targets::external::Effects;
 use targets::inspection::{CommandResult, Evaluation, Query};
@@ -19,8 +19,6 @@ const PAUSE: Duration = Duration::from_millis(500);
 const BACKLOG_FACTOR: u32 = 60;
 /// The same for values that stay in a broker whose workers may have stopped for good.
 const REDELIVERY_FACTOR: u32 = 10;
-/// The longest pause between two restarts of the workers, in the same unit.
-const RESTART_FACTOR_MAX: u32 = 4;
 const UNREQUESTED_MAX: usize = 10;
 
 #[derive(Debug, Default)]
@@ -42,30 +40,21 @@ pub(super) struct FinalQueries {
     /// The length of the longest listing, and when it last grew or a value left the broker.
     longest: Option<(usize, u64)>,
     last_pending: BTreeSet<i64>,
-    restarts: WorkerRestarts,
+    /// The triggers that this run may use. They take turns.
+    triggers: VecDeque<RedeliveryTrigger>,
+    /// The values that the broker held when the workers were first restarted.
+    pending_at_restart: Option<BTreeSet<i64>>,
     /// Why the listing is repeated, for the progress line.
     pub(super) waits_for: Option<&'static str>,
 }
 
-/// Some brokers redeliver a message only once the worker that it was assigned to is gone, or only
-/// when a worker starts. If the reply with that message was lost, nothing else would free it.
-#[derive(Debug, Default)]
-struct WorkerRestarts {
-    is_allowed: bool,
-    is_due: bool,
-    /// How long the listing had stalled at the last one. The pauses grow, so that a slow job can
-    /// finish.
-    last: Duration,
-    /// The length of the listing at the first restart.
-    first_length: Option<usize>,
-}
-
-impl WorkerRestarts {
-    /// How long the listing has to stall until the next one.
-    fn next(&self, patience: Duration) -> Duration {
-        let pause = self.last.clamp(patience, patience.saturating_mul(RESTART_FACTOR_MAX));
-        self.last.saturating_add(pause)
-    }
+/// An ordinary event of production, without which some brokers never redeliver a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RedeliveryTrigger {
+    /// More requests, for a broker that looks for abandoned messages while it handles others.
+    Load(Duration),
+    /// For a broker that keeps a message assigned to a worker for as long as that is alive.
+    RestartWorkers,
 }
 
 impl FinalQueries {
@@ -75,15 +64,14 @@ impl FinalQueries {
         };
         let checks = case.checks();
         let effects = file.effects.as_ref().filter(|_| !case.is_exec());
+        let load = RedeliveryTrigger::Load(checks.converge_within.min(case.spec.time));
+        let restart = case.has_replaceable_workers().then_some(RedeliveryTrigger::RestartWorkers);
+        let may_trigger = first.is_fresh_cluster && history.symbols.get("fault").is_some();
         Self {
             first,
             effects: effects.map(|it| (Submissions::of(history), it)),
             has_verify: !file.cluster.verify.is_empty(),
-            restarts: WorkerRestarts {
-                is_allowed: case.has_replaceable_workers()
-                    && history.symbols.get("fault").is_some(),
-                ..WorkerRestarts::default()
-            },
+            triggers: [load].into_iter().chain(restart).filter(|_| may_trigger).collect(),
             awaits_losses: case.audits_after_violation(),
             patience: checks.converge_within,
             quiet: checks.duplicates_within.unwrap_or(checks.converge_within),
@@ -102,16 +90,17 @@ impl FinalQueries {
         Some((if is_repeated { PAUSE } else { Duration::ZERO }, query))
     }
 
-    /// Takes the results of that query, and records them if they are final.
+    /// Takes the results of that query, and records them if they are final. Returns what has to
+    /// happen before the next query.
     pub(super) fn observe(
         &mut self,
         results: &[CommandResult],
         now_ns: u64,
         recorder: &mut Recorder,
-    ) {
+    ) -> Option<RedeliveryTrigger> {
         if matches!(self.next(), Some((_, Query::Pending))) {
             self.pending = Some(results.to_vec());
-            return;
+            return None;
         }
         let waited = Duration::from_nanos(now_ns - *self.first_ns.get_or_insert(now_ns));
         let Some((submissions, effects)) = &self.effects else {
@@ -123,7 +112,7 @@ impl FinalQueries {
                 recorder.record(now_ns, &evaluation);
                 self.has_verify = false;
             }
-            return;
+            return None;
         };
         let mut listing = self.read_listing(results, submissions, effects);
         if let Some(pending) = self.pending.take() {
@@ -137,9 +126,6 @@ impl FinalQueries {
                 listing.count() > count || !self.last_pending.is_subset(&listing.pending);
             self.longest =
                 Some((count.max(listing.count()), if has_moved { now_ns } else { since_ns }));
-            if has_moved {
-                self.restarts.last = Duration::ZERO;
-            }
             self.last_pending.clone_from(&listing.pending);
         }
         let stalled =
@@ -151,7 +137,7 @@ impl FinalQueries {
             None if comparison.has_final_violation() && !may_be_lost => (Duration::ZERO, None),
             None if comparison.is_complete() => (self.quiet, Some("awaiting late effects")),
             None if comparison.awaits_redelivery() => {
-                let is_working = comparison.has_stranded_values();
+                let is_working = comparison.has_skipped_values();
                 let factor = if is_working { BACKLOG_FACTOR } else { REDELIVERY_FACTOR };
                 (self.patience.saturating_mul(factor), Some("awaiting redelivery"))
             }
@@ -160,22 +146,25 @@ impl FinalQueries {
         self.waits_for = waits_for;
         if stalled >= wait || waited >= self.patience.max(self.quiet).saturating_mul(BACKLOG_FACTOR)
         {
-            let gained = self.restarts.first_length.map(|it| listing.count().saturating_sub(it));
-            listing.after_restart = gained.filter(|count| *count > 0);
+            let redelivered = |it: &BTreeSet<i64>| it.difference(&listing.pending).count();
+            listing.after_restart = self.pending_at_restart.as_ref().map(redelivered);
             recorder.record(now_ns, &listing);
             (self.effects, self.first_ns, self.waits_for) = (None, None, None);
-        } else if self.restarts.is_allowed
-            && comparison.has_stranded_values()
-            && stalled >= self.restarts.next(self.patience)
-        {
-            self.restarts.first_length.get_or_insert(listing.count());
-            (self.restarts.is_due, self.restarts.last) = (true, stalled);
+        } else if comparison.has_skipped_values() && stalled >= self.patience {
+            let trigger = *self.triggers.front()?;
+            self.triggers.rotate_left(1);
+            self.longest.iter_mut().for_each(|(_, since_ns)| *since_ns = now_ns);
+            if trigger == RedeliveryTrigger::RestartWorkers {
+                self.pending_at_restart.get_or_insert(listing.pending);
+            }
+            return Some(trigger);
         }
+        None
     }
 
-    /// Whether the workers should be restarted now.
-    pub(super) fn take_restart(&mut self) -> bool {
-        std::mem::take(&mut self.restarts.is_due)
+    /// Takes the values that were submitted since the listings began.
+    pub(super) fn update_submissions(&mut self, history: &History) {
+        self.effects.iter_mut().for_each(|(it, _)| *it = Submissions::of(history));
     }
 
     fn read_listing(

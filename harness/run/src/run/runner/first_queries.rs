@@ -12,6 +12,7 @@ pub(super) const VERIFY: Query = Query::Invariant { name: None, nodes: None };
 #[derive(Debug, Default)]
 pub(super) struct FirstQueries {
     due: Vec<Query>,
+    pub(super) is_fresh_cluster: bool,
     /// Whether only this run's clients can cause effects.
     pub(super) is_exclusive: bool,
     /// Nothing if the listing has failed.
@@ -32,6 +33,7 @@ impl FirstQueries {
         let verify = (!file.cluster.verify.is_empty()).then_some(VERIFY);
         Self {
             due: verify.into_iter().chain(effects.map(|_| Query::Effects)).collect(),
+            is_fresh_cluster,
             is_exclusive: is_fresh_cluster && effects.is_some_and(|it| !it.allows_other_values),
             ..Self::default()
         }

@@ -48,7 +48,7 @@ use checkers::history::notes::{Note, Phase};
 use checkers::linearizable::Violation;
 use driver::{Driver, RunClock};
 use every_node::EveryNode;
-use final_queries::FinalQueries;
+use final_queries::{FinalQueries, RedeliveryTrigger};
 use first_queries::FirstQueries;
 use interrupt::Interrupts;
 use nemesis_thread::NemesisThread;
@@ -241,8 +241,8 @@ impl<C: Client> RealRun<'_, C> {
             driver.await_recovery(wait, &mut scheduler, observe).await;
             if let Some(start) = &self.queries {
                 let queries = FinalQueries::new(case, driver.history(), first_queries);
-                let (cluster, progress) = ((start, nemesis), &mut progress);
-                run_final_queries(queries, cluster, &mut driver, (clock, interrupts), progress)
+                let (cluster, clients) = ((start, nemesis), (&mut driver, &mut scheduler));
+                run_final_queries(queries, cluster, clients, (clock, interrupts), &mut progress)
                     .await;
             }
             complete = !interrupts.interrupted();
@@ -263,7 +263,7 @@ impl<C: Client> RealRun<'_, C> {
 async fn run_final_queries<C: Client>(
     mut queries: FinalQueries,
     (start, nemesis): (&StartQuery, &NemesisThread),
-    driver: &mut Driver<C>,
+    (driver, scheduler): (&mut Driver<C>, &mut Scheduler),
     (clock, interrupts): (RunClock, &Interrupts),
     progress: &mut Progress,
 ) {
@@ -273,12 +273,17 @@ async fn run_final_queries<C: Client>(
         if let Some(wait) = queries.waits_for.filter(|it| shown.replace(*it) != Some(*it)) {
             progress.phase(wait, clock.now_ns());
         }
-        let observe = |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
-        let results = await_results(start(query), driver, (clock, interrupts), observe);
+        let mut observe =
+            |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
+        let results = await_results(start(query), driver, (clock, interrupts), &mut observe);
         let Some(results) = results.await else { return };
-        queries.observe(&results, clock.now_ns(), &mut driver.recorder);
-        if queries.take_restart() {
-            nemesis.replace_workers();
+        match queries.observe(&results, clock.now_ns(), &mut driver.recorder) {
+            Some(RedeliveryTrigger::RestartWorkers) => nemesis.replace_workers(),
+            Some(RedeliveryTrigger::Load(length)) if scheduler.resume_main(length) => {
+                driver.run(scheduler, observe).await;
+                queries.update_submissions(driver.history());
+            }
+            _ => {}
         }
     }
 }

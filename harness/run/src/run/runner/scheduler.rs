@@ -187,6 +187,12 @@ impl Scheduler {
         phases.extend_main(length)
     }
 
+    /// The same after the final reads.
+    pub(super) fn resume_main(&mut self, length: std::time::Duration) -> bool {
+        let Source::Generated { phases, .. } = &mut self.source else { return false };
+        phases.resume_main(length)
+    }
+
     /// Begins no operation for a moment. A quiet period calls this for as long as it lasts.
     pub(super) fn pause(&mut self, now_ns: u64) {
         self.resume_ns = now_ns + 50_000_000;

@@ -16,7 +16,7 @@ use super::crash_states::SimulatedNodes;
 use super::disks;
 use super::driver::NemesisReport;
 use super::every_node::EveryNode;
-use super::final_queries::FinalQueries;
+use super::final_queries::{FinalQueries, RedeliveryTrigger};
 use super::first_queries::FirstQueries;
 use super::nemesis_thread::translate;
 use super::recorder::Recorder;
@@ -425,10 +425,18 @@ impl Stage<'_> {
         while let Some((pause, query)) = queries.next() {
             self.wait_until(self.now_ns() + pause.as_nanos() as u64);
             let Some(results) = self.run_query(query) else { return };
-            queries.observe(&results, self.now_ns(), &mut self.recorder);
-            if queries.take_restart() {
-                self.engine.replace_workers();
-                self.poll();
+            match queries.observe(&results, self.now_ns(), &mut self.recorder) {
+                Some(RedeliveryTrigger::RestartWorkers) => {
+                    // The engine knows the time only from its last poll.
+                    self.poll();
+                    self.engine.replace_workers();
+                    self.poll();
+                }
+                Some(RedeliveryTrigger::Load(length)) if self.scheduler.resume_main(length) => {
+                    self.operate(None);
+                    queries.update_submissions(self.recorder.history());
+                }
+                _ => {}
             }
         }
     }

@@ -257,8 +257,8 @@ pub(super) fn of_history(
     found.note(Reason::SupervisorRestart, count(what, supervised));
     let listing = Listing::all_in(history).last();
     let what = "values that stayed in the broker until the workers were restarted";
-    let stranded = listing.and_then(|(_, it)| it.after_restart);
-    found.warn(Reason::ReplicationLag, count(what, stranded.unwrap_or(0)));
+    let redelivered = listing.and_then(|(_, it)| it.after_restart);
+    found.warn(Reason::ReplicationLag, count(what, redelivered.unwrap_or(0)));
     found
 }
 
