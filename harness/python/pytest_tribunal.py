@@ -1,21 +1,24 @@
 """A pytest plugin that starts a Tribunal cluster for the tests that ask for one."""
 
-import fcntl
+import ctypes
 import json
 import os
 import shlex
 import shutil
+import signal
 import subprocess
+import sys
 import sysconfig
 import tempfile
 from collections.abc import Generator, Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 _CONTROL = "TRIBUNAL_CONTROL"
+_MARKER = "tribunal_explore"
+_PR_SET_PDEATHSIG = 1
 _OUTCOME = pytest.StashKey[str]()
 _CLUSTER = pytest.StashKey["Cluster"]()
 
@@ -74,19 +77,93 @@ class Cluster:
             raise TribunalError(result.stderr.strip())
         return dict(json.loads(result.stdout))
 
-    @contextmanager
-    def _exclusively(self) -> Iterator[None]:
-        """Under `tribunal exec`, xdist workers share a cluster, and would heal it too early."""
-        with open(Path(self._control).with_name("tests.lock"), "w", encoding="ascii") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            self._steps.clear()
-            yield
+
+class _Exploration(pytest.Item):
+    """Takes the place of a test, which `tribunal exec --explore` runs in other processes."""
+
+    needs_cluster = True
+
+    def runtest(self) -> None:
+        directory = _project_directory(self.config)
+        test = "::".join([os.path.relpath(self.path, directory), *self.nodeid.split("::")[1:]])
+        arguments = _arguments(self.config, "args") + _arguments(self.config, "explore_args")
+        # A finding stores this command, so it must not depend on the machine.
+        command = ["python3", "-m", "pytest", test]
+        prctl = ctypes.CDLL(None).prctl
+        with tempfile.TemporaryDirectory() as cache:
+            result = subprocess.run(
+                [_find_program(), "exec", "--explore", *arguments, "--", *command],
+                cwd=directory,
+                env=self._environment(cache),
+                stdout=subprocess.PIPE,
+                text=True,
+                check=False,
+                preexec_fn=lambda: prctl(_PR_SET_PDEATHSIG, signal.SIGTERM.value),
+            )
+        if not self.needs_cluster and "the command never contacted" in result.stdout:
+            pytest.skip("it passes, but never contacts the cluster")
+        if result.returncode != 0:
+            pytest.fail(result.stdout or "the exploration could not start", pytrace=False)
+        self.add_report_section("call", "Tribunal", result.stdout)
+        for line in result.stdout.splitlines():
+            if line.startswith("WARNING: "):
+                self.warn(pytest.PytestWarning(line.removeprefix("WARNING: ")))
+
+    def _environment(self, cache: str) -> dict[str, str]:
+        # Failures under a fault are expected, and must not reach the cache of --last-failed.
+        options = [os.environ.get("PYTEST_ADDOPTS", ""), shlex.quote(f"-ocache_dir={cache}")]
+        options += ["-n0"] if self.config.pluginmanager.hasplugin("xdist") else []
+        path = os.pathsep.join([os.path.dirname(sys.executable), *os.get_exec_path()])
+        return {**os.environ, "PATH": path, "PYTEST_ADDOPTS": " ".join(options)}
+
+    def reportinfo(self) -> tuple[Path, int, str]:
+        return self.path, 0, f"exploration of {self.name}"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    about = "arguments of `tribunal up`, such as a system file or --on docker"
-    parser.addini("tribunal_args", about, type="args")
-    parser.getgroup("tribunal").addoption("--tribunal-args", default="", metavar="ARGS", help=about)
+    group = parser.getgroup("tribunal")
+    for name, about in [
+        ("tribunal_args", "arguments of `tribunal up`, such as a system file or --on docker"),
+        ("tribunal_explore_args", "further arguments of an exploration, such as --known DIR"),
+    ]:
+        parser.addini(name, about, type="args")
+        group.addoption("--" + name.replace("_", "-"), default="", metavar="ARGS", help=about)
+    group.addoption("--tribunal-explore", action="store_true", help="explore every selected test")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", f"{_MARKER}: fail each call that this test causes, in turn")
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if os.environ.get(_CONTROL):
+        return
+    for index, test in enumerate(items):
+        is_marked = test.get_closest_marker(_MARKER) is not None
+        if test.parent and (is_marked or config.getoption(_MARKER)):
+            exploration = _Exploration.from_parent(test.parent, name=test.name)
+            exploration.own_markers = test.own_markers
+            has_fixture = "tribunal_cluster" in getattr(test, "fixturenames", [])
+            exploration.needs_cluster = is_marked or has_fixture
+            items[index] = exploration
+
+
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    """If no test has reached the cluster, its addresses are wrong, and nothing was explored."""
+    reporter = session.config.pluginmanager.get_plugin("terminalreporter")
+    outcomes = reporter.stats if reporter and not os.environ.get(_CONTROL) else {}
+    if session.config.getoption(_MARKER) and "skipped" in outcomes and "passed" not in outcomes:
+        session.exitstatus = session.exitstatus or pytest.ExitCode.NO_TESTS_COLLECTED
+
+
+def _arguments(config: pytest.Config, name: str) -> list[str]:
+    return [*config.getini(f"tribunal_{name}"), *shlex.split(config.getoption(f"tribunal_{name}"))]
+
+
+def _project_directory(config: pytest.Config) -> Path:
+    here = config.invocation_params.dir
+    return here if (here / "tribunal.toml").exists() else config.rootpath
 
 
 def _find_program() -> str:
@@ -123,14 +200,12 @@ def tribunal_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
         yield Cluster(str(directory / "tribunal"), control, directory.with_name("report.html"))
         return
     config, program = request.config, _find_program()
-    arguments = config.getini("tribunal_args") + shlex.split(config.getoption("tribunal_args"))
-    here = config.invocation_params.dir
     # The cluster ends when its input closes, which also happens if this process is killed.
     with (
         tempfile.TemporaryFile("w+") as errors,
         subprocess.Popen(
-            [program, "up", "--json", *arguments],
-            cwd=here if (here / "tribunal.toml").exists() else config.rootpath,
+            [program, "up", "--json", *_arguments(config, "args")],
+            cwd=_project_directory(config),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=errors,
@@ -155,12 +230,12 @@ def tribunal_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 def tribunal(request: pytest.FixtureRequest, tribunal_cluster: Cluster) -> Iterator[Cluster]:
     """The cluster, which is healed after the test."""
     test = f"--test={request.node.nodeid}"
-    with tribunal_cluster._exclusively():
-        request.node.stash[_CLUSTER] = tribunal_cluster
-        tribunal_cluster._request(test)
-        yield tribunal_cluster
-        outcome = request.node.stash.get(_OUTCOME, "skipped")
-        tribunal_cluster._request("heal", test, f"--result={outcome}")
+    request.node.stash[_CLUSTER] = tribunal_cluster
+    tribunal_cluster._steps.clear()
+    tribunal_cluster._request(test)
+    yield tribunal_cluster
+    outcome = request.node.stash.get(_OUTCOME, "skipped")
+    tribunal_cluster._request("heal", test, f"--result={outcome}")
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)

@@ -106,6 +106,10 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
             served.map(|()| exit::Ending::Valid).map_err(|it| exit::Failure::SetUp(it.to_string())),
         );
     }
+    if words.get(1).is_some_and(|flag| flag == control::host_ports::FLAG) {
+        let served = control::host_ports::relay().map(|()| exit::Ending::Valid);
+        return exit::conclude(served.map_err(|it| exit::Failure::SetUp(it.to_string())));
+    }
     // A hunt starts nodes thousands of times, and building the parser takes most of a start.
     if let [_, command, file] = &words[..]
         && command == "node"

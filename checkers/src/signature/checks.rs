@@ -3,7 +3,8 @@
 use super::{Anomaly, Signature, values};
 use crate::final_state::DataModel;
 use crate::history::History;
-use crate::service::{effects, verify};
+use crate::service::exploration::AttemptResult;
+use crate::service::{Record, effects, verify};
 use crate::verdict::{AnomalyEvidence, Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
 use crate::{assertions, watch};
 
@@ -72,6 +73,9 @@ pub fn violations(
     let named = match (check, &**evidence) {
         (_, Evidence::Anomalies(found)) => isolation_anomalies(found),
         (watch::CHECKER, _) => watch::by_kind(history, reads_are_current),
+        (effects::CHECKER, _) if AttemptResult::all_in(history).next().is_some() => {
+            vec![("duplicated".to_owned(), whole())]
+        }
         (effects::CHECKER, _) => effects::by_kind(history),
         (verify::CHECKER, _) => verify::by_name(history),
         ("assertions", _) => assertions::by_message(history),

@@ -30,8 +30,13 @@ fn find_socket(store: &Path) -> Result<Socket, Failure> {
 
 pub(super) fn do_steps(flags: DoFlags) -> Result<Ending, Failure> {
     let DoFlags { steps, test, result, json, store } = flags;
-    let (socket, request) =
-        (find_socket(&store.store)?, Request::Do { steps: steps.join(" "), test, result });
+    let sequential_caller = Some(std::os::unix::process::parent_id()).filter(|parent| {
+        std::fs::read_dir(format!("/proc/{parent}/task")).is_ok_and(|threads| threads.count() == 1)
+    });
+    let (socket, request) = (
+        find_socket(&store.store)?,
+        Request::Do { steps: steps.join(" "), test, result, sequential_caller },
+    );
     let reply = event_loop()?.block_on(async { socket.open(&request).await?.receive().await });
     let Reply { error, mut status } = reply.map_err(|error| {
         Failure::ControlLost(format!("cannot reach the cluster, whose run may have ended: {error}"))

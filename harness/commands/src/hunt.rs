@@ -16,6 +16,7 @@ use crate::search::known::KnownFinding;
 use crate::search::known_file;
 use crate::search::runner::Runner;
 use crate::search::shard::Shard;
+use crate::search::strategies::explore::Explorer;
 use crate::search::strategies::{self, Strategy};
 use crate::store::build_id;
 use crate::terminal::output::{say, say_json, tell};
@@ -66,8 +67,15 @@ pub(super) struct Settings {
 }
 
 pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure> {
-    let settings = Settings::new(args, flags)?;
-    let Settings { base, stops_on_violation, cases_max, .. } = &settings;
+    search(args, flags, &Settings::new(args, flags)?)
+}
+
+pub(super) fn search(
+    args: &HuntArgs,
+    flags: &HuntFlags,
+    settings: &Settings,
+) -> Result<Ending, Failure> {
+    let Settings { base, stops_on_violation, cases_max, .. } = settings;
     needs::check_installed(base.system, &base.environment)?;
     base.install_node_names();
     let (path, new) = settings.locate(args)?;
@@ -79,7 +87,9 @@ pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure
     journal.set_known(&settings.known);
     let record_notes = corpus.as_ref().map(|it| it.read_findings(&mut journal)).unwrap_or_default();
     let notes = Vec::from_iter(note.into_iter().chain(record_notes));
-    let known_cases = settings.rechecked_cases(&mut journal);
+    // An exploration tries the steps of its known findings anyway.
+    let known_cases =
+        if base.is_exec() { Vec::new() } else { settings.rechecked_cases(&mut journal) };
     journal.start();
     journal.write(&path).map_err(|failure| Failure::SetUp(failure.to_string()))?;
 
@@ -91,12 +101,15 @@ pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure
     runner.deadline = time.and_then(|time| Instant::now().checked_add(time));
     let announce = |text: &str| (!args.json).then_some(text).into_iter().for_each(say);
     let name = harmless(base.target.name);
-    announce(&format!("hunting {name} with seed {}, in {}", journal.seed, path.display()));
+    announce(&match base.is_exec() {
+        true => format!("exploring the calls of a test of {name}, in {}", path.display()),
+        false => format!("hunting {name} with seed {}, in {}", journal.seed, path.display()),
+    });
     notes.iter().for_each(|note| announce(&format!("NOTE: {note}")));
     let keys = base.system.configuration.iter().flat_map(|it| it.description.test.keys());
     // It is no warning, since the same file also serves `run`.
     let unused = Vec::from_iter(keys.map(String::as_str).filter(|key| ONLY_FOR_RUN.contains(key)));
-    if !unused.is_empty() {
+    if !unused.is_empty() && !base.is_exec() {
         announce(&format!("NOTE: a hunt ignores these keys of [test]: {}", unused.join(", ")));
     }
     let hunt = Hunt {
@@ -123,15 +136,16 @@ pub(super) fn hunt(args: &HuntArgs, flags: &HuntFlags) -> Result<Ending, Failure
     }
     let failure = failure.or(journal.write(&path).and_then(|()| journal.write_report(&path)).err());
     announce(&journal.text(&path));
-    if cancelled() {
+    if cancelled() && !base.is_exec() {
         announce("the hunt was interrupted; continue it with --resume");
     }
     if args.json {
+        let has_time_left = runner.deadline.is_some_and(|it| Instant::now() < it);
         let endings = [
             (journal.incomplete.is_some(), "broken"),
             (*stops_on_violation && journal.new_findings().next().is_some(), "found"),
             (cancelled(), "cancelled"),
-            (journal.position >= *cases_max, "cases"),
+            (journal.position >= *cases_max || base.is_exec() && has_time_left, "cases"),
         ];
         let pinned =
             PartialSpec { on: None, bug: None, seed: None, ..settings.given.clone() }.words();
@@ -286,7 +300,8 @@ impl Settings {
         if flags.known.is_some() && base.runs_in_memory() {
             return refuse("--known is not supported for a simulated bundled system".into());
         }
-        let known = read_known(flags.known.as_deref(), system)?;
+        let mut known = read_known(flags.known.as_deref(), system)?;
+        known.retain(|entry| entry.test().is_empty());
         let stops_on_violation =
             flags.stop_on.is_some() || base.runs_in_memory() && !args.keep_going;
         let checksum = system.configuration.map(SystemConfig::fingerprint).unwrap_or_default();
@@ -301,6 +316,32 @@ impl Settings {
             system,
             common,
             warnings,
+        })
+    }
+
+    /// Those of `tribunal exec --explore`, with the case of its baseline.
+    pub(super) fn of_exploration(
+        draft: CaseDraft,
+        given: PartialSpec,
+        known: Option<&Path>,
+    ) -> Result<Self, Failure> {
+        let (base, system) = (draft.clone().resolve()?, draft.system);
+        let values = given.faults.clone().unwrap_or(vec![nemesis::registry::DEFAULT.to_owned()]);
+        let refuse = |error| Failure::Usage(format!("--faults {}: {error}", values.join(",")));
+        let faults = base.roster().select_faults(&values).map_err(refuse)?;
+        let mut known = read_known(known, system)?;
+        known.retain(|entry| entry.test() == base.stored_spec().command);
+        Ok(Self {
+            given,
+            base,
+            checksum: system.configuration.map(SystemConfig::fingerprint).unwrap_or_default(),
+            strategy: Box::new(Explorer { base: draft, faults }),
+            stops_on_violation: false,
+            cases_max: u64::MAX,
+            known,
+            system,
+            common: PartialSpec::default(),
+            warnings: Vec::new(),
         })
     }
 
@@ -344,13 +385,14 @@ impl Settings {
         };
         let path = |seed: u64| {
             let mut name = match base.bug {
+                _ if base.is_exec() => format!("{}-{seed}", subject.system),
                 _ if !is_in_memory => format!("{}-real-{seed}", subject.system),
                 Some(bug) => format!("{}-{seed}-{}", subject.system, bug.name),
                 None => format!("{}-{seed}", subject.system),
             };
             let Shard { part, of } = args.shard;
             name.extend((of > 1).then(|| format!("-shard-{}-of-{of}", part + 1)));
-            store.join("hunts").join(name)
+            store.join(if base.is_exec() { "explorations" } else { "hunts" }).join(name)
         };
         let mut seed = self.given.seed.flatten().unwrap_or_else(random_seed);
         if args.resume {

@@ -14,7 +14,7 @@ use crate::search::verify::{Answer, Verification, Verifier};
 use crate::store::artifacts::find_below_current_directory;
 use crate::terminal::output::{say, say_json, tell};
 use crate::terminal::progress::Progress;
-use crate::terminal::screen::harmless;
+use crate::terminal::screen::{harmless, harmless_sentence};
 use crate::terminal::shell;
 use harness_run::run::needs;
 use harness_run::run::runner::interrupt::Interrupts;
@@ -178,6 +178,9 @@ fn run_task(
         harmless(&task.entry.name),
         case.environment
     ));
+    if case.is_exec() {
+        announce(harmless_sentence(&format!("running {}", shell::command(&case.spec.command))));
+    }
     let (mut progress, began) = (Progress::new(flags.progress), Instant::now());
     let verifier = Verifier {
         runner,

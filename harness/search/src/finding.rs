@@ -2,11 +2,12 @@
 
 use super::observation::Observation;
 use super::rate::Rate;
-use super::recipe::Recipe;
+use super::recipe::{Recipe, without_flags};
 use super::runner::RUNS;
 use super::symptom::{Cause, Symptom, can_trigger};
 use crate::run::executor::outcome::CaseOutcome;
 use checkers::signature::{Anomaly, Signature};
+use nemesis::scenario::Scenario;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::fs;
@@ -118,12 +119,38 @@ impl Finding {
         let mut new = Self::of_outcome(&observed.tried.outcome, case.target.name)?;
         (new.seed, new.words, new.faults) = (case.seed.0, case.portable_words(), case.plan.len());
         (new.replays, new.row) = (observed.replays(), observed.row.map(String::from));
-        if observed.run.is_some() {
+        if observed.case.is_exec() {
+            new.describe_attempt(observed, directory)?;
+        } else if observed.run.is_some() {
             new.improve(&observed.recipe(), Some(observed), Rate::default(), directory);
         } else if let Some((symptom, sentence)) = observed.violation.clone() {
             (new.symptom, new.sentence) = (symptom, sentence);
         }
         Some(new)
+    }
+
+    /// An attempt of an exploration has only one step, so there is nothing to minimize.
+    fn describe_attempt(&mut self, observed: &mut Observation, directory: &Path) -> Option<()> {
+        let (case, roster) = (&observed.case, observed.case.roster());
+        let steps = case.scenarios().into_iter().flat_map(Scenario::into_steps);
+        self.causes = steps.filter_map(|step| Cause::expected_of(&step, &roster)).collect();
+        (self.scenario, self.faults) =
+            (Vec::from_iter(case.spec.scenario.clone()), self.causes.len());
+        self.command = without_flags(self.words.clone(), ["--scenario", "--seed"]);
+        (self.is_minimized, self.rate) = (true, Rate { failed: 1, runs: 1 });
+        (self.symptom, self.sentence) = observed.violation.clone()?;
+        self.run = observed.keep(directory);
+        Some(())
+    }
+
+    /// The test command, if it is a finding of an exploration.
+    pub(super) fn test(&self) -> &[String] {
+        self.command.splitn(2, |word| word == "--").nth(1).unwrap_or_default()
+    }
+
+    /// `lost-3fa2c1`. The findings of different tests need different files.
+    pub(super) fn identifier(&self, system: &str) -> String {
+        self.symptom.identifier(&[&[system.to_owned()], self.test()].concat().join(" "))
     }
 
     /// One for each symptom of a case. They share its run.
@@ -217,6 +244,7 @@ impl Finding {
     /// Whether the other one has the same message, or else all the faults that this one needs.
     pub(super) fn may_explain(&self, other: &Self) -> bool {
         self.symptom.covers(&other.symptom)
+            && (self.test().is_empty() || self.scenario == other.scenario)
             && (self.symptom.has_message() || self.is_minimized)
             && can_trigger(&self.causes, &other.symptom, &other.causes)
     }

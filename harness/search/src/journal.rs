@@ -200,6 +200,13 @@ impl Journal {
         if observed.crash_states.has_unknown_sync_range {
             *self.reason_codes.entry(Reason::DiskLimit).or_default() += 1;
         }
+        let is_its_step =
+            |it: &&mut Listed| it.entry.scenario == observed.case.spec.scenario.as_slice();
+        for listed in self.known.iter_mut().filter(is_its_step).filter(|_| observed.case.is_exec())
+        {
+            listed.runs += 1;
+            listed.passes += usize::from(listed.entry.has_passed_in(observed));
+        }
         self.scope.add(observed);
         self.knowledge.rows.count_case(observed);
         self.origin.extend(observed.build.clone().map(|it| (origin::BUILD.to_owned(), it)));

@@ -127,8 +127,12 @@ impl KnownFinding {
         let Symptom { check, crash, signature } = finding.symptom.clone();
         let words = if finding.scenario.is_empty() { &finding.words } else { &finding.command };
         let causes = Vec::from_iter(finding.causes.iter().map(ListedCause::of));
+        let trigger = match finding.test() {
+            [] => short_hash(&causes),
+            _ => short_hash(&finding.scenario),
+        };
         let mut entry = Self {
-            name: format!("{}-{}", finding.symptom.identifier(system), short_hash(&causes)),
+            name: format!("{}-{trigger}", finding.identifier(system)),
             title: Some(finding.title()),
             system: Some(system.to_owned()),
             target: words.get(2).cloned(),
@@ -174,6 +178,7 @@ impl KnownFinding {
     /// Whether a finding has its signature, and faults that can have triggered it.
     pub(super) fn may_explain(&self, finding: &Finding) -> bool {
         self.symptom().covers(&finding.symptom)
+            && (finding.test().is_empty() || self.scenario == finding.scenario)
             && can_trigger(&self.causes(), &finding.symptom, &finding.causes)
     }
 
@@ -223,12 +228,18 @@ impl KnownFinding {
     /// The settings of a run that shows it, if it has any.
     pub fn all_settings(&self) -> Result<Option<PartialSpec>, Failure> {
         let unquoted = || Failure::Usage("`flags` has an unclosed quote".to_owned());
-        let mut flags = PartialSpec::parse(shlex::split(&self.flags).ok_or_else(unquoted)?)?;
+        let mut flags =
+            PartialSpec::parse_with_command(&shlex::split(&self.flags).ok_or_else(unquoted)?)?;
         if !self.scenario.is_empty() {
             flags.scenario = Some(Some(self.scenario.join("\n") + "\n"));
             flags.faults.get_or_insert_with(|| vec!["none".to_owned()]);
         }
         Ok(flags.faults.is_some().then_some(flags))
+    }
+
+    /// The test command, if it is a finding of an exploration. It excuses nothing in other tests.
+    pub fn test(&self) -> Vec<String> {
+        self.all_settings().ok().flatten().and_then(|it| it.command).unwrap_or_default()
     }
 
     /// The same without what a hunt decides, if it has a scenario.

@@ -22,7 +22,8 @@ use toml::{Spanned, Value};
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// What histories call the steps that are neither a verb nor a fault of the registry.
-const STEP_NAMES: [&str; 4] = ["assert", "audit", "delay", "throttle"];
+const STEP_NAMES: [&str; 6] =
+    ["assert", "audit", "delay", "killed-caller", "lost-requests", "throttle"];
 
 /// The keys of an entry, in the order in which they are written.
 const KEYS: [&str; 12] = [

@@ -18,7 +18,9 @@ use crate::verdict::recovery::is_abandoned_removal;
 use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
 use checkers::history::{EventType, History, Process};
 use checkers::reason::Reason;
-use checkers::service::Attempt;
+use checkers::service::calls::Calls;
+use checkers::service::exploration::AttemptResult;
+use checkers::service::{Attempt, Record};
 use checkers::verdict::Judgement;
 use checkers::verdict::Verdict;
 use reports::Warnings;
@@ -69,6 +71,9 @@ pub struct Observation {
     pub(super) has_retried: Option<bool>,
     /// The image or the program that it tested.
     pub(super) build: Option<String>,
+    /// If it is an attempt of an exploration.
+    pub(super) attempt: Option<AttemptResult>,
+    pub(super) calls: Option<Calls>,
     store: Option<PathBuf>,
 }
 
@@ -101,6 +106,8 @@ impl Observation {
             has_abandoned_removal: false,
             has_retried: None,
             build: None,
+            attempt: None,
+            calls: None,
             store: None,
         }
     }
@@ -174,6 +181,10 @@ impl Observation {
         (observed.run, observed.main_start_ns) = (run, main_ns);
         observed.has_retried =
             (!observed.case.retry_limits().is_empty()).then(|| Attempt::has_retry(&history));
+        if observed.case.spec.attempt.is_some() {
+            observed.attempt = AttemptResult::all_in(&history).last().map(|(_, it)| it);
+            observed.calls = Calls::all_in(&history).last().map(|(_, it)| it);
+        }
         if observed.case.spec.events {
             observed.slowest_operation_ms = slowest_operation_ms(&history);
         }
@@ -223,7 +234,7 @@ impl Observation {
         self.has_not_recovered() || !self.has_failed() && self.has_reason(Reason::SetupMayBeLost)
     }
 
-    fn has_reason(&self, reason: Reason) -> bool {
+    pub(super) fn has_reason(&self, reason: Reason) -> bool {
         self.judgements.iter().any(|it| it.has_reason(reason))
     }
 

@@ -247,14 +247,22 @@ impl Recipe {
 
     /// The command that runs it, without `--scenario` and a seed that was drawn.
     pub(crate) fn command(&self) -> Result<Vec<String>, Failure> {
-        let mut words = self.spec()?.portable_words();
-        for flag in ["--scenario"].into_iter().chain((!self.is_simulated()).then_some("--seed")) {
-            if let Some(at) = words.iter().position(|word| word == flag) {
-                words.drain(at..at + 2);
-            }
-        }
-        Ok(words)
+        let flags = ["--scenario"].into_iter().chain((!self.is_simulated()).then_some("--seed"));
+        Ok(without_flags(self.spec()?.portable_words(), flags))
     }
+}
+
+/// Removes the first occurrence of each flag, with its value.
+pub(super) fn without_flags<'a>(
+    mut words: Vec<String>,
+    flags: impl IntoIterator<Item = &'a str>,
+) -> Vec<String> {
+    for flag in flags {
+        if let Some(at) = words.iter().position(|word| word == flag) {
+            words.drain(at..at + 2);
+        }
+    }
+    words
 }
 
 /// How long a fault goes on after the scenario has taken its step.

@@ -45,7 +45,9 @@ impl Finding {
     fn command_in(&self, directory: &Path) -> String {
         match self.run_path(directory).filter(|_| self.replays) {
             Some(run) => format!("tribunal replay {}", shell::path(&run)),
-            None if self.scenario.is_empty() => shell::command(&self.words),
+            None if self.scenario.is_empty() || !self.test().is_empty() => {
+                shell::command(&self.words)
+            }
             None => {
                 let file = shell::path(&directory.join(self.file()));
                 format!("{} --scenario {file}", shell::command(&self.command))
@@ -59,6 +61,9 @@ impl Finding {
                 "case {}, seed {}: violation of \"{}\"",
                 self.index, self.seed, self.claim
             );
+        }
+        if !self.test().is_empty() {
+            return format!("in the test `{}`", shell::command(self.test()));
         }
         let rounds = (self.rounds > 1).then(|| format!(" in each of {} rounds", self.rounds));
         let faults = count(self.faults as u64, "fault") + &rounds.unwrap_or_default();
@@ -145,12 +150,14 @@ impl Reported {
             } else if other.cases == 1 && entries.iter().any(|it| it.excuses(other)) {
                 continue;
             }
-            if let Some(when) = other.circumstances().filter(|_| other.rate.failed > 0) {
+            if !other.test().is_empty() {
+                remarks.push(format!("It also occurs with: {}", other.scenario.concat()));
+            } else if let Some(when) = other.circumstances().filter(|_| other.rate.failed > 0) {
                 remarks.push(format!("It also occurs {when}, which may be a different bug."));
             }
             entries.push(entry);
         }
-        let (id, title) = (finding.symptom.identifier(system), finding.title());
+        let (id, title) = (finding.identifier(system), finding.title());
         Self {
             id,
             title,

@@ -234,6 +234,9 @@ impl<'a> Runner<'a> {
         if let Some(execute) = self.fake_executor {
             return Ok(execute(case));
         }
+        if case.publishes_on_host() {
+            self.capacity.admit_only_one();
+        }
         // Repetitions show that a finding does not depend on the cache.
         let uses_cache =
             phase != Phase::Repetitions && !case.seed.0.is_multiple_of(UNCACHED_ONE_IN);

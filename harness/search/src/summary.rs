@@ -5,9 +5,11 @@ use super::finding_record::State;
 use super::journal::Journal;
 use super::known::{KnownFinding, KnownStatus, Listed};
 use super::reported::{Reported, SHOWN_LINES_MAX, count};
+use super::strategies::explore::Exploration;
 use super::suspicious::SuspiciousLine;
 use crate::exit::{Ending, Failure};
 use crate::store::crash_states::UNKNOWN_SYNC_RANGE;
+use crate::store::log_excerpts::log_end;
 use crate::store::write_whole;
 use crate::terminal::output::tell;
 use crate::terminal::screen;
@@ -66,6 +68,13 @@ impl Journal {
     /// A hunt without findings passes only if it got past calibration, most cases have tested
     /// something, and each fault that was asked for has taken effect. This says why not.
     pub(super) fn why_unknown(&self) -> Option<String> {
+        if let Some(exploration) = &self.knowledge.exploration {
+            return self
+                .incomplete
+                .clone()
+                .or(exploration.why_unknown())
+                .map(|it| harmless_sentence(&it));
+        }
         let (valid, cases) = (self.conclusive_cases(), self.cases_and_time());
         let ended = self.tally.findings.saturating_sub(self.otherwise_passed);
         let searched =
@@ -135,6 +144,9 @@ impl Journal {
     }
 
     fn cases(&self) -> String {
+        if let Some(exploration) = &self.knowledge.exploration {
+            return exploration.progress();
+        }
         let cases = count(self.tally.cases, "case");
         match self.calibration_cases {
             0 => cases,
@@ -253,7 +265,10 @@ impl Journal {
     }
 
     fn scope_sections(&self) -> Vec<(String, Vec<String>)> {
-        self.scope.sections(&self.tally, self.knowledge.profile.as_ref())
+        match &self.knowledge.exploration {
+            Some(exploration) => exploration.sections(),
+            None => self.scope.sections(&self.tally, self.knowledge.profile.as_ref()),
+        }
     }
 
     fn event_rows(&self) -> Vec<EventRow> {
@@ -272,6 +287,13 @@ impl Journal {
 
     /// How much was tried, a sentence each.
     fn effort(&self) -> Vec<String> {
+        if self.knowledge.exploration.is_some() {
+            let runs = count(self.tally.cases, "run");
+            return vec![format!(
+                "{runs}, each on a fresh cluster; up to {} in parallel",
+                self.parallel_runs
+            )];
+        }
         let (tally, coverage, (tried, pairs)) =
             (&self.tally, &self.knowledge.coverage, self.pairs());
         let mut lines = vec![
@@ -357,6 +379,9 @@ impl Journal {
         let ((tried, pairs), (reached, missed)) = (self.pairs(), self.places());
         let (covered, all) = (tried + reached.len(), pairs + reached.len() + missed.len());
         let findings = count(self.distinct().len() as u64, "finding");
+        if self.knowledge.exploration.is_some() {
+            return format!("{}: {findings}", self.cases_and_time());
+        }
         format!("{}: {findings}, coverage {covered} of {all}", self.cases_and_time())
     }
 
@@ -391,13 +416,25 @@ impl Journal {
             _ => "UNKNOWN",
         };
         text += &format!("\n{word}: {}\n  {}\n", self.headline(), self.effort().join("\n  "));
-        for ReasonRow { reason, cases, .. } in self.reasons().iter().take(3) {
+        let exploration = self.knowledge.exploration.as_ref();
+        for run in
+            self.examples.values().filter(|_| exploration.is_some_and(Exploration::is_refused))
+        {
+            text.extend(log_end(&directory.join(run).join("exec.log")).map(|it| it + "\n"));
+        }
+        // An exploration lists such steps itself, unless a repetition has settled them.
+        for ReasonRow { reason, cases, .. } in
+            self.reasons().iter().take(3).filter(|_| exploration.is_none())
+        {
             text +=
                 &format!("  {} without a result: {}\n", count(*cases, "case"), harmless(reason));
         }
         if self.subject.build.is_none() && self.new_findings().next().is_some() {
-            text += "  to accept a finding, copy its file into a directory, and hunt with --known DIR\n";
-        } else if self.subject.build.is_none() {
+            text += "  to accept a finding, copy its file into a directory, and pass --known DIR\n";
+        }
+        if self.subject.build.is_none()
+            && (exploration.is_some() || self.new_findings().next().is_none())
+        {
             for (heading, lines) in self.scope_sections() {
                 text += &format!("\n{heading}:\n");
                 text.extend(lines.iter().map(|it| format!("  {}\n", harmless_sentence(it))));
@@ -427,6 +464,7 @@ impl Journal {
         }));
         json!({
             "earlier_findings": absent, "origin": self.origin,
+            "exploration": self.knowledge.exploration,
             "known": known, "log_lines": self.log_lines(), "rows": self.knowledge.rows,
             "target": self.subject.system, "seed": self.seed, "shard": self.subject.shard.to_string(),
             "directory": directory.display().to_string(), "wall_ms": self.wall_ms, "tally": self.tally,
@@ -464,6 +502,8 @@ impl Journal {
             .collect();
         page.known.extend(self.remarks().map(|line| (line, Vec::new())));
         (page.scope, page.has_earlier_hunts) = (self.scope_sections(), self.earlier.is_some());
+        // An exploration has no `--corpus` for the page to suggest.
+        page.has_earlier_hunts |= self.knowledge.exploration.is_some();
         page.origin.extend((self.started_ms > 0).then(|| format!("Started {}", self.sighting())));
         let origin = self.origin.iter().filter(|it| it.0 != crate::store::origin::COMMIT);
         page.origin

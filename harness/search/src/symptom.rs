@@ -173,6 +173,11 @@ impl Cause {
             class @ ("kill" | "pause" | "partition" | "restart" | "upgrade" | "wipe") => {
                 with_article(class)
             }
+            "lost-requests" => "a lost request".to_owned(),
+            "lost-replies" => "a lost reply".to_owned(),
+            "late-replies" => "a late reply".to_owned(),
+            "error-responses" => "an error response".to_owned(),
+            "killed-caller" => "a kill of the caller".to_owned(),
             "fail" => "an I/O error".to_owned(),
             "hold" => "a stall".to_owned(),
             class @ ("assert" | "audit") => format!("an {class} step"),

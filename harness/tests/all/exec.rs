@@ -150,6 +150,8 @@ fn mistakes_have_a_message_and_never_pass() {
         "tribunal do 'meanwhile after log \"no such line\": kill'",
         (2, "never occurred"),
     );
+    let idle = "until tribunal do --json | grep kill-one; do sleep 0.1; done";
+    expect(&cluster, "--faults kill-one@db", idle, (2, "never contacted"));
     let abandoned = "tribunal do 'kill db; wait 9m' & while redis-cli -h db ping; do :; done";
     expect(&cluster, "", abandoned, (2, "before `do` returned"));
 }
@@ -175,7 +177,7 @@ fn random_faults_run_under_an_unchanged_command() {
 }
 
 /// Nodes and commands all run in the directory of the system file.
-fn processes_in(directory: &Path) -> usize {
+pub(crate) fn processes_in(directory: &Path) -> usize {
     let directories = fs::read_dir("/proc")
         .unwrap()
         .flatten()
@@ -183,7 +185,7 @@ fn processes_in(directory: &Path) -> usize {
     directories.filter(|it| it.starts_with(directory)).count()
 }
 
-fn wait_until(what: &str, condition: impl Fn() -> bool) {
+pub(crate) fn wait_until(what: &str, condition: impl Fn() -> bool) {
     let began = Instant::now();
     while !condition() {
         assert!(began.elapsed().as_secs() < 120, "gave up waiting until {what}");
@@ -257,4 +259,51 @@ fn a_published_port_is_on_localhost_and_is_named_if_it_is_busy() {
     assert!(code == 2 && text.contains(&format!("127.0.0.1:{port} for db")), "{text}");
     // A local command has a loopback interface of its own.
     expect(&cluster, "", &format!("redis-cli -p {port} ping"), (0, "PONG"));
+}
+
+#[test]
+fn a_command_reaches_the_ports_of_its_host_even_if_they_open_later() {
+    let Some(cluster) = cluster() else { return };
+    let serve = || {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            stream.write_all(b"+from the host\r\n").and(stream.read_to_end(&mut Vec::new()))
+        });
+        port
+    };
+    let script = format!(
+        "redis-cli -h db ping; redis-cli -p {} ping; touch started
+        until [ -s port ] && redis-cli -p $(cat port) ping; do sleep 0.1; done",
+        serve()
+    );
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            wait_until("the command runs", || cluster.0.path().join("started").exists());
+            cluster.write("port", &serve().to_string());
+        });
+        expect(&cluster, "--time 2m", &script, (0, "from the host"));
+    });
+}
+
+#[test]
+fn one_fault_can_be_healed_alone() {
+    let Some(cluster) = cluster() else { return };
+    let script = "tribunal do 'kill db; pause api-1; kill api-2'
+        tribunal do 'heal db; heal fault 3'
+        redis-cli -h db ping
+        tribunal do --json | grep '\"state\"' | tr -cd a-z";
+    expect(&cluster, "", script, (0, "statepausedstateupstateup"));
+}
+
+#[test]
+fn overlapping_tests_wait_for_each_other() {
+    let Some(cluster) = cluster() else { return };
+    let script = r#"one() {
+            tribunal do --test "$1"; mkdir busy; sleep 1; rmdir busy
+            tribunal do heal --test "$1" --result passed
+        }
+        one a & one b; wait $!"#;
+    expect(&cluster, "", script, (0, "2 named tests"));
 }

@@ -45,6 +45,7 @@ mod slow {
     pub(crate) mod events;
     mod exec;
     mod explain;
+    mod explore;
     mod fault_effects;
     mod file_operations;
     mod hosts;

@@ -11,7 +11,7 @@ pub(super) enum CallCount {
     #[default]
     NotBegun,
     Running,
-    Ended(Vec<Call>),
+    Ended(Option<Vec<Call>>),
 }
 
 impl Roster {
@@ -37,23 +37,24 @@ impl<E: Environment> Engine<E> {
         if let CallCount::NotBegun = self.calls {
             let is_running =
                 self.roster.counts_calls && self.roster.observe_calls(&mut self.environment);
-            self.calls = if is_running { CallCount::Running } else { CallCount::Ended(Vec::new()) };
+            self.calls = if is_running { CallCount::Running } else { CallCount::Ended(None) };
         }
     }
 
-    pub(super) fn end_counting_calls(&mut self) {
+    #[doc(hidden)]
+    pub fn end_counting_calls(&mut self) {
         if let CallCount::Running = self.calls {
             let hits = self.environment.end_interception(OBSERVER_ID);
-            self.calls = CallCount::Ended(hits.unwrap_or_default().calls);
+            self.calls = CallCount::Ended(hits.ok().map(|it| it.calls));
         }
     }
 
-    /// The calls between nodes, once the final heal has begun.
+    /// The calls between nodes, once their count has ended; nothing if they were not counted.
     #[doc(hidden)]
-    pub fn take_calls(&mut self) -> Vec<Call> {
+    pub fn take_calls(&mut self) -> Option<Vec<Call>> {
         match &mut self.calls {
-            CallCount::Ended(calls) => std::mem::take(calls),
-            CallCount::NotBegun | CallCount::Running => Vec::new(),
+            CallCount::Ended(calls) => calls.take(),
+            CallCount::NotBegun | CallCount::Running => None,
         }
     }
 }

@@ -8,6 +8,7 @@ use super::{Engine, Stage, Step, action, vanishes};
 use crate::fault::{Fault, Scope};
 use crate::plan::PlannedFault;
 use crate::registry;
+use crate::scenario::Action;
 use crate::scenario::directed::{Directed, Effect, Wording};
 use crate::shape::list;
 use serde_json::{Value, json};
@@ -57,8 +58,29 @@ impl<E: Environment> Engine<E> {
             }
             Effect::Connections(mut fault) => {
                 fault.links = links;
+                self.caller_kills
+                    .extend((fault.effect == ConnectionEffect::KillCaller).then_some(id));
                 let armed = self.environment.begin_connection_fault(id, &fault);
                 self.report_armed(index, text, armed);
+            }
+        }
+    }
+
+    /// Kills the callers whose replies are held for that purpose, and starts them again at once.
+    pub(super) fn kill_callers(&mut self) {
+        for id in std::mem::take(&mut self.caller_kills) {
+            match self.environment.interception_state(id).first_caller {
+                Some(Endpoint::Node(caller)) => {
+                    let (kill, stop_ms) = (self.next_id(), self.stop_after(Some(0)));
+                    let seen = json!({ "part_of": id });
+                    self.begin_action(kill, &Action::Kill, vec![caller], stop_ms, seen);
+                    for steps in self.scenarios.iter_mut().chain([&mut self.requests.shared]) {
+                        steps.injected.extend(steps.injected.contains(&id).then_some(kill));
+                    }
+                    self.end_fault(id);
+                }
+                _ if self.is_in_force(id) => self.caller_kills.push(id),
+                _ => {}
             }
         }
     }

@@ -324,6 +324,10 @@ pub struct Engine<E> {
     /// What the power failures of steps keep, by fault.
     survivors: std::collections::BTreeMap<u32, targets::persistence::Survivors>,
     scenarios: Vec<scenarios::Progress>,
+    /// The faults of steps, each with every node that its step has named or chosen.
+    involved: std::collections::BTreeSet<(u32, NodeId)>,
+    /// The faults that wait for a reply, to kill its caller.
+    caller_kills: Vec<u32>,
     /// Whether a scenario has ended the main phase.
     is_ended: bool,
     was_stopped: bool,
@@ -399,6 +403,8 @@ impl<E: Environment> Engine<E> {
             last_id: planned_ids,
             survivors: Default::default(),
             scenarios: Vec::new(),
+            involved: Default::default(),
+            caller_kills: Vec::new(),
             is_ended: false,
             was_stopped: false,
             lost: None,

@@ -8,6 +8,7 @@ use super::scenarios::Progress;
 use super::{Engine, Happened, Step};
 use crate::scenario::{Scenario, StepKind};
 use std::collections::BTreeMap;
+use targets::connections::InterceptionState;
 use targets::environment::Environment;
 use targets::links::NodeId;
 
@@ -24,6 +25,9 @@ pub struct ClusterStatus {
     pub leader: Option<NodeId>,
     /// The name and the description of each active fault, by its number.
     pub faults: BTreeMap<u32, (String, String)>,
+    /// Of the active faults of connections, by their numbers.
+    #[doc(hidden)]
+    pub interceptions: BTreeMap<u32, InterceptionState>,
 }
 
 #[derive(Debug)]
@@ -42,7 +46,7 @@ pub(super) struct Requests {
     running: Vec<Request>,
     finished: Vec<(u64, Result<(), String>)>,
     /// What earlier steps have left for later ones.
-    shared: Progress,
+    pub(super) shared: Progress,
     active: BTreeMap<u32, (String, String)>,
     /// The first result of each fault.
     installations: BTreeMap<u32, Result<(), String>>,
@@ -103,10 +107,14 @@ impl<E: Environment> Engine<E> {
             NodeState::Dead { .. } => "down",
             NodeState::Starting { .. } => "starting",
         };
+        let intercepting = self.active.iter().filter(|it| it.intercepts).map(|it| it.planned.id);
         ClusterStatus {
             states: self.nodes.iter().map(word).collect(),
             leader: self.running_leader().map(|(leader, _)| leader),
             faults: self.requests.active.clone(),
+            interceptions: intercepting
+                .map(|id| (id, self.environment.interception_state(id)))
+                .collect(),
         }
     }
 
@@ -167,6 +175,9 @@ impl<E: Environment> Engine<E> {
                 // A step that still waits for its event must not hit the next test.
                 self.disarm(progress);
             }
+            if let (StepKind::HealOnly(selector), true) = (step, faults.is_empty()) {
+                *faults = self.select_faults(selector, progress);
+            }
             let before = progress.injected.clone();
             *taken_ms = self.take_step(progress, step)?.then_some(self.now_ms);
             let (more, fewer) =
@@ -175,7 +186,9 @@ impl<E: Environment> Engine<E> {
         }
         let Some(taken_ms) = *taken_ms else { return Ok(false) };
         let failure = match step {
-            StepKind::Heal => faults.iter().find_map(|id| self.requests.heal_failures.get(id)),
+            StepKind::Heal | StepKind::HealOnly(_) => {
+                faults.iter().find_map(|id| self.requests.heal_failures.get(id))
+            }
             StepKind::Assert { .. } => self.evaluations.last().and_then(|it| it.failure.as_ref()),
             _ => {
                 return faults

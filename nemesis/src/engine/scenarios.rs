@@ -10,6 +10,7 @@ use super::{CommandRunner, Engine, Stage, Step as FaultStep};
 use crate::fault::{Fault, Victims};
 use crate::plan::PlannedFault;
 use crate::registry::{FaultType, Mechanism};
+use crate::scenario::step::FaultSelector;
 use crate::scenario::{Action, EventStep, Roster, Scenario, Step, StepKind, Target};
 use crate::shape::Shape;
 use serde_json::{Value, json};
@@ -148,6 +149,7 @@ impl<E: Environment> Engine<E> {
     pub(super) fn follows_steps(&self) -> bool {
         !(self.scenarios.is_empty()
             && self.commands.is_empty()
+            && self.caller_kills.is_empty()
             && self.stopping.is_empty()
             && self.removals.is_empty())
     }
@@ -163,6 +165,7 @@ impl<E: Environment> Engine<E> {
             return;
         }
         self.progress_stops();
+        self.kill_callers();
         self.progress_commands();
         self.progress_removals();
         let mut scenarios = std::mem::take(&mut self.scenarios);
@@ -374,6 +377,11 @@ impl<E: Environment> Engine<E> {
                 progress.injected.retain(|id| self.is_in_force(*id));
                 Ok(progress.injected.is_empty())
             }
+            StepKind::HealOnly(selector) => {
+                let ids = self.select_faults(selector, progress);
+                ids.iter().for_each(|id| self.end_fault(*id));
+                Ok(ids.is_empty())
+            }
             StepKind::Inject { action, target, length_ms } => {
                 self.inject(progress, action, target, *length_ms)
             }
@@ -399,6 +407,20 @@ impl<E: Environment> Engine<E> {
                 Ok(true)
             }
         }
+    }
+
+    /// Only those that are in force.
+    pub(super) fn select_faults(&self, selector: &FaultSelector, progress: &Progress) -> Vec<u32> {
+        let mut ids = match selector {
+            FaultSelector::Number(id) => vec![*id],
+            FaultSelector::Nodes(nodes) => {
+                let involves =
+                    |id: &u32| nodes.iter().any(|it| self.involved.contains(&(*id, *it)));
+                progress.injected.iter().copied().filter(involves).collect()
+            }
+        };
+        ids.retain(|id| self.is_in_force(*id));
+        ids
     }
 
     fn inject(
@@ -545,6 +567,13 @@ impl<E: Environment> Engine<E> {
         stop_ms: u64,
         mut seen: Value,
     ) {
+        let other_side = match action {
+            Action::Isolate(Some(Target::Nodes(other)))
+            | Action::Directed(_, Some(Target::Nodes(other))) => other.clone(),
+            Action::Exact(_, fault) => fault.named_nodes(),
+            _ => Vec::new(),
+        };
+        self.involved.extend(nodes.iter().chain(&other_side).map(|node| (id, *node)));
         let mut others = self.roster.victims();
         others.retain(|node| !nodes.contains(node));
         let does = match action {

@@ -44,12 +44,14 @@ pub(super) const ERROR_RESPONSES: FaultType = of_connections(
     "For each kind of HTTP request in turn, responds with 503, before or after its delivery.",
 );
 
-/// The fault of the registry that has this effect.
+/// What histories call a fault with this effect.
 #[doc(hidden)]
 pub fn name_of_connection_fault(effect: ConnectionEffect) -> &'static str {
     match effect {
         ConnectionEffect::DropReply => LOST_REPLIES.name,
         ConnectionEffect::HoldReply => LATE_REPLIES.name,
+        ConnectionEffect::DropRequest => "lost-requests",
+        ConnectionEffect::KillCaller => "killed-caller",
         _ if effect.is_error_response() => ERROR_RESPONSES.name,
         _ => RESET_CONNECTIONS.name,
     }

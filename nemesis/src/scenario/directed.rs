@@ -1,7 +1,7 @@
 //! Faults of the traffic from one service to another.
 
 use crate::registry::name_of_connection_fault;
-use targets::connections::ConnectionFault;
+use targets::connections::{ConnectionEffect, ConnectionFault};
 use targets::links::Link;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -49,7 +49,13 @@ impl Directed {
             Effect::Link(link) if link.drop => same("partition-one-way"),
             Effect::Link(link) if link.delay_us > 0 => ("delay", "slow-node"),
             Effect::Link(_) => ("throttle", "narrow-node"),
-            Effect::Connections(fault) => same(name_of_connection_fault(fault.effect)),
+            Effect::Connections(fault) => {
+                match (name_of_connection_fault(fault.effect), fault.effect) {
+                    (name, ConnectionEffect::DropRequest) => (name, "reset-connections"),
+                    (name, ConnectionEffect::KillCaller) => (name, "kill-one"),
+                    (name, _) => same(name),
+                }
+            }
         }
     }
 }

@@ -1,7 +1,8 @@
 //! The text of a scenario: steps between semicolons or on lines of their own, and `#` comments.
 //!
 //! ```text
-//!   FAULT [on] [TARGET] [for DURATION]      wait DURATION      at DURATION      heal
+//!   FAULT [on] [TARGET] [for DURATION]      wait DURATION      at DURATION
+//!   heal [NODES|fault NUMBER]
 //!   cut TARGET from TARGET [for DURATION]   wait for a [new] leader [within DURATION [or skip]]
 //!   NAME [for DURATION] as JSON             end
 //!   audit quorum [or skip]                  audit quiet [for DURATION]          audit restart
@@ -12,6 +13,7 @@ mod event;
 mod parameters;
 mod service;
 
+use super::step::FaultSelector;
 use super::{Action, Audit, Relative, Roster, Scenario, Step, StepKind, Target, implicit_target};
 use crate::catalogue;
 use crate::fault::Fault;
@@ -179,7 +181,7 @@ impl<'a> Words<'a> {
             return self.end().map(|()| kind);
         }
         let kind = match self.next() {
-            "heal" => StepKind::Heal,
+            "heal" => self.heal()?,
             "end" => StepKind::End,
             word @ ("before" | "after" | "meanwhile") => StepKind::AtEvent(self.at_event(word)?),
             "at" => StepKind::At { ms: self.duration_ms()? },
@@ -188,6 +190,18 @@ impl<'a> Words<'a> {
             name => self.injection(name)?,
         };
         self.end().map(|()| kind)
+    }
+
+    fn heal(&mut self) -> Parsed<StepKind> {
+        Ok(match self.peek() {
+            "" => StepKind::Heal,
+            "fault" if !self.is_name("fault") && self.take(&["fault"]) => {
+                let word = self.next();
+                let id = word.parse().map_err(|_| self.error(word, "expected a fault's number"))?;
+                StepKind::HealOnly(FaultSelector::Number(id))
+            }
+            _ => StepKind::HealOnly(FaultSelector::Nodes(self.nodes()?)),
+        })
     }
 
     fn audit(&mut self, has_faults: bool) -> Parsed<StepKind> {
@@ -523,13 +537,30 @@ mod tests {
     }
 
     #[test]
+    fn steps_of_single_calls_and_faults_print_as_they_are_written() {
+        for text in [
+            r#"drop the 2nd request from dcs to db-1 db-2 named "GET /a/*""#,
+            r#"kill the caller after the 1st reply from db-1 to dcs matching "a" named "SET""#,
+            "respond 503 from db-1 to dcs the 3rd time",
+            "heal db-1 dcs",
+            "heal fault 7",
+        ] {
+            assert_eq!(super::StepKind::parse(text, &roster()).unwrap().print(&roster()), text);
+        }
+    }
+
+    #[test]
     fn a_mistake_is_located_and_has_its_nearest_name() {
         for (text, word, hint) in [
             ("heal; isolat db-1", "isolat", "did you mean \"isolate\"?"),
             ("kill the leder", "leder", "did you mean \"leader\"?"),
             ("heal\nkill db-3", "db-3", "unknown node or role"),
             ("wait 5", "5", "expected a duration"),
-            ("heal now", "now", "unexpected"),
+            ("end now", "now", "unexpected"),
+            ("heal now", "now", "unknown node or role"),
+            ("heal fault x", "x", "number"),
+            ("drop a request from db", "", "expected `to`"),
+            ("kill the caller after replies from db to dcs", "replies", "`a reply`"),
             ("kill", "", "expected a node"),
             ("upgrade db", "upgrade", "has `upgrade`"),
             ("isolate all", "isolate", "no other node remains"),
@@ -586,9 +617,10 @@ mod tests {
 
         #[test]
         fn any_fault_between_services_is_a_step_or_an_error_inside_the_text(
-            verb in select(&["delay", "throttle", "reset", "cut", "drop", "hold", "assert"][..]),
-            rest in "( (a reply|the [0-9]{1,25}nd reply|replies) from)? (db|clients)\
-                ( (to|dcs|by|at|jitter|matching|for|\"|é|-?[0-9.]{1,25}(ms|s|KB/s|GB/s))){0,5}",
+            verb in select(&["delay", "throttle", "reset", "cut", "drop", "hold", "assert",
+                "kill the caller after", "respond 503"][..]),
+            rest in "( (a reply|the [0-9]{1,25}nd reply|replies|a request) from)? (db|clients)\
+                ( (to|dcs|by|at|jitter|matching|named|the|for|\"|é|-?[0-9.]{1,25}(ms|s|KB/s|GB/s))){0,5}",
         ) {
             let text = format!("{verb}{rest}");
             if let Err(error) = Scenario::parse(&text, &roster()) {

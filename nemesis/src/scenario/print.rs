@@ -2,7 +2,9 @@
 
 use super::Roster;
 use super::describe::in_words;
-use super::step::{Action, Audit, Effect, EventStep, StepKind, Target, implicit_target};
+use super::step::{
+    Action, Audit, Effect, EventStep, FaultSelector, StepKind, Target, implicit_target,
+};
 use crate::registry::display_name;
 use serde_json::json;
 use targets::connections::{ConnectionEffect, Replies};
@@ -32,6 +34,11 @@ impl StepKind {
                 text_if(*is_optional, " or skip")
             ),
             Self::Heal => "heal".to_owned(),
+            Self::HealOnly(FaultSelector::Number(id)) => format!("heal fault {id}"),
+            Self::HealOnly(FaultSelector::Nodes(nodes)) => {
+                let names = nodes.iter().map(|it| &roster.labels[usize::from(it.0)].name);
+                names.fold("heal".to_owned(), |text, name| text + " " + name)
+            }
             Self::End => "end".to_owned(),
             Self::AtEvent(step) => {
                 format!("{}: {}", print_condition(step, roster), print_reaction(step))
@@ -105,8 +112,14 @@ fn print_fault(action: &Action, target: &Target, roster: &Roster) -> String {
     match action {
         Action::Isolate(Some(from)) => format!("cut {nodes} from {}", print_target(from, roster)),
         Action::Directed(directed, to) => {
-            let links = to.iter().fold(nodes, |from, to| from + " to " + &print_target(to, roster));
-            print_directed(&directed.effect, &links)
+            let mut sides = vec![nodes];
+            sides.extend(to.iter().map(|it| print_target(it, roster)));
+            if let Effect::Connections(fault) = &directed.effect
+                && fault.effect == ConnectionEffect::DropRequest
+            {
+                sides.reverse();
+            }
+            print_directed(&directed.effect, &sides.join(" to "))
         }
         Action::Named(fault, _) if fault.is_shutdown() || fault.damages_files() => {
             format!("{verb} {nodes}")
@@ -144,22 +157,30 @@ fn print_directed(effect: &Effect, links: &str) -> String {
         }
         Effect::Connections(fault) => {
             let matching = format!(" matching \"{}\"", fault.matching);
-            let calls = format!("from {links}{}", text_if(!fault.matching.is_empty(), &matching));
+            let mut calls =
+                format!("from {links}{}", text_if(!fault.matching.is_empty(), &matching));
+            calls.extend(fault.named.iter().map(|name| format!(" named \"{name}\"")));
             if fault.effect.is_error_response() {
                 let when =
                     text_if(fault.effect == ConnectionEffect::ReplaceReply, " after delivery");
                 let count = match fault.replies {
                     Replies::First(1) => " once".to_owned(),
                     Replies::First(count) => format!(" {count} times"),
+                    Replies::Nth(number) => format!(" the {} time", ordinal(number.into())),
                     _ => String::new(),
                 };
                 return format!("respond {} {calls}{when}{count}", fault.status);
             }
-            let verb = if fault.effect == ConnectionEffect::DropReply { "drop" } else { "hold" };
+            let (verb, one, several) = match fault.effect {
+                ConnectionEffect::DropRequest => ("drop", "request", "requests"),
+                ConnectionEffect::DropReply => ("drop", "reply", "replies"),
+                ConnectionEffect::KillCaller => ("kill the caller after", "reply", "replies"),
+                _ => ("hold", "reply", "replies"),
+            };
             let replies = match fault.replies {
-                Replies::Nth(number) => format!("the {} reply", ordinal(number.into())),
-                Replies::First(count) => format!("{count} replies"),
-                _ => "replies".to_owned(),
+                Replies::Nth(number) => format!("the {} {one}", ordinal(number.into())),
+                Replies::First(count) => format!("{count} {several}"),
+                _ => several.to_owned(),
             };
             format!("{verb} {replies} {calls}")
         }

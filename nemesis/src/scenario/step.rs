@@ -32,6 +32,7 @@ pub enum StepKind {
         is_optional: bool,
     },
     Heal,
+    HealOnly(FaultSelector),
     /// Ends the main phase before `--time` does.
     End,
     AtEvent(EventStep),
@@ -45,6 +46,16 @@ pub enum StepKind {
         /// The fault that it injects itself.
         fault: Option<(Action, Target)>,
     },
+}
+
+/// Some of the active faults.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum FaultSelector {
+    /// The one with this number in the history.
+    Number(u32),
+    /// Those of the earlier steps that have named any of these nodes.
+    Nodes(Vec<NodeId>),
 }
 
 /// A step that collects evidence. Each ends when the clients are served.

@@ -4,7 +4,7 @@
 //! call or a few); whoever calls them decides about threads. A primitive that an environment lacks
 //! says so through [`Capabilities`], with the reason, before a run begins.
 
-use crate::connections::{ConnectionFault, Hits};
+use crate::connections::{ConnectionFault, Hits, InterceptionState};
 use crate::events::{EventHub, FileDamage};
 use crate::links::{Endpoint, LinkMatrix, NodeId};
 use crate::persistence::{DiskReply, DiskRequest, Survivors};
@@ -450,6 +450,13 @@ pub trait Environment: Send {
         Ok(Hits::default())
     }
 
+    /// What an active fault of connections has done so far.
+    #[doc(hidden)]
+    fn interception_state(&self, id: u32) -> InterceptionState {
+        let _ = id;
+        InterceptionState::default()
+    }
+
     /// Sets a node's clock.
     fn set_clock(&mut self, node: NodeId, clock: &Clock) -> Result<(), EnvironmentError> {
         let _ = (node, clock);
@@ -737,6 +744,10 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
 
     fn end_interception(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
         (**self).end_interception(id)
+    }
+
+    fn interception_state(&self, id: u32) -> InterceptionState {
+        (**self).interception_state(id)
     }
 
     fn stall_threads(

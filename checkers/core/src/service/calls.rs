@@ -4,6 +4,12 @@ use super::Record;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The caller that is no role: the workload, or the command of `tribunal exec`.
+pub const CLIENTS: &str = "clients";
+
+pub const NEVER_CONTACTED: &str = "the command never contacted the cluster over TCP (give it the \
+    addresses in the TRIBUNAL_ variables, or set `publish` in a role)";
+
 /// The calls of one role to another that have the same command, or the same method and path.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
@@ -13,6 +19,11 @@ pub struct Call {
     pub name: String,
     /// In the main phase. It is zero for a handshake, and for a call that was only made earlier.
     pub count: u64,
+    /// How many of its requests and of its replies were no repetitions of earlier ones.
+    #[serde(default)]
+    pub distinct_requests: usize,
+    #[serde(default)]
+    pub distinct_replies: usize,
     /// How often each fault has hit it.
     pub faults: BTreeMap<String, u64>,
 }
@@ -28,6 +39,10 @@ impl Record for Calls {
 }
 
 impl Calls {
+    pub fn has_client_calls(&self) -> bool {
+        self.calls.iter().any(|call| call.caller == CLIENTS)
+    }
+
     /// The roles that this one calls, directly or through others.
     pub fn dependencies_of<'a>(&'a self, role: &'a str) -> BTreeSet<&'a str> {
         let (mut found, mut callers) = (BTreeSet::new(), vec![role]);

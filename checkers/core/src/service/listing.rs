@@ -25,7 +25,8 @@ pub enum Guarantee {
 
 impl Guarantee {
     /// Whether this is the only one of `all` about how often an effect occurs.
-    pub(super) fn is_sole_count(self, all: &[Self]) -> bool {
+    #[doc(hidden)]
+    pub fn is_sole_count(self, all: &[Self]) -> bool {
         all.contains(&self) && all.iter().all(|it| [self, Self::InOrder].contains(it))
     }
 }

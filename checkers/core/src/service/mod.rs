@@ -4,6 +4,7 @@
 //! ```text
 //!   calls          the kinds of call between roles
 //!   effects        submitted values against those that took effect
+//!   exploration    one attempt of `tribunal exec --explore`
 //!   listing        the parser of a command's list of values
 //!   verify         invariants that are commands
 //!   test_command   the command of `tribunal exec`
@@ -12,6 +13,8 @@
 #[doc(hidden)]
 pub mod calls;
 pub mod effects;
+#[doc(hidden)]
+pub mod exploration;
 pub mod listing;
 pub mod test_command;
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! The verdict of the command that `tribunal exec` runs.
 
+use super::exploration::AttemptResult;
 use super::{Record, record_evidence, violation};
 use crate::budget::Budget;
 use crate::history::History;
@@ -72,7 +73,11 @@ impl Record for TestRun {
 
 /// Judges the recorded result.
 pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
-    let (index, run) = TestRun::all_in(history).last().unwrap_or_default();
+    let (index, mut run) = TestRun::all_in(history).last().unwrap_or_default();
+    // Under the fault of an exploration, tests and their own steps may fail.
+    if AttemptResult::all_in(history).next().is_some() {
+        run = TestRun { end: run.end, ..TestRun::default() };
+    }
     // A test framework may repeat a test, and then only the last result counts.
     let last_starts = BTreeMap::from_iter(run.tests.iter().map(|it| (&it.name, it.start_ns)));
     let is_failure = |it: &&NamedTest| it.has_failed() && last_starts[&it.name] == it.start_ns;

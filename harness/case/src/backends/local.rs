@@ -5,6 +5,7 @@
 
 use super::{Backend, Launch, Preparation, Site};
 use crate::config::values::Fabric;
+use crate::control::{UP_COMMAND, host_ports};
 use crate::exit::{Ending, Failure, conclude};
 use crate::store::RunDir;
 use crate::terminal::output::tell;
@@ -40,7 +41,16 @@ impl Backend for Local {
         if spec.fabric == Fabric::Loopback {
             return Ok(loopback("--fabric loopback was requested", tag).into());
         }
-        match enclosure::enter() {
+        let has_command = !spec.command.is_empty() && spec.command != UP_COMMAND;
+        let relay = has_command.then(|| host_ports::start_relay(run.path())).transpose();
+        let relay = relay
+            .map_err(|error| Failure::SetUp(format!("cannot forward the host's ports: {error}")))?;
+        let entered = enclosure::enter();
+        if let Some(mut relay) = relay.filter(|_| !matches!(entered, Ok(Entered::Controller(_)))) {
+            // This closes its input, which ends it.
+            let _ = relay.wait();
+        }
+        match entered {
             Ok(Entered::Guardian(ended)) => Ok(Preparation::Delegated(guardian(run, ended))),
             Ok(Entered::Controller(enclosed)) => Ok(namespaces(enclosed, tag).into()),
             Err(refused) if spec.fabric == Fabric::Namespaces => {

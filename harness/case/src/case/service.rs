@@ -5,12 +5,14 @@ use crate::backends::{Nodes, Site, missing_feature};
 use crate::config::checks::{CheckSetting, FIRST_START};
 use checkers::crashes::Supervised;
 use checkers::service::calls::Calls;
+use checkers::service::listing::Guarantee;
 use checkers::service::test_command;
 use nemesis::registry::FaultType;
 use nemesis::scenario::{Roster, Scenario};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use targets::catalogue::Interface;
+use targets::external::Effects;
 use workloads::catalogue::{Phases, Workload};
 use workloads::generator::from_fn;
 use workloads::question::Question;
@@ -34,6 +36,23 @@ pub(super) const EXEC: Workload = Workload {
 impl TestCase {
     pub fn is_exec(&self) -> bool {
         !self.spec.command.is_empty()
+    }
+
+    /// Whether its command needs fixed ports of the host, so that two such runs cannot overlap. A
+    /// local command has a loopback interface of its own.
+    pub fn publishes_on_host(&self) -> bool {
+        let mut roles =
+            self.system.configuration.iter().flat_map(|it| it.description.roles.values());
+        self.is_exec()
+            && !self.environment.backend.uses_local_programs()
+            && roles.any(|it| it.publish.is_some())
+    }
+
+    /// The `[effects]` that this run lists. A test command can be checked only for duplicates.
+    pub fn checked_effects(&self) -> Option<&'static Effects> {
+        let effects = self.system.configuration?.description.effects.as_ref()?;
+        let allows_duplicates = Guarantee::AtLeastOnce.is_sole_count(&effects.expect);
+        (!self.is_exec() || self.spec.attempt.is_some() && !allows_duplicates).then_some(effects)
     }
 
     /// What the system's own client can ask, even if a command replaces the workload.

@@ -4,6 +4,7 @@ use super::{CaseDraft, TestCase};
 use crate::config::checks::{CheckSetting, Checks, FACT};
 use crate::config::system_file::SystemUnderTest;
 use crate::config::{CaseSpec, PartialSpec};
+use crate::control::UP_COMMAND;
 use crate::exit::Failure;
 use crate::store::RunRecord;
 use serde::Deserialize;
@@ -20,9 +21,7 @@ impl TestCase {
     pub fn of_record(record: &RunRecord) -> Result<Self, Failure> {
         let flags = record.arguments.get(2..);
         let flags = flags.ok_or_else(|| Failure::Usage("run.json has no command line".into()))?;
-        let mut parts = flags.splitn(2, |word| word == "--");
-        let mut spec = PartialSpec::parse(parts.next().unwrap_or_default())?.complete();
-        spec.command = parts.next().unwrap_or_default().to_vec();
+        let mut spec = PartialSpec::parse_with_command(flags)?.complete();
         // The checks add reads, with which the replay would differ from the stored history.
         if record.facts.simulated && record.predates_checks() {
             spec.checks.push(CheckSetting::Disable("all".into()));
@@ -83,10 +82,14 @@ impl TestCase {
     fn words_of(&self, spec: &CaseSpec) -> Vec<String> {
         if self.is_exec() {
             let CaseSpec { workload, rate, op_timeout, .. } = CaseSpec::default();
+            let op_timeout = spec.attempt.map_or(op_timeout, |_| spec.op_timeout);
             let flags = CaseSpec { workload, rate, op_timeout, ..spec.clone() }
                 .words(&["on", "faults", "time", "nodes", "settle"]);
+            if spec.command == UP_COMMAND {
+                return [spec.command.clone(), vec![spec.target.clone()], flags].concat();
+            }
             let start = vec!["tribunal".into(), "exec".into(), spec.target.clone()];
-            return [start, flags, vec!["--".into()], spec.command.clone()].concat();
+            return [start, flags, spec.command_words()].concat();
         }
         // Without these flags, the system's file could override a default that the run had.
         let mut always =

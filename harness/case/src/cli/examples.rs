@@ -75,6 +75,9 @@ Examples:
   # Start the cluster of ./tribunal.toml, and let the tests control its faults
   tribunal exec -- pytest
 
+  # Fail each call that one test causes, in turn
+  tribunal exec --explore -- go test -count=1 -run TestCheckout ./...
+
   # Run an unchanged test suite under random faults
   tribunal exec shop.toml --faults lost-replies,slow -- go test -count=1 ./...";
 
@@ -91,6 +94,9 @@ Examples:
   # Partition a node, and undo that
   tribunal do 'isolate db'
   tribunal do heal
+
+  # Undo only the faults of one role
+  tribunal do 'heal db'
 
   # Lose the acknowledgement of the next commit
   tribunal do 'drop a reply from db to api matching \"COMMIT\"'";

@@ -2,7 +2,11 @@
 
 use super::{StoreArgs, examples};
 use crate::config::PartialSpec;
+use crate::config::values::AttemptMode;
 use clap::Args;
+use std::path::PathBuf;
+
+const EXPLORATION: &str = "Exploration";
 
 /// The settings of a run that also apply to a command, by their field names.
 pub const SETTINGS: [&str; 26] = [
@@ -44,6 +48,27 @@ pub struct ExecFlags {
     /// The test command and its arguments
     #[arg(last = true, required = true, value_name = "COMMAND", help_heading = None::<&str>)]
     pub words: Vec<String>,
+
+    #[command(flatten)]
+    pub exploration: ExploreFlags,
+}
+
+#[derive(Debug, Default, Args)]
+#[command(next_help_heading = EXPLORATION)]
+#[doc(hidden)]
+pub struct ExploreFlags {
+    /// Run the command once for each call that it causes and each fault of that call
+    #[arg(long, conflicts_with_all = ["scenario", "fault_interval", "attempt"])]
+    pub explore: bool,
+    /// File or directory of known findings, which are reported but do not fail the exploration
+    #[arg(long, value_name = "FILE", requires = "explore")]
+    pub known: Option<PathBuf>,
+    /// Number of attempts to run in parallel [default: as many as the load allows]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=1024), requires = "explore")]
+    pub threads: Option<u16>,
+    /// Run one attempt of an exploration, with the step of --scenario
+    #[arg(long, value_enum, hide = true, requires_all = ["scenario", "op_timeout"])]
+    pub attempt: Option<AttemptMode>,
 }
 
 #[derive(Debug, Args)]
@@ -67,12 +92,15 @@ pub(super) fn adjust_flags_of_up(command: clap::Command) -> clap::Command {
 /// Hides the flags of workloads, and describes those that have another default.
 pub(super) fn adjust_flags(command: clap::Command) -> clap::Command {
     command.mut_args(|flag| match flag.get_id().as_str() {
-        "time" => flag.hide_default_value(true).help("Time limit of the command [default: 30m]"),
+        "time" => flag
+            .hide_default_value(true)
+            .help("Time limit of the command, or of its exploration [default: 30m]"),
         "faults" => flag
             .hide_default_value(true)
             .help("Random faults to inject while the command runs [default: none]"),
         "settle" => flag.default_value("500ms"),
         name if name == "words" || SETTINGS.contains(&name) => flag,
+        _ if flag.get_help_heading() == Some(EXPLORATION) => flag,
         _ => flag.hide(true),
     })
 }

@@ -2,7 +2,7 @@
 
 use super::checks::CheckSetting;
 use super::spec::{CaseSpec, DEFAULT_STORE, PartialSpec};
-use super::values::service_names;
+use super::values::{AttemptMode, service_names};
 use crate::exit::Failure;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
@@ -63,6 +63,21 @@ impl PartialSpec {
         let matches = Self::parser().try_get_matches_from(words);
         let parsed = matches.and_then(|matches| Self::from_arg_matches(&matches));
         parsed.map_err(|error| Failure::Usage(error.to_string().trim_end().to_owned()))
+    }
+
+    /// The same for a stored command line, which may end with [`CaseSpec::command_words`].
+    pub fn parse_with_command(words: &[String]) -> Result<Self, Failure> {
+        let mut parts = words.splitn(2, |word| word == "--");
+        let (Some(flags), Some(command @ [_, ..])) = (parts.next(), parts.next()) else {
+            return Self::parse(words);
+        };
+        let (flags, attempt) = match flags {
+            [flags @ .., flag, mode] if flag == "--attempt" => {
+                (flags, Some(AttemptMode::from_str(mode, false).map_err(Failure::Usage)?))
+            }
+            _ => (flags, None),
+        };
+        Ok(Self { command: Some(command.to_vec()), attempt: Some(attempt), ..Self::parse(flags)? })
     }
 
     /// Moves the values of `--set` that are no options of a target or a workload to their settings.
@@ -134,6 +149,13 @@ impl CaseSpec {
             }
         }
         words
+    }
+
+    /// The end of a command line of `tribunal exec`.
+    pub fn command_words(&self) -> Vec<String> {
+        let mode = self.attempt.and_then(|it| it.to_possible_value());
+        let flags = mode.iter().flat_map(|it| ["--attempt", it.get_name()]).chain(["--"]);
+        flags.map(String::from).chain(self.command.iter().cloned()).collect()
     }
 
     /// Each flag with a value for each time that it is given; a switch has an empty one.

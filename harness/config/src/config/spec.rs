@@ -3,7 +3,8 @@
 use super::branch::Branch;
 use super::checks::{self, CheckSetting};
 use super::values::{
-    Fabric, StopOn, clients, count_range, duration, mix, node_count, size_range, us_range,
+    AttemptMode, Fabric, StopOn, clients, count_range, duration, mix, node_count, size_range,
+    us_range,
 };
 use crate::exit::Failure;
 use crate::terminal::Progress;
@@ -116,6 +117,10 @@ settings! {
     #[arg(skip)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     command: Vec<String>,
+    /// With this, the command may fail under the scenario, as in `tribunal exec --explore`.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    attempt: Option<AttemptMode>,
 
     /// Total number of concurrent clients
     #[arg(long, default_value_t = 10, value_parser = clients)]

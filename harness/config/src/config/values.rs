@@ -152,3 +152,16 @@ pub fn mix(text: &str) -> Result<(u32, u32, u32), String> {
         _ => Err("expected three weights from 1 to 1000, such as 2,1,1".to_owned()),
     }
 }
+
+/// What an attempt of an exploration does after it has healed its fault and checked the invariants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum AttemptMode {
+    /// Nothing more
+    Once,
+    /// Run the command again until it passes
+    Rerun,
+    /// Do that, and check the invariants again
+    Recheck,
+}

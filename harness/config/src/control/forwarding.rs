@@ -42,25 +42,26 @@ pub(super) async fn start(
         if forwards_all {
             (node.host, node.port) = (address.ip(), Some(address.port()));
         }
-        tokio::spawn(forward(listener, socket.clone(), index));
+        tokio::spawn(forward(listener, socket.clone(), Request::Forward(index)));
     }
     Ok(())
 }
 
-async fn forward(listener: TcpListener, socket: Socket, node: usize) {
+/// Continues each connection on the socket, after this request.
+pub(super) async fn forward(
+    listener: TcpListener,
+    socket: Socket,
+    request: impl serde::Serialize + Clone + Send + Sync + 'static,
+) {
     loop {
         let Ok((mut stream, _)) = listener.accept().await else {
             sleep(Duration::from_millis(20)).await;
             continue;
         };
-        let socket = socket.clone();
+        let (socket, request) = (socket.clone(), request.clone());
         tokio::spawn(async move {
             stream.set_nodelay(true)?;
-            tokio::io::copy_bidirectional(
-                &mut stream,
-                &mut socket.open(&Request::Forward(node)).await?.0,
-            )
-            .await
+            tokio::io::copy_bidirectional(&mut stream, &mut socket.open(&request).await?.0).await
         });
     }
 }

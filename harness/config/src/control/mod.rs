@@ -12,6 +12,7 @@
 mod descendants;
 mod forwarding;
 mod holding;
+pub mod host_ports;
 pub mod supervisor;
 mod variables;
 
@@ -33,18 +34,33 @@ pub const VARIABLE: &str = "TRIBUNAL_CONTROL";
 pub const UP_COMMAND: [&str; 2] = ["tribunal", "up"];
 const MESSAGE_BYTES_MAX: u64 = 1 << 20;
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[doc(hidden)]
 pub enum Request {
-    /// The controller sends the nodes, the supervisor sends them back as the command reaches them,
-    /// and later how the command has ended. Closing the connection stops the command.
+    /// The controller sends the nodes, and the supervisor sends them back as the command reaches
+    /// them. [`CommandOrder`]s follow. Closing the connection stops the command.
     Supervise,
     /// The rest of the connection is output of the command.
     Output,
     /// The rest of the connection goes to the port of this node.
     Forward(usize),
     /// Answered with a [`Reply`].
-    Do { steps: String, test: Option<String>, result: Option<String> },
+    Do {
+        steps: String,
+        test: Option<String>,
+        result: Option<String>,
+        /// The process that has run `do`, if it has only one thread. Its tests cannot overlap.
+        sequential_caller: Option<u32>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
+pub enum CommandOrder {
+    /// Answered with how the command has ended.
+    Start,
+    /// Has no effect on a command that has ended meanwhile.
+    Stop,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -155,15 +171,20 @@ impl Socket {
     }
 
     pub fn listen(&self) -> io::Result<tokio::net::UnixListener> {
+        tokio::net::UnixListener::from_std(self.bind()?)
+    }
+
+    fn bind(&self) -> io::Result<std::os::unix::net::UnixListener> {
         let (directory, path) = self.short_path()?;
-        let listener = tokio::net::UnixListener::bind(path)?;
+        let listener = std::os::unix::net::UnixListener::bind(path)?;
+        listener.set_nonblocking(true)?;
         fs::set_permissions(&self.0, Permissions::from_mode(0o600))?;
         // In a container, the controller is root.
         chown(&self.0, Some(directory.metadata()?.uid().into()), None)?;
         Ok(listener)
     }
 
-    pub async fn open(&self, request: &Request) -> io::Result<Connection> {
+    pub async fn open(&self, request: &impl Serialize) -> io::Result<Connection> {
         let (_directory, path) = self.short_path()?;
         let mut connection = Connection(BufReader::new(UnixStream::connect(path).await?));
         connection.send(request).await.map(|()| connection)

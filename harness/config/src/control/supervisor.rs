@@ -1,8 +1,8 @@
 //! Runs the command of `tribunal exec`, or stands in for one under `tribunal up`, and ends it with
 //! the run.
 
-use super::{Node, Request, Socket, UP_COMMAND, VARIABLE};
-use super::{descendants, forwarding, holding, variables};
+use super::{CommandOrder, Node, Request, Socket, UP_COMMAND, VARIABLE};
+use super::{descendants, forwarding, holding, host_ports, variables};
 use crate::config::CaseSpec;
 use checkers::service::test_command::CommandEnd;
 use nix::sys::signal::{SigSet, Signal, kill};
@@ -57,6 +57,10 @@ impl Supervisor {
         if spec.json && spec.command != UP_COMMAND {
             command.stdout(io::stderr());
         }
+        // An exploration stores what its runs print, and only `exec.log` has its secrets masked.
+        if spec.attempt.is_some() {
+            command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        }
         Ok(Some(Self { process: command.spawn()?, socket: settings.socket }))
     }
 }
@@ -99,30 +103,34 @@ async fn supervise(
     };
     let mut nodes: Vec<Node> = controller.receive().await?;
     let forwarded = forwarding::start(&mut nodes, socket, *forwards).await;
+    host_ports::mirror(socket, nodes.iter().filter_map(|it| it.publish).collect()).await?;
     controller.send(&nodes).await?;
 
-    let (copying, copied) = channel();
-    let end = match forwarded {
-        Err(error) => CommandEnd::NotRun(error.to_string()),
-        Ok(()) if words == UP_COMMAND => tokio::select! {
-            end = holding::hold_cluster(socket, &nodes, *as_json) => end?,
-            _ = controller.receive::<()>() => CommandEnd::Interrupted,
-        },
-        Ok(()) => match start_command(words, socket, &nodes, copying.clone()).await {
-            Ok(mut child) => tokio::select! {
-                status = child.wait() => describe(status?),
-                _ = controller.receive::<()>() => stop(&mut child).await,
+    while let Ok(order) = controller.receive().await {
+        let CommandOrder::Start = order else { continue };
+        let (copying, copied) = channel();
+        let end = match &forwarded {
+            Err(error) => CommandEnd::NotRun(error.to_string()),
+            Ok(()) if words == UP_COMMAND => tokio::select! {
+                end = holding::hold_cluster(socket, &nodes, *as_json) => end?,
+                _ = controller.receive::<CommandOrder>() => CommandEnd::Interrupted,
             },
-            Err(error) => {
-                CommandEnd::NotRun(format!("cannot start {}: {error}", words[0].display()))
-            }
-        },
-    };
-    drop(copying);
-    descendants::kill_all();
-    let _ = copied.recv_timeout(DRAINED_WITHIN);
-    // A controller that has stopped the command no longer listens.
-    let _ = controller.send(&end).await;
+            Ok(()) => match start_command(words, socket, &nodes, copying.clone()).await {
+                Ok(mut child) => tokio::select! {
+                    status = child.wait() => describe(status?),
+                    _ = controller.receive::<CommandOrder>() => stop(&mut child).await,
+                },
+                Err(error) => {
+                    CommandEnd::NotRun(format!("cannot start {}: {error}", words[0].display()))
+                }
+            },
+        };
+        drop(copying);
+        descendants::kill_all();
+        let _ = copied.recv_timeout(DRAINED_WITHIN);
+        // A controller that has ended the run no longer listens.
+        let _ = controller.send(&end).await;
+    }
     Ok(())
 }
 

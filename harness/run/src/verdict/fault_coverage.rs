@@ -13,6 +13,7 @@ use checkers::history::Event;
 use checkers::history::History;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use checkers::reason::Reason;
+use checkers::service::calls::{Calls, NEVER_CONTACTED};
 use checkers::service::{Attempt, Record};
 use nemesis::catalogue::{self, Class, Entry};
 use nemesis::plan::PlannedFault;
@@ -270,6 +271,14 @@ impl FaultCoverage {
                 None => (&mut self.reasons, text.to_owned()),
             };
             list.push((Reason::CommandFailed, text));
+        }
+        // Elsewhere, a command may reach the nodes through ports that are not observed.
+        if case.is_exec()
+            && case.spec.faults != ["none"]
+            && case.environment.backend.uses_local_programs()
+            && Calls::all_in(history).any(|(_, it)| !it.has_client_calls())
+        {
+            self.reasons.push((Reason::CommandFailed, NEVER_CONTACTED.to_owned()));
         }
         // The command decides how long the run is, and whether it uses the links that it cuts.
         if case.is_exec() && self.reasons.len() <= CAUSES_MAX {

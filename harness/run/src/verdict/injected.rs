@@ -164,6 +164,8 @@ pub fn timed_steps(history: &History, plan: &[PlannedFault], roster: &Roster) ->
         }
     }
     let mut faults: Vec<Injected> = faults.into_values().filter(|it| it.effect.is_some()).collect();
+    // The step that such a fault belongs to injects it again.
+    faults.retain(|fault| fault.asked.seen["part_of"].is_null());
     faults.shared_sort_by_key(|fault| fault.start_ms);
     let mut steps = Vec::from_iter(faults.iter().filter_map(|fault| step(fault, plan, roster)));
     // A repetition can only fail an `assert` that it has.

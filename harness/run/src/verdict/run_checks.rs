@@ -43,6 +43,7 @@ pub(crate) fn judge(
         let has_verify = !config.description.cluster.verify.is_empty();
         judgements.extend(checkers::service::verify::check(target, history, has_verify));
     }
+    judgements.extend(checkers::service::exploration::check(target, history));
     judgements.push(crashes::check(target, history, &disk_faults(plan, &case.node_names())));
     // Test commands return no values, and run for as long as they like.
     if !workloads::catalogue::runs_test_commands(workload) {

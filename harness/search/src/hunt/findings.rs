@@ -33,7 +33,7 @@ impl Search<'_> {
     /// Tests whether an earlier finding explains this one, if it resembles any.
     pub(super) fn attribute(&self, finding: &mut Finding, observed: &Observation) {
         let (journal, directory) = (self.journal(), &self.runner.directory);
-        if journal.entry_of(finding).is_some() || self.is_in_memory {
+        if journal.entry_of(finding).is_some() || self.is_in_memory || observed.case.is_exec() {
             return;
         }
         let (suspects, entry) =

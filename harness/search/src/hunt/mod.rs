@@ -16,6 +16,7 @@ use super::journal::Journal;
 use super::observation::Observation;
 use super::pool::Pool;
 use super::runner::{AttemptError, Phase, RUNS, Runner};
+use super::strategies::explore::Exploration;
 use super::strategies::swarm::case_seed;
 use super::strategies::{Proposal, Strategy};
 use super::suspicious;
@@ -227,11 +228,29 @@ impl Search<'_> {
         if stops && self.journal().new_findings().next().is_some() {
             return self.runner.halt(Ending::Invalid, String::new());
         }
-        let first = self.journal().position;
+        while !self.runner.is_stopped() {
+            let first = self.journal().position;
+            let round = self.hunt.strategy.plan_round(&mut self.journal().knowledge);
+            match round {
+                None => return self.run_cases(first..self.hunt.cases_max),
+                Some(0) => break,
+                Some(count) => self.run_cases(first..first + count),
+            }
+        }
+        let mut journal = self.journal();
+        for text in
+            Vec::from_iter(journal.knowledge.exploration.iter().flat_map(Exploration::warnings))
+        {
+            journal.add_warning(Reason::Other, &text);
+        }
+    }
+
+    fn run_cases(&self, jobs: std::ops::Range<u64>) {
+        let stops = self.hunt.stops_on_violation;
         let pool = Pool {
             capacity: &self.runner.capacity,
             purpose: Purpose::Case,
-            jobs: first..self.hunt.cases_max,
+            jobs,
             is_ordered: self.is_in_memory,
             is_last: &|(_, observed): &(_, Observation)| {
                 stops && self.is_in_memory && observed.has_failed()
@@ -306,6 +325,9 @@ impl Search<'_> {
             }
             Err(AttemptError::Interrupted) => return Ok(None),
             Err(AttemptError::Broken(failure)) => return Err(failure),
+            Err(AttemptError::Failed(why)) if position == 0 && case.is_exec() => {
+                return Err(Failure::SetUp(why));
+            }
             Err(AttemptError::Failed(why)) => {
                 if self.failures_in_a_row.fetch_add(1, Ordering::Relaxed) + 1 >= FAILURES_MAX {
                     let text = format!("{FAILURES_MAX} cases in a row could not run: {why}");
@@ -332,7 +354,8 @@ impl Search<'_> {
             let why = "the service has not recovered from its faults, so it gets no more";
             self.runner.halt(Ending::Unknown, why.to_owned());
         }
-        if self.is_in_memory || !observed.has_unexplained_outage() {
+        // An exploration confirms an outage in a later round.
+        if self.is_in_memory || observed.attempt.is_some() || !observed.has_unexplained_outage() {
             return observed;
         }
         let known = self.journal().known.clone();

@@ -30,6 +30,12 @@ pub(super) struct Settings {
 impl Part {
     fn read(directory: PathBuf) -> Result<Self, Failure> {
         let journal = Journal::read(&directory)?;
+        if journal.knowledge.exploration.is_some() {
+            let path = directory.display();
+            return Err(Failure::Usage(format!(
+                "{path} is an exploration; only hunts can be merged"
+            )));
+        }
         let subject = journal.subject.clone();
         // Each machine may have its own paths and hosts.
         let flags = PartialSpec::parse(&subject.flags).map_or(subject.flags, |given| {

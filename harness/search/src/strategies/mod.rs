@@ -1,6 +1,7 @@
-//! Strategies propose the cases of a hunt. All but `swarm`, whose seeds are released, are
-//! selections of the rows of one grammar.
+//! Strategies propose the cases of a hunt. All but `swarm`, whose seeds are released, and the
+//! exploration of a test are selections of the rows of one grammar.
 
+pub mod explore;
 mod grammar;
 pub mod swarm;
 
@@ -54,6 +55,8 @@ pub struct Knowledge {
     pub(crate) corpus: Corpus,
     #[serde(default)]
     pub(crate) rows: Scheduler,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) exploration: Option<explore::Exploration>,
     /// Whether the hunt has `--corpus`.
     #[serde(skip)]
     pub(crate) uses_corpus: bool,
@@ -67,6 +70,11 @@ pub trait Strategy: Send + Sync {
     /// Finds out what faults the system can get, before the first case.
     fn calibrate(&self, _measure: &Measure<'_>) -> Result<Option<Profile>, Failure> {
         Ok(None)
+    }
+
+    /// How many cases it has next, once all earlier ones have ended. Nothing if they never run out.
+    fn plan_round(&self, _knowledge: &mut Knowledge) -> Option<u64> {
+        None
     }
 
     /// The next case. `known` are the causes of the findings so far.

@@ -1,11 +1,13 @@
 //! The text of invariants, and of faults between services. `LINKS` is `[from] SIDE [to SIDE]`, and
-//! a side is a target or `clients`.
+//! a side is a target or `clients`. `CALL` is `matching "TEXT"`, `named "NAME"`, or both.
 //!
 //! ```text
 //!   assert [NAME] [on TARGET]        cut SIDE to SIDE        reset LINKS
 //!   delay LINKS [by] 500ms [jitter 50ms]                     throttle LINKS [at] 64KB/s
-//!   drop|hold [2] replies|[3rd] reply LINKS [matching "TEXT"]
-//!   respond 503 LINKS [matching "TEXT"] [before|after delivery] [once|2 times]
+//!   drop|hold [2] replies|[3rd] reply LINKS [CALL]
+//!   drop [2] requests|[3rd] request [from] SIDE to SIDE [CALL]
+//!   kill the caller after [3rd] reply [from] SIDE to SIDE [CALL]
+//!   respond 503 LINKS [CALL] [before|after delivery] [once|2 times|the 3rd time]
 //! ```
 
 use super::{Parsed, Words};
@@ -18,7 +20,9 @@ use targets::user_input::unknown_name;
 /// A user's command of the same name takes precedence.
 pub(super) const VERBS: [&str; 7] =
     ["assert", "delay", "throttle", "reset", "drop", "hold", "respond"];
-const AFTER_SIDE: [&str; 9] = ["", "to", "by", "at", "for", "matching", "before", "after", "once"];
+const KILL_CALLER: [&str; 4] = ["kill", "the", "caller", "after"];
+const AFTER_SIDE: [&str; 10] =
+    ["", "to", "by", "at", "for", "matching", "named", "before", "after", "once"];
 /// Probes wait for a delay, and no other step is taken meanwhile.
 const DELAY_MS_MAX: u64 = 120_000;
 const RATE_UNITS: [(&str, f64); 4] =
@@ -31,7 +35,8 @@ impl Words<'_> {
         let is_one_way =
             verb == "cut" && !self.is_name("to") && written.split_whitespace().any(|it| it == "to");
         let is_exact = written.split('"').next().is_some_and(|it| it.contains('{'));
-        if !(is_one_way || VERBS.contains(&verb))
+        let kills_caller = written.split_whitespace().take(4).eq(KILL_CALLER);
+        if !(is_one_way || kills_caller || VERBS.contains(&verb))
             || is_exact
             || self.roster.commands.contains_key(verb)
         {
@@ -40,14 +45,33 @@ impl Words<'_> {
         if self.next() == "assert" {
             return self.assertion().map(Some);
         }
-        let replies = ["drop", "hold"].contains(&verb).then(|| self.replies()).transpose()?;
+        KILL_CALLER[1..].iter().filter(|_| kills_caller).for_each(|_| _ = self.next());
+        let is_of_calls = ["drop", "hold", "kill"].contains(&verb);
+        let of_calls = is_of_calls.then(|| self.fault_of_calls(verb)).transpose()?;
         let status = (verb == "respond").then(|| self.status()).transpose()?;
         self.take(&["from"]);
         if self.peek().is_empty() {
             return Err(self.error(written, "expected a link after this, such as `from db to api`"));
         }
-        let target = self.side()?;
-        let receivers = self.take(&["to"]).then(|| self.side()).transpose()?;
+        let mut target = self.side()?;
+        let mut receivers = self.take(&["to"]).then(|| self.side()).transpose()?;
+        match (of_calls.as_ref().map(|it| it.effect), &mut receivers) {
+            (Some(ConnectionEffect::DropRequest | ConnectionEffect::KillCaller), None) => {
+                return Err(self.error(self.peek(), "expected `to` and the other side"));
+            }
+            // The links of a fault lead from the server to its caller.
+            (Some(ConnectionEffect::DropRequest), Some(server)) => {
+                std::mem::swap(&mut target, server);
+            }
+            (_, Some(Target::Nodes(callers))) if kills_caller && callers.is_empty() => {
+                return Err(self.error(written, "clients cannot be killed"));
+            }
+            (_, Some(callers)) if kills_caller => {
+                let checked = super::check(&Action::Kill, callers, self.roster);
+                checked.map_err(|why| self.error(written, why))?;
+            }
+            _ => {}
+        }
         if matches!(&target, Target::Nodes(nodes) if nodes.len() < 2)
             && receivers.as_ref() == Some(&target)
         {
@@ -55,7 +79,7 @@ impl Words<'_> {
         }
         let effect = match status {
             Some(status) => self.error_response(status)?,
-            None => self.effect(verb, replies)?,
+            None => self.effect(verb, of_calls)?,
         };
         let text = written[..written.len() - self.rest.len()].trim().to_owned();
         let action = Action::Directed(Directed { effect, text: Wording(text) }, receivers);
@@ -80,17 +104,39 @@ impl Words<'_> {
         Ok(StepKind::Assert { name: (!name.is_empty()).then(|| name.to_owned()), target })
     }
 
-    fn replies(&mut self) -> Parsed<Replies> {
-        if self.take(&["replies"]) {
-            return Ok(Replies::All);
-        }
+    fn fault_of_calls(&mut self, verb: &str) -> Parsed<ConnectionFault> {
         self.take(&["a", "the"]);
+        let (number, noun) = (self.positive_number(), self.next());
+        let effect = match (verb, noun) {
+            ("drop", "reply" | "replies") => ConnectionEffect::DropReply,
+            ("drop", "request" | "requests") => ConnectionEffect::DropRequest,
+            ("hold", "reply" | "replies") => ConnectionEffect::HoldReply,
+            ("kill", "reply") => ConnectionEffect::KillCaller,
+            ("kill", _) => return Err(self.error(noun, "expected `a reply` or `the 2nd reply`")),
+            _ => return Err(self.error(noun, "expected `replies`, `a reply` or `the 2nd reply`")),
+        };
+        let replies = match noun.ends_with('s') {
+            true => number.map_or(Replies::All, Replies::First),
+            false => Replies::Nth(number.unwrap_or(1)),
+        };
+        Ok(ConnectionFault::new(effect, replies))
+    }
+
+    /// Takes a word such as `2` or `2nd`.
+    fn positive_number(&mut self) -> Option<u32> {
         let number = self.peek().trim_end_matches(|c: char| c.is_ascii_lowercase()).parse().ok();
-        let number = number.filter(|number| *number > 0).inspect(|_| _ = self.next());
-        match number {
-            Some(count) if self.take(&["replies"]) => Ok(Replies::First(count)),
-            _ if self.take(&["reply"]) => Ok(Replies::Nth(number.unwrap_or(1))),
-            _ => Err(self.error(self.peek(), "expected `replies`, `a reply` or `the 2nd reply`")),
+        number.filter(|number| *number > 0).inspect(|_| _ = self.next())
+    }
+
+    fn call_filters(&mut self, fault: &mut ConnectionFault) -> Parsed<()> {
+        loop {
+            if self.take(&["matching"]) {
+                fault.matching = self.quoted("request")?;
+            } else if self.take(&["named"]) {
+                fault.named = Some(self.quoted("request")?);
+            } else {
+                return Ok(());
+            }
         }
     }
 
@@ -104,11 +150,15 @@ impl Words<'_> {
         let mut fault = ConnectionFault::new(ConnectionEffect::RejectRequest, Replies::All);
         fault.status = status;
         loop {
+            self.call_filters(&mut fault)?;
             let word = self.peek();
             match (word, word.parse()) {
-                ("matching", _) => {
+                ("the", _) => {
                     self.next();
-                    fault.matching = self.quoted("request")?;
+                    let number = self.positive_number().filter(|_| self.take(&["time"]));
+                    let number =
+                        number.ok_or_else(|| self.error(word, "expected `the 2nd time`"))?;
+                    fault.replies = Replies::Nth(number);
                     continue;
                 }
                 ("once", _) => fault.replies = Replies::First(1),
@@ -133,7 +183,8 @@ impl Words<'_> {
         let ends_side = |word: &str| {
             AFTER_SIDE.contains(&word) || word.starts_with(|c: char| c.is_ascii_digit())
         };
-        while !ends_side(self.peek()) {
+        self.take(&["the"]);
+        while !ends_side(self.peek()) && self.peek() != "the" {
             self.next();
         }
         let mut side = Words { rest: &start[..start.len() - self.rest.len()], ..*self };
@@ -141,18 +192,10 @@ impl Words<'_> {
         side.end().map(|()| target)
     }
 
-    fn effect(&mut self, verb: &str, replies: Option<Replies>) -> Parsed<Effect> {
-        Ok(match (verb, replies) {
-            (_, Some(replies)) => {
-                let effect = if verb == "drop" {
-                    ConnectionEffect::DropReply
-                } else {
-                    ConnectionEffect::HoldReply
-                };
-                let mut fault = ConnectionFault::new(effect, replies);
-                if self.take(&["matching"]) {
-                    fault.matching = self.quoted("request")?;
-                }
+    fn effect(&mut self, verb: &str, of_calls: Option<ConnectionFault>) -> Parsed<Effect> {
+        Ok(match (verb, of_calls) {
+            (_, Some(mut fault)) => {
+                self.call_filters(&mut fault)?;
                 Effect::Connections(fault)
             }
             ("delay", _) => {

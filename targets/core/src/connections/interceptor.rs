@@ -4,18 +4,20 @@
 //! A reply is the first data of a server after data of its caller. The kind of an exchange is the
 //! size of its request and of the request before, which TLS does not hide.
 
+use super::fingerprints::Fingerprints;
 use super::http2::RequestReader;
-use super::requests::{self, UNNAMED, contains, is_handshake, is_http2_control};
+use super::requests::{self, REQUEST_BYTES_MAX, UNNAMED, contains, is_handshake, is_http2_control};
 use super::responses::ErrorResponse;
-use super::{Call, ConnectionEffect, ConnectionFault, Hit, Hits, OBSERVER_ID, Replies};
+use super::{
+    Call, ConnectionEffect, ConnectionFault, Hit, Hits, InterceptionState, OBSERVER_ID, Replies,
+    VARIANTS_MAX,
+};
 use crate::links::Endpoint;
 use crate::seed::{Seed, Stream};
 use crate::vec_map::VecMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddrV4;
 
-/// So much of the beginning of a request is searched.
-const REQUEST_BYTES_MAX: usize = 4096;
 const CONNECTIONS_MAX: usize = 4096;
 const HITS_MAX: usize = 100;
 /// Further names of calls are counted together.
@@ -70,6 +72,8 @@ struct Connection {
     /// Of the latest call.
     name: String,
     previous_size: usize,
+    fingerprints: Fingerprints,
+    is_closed_by_caller: bool,
     decision: Decision,
 }
 
@@ -100,6 +104,8 @@ impl Connection {
         };
         if let Some(name) = names.last() {
             self.name.clone_from(name);
+            // HPACK encodes a repeated request differently from the first one.
+            self.fingerprints.begin_request(name, if self.http2.is_some() { &[] } else { payload });
         }
         names
     }
@@ -132,6 +138,10 @@ struct Exchange<'a> {
     request_lines: &'a str,
     name: &'a str,
     kind: Kind,
+    /// Of the request, or of both the request and the reply.
+    fingerprint: u64,
+    /// The part of the request that faults have been asked about already.
+    earlier_part: &'a [u8],
     is_delivered: bool,
 }
 
@@ -141,6 +151,8 @@ struct ActiveFault {
     stream: Stream,
     matches: u32,
     kinds_hit: BTreeSet<Kind>,
+    fingerprints: BTreeSet<u64>,
+    first_caller: Option<Endpoint>,
     last_hit_ns: Option<u64>,
     count: u64,
     hits: Vec<(u64, String)>,
@@ -171,6 +183,8 @@ impl CallTable {
             name: name.clone(),
             count: 0,
             hits: BTreeMap::new(),
+            requests: BTreeSet::new(),
+            replies: BTreeSet::new(),
         })
     }
 }
@@ -178,14 +192,29 @@ impl CallTable {
 impl Interceptor {
     pub fn begin(&mut self, id: u32, fault: ConnectionFault) {
         if id == OBSERVER_ID {
-            self.calls.0.values_mut().for_each(|call| call.count = 0);
+            // Until now, the only clients were Tribunal's own probes.
+            self.calls.0.retain(|(caller, ..), _| *caller != Endpoint::Clients);
+            for call in self.calls.0.values_mut() {
+                (call.count, call.requests, call.replies) = Default::default();
+            }
         }
         let seed = if let Replies::EachKind(seed) = fault.replies { seed } else { 0 };
-        let (matches, kinds_hit, last_hit_ns, count, hits) = Default::default();
+        let (matches, kinds_hit, fingerprints, first_caller, last_hit_ns, count, hits) =
+            Default::default();
         let stream = Seed(seed).stream("replies");
         self.faults.insert(
             id,
-            ActiveFault { fault, stream, matches, kinds_hit, last_hit_ns, count, hits },
+            ActiveFault {
+                fault,
+                stream,
+                matches,
+                kinds_hit,
+                fingerprints,
+                first_caller,
+                last_hit_ns,
+                count,
+                hits,
+            },
         );
     }
 
@@ -216,6 +245,14 @@ impl Interceptor {
         Hits { count: ended.count, first, calls: calls.into_values().collect() }
     }
 
+    pub fn state(&self, id: u32) -> InterceptionState {
+        let waits = |it: &Connection| it.decision == Decision::Hold(id) && !it.is_closed_by_caller;
+        InterceptionState {
+            first_caller: self.faults.get(&id).and_then(|it| it.first_caller),
+            is_holding: self.connections.values().any(waits),
+        }
+    }
+
     pub fn is_idle(&self) -> bool {
         self.faults.is_empty()
     }
@@ -237,7 +274,10 @@ impl Interceptor {
         }
         if segment.resets || segment.finishes && segment.payload.is_empty() {
             for ends in [(segment.from, segment.to), (segment.to, segment.from)] {
-                self.connections.entry(ends).and_modify(|it| it.http2 = None);
+                self.connections.entry(ends).and_modify(|it| {
+                    it.http2 = None;
+                    it.is_closed_by_caller |= ends.0 == segment.from;
+                });
             }
         }
         if segment.resets {
@@ -265,6 +305,7 @@ impl Interceptor {
         let call_link = if is_from_server { (link.1, link.0) } else { link };
         let is_observed = self.faults.contains_key(&OBSERVER_ID);
         let request = connection.request.take_if(|_| is_from_server && !is_control);
+        let earlier_bytes = connection.request.as_ref().map_or(0, Vec::len);
         if !is_from_server {
             for name in connection.add_request(segment, is_control).iter().filter(|_| is_observed) {
                 self.calls.entry(call_link, name).count +=
@@ -280,8 +321,18 @@ impl Interceptor {
             request_lines: &connection.request_lines,
             name: &connection.name,
             kind: (ends.1.port(), connection.previous_size, size_class(request.len())),
+            fingerprint: match is_from_server {
+                true => connection.fingerprints.of_reply(segment.payload),
+                false => connection.fingerprints.request,
+            },
+            earlier_part: &request[..earlier_bytes],
             is_delivered: is_from_server,
         });
+        if let Some(exchange) = exchange.filter(|it| is_observed && !is_handshake(it.request)) {
+            let call = self.calls.entry(call_link, exchange.name);
+            let seen = if is_from_server { &mut call.replies } else { &mut call.requests };
+            add_variant(seen, exchange.fingerprint);
+        }
         let hit = self
             .faults
             .iter_mut()
@@ -356,7 +407,7 @@ impl ActiveFault {
         let Exchange { request, name, is_delivered, .. } = exchange;
         let ConnectionFault { effect, replies, status, .. } = self.fault;
         let (server, caller) = if is_delivered { (from, to) } else { (to, from) };
-        let is_due = is_delivered != (effect == ConnectionEffect::RejectRequest);
+        let is_due = is_delivered != effect.hits_requests();
         (is_due && self.fault.links.contains(&(server, caller))).then_some(())?;
         let response = effect.is_error_response().then(|| ErrorResponse::to(request, status));
         let (decision, fate) = match (response, is_delivered) {
@@ -370,22 +421,45 @@ impl ActiveFault {
                 (Decision::Reset, "lost, because the call is not unencrypted HTTP".to_owned())
             }
             (Some(None), _) => return None,
-            _ if effect == ConnectionEffect::HoldReply => (Decision::Hold(id), "held".to_owned()),
+            _ if matches!(effect, ConnectionEffect::HoldReply | ConnectionEffect::KillCaller) => {
+                (Decision::Hold(id), "held".to_owned())
+            }
             _ => (Decision::Reset, "lost".to_owned()),
         };
         self.selects(exchange, now_ns).then(|| {
             // The request may be older than the first fault.
             let name = if name.is_empty() { UNNAMED } else { name };
-            (decision, format!("the reply of {server} to {name} from {caller} is {fate}"))
+            self.first_caller.get_or_insert(caller);
+            let text = match effect {
+                ConnectionEffect::DropRequest => {
+                    format!("{name} from {caller} to {server} is lost")
+                }
+                _ => format!("the reply of {server} to {name} from {caller} is {fate}"),
+            };
+            (decision, text)
         })
     }
 
     fn selects(&mut self, exchange: Exchange<'_>, now_ns: u64) -> bool {
-        let Exchange { request, request_lines, kind, .. } = exchange;
+        let Exchange { request, request_lines, kind, earlier_part, .. } = exchange;
         // After a lost handshake, the request that matters is never sent.
         let is_skipped = self.fault.matching.is_empty() && is_handshake(request);
         let texts = [request, request_lines.as_bytes()];
         if is_skipped || !texts.iter().any(|it| contains(it, &self.fault.matching)) {
+            return false;
+        }
+        let is_counted = match (&self.fault.named, self.fault.replies) {
+            (Some(name), _) if name != exchange.name => return false,
+            (Some(_), Replies::Nth(_)) => {
+                !add_variant(&mut self.fingerprints, exchange.fingerprint)
+            }
+            // A request of several segments is still one request.
+            (None, Replies::Nth(_)) => {
+                !earlier_part.is_empty() && contains(earlier_part, &self.fault.matching)
+            }
+            _ => false,
+        };
+        if is_counted {
             return false;
         }
         self.matches = self.matches.saturating_add(1);
@@ -404,6 +478,11 @@ impl ActiveFault {
             }
         }
     }
+}
+
+/// Returns whether the fingerprint is a new one.
+fn add_variant(seen: &mut BTreeSet<u64>, fingerprint: u64) -> bool {
+    seen.len() < VARIANTS_MAX && seen.insert(fingerprint)
 }
 
 /// The size of a large request says more about its values than about its kind.

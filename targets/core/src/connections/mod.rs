@@ -1,6 +1,7 @@
 //! Faults of single TCP connections. A cut link only delays a reply, because TCP sends it again;
 //! these reset its connection, or stall it while the others go on.
 
+mod fingerprints;
 mod http2;
 mod interceptor;
 mod requests;
@@ -15,11 +16,15 @@ pub use responses::ErrorResponse;
 
 use crate::links::Endpoint;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The id under which [`ConnectionEffect::Observe`] is active. No fault has it.
 #[doc(hidden)]
 pub const OBSERVER_ID: u32 = u32::MAX;
+
+/// Further variants of a call are taken for repetitions.
+#[doc(hidden)]
+pub const VARIANTS_MAX: usize = 100;
 
 /// What happens to a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,12 +40,21 @@ pub enum ConnectionEffect {
     RejectRequest,
     /// The request arrives, and its caller gets an HTTP error in place of the reply.
     ReplaceReply,
+    /// The connection is reset instead of carrying the request.
+    DropRequest,
+    /// The reply is held, so that its caller can be killed before it acts on it.
+    KillCaller,
     /// Nothing happens to it, and its calls are counted.
     #[doc(hidden)]
     Observe,
 }
 
 impl ConnectionEffect {
+    /// Whether it hits a request before its delivery, and not a reply.
+    pub fn hits_requests(self) -> bool {
+        matches!(self, Self::RejectRequest | Self::DropRequest)
+    }
+
     /// Whether the caller gets an HTTP error.
     pub fn is_error_response(self) -> bool {
         matches!(self, Self::RejectRequest | Self::ReplaceReply)
@@ -73,6 +87,8 @@ pub struct ConnectionFault {
     pub replies: Replies,
     /// Text that the request must contain, in any case.
     pub matching: String,
+    /// The name of the call in reports. With one, [`Replies::Nth`] does not count repetitions.
+    pub named: Option<String>,
     /// The status of an HTTP error.
     pub status: u16,
 }
@@ -80,7 +96,14 @@ pub struct ConnectionFault {
 impl ConnectionFault {
     /// It has no links yet.
     pub fn new(effect: ConnectionEffect, replies: Replies) -> Self {
-        Self { effect, links: Vec::new(), replies, matching: String::new(), status: 503 }
+        Self {
+            effect,
+            links: Vec::new(),
+            replies,
+            matching: String::new(),
+            named: None,
+            status: 503,
+        }
     }
 }
 
@@ -107,6 +130,16 @@ pub struct Hits {
     pub calls: Vec<Call>,
 }
 
+/// What a fault has done so far.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct InterceptionState {
+    /// The caller of the first call that it has hit.
+    pub first_caller: Option<Endpoint>,
+    /// Whether it holds a reply that its caller still waits for.
+    pub is_holding: bool,
+}
+
 /// The calls of one name from one endpoint to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(hidden)]
@@ -117,6 +150,9 @@ pub struct Call {
     /// Since the observer last began, without handshakes.
     pub count: u64,
     pub hits: BTreeMap<ConnectionEffect, u64>,
+    /// The fingerprints of its requests and of its replies, since the observer last began.
+    pub requests: BTreeSet<u64>,
+    pub replies: BTreeSet<u64>,
 }
 
 impl Hits {

@@ -2,6 +2,8 @@
 //! Pure. A fault begins in the middle of connections, so each segment is judged by itself.
 
 pub(super) const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+/// So much of the beginning of a request is searched.
+pub(super) const REQUEST_BYTES_MAX: usize = 4096;
 const REDIS_HANDSHAKE: [&str; 5] = ["AUTH", "CLIENT", "HELLO", "PING", "SELECT"];
 /// A statement may hold secrets, so only these words of it are recorded.
 const KEYWORDS: [&str; 7] = ["COMMIT", "ROLLBACK", "BEGIN", "INSERT", "UPDATE", "DELETE", "SELECT"];

@@ -88,3 +88,40 @@ fn an_observer_counts_calls_and_lets_a_fault_match_an_indexed_method() {
     let rows = Vec::from_iter(calls.iter().map(|it| (it.name.as_str(), it.count, it.hits.len())));
     assert_eq!(rows, [("POST /Ledger/Charge", 2, 1), ("POST /Ledger/List", 1, 0)]);
 }
+
+#[test]
+fn a_named_fault_counts_repetitions_once() {
+    let poll = "*2\r\n$4\r\nLPOP\r\n$4\r\njobs\r\n";
+    let exchanges = [
+        (poll, "$-1\r\n"),
+        (poll, "$-1\r\n"),
+        (poll, "$2\r\n17\r\n"),
+        ("insert into orders values (17)", "ok"),
+        ("insert into orders values (180)", "ok"),
+        ("commit", "ok"),
+        ("insert into outbox values (17)", "ok"),
+        ("commit", "ok"),
+    ];
+    let [caller, server] = [40_000, 5432].map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it));
+    for (effect, name, expected) in [
+        (ConnectionEffect::DropReply, "LPOP", Some(2)),
+        (ConnectionEffect::DropRequest, "LPOP", None),
+        (ConnectionEffect::DropRequest, "INSERT", Some(6)),
+        (ConnectionEffect::KillCaller, "COMMIT", Some(7)),
+    ] {
+        let mut fault = ConnectionFault::new(effect, Replies::Nth(2));
+        (fault.links, fault.named) = (vec![(SERVER, Endpoint::Clients)], Some(name.to_owned()));
+        let mut interceptor = Interceptor::default();
+        interceptor.begin(1, fault);
+        let mut is_hit = |link, from, to, text: &str| {
+            let ((opens, finishes, resets, sequence), payload) = (<_>::default(), text.as_bytes());
+            let segment = TcpSegment { from, to, opens, finishes, resets, sequence, payload };
+            interceptor.inspect(link, segment, 0) != Decision::Pass
+        };
+        let hit = exchanges.iter().position(|(request, reply)| {
+            is_hit((Endpoint::Clients, SERVER), caller, server, request)
+                || is_hit((SERVER, Endpoint::Clients), server, caller, reply)
+        });
+        assert_eq!(hit, expected, "{effect:?} {name}");
+    }
+}

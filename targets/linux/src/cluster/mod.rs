@@ -40,7 +40,7 @@ pub use shell::{NodeCommand, NodeShell};
 pub use spec::{ClusterError, ClusterSpec, NODES_MAX, NodeFile, NodeSpec};
 
 use crate::address_book::AddressBook;
-use crate::connections::{ConnectionFault, Hits};
+use crate::connections::{ConnectionFault, Hits, InterceptionState};
 use crate::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, MemberChange,
     NodeEvent, NodeNews, ProcessSeen,
@@ -609,6 +609,10 @@ impl Environment for RealCluster {
 
     fn end_interception(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
         Ok(self.network.switch()?.release(id)?)
+    }
+
+    fn interception_state(&self, id: u32) -> InterceptionState {
+        self.network.switch().ok().and_then(|it| it.interception_state(id)).unwrap_or_default()
     }
 
     fn set_clock(&mut self, node: NodeId, clock: &Clock) -> Result<(), EnvironmentError> {

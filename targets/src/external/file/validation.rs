@@ -94,7 +94,10 @@ impl<'a> Validation<'a> {
             None if has_request => "[client.submit] needs [effects], which lists what took effect",
             None => return Ok(()),
             Some(_) if workload.is_some() => "[effects] cannot be combined with [workload]",
-            Some(_) if !has_request && !client.has("program") => {
+            // Without any client, the file is for a test command.
+            Some(_)
+                if !has_request && !client.has("program") && self.file.require_client().is_ok() =>
+            {
                 "[effects] needs [client.submit], or a client program"
             }
             Some(effects) => {

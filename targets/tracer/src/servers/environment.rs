@@ -3,7 +3,7 @@
 use super::ServerWorld;
 use super::host::Host;
 use super::messages::Order;
-use crate::connections::{ConnectionFault, Hits};
+use crate::connections::{ConnectionFault, Hits, InterceptionState};
 use crate::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, NodeNews,
     ProcessSeen,
@@ -217,6 +217,10 @@ impl Environment for ServerWorld {
 
     fn end_interception(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
         Ok(self.end_stalls(id).unwrap_or_else(|| self.release_connections(id)))
+    }
+
+    fn interception_state(&self, id: u32) -> InterceptionState {
+        self.connections.interceptor.state(id)
     }
 
     fn stall_threads(

@@ -2,31 +2,34 @@
 
 use super::recorder::Recorder;
 use crate::case::TestCase;
-use checkers::service::calls::{Call, Calls};
-use std::collections::BTreeMap;
+use checkers::service::calls::{CLIENTS, Call, Calls};
+use std::collections::{BTreeMap, BTreeSet};
 use targets::links::Endpoint;
 use targets::secrets::mask;
 
 pub(super) fn record(
     case: &TestCase,
-    seen: &[targets::connections::Call],
+    seen: Option<Vec<targets::connections::Call>>,
     now_ns: u64,
     recorder: &mut Recorder,
 ) {
-    if seen.is_empty() {
-        return;
-    }
+    let Some(seen) = seen.filter(|it| case.is_exec() || !it.is_empty()) else { return };
     let labels = case.roster().labels;
     let role = |endpoint| match endpoint {
         Endpoint::Node(node) => labels[usize::from(node.0)].role.clone(),
-        Endpoint::Clients => "clients".to_owned(),
+        Endpoint::Clients => CLIENTS.to_owned(),
     };
     let mut kinds = BTreeMap::new();
+    let mut fingerprints = BTreeMap::<_, [BTreeSet<u64>; 2]>::new();
     for call in seen {
         let key = (role(call.caller), role(call.server), mask(&call.name).into_owned());
         let (caller, server, name) = key.clone();
+        let [requests, replies] = fingerprints.entry(key.clone()).or_default();
+        requests.extend(call.requests);
+        replies.extend(call.replies);
         let kind = kinds.entry(key).or_insert(Call { caller, server, name, ..Call::default() });
         kind.count += call.count;
+        (kind.distinct_requests, kind.distinct_replies) = (requests.len(), replies.len());
         for (effect, hits) in &call.hits {
             let fault = nemesis::registry::name_of_connection_fault(*effect);
             *kind.faults.entry(fault.to_owned()).or_default() += hits;

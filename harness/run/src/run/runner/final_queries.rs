@@ -13,7 +13,7 @@ use targets::external::Effects;
 use targets::inspection::{CommandResult, Evaluation, Query};
 use targets::secrets::mask;
 
-const PAUSE: Duration = Duration::from_millis(500);
+pub(super) const PAUSE: Duration = Duration::from_millis(500);
 /// A shrinking backlog, or values that working workers have passed over, are awaited for so many
 /// times `converge-within`.
 const BACKLOG_FACTOR: u32 = 60;
@@ -63,7 +63,7 @@ impl FinalQueries {
             return Self::default();
         };
         let checks = case.checks();
-        let effects = file.effects.as_ref().filter(|_| !case.is_exec());
+        let effects = case.checked_effects();
         let load = RedeliveryTrigger::Load(checks.converge_within.min(case.spec.time));
         let restart = case.has_replaceable_workers().then_some(RedeliveryTrigger::RestartWorkers);
         let may_trigger = first.is_fresh_cluster && history.symbols.get("fault").is_some();
@@ -104,10 +104,7 @@ impl FinalQueries {
         }
         let waited = Duration::from_nanos(now_ns - *self.first_ns.get_or_insert(now_ns));
         let Some((submissions, effects)) = &self.effects else {
-            let mut evaluation = Evaluation::new(None, now_ns, results);
-            if self.first.explains(results) {
-                evaluation.blame_command();
-            }
+            let evaluation = self.first.evaluate(results, now_ns);
             if evaluation.failure.is_none() || waited >= self.patience {
                 recorder.record(now_ns, &evaluation);
                 self.has_verify = false;

@@ -5,7 +5,7 @@ use crate::case::TestCase;
 use checkers::service::listing::parse_line;
 use std::collections::BTreeSet;
 use targets::external::{PARTIAL_LISTING, is_operational_error, names_failed_assertion};
-use targets::inspection::{CommandResult, Query};
+use targets::inspection::{CommandResult, Evaluation, Query};
 
 pub(super) const VERIFY: Query = Query::Invariant { name: None, nodes: None };
 
@@ -17,6 +17,7 @@ pub(super) struct FirstQueries {
     pub(super) is_exclusive: bool,
     /// Nothing if the listing has failed.
     pub(super) values: Option<BTreeSet<i64>>,
+    pub(super) listing: Vec<CommandResult>,
     /// The headers and warnings of the listing.
     usual_lines: BTreeSet<String>,
     /// The commands of `verify` that have failed, each with its output.
@@ -29,7 +30,7 @@ impl FirstQueries {
         let Some(file) = file.filter(|_| case.checks().enforces(checkers::audit::CHECKER)) else {
             return Self::default();
         };
-        let effects = file.effects.as_ref().filter(|_| !case.is_exec());
+        let effects = case.checked_effects();
         let verify = (!file.cluster.verify.is_empty()).then_some(VERIFY);
         Self {
             due: verify.into_iter().chain(effects.map(|_| Query::Effects)).collect(),
@@ -48,6 +49,7 @@ impl FirstQueries {
         if self.due.pop() == Some(VERIFY) {
             self.failures = results.iter().filter_map(script_failure).collect();
         } else if !results.is_empty() && results.iter().all(|it| it.error.is_none()) {
+            self.listing = results.to_vec();
             let values = self.values.insert(BTreeSet::new());
             for line in results.iter().flat_map(|it| it.output.lines()).map(str::trim) {
                 match parse_line(line) {
@@ -63,8 +65,17 @@ impl FirstQueries {
         self.usual_lines.contains(&without_digits(line))
     }
 
+    /// Summarizes a later run of `verify`.
+    pub(super) fn evaluate(&self, results: &[CommandResult], now_ns: u64) -> Evaluation {
+        let mut evaluation = Evaluation::new(None, now_ns, results);
+        if self.explains(results) {
+            evaluation.blame_command();
+        }
+        evaluation
+    }
+
     /// Whether every violation among these results is a command that fails as it did at first.
-    pub(super) fn explains(&self, results: &[CommandResult]) -> bool {
+    fn explains(&self, results: &[CommandResult]) -> bool {
         let mut violations = results.iter().filter(|it| it.is_violation).peekable();
         violations.peek().is_some()
             && violations.all(|it| script_failure(it).is_some_and(|it| self.failures.contains(&it)))

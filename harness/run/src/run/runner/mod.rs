@@ -16,6 +16,7 @@
 //! user ends a run early, or a violation does (`--stop-on violation`), the main phase ends, the
 //! faults are undone, and there are no final reads.
 
+mod attempt;
 mod branches;
 mod calls;
 pub(crate) mod crash_states;
@@ -38,10 +39,12 @@ mod servers;
 mod service_watch;
 pub(crate) mod session;
 pub mod simulated;
+mod test_turns;
 
 use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::terminal::progress::Progress;
+use attempt::{Attempt, AttemptRecords};
 use checkers::crashes::Supervised;
 use checkers::history::History;
 use checkers::history::notes::{Note, Phase};
@@ -144,8 +147,20 @@ impl<C: Client> RealRun<'_, C> {
         nemesis.start();
         let main_ns = clock.now_ns();
         if let Some(session) = self.session {
-            let result = driver.wait_for(session.serve(nemesis, clock, interrupts)).await;
+            let (queries, mut records) = (self.queries.as_ref(), None::<AttemptRecords>);
+            let attempt = Attempt { case, nemesis, queries, first: &first_queries, clock };
+            let served =
+                session.serve(nemesis, clock, interrupts, async |command| match args.attempt {
+                    Some(_) => attempt.run(command, records.get_or_insert_default()).await,
+                    None => command.run(Duration::MAX).await,
+                });
+            let result = driver.wait_for(served).await;
             driver.recorder.record(clock.now_ns(), &result);
+            if let Some(AttemptRecords { result, evaluation, calls }) = records {
+                calls::record(case, calls, clock.now_ns(), &mut driver.recorder);
+                evaluation.iter().for_each(|it| driver.recorder.record(clock.now_ns(), it));
+                driver.recorder.record(clock.now_ns(), &result);
+            }
         }
 
         let (mut outages, mut service) = (OutageWatch::default(), ServiceWatch::new(case));
@@ -192,7 +207,7 @@ impl<C: Client> RealRun<'_, C> {
         }
         let healed = driver.wait_for(nemesis.heal()).await;
         let (evaluations, audits, calls) = driver.wait_for(nemesis.take_evaluations()).await;
-        calls::record(case, &calls, clock.now_ns(), &mut driver.recorder);
+        calls::record(case, calls, clock.now_ns(), &mut driver.recorder);
         audits.iter().for_each(|audit| driver.recorder.record(clock.now_ns(), audit));
         for mut evaluation in evaluations {
             evaluation.time_ns += main_ns;
@@ -216,7 +231,10 @@ impl<C: Client> RealRun<'_, C> {
         if !interrupts.interrupted() && !over {
             driver.note(&Note::Phase(Phase::Settle));
             progress.phase("settle", clock.now_ns());
-            driver.wait_for(rest(args.settle, interrupts)).await;
+            // An attempt has settled and run its queries already.
+            if args.attempt.is_none() {
+                driver.wait_for(rest(args.settle, interrupts)).await;
+            }
             while let Some(ns) =
                 Supervised::watched_until_ns(driver.history()).checked_sub(clock.now_ns())
                 && !interrupts.interrupted()
@@ -239,7 +257,7 @@ impl<C: Client> RealRun<'_, C> {
             driver.read_every_node(&mut rounds, &mut scheduler, true, &mut observe).await;
             let wait = RecoveryWait::after_final_reads(case, driver.history());
             driver.await_recovery(wait, &mut scheduler, observe).await;
-            if let Some(start) = &self.queries {
+            if let (Some(start), None) = (&self.queries, args.attempt) {
                 let queries = FinalQueries::new(case, driver.history(), first_queries);
                 let (cluster, clients) = ((start, nemesis), (&mut driver, &mut scheduler));
                 run_final_queries(queries, cluster, clients, (clock, interrupts), &mut progress)

@@ -49,10 +49,11 @@ enum Order {
     Steps(Scenario, oneshot::Sender<(Result<(), String>, ClusterStatus)>),
     Evaluations(oneshot::Sender<Records>),
     ReplaceWorkers,
+    Calls(oneshot::Sender<Option<Vec<Call>>>),
 }
 
 /// What the engine has gathered for the history, beside its notes.
-type Records = (Vec<Evaluation>, Vec<AuditStep>, Vec<Call>);
+type Records = (Vec<Evaluation>, Vec<AuditStep>, Option<Vec<Call>>);
 
 /// What the driver and the nemesis tell each other all the time.
 #[derive(Debug, Default)]
@@ -176,6 +177,11 @@ impl NemesisThread {
         self.ask(Order::Evaluations).await.unwrap_or_default()
     }
 
+    /// Ends the count of calls before the main phase ends, and returns them.
+    pub(super) async fn take_calls(&self) -> Option<Vec<Call>> {
+        self.ask(Order::Calls).await.flatten()
+    }
+
     async fn ask<T>(&self, order: impl FnOnce(oneshot::Sender<T>) -> Order) -> Option<T> {
         let (sender, answer) = oneshot::channel();
         let _ = self.orders.send(order(sender));
@@ -237,6 +243,10 @@ fn follow<E: Environment>(
                     engine.take_audits(),
                     engine.take_calls(),
                 )));
+            }
+            Ok(Order::Calls(answer)) => {
+                engine.end_counting_calls();
+                let _ = answer.send(engine.take_calls());
             }
             Ok(Order::ReplaceWorkers) => engine.replace_workers(),
             Err(mpsc::TryRecvError::Empty) => {}

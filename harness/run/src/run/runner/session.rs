@@ -4,10 +4,11 @@
 use super::driver::RunClock;
 use super::interrupt::Interrupts;
 use super::nemesis_thread::NemesisThread;
+use super::test_turns::TestTurns;
 use crate::backends::Site;
 use crate::case::TestCase;
 use crate::control::supervisor::Supervisor;
-use crate::control::{Connection, Node, Reply, Request, Socket, StepError};
+use crate::control::{CommandOrder, Connection, Node, Reply, Request, Socket, StepError};
 use crate::store::RunDir;
 use crate::terminal::screen::harmless_sentence;
 use checkers::service::test_command::{CommandEnd, NamedTest, TestRun};
@@ -21,14 +22,16 @@ use std::time::Duration;
 use targets::address_book::AddressBook;
 use targets::environments::cluster::{ClientsNetwork, stamped_log};
 use targets::secrets::mask;
-use tokio::io::{AsyncReadExt, BufReader};
-use tokio::time::sleep;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
 
 /// Of further tests, only the failures are recorded, up to twice this number.
 const TESTS_MAX: usize = 10_000;
 const SUPERVISOR_WITHIN: Duration = Duration::from_secs(60);
 /// Ctrl-C reaches the command and the controller at about the same time.
 const SIGNAL_DELAY: Duration = Duration::from_millis(200);
+const TURN_POLL: Duration = Duration::from_millis(10);
 
 #[doc(hidden)]
 pub struct Session<'a> {
@@ -49,24 +52,61 @@ struct Server<'a> {
     result: RefCell<TestRun>,
     /// The requests of `tribunal do` that have no reply yet.
     unfinished: Cell<usize>,
+    turns: RefCell<TestTurns>,
+    /// Takes the supervisor's connection.
+    connected: Cell<Option<oneshot::Sender<Connection>>>,
+}
+
+/// The user's command, behind the connection to its supervisor.
+pub(super) struct TestCommand<'a> {
+    supervisor: Connection,
+    turns: &'a RefCell<TestTurns>,
+}
+
+impl TestCommand<'_> {
+    /// Runs it once. It ends as `Interrupted` if it exceeds the limit.
+    pub(super) async fn run(&mut self, limit: Duration) -> io::Result<CommandEnd> {
+        // Its previous run may have ended in the middle of a test.
+        self.turns.take();
+        self.supervisor.send(&CommandOrder::Start).await?;
+        if timeout(limit, self.supervisor.0.fill_buf()).await.is_err() {
+            self.supervisor.send(&CommandOrder::Stop).await?;
+        }
+        self.supervisor.receive().await
+    }
 }
 
 impl Session<'_> {
+    /// Serves the socket while `drive` runs the command.
     pub(super) async fn serve(
         self,
         nemesis: &NemesisThread,
         clock: RunClock,
         interrupts: &Interrupts,
+        drive: impl AsyncFnOnce(&mut TestCommand<'_>) -> io::Result<CommandEnd>,
     ) -> TestRun {
-        let (roster, (nodes, result, unfinished)) = (self.case.roster(), Default::default());
-        let server = Server { session: &self, nemesis, clock, roster, nodes, result, unfinished };
+        let (roster, (nodes, result, unfinished, turns)) = (self.case.roster(), Default::default());
+        let (sender, connection) = oneshot::channel();
+        let connected = Cell::new(Some(sender));
+        let server = Server {
+            session: &self,
+            nemesis,
+            clock,
+            roster,
+            nodes,
+            result,
+            unfinished,
+            turns,
+            connected,
+        };
         let (time, mut stop, mut supervisor) = (self.case.spec.time, interrupts.stop(), None);
         let not_run = |error| CommandEnd::NotRun(format!("lost control of the command: {error}"));
         let timed_out = format!("did not end within the --time of {time:?}");
         let end = tokio::select! {
             biased;
             _ = stop.wait_for(|stop| *stop) => CommandEnd::Interrupted,
-            end = server.run(&mut supervisor) => end.unwrap_or_else(not_run),
+            Err(error) = server.run(&mut supervisor) => not_run(error),
+            end = server.follow_supervisor(connection, drive) => end.unwrap_or_else(not_run),
             () = sleep(time) => CommandEnd::Failed(timed_out),
         };
         // Healing need not wait for a command that takes its time to end.
@@ -91,7 +131,10 @@ impl Session<'_> {
 }
 
 impl Server<'_> {
-    async fn run(&self, supervisor: &mut Option<Supervisor>) -> io::Result<CommandEnd> {
+    async fn run(
+        &self,
+        supervisor: &mut Option<Supervisor>,
+    ) -> io::Result<std::convert::Infallible> {
         let listener = Socket::in_run(self.session.run.path())?.listen()?;
         *supervisor = self.session.start_supervisor()?;
         let mut connections = FuturesUnordered::new();
@@ -100,24 +143,14 @@ impl Server<'_> {
                 accepted = listener.accept() => {
                     connections.push(self.handle(Connection(BufReader::new(accepted?.0))));
                 }
-                Some(handled) = connections.next() => {
-                    if let Some(end) = handled {
-                        return end;
-                    }
-                }
-                () = sleep(SUPERVISOR_WITHIN) => {
-                    if self.nodes.borrow().is_empty() {
-                        return Err(io::Error::other("nothing connected to the control socket"));
-                    }
-                }
+                Some(_) = connections.next() => {}
             }
         }
     }
 
-    /// Only the supervisor's connection has a result.
-    async fn handle(&self, mut connection: Connection) -> Option<io::Result<CommandEnd>> {
+    async fn handle(&self, mut connection: Connection) -> Option<()> {
         match connection.receive().await.ok()? {
-            Request::Supervise => return Some(self.follow_supervisor(connection).await),
+            Request::Supervise => self.connected.take()?.send(connection).ok()?,
             Request::Output => {
                 let (mut log, mut buffer) =
                     (stamped_log(&self.session.run.file("exec.log")), vec![0; 8192]);
@@ -135,20 +168,43 @@ impl Server<'_> {
                 stream.set_nodelay(true).ok()?;
                 tokio::io::copy_bidirectional(&mut connection.0, &mut stream).await.ok()?;
             }
-            Request::Do { steps, test, result } => {
+            Request::Do { steps, test, result, sequential_caller } => {
+                let begin = |name| {
+                    self.turns.borrow_mut().begin(name, sequential_caller, self.clock.now_ns())
+                };
+                while result.is_none() && test.as_deref().is_some_and(|name| !begin(name)) {
+                    sleep(TURN_POLL).await;
+                }
                 test.iter().for_each(|name| self.note_test(name, result.clone()));
-                connection.send(&self.take_steps(&steps).await).await.ok()?;
+                let reply = self.take_steps(&steps).await;
+                result.and(test).iter().for_each(|name| self.end_turn(name));
+                connection.send(&reply).await.ok()?;
             }
         }
-        None
+        Some(())
     }
 
-    async fn follow_supervisor(&self, mut connection: Connection) -> io::Result<CommandEnd> {
+    fn end_turn(&self, name: &str) {
+        let mut result = self.result.borrow_mut();
+        if !self.turns.borrow_mut().end(name) && result.has_fault_steps {
+            let why = format!("another test began during {name}; run long tests one at a time");
+            result.failed_step.get_or_insert(harmless_sentence(&mask(&why)));
+        }
+    }
+
+    async fn follow_supervisor(
+        &self,
+        connection: oneshot::Receiver<Connection>,
+        drive: impl AsyncFnOnce(&mut TestCommand<'_>) -> io::Result<CommandEnd>,
+    ) -> io::Result<CommandEnd> {
+        let Ok(Ok(mut connection)) = timeout(SUPERVISOR_WITHIN, connection).await else {
+            return Err(io::Error::other("nothing connected to the control socket"));
+        };
         connection
             .send(&Vec::from_iter((0..self.roster.labels.len()).filter_map(|it| self.locate(it))))
             .await?;
         self.nodes.replace(connection.receive().await?);
-        let end = connection.receive().await?;
+        let end = drive(&mut TestCommand { supervisor: connection, turns: &self.turns }).await?;
         if end != CommandEnd::Succeeded {
             sleep(SIGNAL_DELAY).await;
         }

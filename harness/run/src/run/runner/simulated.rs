@@ -377,7 +377,7 @@ impl Stage<'_> {
         }
         self.phase(Phase::Heal, "heal");
         self.heal();
-        super::calls::record(case, &self.engine.take_calls(), self.now_ns(), &mut self.recorder);
+        super::calls::record(case, self.engine.take_calls(), self.now_ns(), &mut self.recorder);
         if case.audits_after_violation() {
             self.recorder.stop_only_at_crash();
             self.scheduler.set_stopped(self.recorder.is_over());

@@ -324,7 +324,7 @@ pub fn read(run: &RunDir) -> Warnings {
 
 /// Adds the settings that were accepted, and cannot take effect in this run.
 pub fn add_ignored_settings(warnings: &mut Warnings, case: &TestCase) {
-    let (spec, is_calm) = (&case.spec, case.spec.faults == ["none"]);
+    let (spec, is_calm) = (&case.spec, case.spec.faults == ["none"] && case.spec.attempt.is_none());
     let is_watched = !case.runs_in_memory() || Watch::for_case(case).is_some();
     let in_file =
         |key| case.system.configuration.is_some_and(|it| it.description.test.contains_key(key));
@@ -338,6 +338,10 @@ pub fn add_ignored_settings(warnings: &mut Warnings, case: &TestCase) {
     warnings.warn(Reason::SettingIgnored, ignored.into_iter().filter(|it| it.1).map(text));
     let text = |f| format!("`{f}` is not retried, because no header gives it an idempotency key");
     warnings.note(Reason::SettingIgnored, case.unsafe_retry().map(text));
+    let has_effects = case.system.configuration.is_some_and(|it| it.description.effects.is_some());
+    let is_unchecked = has_effects && case.is_exec() && spec.attempt.is_none();
+    let text = "[effects] is checked only by `run`, `hunt` and `exec --explore`";
+    warnings.note(Reason::SettingIgnored, is_unchecked.then(|| text.to_owned()));
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ mod wire;
 pub use wire::Directory;
 pub(crate) use wire::{Cables, Wire};
 
-use crate::connections::{ConnectionFault, Decision, Hits, Interceptor};
+use crate::connections::{ConnectionFault, Decision, Hits, InterceptionState, Interceptor};
 use crate::environment::{EnvironmentError, LinkCounters};
 use crate::environments::linux::sys::{self, BURST_MAX, Burst};
 use crate::events::EventHub;
@@ -74,6 +74,7 @@ impl From<SwitchError> for EnvironmentError {
 enum Order {
     Intercept(u32, ConnectionFault),
     Release(u32, Sender<Hits>),
+    Inspect(u32, Sender<InterceptionState>),
     Set(LinkMatrix),
     Learn(Directory),
     Watch(Arc<EventHub>),
@@ -145,6 +146,12 @@ impl Switch {
         let (sender, hits) = channel();
         self.order(Order::Release(id, sender))?;
         hits.recv().map_err(|_| SwitchError::Died)
+    }
+
+    pub(crate) fn interception_state(&self, id: u32) -> Option<InterceptionState> {
+        let (sender, state) = channel();
+        self.order(Order::Inspect(id, sender)).ok()?;
+        state.recv().ok()
     }
 
     /// Tells it who has which address now. Returns when it is done.
@@ -275,6 +282,10 @@ impl Rim {
                         self.inject(link, &packet);
                     }
                     self.set(&self.matrix.clone(), burst)
+                }
+                Order::Inspect(id, state) => {
+                    let _ = state.send(self.interceptor.state(id));
+                    Ok(())
                 }
                 Order::Learn(directory) => self.wire.learn(directory),
                 Order::Watch(hub) => {

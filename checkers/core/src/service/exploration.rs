@@ -1,0 +1,153 @@
+//! The verdict of one attempt of `tribunal exec --explore`. Its command may fail under the fault,
+//! but no effect may be duplicated, and the command has to pass again after healing.
+
+use super::listing::parse_line;
+use super::{Record, effects, record_evidence, violation};
+use crate::history::History;
+use crate::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+use crate::words::quoted;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+const VALUE_CHARS_MAX: usize = 120;
+
+/// How the command did when it was run again after healing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum Recovery {
+    Passed,
+    /// It hung, or passed only once the processes of the service had been restarted.
+    Stuck,
+    /// Stored data may be the cause, which either the test or the service has left behind.
+    KeptFailing,
+}
+
+/// What a listing has gained since the cluster started.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct NewEffects {
+    pub count: usize,
+    /// The first value that occurs more than once, and how often.
+    pub duplicate: Option<(String, usize)>,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("expected only values, but got JSON objects; set `pointer` in [effects]")]
+#[doc(hidden)]
+pub struct NestedListing;
+
+impl NewEffects {
+    /// Compares the outputs of some nodes. A test chooses its own values, so they may be any text.
+    pub fn between(before: &[&str], after: &[&str]) -> Result<Self, NestedListing> {
+        let (before, mut new) = (count_values(before)?, Self::default());
+        for (value, count) in count_values(after)? {
+            let gained = count.saturating_sub(before.get(&value).copied().unwrap_or(0));
+            new.count += gained;
+            if gained > 0 && count > 1 {
+                new.duplicate.get_or_insert((value, count));
+            }
+        }
+        Ok(new)
+    }
+}
+
+fn count_values(outputs: &[&str]) -> Result<BTreeMap<String, usize>, NestedListing> {
+    let mut counts = BTreeMap::new();
+    for line in outputs.iter().flat_map(|it| it.trim_start_matches('\u{feff}').lines()) {
+        let line = line.trim().trim_end_matches(',');
+        let values = match (parse_line(line), serde_json::from_str::<Vec<Value>>(line)) {
+            (Some(numbers), _) => numbers.iter().map(i64::to_string).collect(),
+            (_, Ok(elements)) => elements.iter().map(Value::to_string).collect(),
+            _ => vec![line.to_owned()],
+        };
+        for value in values {
+            // The id or the time in an object would hide a duplicate.
+            if value.trim_start_matches('[').starts_with('{') {
+                return Err(NestedListing);
+            }
+            *counts.entry(value.trim_matches('"').to_owned()).or_default() += 1;
+        }
+    }
+    Ok(counts)
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct AttemptResult {
+    /// Whether the fault met its call; nothing for the baseline, which has no fault.
+    pub was_hit: Option<bool>,
+    /// How long the command took the first time.
+    pub command_ms: u64,
+    /// Nothing if duplicates are allowed or not listed. The error is that of the listing.
+    pub effects: Option<Result<NewEffects, String>>,
+    /// Nothing if the command was not run again.
+    pub recovery: Option<Recovery>,
+    /// With a deadline, a failure to recover is a violation, and not only a suspicion.
+    pub recover_within_ms: Option<u64>,
+    /// Whether the invariants held after both runs of the baseline.
+    pub is_repeatable: bool,
+}
+
+impl Record for AttemptResult {
+    const NAME: &str = "exploration";
+}
+
+/// No judgement unless the run is such an attempt.
+pub fn check(target: &str, history: &History) -> Vec<Judgement> {
+    let Some((index, result)) = AttemptResult::all_in(history).last() else { return Vec::new() };
+    let invalid = |sentence: String| {
+        let time_ns = history.events()[index].time_ns;
+        let op = record_evidence::<AttemptResult>(index, (time_ns, time_ns), sentence.clone());
+        violation(vec![op], sentence)
+    };
+    let judgement = |checker: &str, claim: &str, verdict| {
+        let (checker, claim) = (checker.to_owned(), format!("{target} {claim}"));
+        Judgement { checker, claim, verdict, figures: Vec::new() }
+    };
+    let of_effects = result.effects.map(|effects| {
+        let verdict = match effects.map(|it| it.duplicate) {
+            Ok(None) => Verdict::Valid,
+            Ok(Some((value, count))) => {
+                invalid(format!("{} took effect {count} times", quoted(&value, VALUE_CHARS_MAX)))
+            }
+            Err(why) => Verdict::Unknown { why: format!("the effects could not be listed: {why}") },
+        };
+        judgement(effects::CHECKER, "duplicates no effect", verdict)
+            .with_reason(Reason::CommandFailed)
+    });
+    let of_recovery = result.recovery.filter(|_| result.was_hit.is_some()).map(|recovery| {
+        let text = "the command did not pass again after the fault was healed";
+        let verdict = match (recovery, result.recover_within_ms) {
+            (Recovery::Passed, _) => Verdict::Valid,
+            (_, Some(ms)) => {
+                invalid(format!("{text}, although it was repeated for {} s", ms / 1000))
+            }
+            (_, None) => Verdict::Unknown { why: text.to_owned() },
+        };
+        judgement("recovery", "recovers after a fault", verdict).with_reason(Reason::NotRecovered)
+    });
+    of_effects.into_iter().chain(of_recovery).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::NewEffects;
+
+    #[test]
+    fn a_duplicate_is_a_value_that_has_gained_a_repetition() {
+        for (before, after, expected) in [
+            ("", "a-1\nb-2\n\n\n", None),
+            ("warning\nwarning\n", "warning\nwarning\n7\n", None),
+            ("7", "[7, 8, 7]", Some("7")),
+            ("[]", "\u{feff}[\r\n \"a\",\r\n \"a\"\r\n]", Some("a")),
+            ("", r#"["a,b", "c", "a,b"]"#, Some("a,b")),
+        ] {
+            let duplicate = NewEffects::between(&[before], &[after]).unwrap().duplicate;
+            assert_eq!(duplicate.map(|it| it.0).as_deref(), expected, "{after}");
+        }
+        assert!(NewEffects::between(&[], &[r#"[{"id": 1, "order": 7}]"#]).is_err());
+    }
+}

@@ -1,0 +1,89 @@
+//! What an exploration has tried, what it has left untried, and whether it can pass. Pure.
+
+use super::{Exploration, State};
+use crate::search::reported::count;
+
+pub(super) const NO_INVARIANT: &str = "there was no invariant to check, so lost and duplicated \
+    effects cannot be found; add [effects], or `verify` in [cluster]";
+pub(super) const NO_EFFECT: &str = "[effects] lists nothing new after the test, so a duplicate may \
+    go unnoticed; a test should delete data when it begins, not when it ends";
+pub(super) const NOT_REPEATABLE: &str = "recovery was not checked, because the test cannot pass \
+    twice on one cluster; let it use new ids, or delete old data when it begins";
+pub(super) const NOT_IDEMPOTENT: &str = "without any fault, a second run of the test duplicates an \
+    effect or breaks an invariant, so these were checked only after its first run";
+
+/// The JSON document has all of them.
+const LINES_MAX: usize = 20;
+
+impl Exploration {
+    fn unfinished(&self) -> Vec<&str> {
+        self.steps_in(|it| matches!(it, State::Waiting | State::Running | State::Suspected(_)))
+    }
+
+    pub(crate) fn is_refused(&self) -> bool {
+        self.refusal.is_some()
+    }
+
+    /// Why it does not pass even without a finding.
+    pub(crate) fn why_unknown(&self) -> Option<String> {
+        let (unfinished, all) = (self.unfinished().len(), self.attempts.len());
+        if let Some(why) = &self.refusal {
+            return Some(format!("nothing was explored: {why}"));
+        } else if all == 0 {
+            return Some("it was stopped before the command had run without faults".to_owned());
+        } else if unfinished > 0 {
+            let advice = "increase --time, or explore fewer tests at once";
+            return Some(format!("it was stopped with {unfinished} of {all} steps left; {advice}"));
+        } else if 2 * self.steps_in(|it| *it == State::Missed).len() > all {
+            return Some(
+                "most calls did not occur again; a cache may have skipped the test".to_owned(),
+            );
+        }
+        self.attempts.iter().find_map(|it| match &it.state {
+            State::Inconclusive(why) => Some(format!("`{}` had no result: {why}", it.step)),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let about = |state: State, text: &str| {
+            let steps = self.steps_in(|it| *it == state).len() as u64;
+            (steps > 0).then(|| format!("for {}, {text}", count(steps, "step")))
+        };
+        let leftover = "recovery was not checked, because the test also keeps failing after one of \
+            its own calls has failed; let it use new ids, or delete old data when it begins";
+        let missed = about(State::Missed, "the call did not occur again, so no fault was injected");
+        about(State::LeftoverData, leftover)
+            .into_iter()
+            .chain(missed)
+            .chain(self.limits.clone())
+            .collect()
+    }
+
+    /// `12 of 30 steps`.
+    pub(crate) fn progress(&self) -> String {
+        let all = self.attempts.len();
+        format!("{} of {}", all - self.unfinished().len(), count(all as u64, "step"))
+    }
+
+    /// Headings, each with at least one line.
+    pub(crate) fn sections(&self) -> Vec<(String, Vec<String>)> {
+        let sections = [
+            ("Calls", self.calls.iter().map(String::as_str).collect()),
+            ("Steps that failed", self.steps_in(|it| *it == State::Failed)),
+            ("Steps without a result", self.steps_in(|it| matches!(it, State::Inconclusive(_)))),
+            ("Steps whose call did not occur again", self.steps_in(|it| *it == State::Missed)),
+            ("Steps without a check of recovery", self.steps_in(|it| *it == State::LeftoverData)),
+            ("Steps left untried or unconfirmed", self.unfinished()),
+        ];
+        let shorten = |(heading, lines): (&str, Vec<&str>)| {
+            let more =
+                (lines.len() > LINES_MAX).then(|| format!("and {} more", lines.len() - LINES_MAX));
+            (
+                heading.to_owned(),
+                lines.into_iter().take(LINES_MAX).map(String::from).chain(more).collect(),
+            )
+        };
+        sections.into_iter().filter(|(_, lines)| !lines.is_empty()).map(shorten).collect()
+    }
+}

@@ -1,0 +1,143 @@
+//! `tribunal exec --explore`, on the service of `examples/checkout`.
+
+#![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
+
+use super::exec::{processes_in, wait_until};
+use crate::prerequisite::{Prerequisite, require_command};
+use crate::real_servers::{Descriptions, require_redis};
+use crate::support::machine::require_python;
+use crate::support::{tribunal, words};
+use crate::your_system::said;
+use std::process::{Command, Stdio};
+
+const QUICKLY: &str = "--threads 2 --check converge-within=1s --check recover-within=2s";
+const ORDER: &str = r#"exec 3<>/dev/tcp/api/8080
+    cat >&3 <<<"POST /orders/$(date +%s%N) HTTP/1.0"$'\n'
+    grep -q ' 201 ' <&3"#;
+
+fn checkout() -> Option<Descriptions> {
+    (require_python() && require_redis()).then(|| Descriptions::of("../examples/checkout"))
+}
+
+/// Explores a shell script, asserts the exit code and parts of the output, and returns the output.
+fn explore(
+    system: &Descriptions,
+    flags: &str,
+    script: &str,
+    (code, parts): (i32, &[&str]),
+) -> String {
+    system.write("test.sh", script);
+    let line = format!("exec --explore {QUICKLY} {flags} -- bash -e test.sh");
+    let (actual, text) = tribunal(system.0.path(), &words(&line));
+    assert!(
+        actual == code && parts.iter().all(|it| text.contains(it)),
+        "{flags}: {actual}\n{text}"
+    );
+    text
+}
+
+#[test]
+fn a_correct_service_passes_every_fault_of_every_call() {
+    let Some(system) = checkout() else { return };
+    let text = explore(&system, "--fault-length 1s", ORDER, (0, &["15 of 15 steps"]));
+    assert!(!text.contains("WARNING"), "{text}");
+}
+
+#[test]
+fn a_double_charge_is_found_accepted_for_its_steps_only_and_verified() {
+    let Some(system) = checkout() else { return };
+    let flags = "--set vary.bug=new-key --faults lost-replies";
+    let step = r#"drop the 1st reply from provider to api named "POST /charges""#;
+    let text = explore(&system, flags, ORDER, (1, &["took effect 2 times", step]));
+    let file = text.split_once("tribunal verify ").unwrap().1.lines().next().unwrap();
+    explore(&system, &format!("--known {file} {flags}"), ORDER, (0, &["still occurs"]));
+    let more = format!("--known {file} --fault-length 5s {flags},late-replies,error-responses");
+    explore(&system, &more, ORDER, (1, &["hold the 1st reply", "after delivery the 1st time"]));
+    for (bug, expected) in [("new-key", 1), ("none", 0)] {
+        let line = format!("verify {file} --threads 2 -- --set vary.bug={bug}");
+        let (code, text) = tribunal(system.0.path(), &words(&line));
+        assert_eq!(code, expected, "{text}");
+    }
+}
+
+#[test]
+fn a_lost_request_and_a_killed_caller_each_find_a_dual_write() {
+    let Some(system) = checkout() else { return };
+    let steps = [
+        r#"drop the 1st request from api to db named "RPUSH""#,
+        r#"kill the caller after the 1st reply from db to api named "SADD""#,
+    ];
+    explore(
+        &system,
+        "--set vary.bug=dual-write --faults kill,reset-connections",
+        ORDER,
+        (1, &steps),
+    );
+}
+
+#[test]
+fn a_leaked_connection_is_found() {
+    let Some(system) = checkout() else { return };
+    explore(
+        &system,
+        "--set vary.bug=leak --faults lost-replies",
+        ORDER,
+        (1, &["did not pass again"]),
+    );
+}
+
+#[test]
+fn leftover_data_is_blamed_on_the_service_only_if_the_test_leaves_none() {
+    let Some(system) = checkout() else { return };
+    let untidy =
+        format!("[ $(redis-cli -h db setnx user 1) = 1 ]\n{ORDER}\nredis-cli -h db del user");
+    explore(&system, "--faults lost-replies", &untidy, (0, &["recovery was not checked"]));
+    let lock = r#"redis("EVAL", "return redis.call('SETNX', 'lock', 1) == 1 and 0", "0")"#;
+    system.edit(
+        "api.py",
+        "  store(order)\n",
+        &format!("  {lock}; store(order); redis('DEL', 'lock')\n"),
+    );
+    explore(&system, "--faults lost-replies", ORDER, (1, &["did not pass again"]));
+}
+
+#[test]
+fn what_cannot_be_explored_or_checked_is_reported() {
+    let Some(system) = checkout() else { return };
+    explore(
+        &system,
+        "",
+        "echo mistyped; exit 3",
+        (2, &["without any fault", "code 3", "mistyped"]),
+    );
+    explore(&system, "", "true", (2, &["never contacted"]));
+    explore(&system, "--time 5s", ORDER, (2, &["it was stopped"]));
+    let file = std::fs::read_to_string(system.0.path().join("tribunal.toml")).unwrap();
+    system.write("tribunal.toml", &file.split('#').next().unwrap().replace("{vary:bug}", "none"));
+    let once = "[ $(redis-cli -h db incr runs) = 1 ]";
+    explore(&system, "--faults lost-replies", once, (0, &["no invariant", "cannot pass twice"]));
+}
+
+#[test]
+fn pytest_explores_a_marked_test_and_leaves_nothing_when_it_is_killed() {
+    let has_pytest =
+        || require_command(Prerequisite::Python, &["/usr/bin/python3", "-c", "import pytest"]);
+    let Some(system) = checkout().filter(|_| has_pytest()) else { return };
+    let test = include_str!("../../../examples/checkout/tests/test_checkout.py");
+    let marker = "import pytest\ndef test_other(): pass\n@pytest.mark.tribunal_explore\ndef ";
+    system.write("test_checkout.py", &test.replace("def ", marker));
+    system.write("conftest.py", include_str!("../../python/pytest_tribunal.py"));
+    let programs = std::path::Path::new(env!("CARGO_BIN_EXE_tribunal")).parent().unwrap();
+    let mut pytest = Command::new("/usr/bin/python3");
+    pytest.args(["-m", "pytest", "--tribunal-args=--set vary.bug=new-key"]).current_dir(&system.0);
+    pytest.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
+    let text = said(&pytest.arg("--tribunal-explore-args=--faults lost-replies").output().unwrap());
+    for part in ["1 failed, 1 passed", "drop the 1st reply from provider", "report.html"] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    pytest.arg("--tribunal-explore-args=--settle 20m").stdout(Stdio::null());
+    let mut running = pytest.spawn().unwrap();
+    wait_until("a cluster runs", || processes_in(system.0.path()) > 6);
+    running.kill().and_then(|()| running.wait()).unwrap();
+    wait_until("every process has ended", || processes_in(system.0.path()) == 0);
+}

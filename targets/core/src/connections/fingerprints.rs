@@ -1,0 +1,56 @@
+//! Recognizes repetitions of a call, such as polls, without knowing its protocol. Pure.
+//!
+//! A fingerprint covers the words of a message. Ids, times and amounts differ between repetitions,
+//! so everything that contains a digit is left out.
+
+use super::requests::{REQUEST_BYTES_MAX, UNNAMED};
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+const TLS_DATA: &[u8] = b"\x17\x03";
+/// Binary values often contain shorter runs of letters by chance.
+const LETTERS_IN_BINARY_MIN: usize = 4;
+
+/// Follows the calls of one connection.
+#[derive(Debug, Default)]
+pub(super) struct Fingerprints {
+    /// Of the latest request.
+    pub(super) request: u64,
+    /// The same without the request before it.
+    content: u64,
+}
+
+impl Fingerprints {
+    pub(super) fn begin_request(&mut self, name: &str, data: &[u8]) {
+        let words = words(data);
+        let content = hash((name, &words, (name == UNNAMED).then_some(data.len())));
+        // A lone word, such as COMMIT, gets its meaning from the request before it.
+        self.request = hash((content, (words.len() == 1).then_some(self.content)));
+        self.content = content;
+    }
+
+    /// The number of values distinguishes an empty poll from one that returns a job.
+    pub(super) fn of_reply(&self, data: &[u8]) -> u64 {
+        // Binary values cannot be counted, but they take space.
+        let is_binary = data.starts_with(TLS_DATA) || data.contains(&0);
+        let values = if is_binary { data.len() } else { tokens(data).count() };
+        hash((self.request, words(data), values))
+    }
+}
+
+fn tokens(data: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let readable = if data.starts_with(TLS_DATA) { 0 } else { data.len().min(REQUEST_BYTES_MAX) };
+    let is_binary = data[..readable].contains(&0);
+    let length_min = if is_binary { LETTERS_IN_BINARY_MIN } else { 1 };
+    let is_separator = |it: &u8| !it.is_ascii_alphanumeric() && !b"_-+/".contains(it);
+    data[..readable].split(is_separator).filter(move |it| it.len() >= length_min)
+}
+
+fn words(data: &[u8]) -> Vec<&[u8]> {
+    tokens(data).filter(|it| !it.iter().any(u8::is_ascii_digit)).collect()
+}
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
