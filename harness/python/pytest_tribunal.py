@@ -133,6 +133,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", f"{_MARKER}: fail each call that this test causes, in turn")
+    for name in ("args", "explore_args"):
+        _arguments(config, name)
 
 
 @pytest.hookimpl(trylast=True)
@@ -158,7 +160,11 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
 
 
 def _arguments(config: pytest.Config, name: str) -> list[str]:
-    return [*config.getini(f"tribunal_{name}"), *shlex.split(config.getoption(f"tribunal_{name}"))]
+    try:
+        given = shlex.split(config.getoption(f"tribunal_{name}"))
+    except ValueError as error:
+        raise pytest.UsageError(f"--tribunal-{name.replace('_', '-')}: {error}") from None
+    return [*config.getini(f"tribunal_{name}"), *given]
 
 
 def _project_directory(config: pytest.Config) -> Path:

@@ -58,6 +58,10 @@ pub struct ExecFlags {
 #[doc(hidden)]
 pub struct ExploreFlags {
     /// Run the command once for each call that it causes and each fault of that call
+    ///
+    /// Three flags then change: --faults selects among the faults of calls [default: all],
+    /// --fault-length is how long a reply is held [default: 15s], and --settle is how long calls
+    /// are still recorded after the command [default: 2s].
     #[arg(long, conflicts_with_all = ["scenario", "fault_interval", "attempt"])]
     pub explore: bool,
     /// File or directory of known findings, which are reported but do not fail the exploration

@@ -91,7 +91,12 @@ impl Search<'_> {
             }
             if !self.is_in_memory || new.number <= STORED_MAX {
                 self.store_run(new);
+                // No minimization follows that would write its file.
+                let is_final = !new.test().is_empty();
                 self.save(journal);
+                if is_final && let Err(failure) = journal.write_report(&self.runner.directory) {
+                    self.fail(failure);
+                }
             }
         }
         journal.release_runs(&self.runner.directory, &runs);

@@ -3,7 +3,7 @@
 //! A fingerprint covers the words of a message. Ids, times and amounts differ between repetitions,
 //! so everything that contains a digit is left out.
 
-use super::requests::{REQUEST_BYTES_MAX, UNNAMED};
+use super::requests::{REQUEST_BYTES_MAX, UNNAMED, executed_statement, only_prepares_statement};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 const TLS_DATA: &[u8] = b"\x17\x03";
@@ -17,15 +17,19 @@ pub(super) struct Fingerprints {
     pub(super) request: u64,
     /// The same without the request before it.
     content: u64,
+    has_prepared_statement: bool,
 }
 
 impl Fingerprints {
     pub(super) fn begin_request(&mut self, name: &str, data: &[u8]) {
         let words = words(data);
-        let content = hash((name, &words, (name == UNNAMED).then_some(data.len())));
-        // A lone word, such as COMMIT, gets its meaning from the request before it.
-        self.request = hash((content, (words.len() == 1).then_some(self.content)));
-        self.content = content;
+        // Some drivers prepare a statement anew, under another number, for each execution.
+        let statement = executed_statement(data).filter(|_| !self.has_prepared_statement);
+        let content = hash((name, &words, statement, (name == UNNAMED).then_some(data.len())));
+        // A lone word, such as COMMIT, also gets its meaning from the request before it.
+        let continues = self.has_prepared_statement || words.len() == 1 && statement.is_none();
+        self.request = hash((content, continues.then_some(self.content)));
+        (self.content, self.has_prepared_statement) = (content, only_prepares_statement(data));
     }
 
     /// The number of values distinguishes an empty poll from one that returns a job.

@@ -12,6 +12,8 @@ mod tests;
 #[doc(hidden)]
 pub use interceptor::{Decision, Interceptor, TcpSegment};
 #[doc(hidden)]
+#[doc(hidden)]
+pub use requests::UNNAMED;
 pub use responses::ErrorResponse;
 
 use crate::links::Endpoint;

@@ -9,7 +9,8 @@ const REDIS_HANDSHAKE: [&str; 5] = ["AUTH", "CLIENT", "HELLO", "PING", "SELECT"]
 const KEYWORDS: [&str; 7] = ["COMMIT", "ROLLBACK", "BEGIN", "INSERT", "UPDATE", "DELETE", "SELECT"];
 const KEYWORD_WITHIN_BYTES: usize = 24;
 const NAME_CHARS_MAX: usize = 100;
-pub(super) const UNNAMED: &str = "a request";
+#[doc(hidden)]
+pub const UNNAMED: &str = "a request";
 
 /// Whether a caller only logs in or negotiates with this data.
 pub(super) fn is_handshake(data: &[u8]) -> bool {
@@ -67,9 +68,33 @@ pub(super) fn name(request: &[u8]) -> String {
         let path = Vec::from_iter(parts.map(|part| if is_word(part) { part } else { "*" }));
         return format!("{method} {}", path.join("/")).chars().take(NAME_CHARS_MAX).collect();
     }
+    if executed_statement(request).is_some() {
+        return "EXECUTE".to_owned();
+    }
     let start = &request[..request.len().min(KEYWORD_WITHIN_BYTES)];
     let keyword = || KEYWORDS.into_iter().find(|it| contains(start, it));
     redis_commands(request).next().or_else(keyword).unwrap_or(UNNAMED).to_owned()
+}
+
+/// Whether the request only prepares a statement of PostgreSQL or MySQL, for the next to execute.
+pub(super) fn only_prepares_statement(request: &[u8]) -> bool {
+    match request {
+        [b'P', 0, ..] => !contains(request, "E\0\0\0\x09"),
+        _ => matches!(request, [_, _, 0, 0, 0x16, ..]),
+    }
+}
+
+/// The name or number of the prepared statement that a request of PostgreSQL or MySQL executes.
+pub(super) fn executed_statement(request: &[u8]) -> Option<&[u8]> {
+    match request {
+        [low, high, 0, 0, 0x17, rest @ ..]
+            if usize::from(u16::from_le_bytes([*low, *high])) == rest.len() + 1 =>
+        {
+            rest.get(..4)
+        }
+        [b'B', 0, _, _, _, portal_and_name @ ..] => portal_and_name.split(|it| *it == 0).nth(1),
+        _ => None,
+    }
 }
 
 /// Whether a part of a path is a name, such as `orders` or `shop.v1.Ledger`, and not an id or a

@@ -25,7 +25,7 @@ use nemesis::registry::FaultSelection;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use steps::Caller;
-use targets::connections::VARIANTS_MAX;
+use targets::connections::{UNNAMED, VARIANTS_MAX};
 use targets::seed::Seed;
 
 /// A finding needs a scenario, even if it has no fault.
@@ -170,7 +170,10 @@ enum Refusal {
     CallsNotRecorded,
     #[error("{NEVER_CONTACTED}")]
     NeverContacted,
-    #[error("none of the command's calls can get a fault")]
+    #[error(
+        "none of the command's calls can get a fault; an exploration uses reset-connections, \
+         lost-replies, late-replies, error-responses and kill"
+    )]
     NoSteps,
 }
 
@@ -216,11 +219,18 @@ impl Exploration {
                 self.limits
                     .push(format!("only the first {VARIANTS_MAX} variants of {name} get faults"));
             }
+            if call.name == UNNAMED && !steps.is_empty() {
+                self.limits.push(format!(
+                    "some calls from {} to {server} are encrypted or not recognized, so different \
+                     ones of the same size may have counted as one",
+                    call.caller
+                ));
+            }
             match steps.len() {
                 0 => self.limits.push(format!(
                     "{name} gets no fault; see --faults, and `faults` of these roles"
                 )),
-                count => self.calls.push(format!("{name}: {count} steps")),
+                number => self.calls.push(format!("{name}: {}", steps::format_count(number))),
             }
             all.extend(steps.into_iter().map(|(variant, step)| (variant, caller, step)));
         }

@@ -37,6 +37,10 @@ impl Caller {
     }
 }
 
+pub(super) fn format_count(steps: usize) -> String {
+    if steps == 1 { "1 step".to_owned() } else { format!("{steps} steps") }
+}
+
 /// The steps that the system file and `--faults` permit, each with the number of its variant.
 pub(super) fn of_call(call: &Call, roster: &Roster, faults: &FaultSelection) -> Vec<(u32, String)> {
     let [callers, servers] = [&call.caller, &call.server].map(|role| {

@@ -1,7 +1,7 @@
 //! What an exploration has tried, what it has left untried, and whether it can pass. Pure.
 
+use super::steps::format_count;
 use super::{Exploration, State};
-use crate::search::reported::count;
 
 pub(super) const NO_INVARIANT: &str = "there was no invariant to check, so lost and duplicated \
     effects cannot be found; add [effects], or `verify` in [cluster]";
@@ -47,8 +47,9 @@ impl Exploration {
 
     pub(crate) fn warnings(&self) -> Vec<String> {
         let about = |state: State, text: &str| {
-            let steps = self.steps_in(|it| *it == state).len() as u64;
-            (steps > 0).then(|| format!("for {}, {text}", count(steps, "step")))
+            let steps = self.steps_in(|it| *it == state);
+            let number = format_count(steps.len());
+            steps.first().map(|first| format!("for {number}, such as `{first}`, {text}"))
         };
         let leftover = "recovery was not checked, because the test also keeps failing after one of \
             its own calls has failed; let it use new ids, or delete old data when it begins";
@@ -63,7 +64,8 @@ impl Exploration {
     /// `12 of 30 steps`.
     pub(crate) fn progress(&self) -> String {
         let all = self.attempts.len();
-        format!("{} of {}", all - self.unfinished().len(), count(all as u64, "step"))
+        let untried = self.unfinished().len() + self.steps_in(|it| *it == State::Missed).len();
+        format!("{} of {}", all - untried, format_count(all))
     }
 
     /// Headings, each with at least one line.
