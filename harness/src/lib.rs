@@ -110,6 +110,15 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         let served = control::host_ports::relay().map(|()| exit::Ending::Valid);
         return exit::conclude(served.map_err(|it| exit::Failure::SetUp(it.to_string())));
     }
+    if let [_, flag, job] = &words[..]
+        && flag == targets::environments::code::protocol::FLAG
+    {
+        let traced = targets::environments::code::trace(&job.to_string_lossy())
+            .map(|()| exit::Ending::Valid);
+        return exit::conclude(
+            traced.map_err(|it| exit::Failure::Internal(format!("tracer: {it}"))),
+        );
+    }
     // A hunt starts nodes thousands of times, and building the parser takes most of a start.
     if let [_, command, file] = &words[..]
         && command == "node"

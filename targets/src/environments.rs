@@ -19,4 +19,6 @@ pub use {
     targets_tracer::virtual_time,
 };
 
+#[doc(hidden)]
+pub use targets_linux::code;
 pub(crate) use targets_tracer::servers;

@@ -33,6 +33,13 @@ pub const KILLED_AGAIN: &str = "others had started it";
 /// The text of a `died` note if Kubernetes has killed a node, as it may when a fault hinders it.
 pub const KILLED_BY_PROBE: &str = "killed after its liveness probe failed";
 
+/// The place of a `reached` note before a death that a breakpoint may have caused.
+#[doc(hidden)]
+pub const TRACER_SUSPECTED: &str = "the tracer may have caused an exit";
+
+/// Go exits in the same way after these as after a failure of its runtime, which parking may cause.
+const GO_PROGRAM_ERRORS: [&str; 3] = ["panic: ", "concurrent map ", "sync: "];
+
 /// A node may take this long after a disk fault to notice a failed write and stop.
 const FAIL_STOP_WITHIN_NS: u64 = 5_000_000_000;
 
@@ -213,9 +220,12 @@ struct Finding {
 /// Judges whether every node stayed up unless a fault took it down.
 pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judgement {
     let scan = Scan::of(history, disk_faults);
-    let Scan { findings, expected, unreachable, unsearched, has_failed_restart, .. } = scan;
+    let Scan {
+        findings, expected, unreachable, unsearched, has_failed_restart, traced_death, ..
+    } = scan;
     let reason = match unsearched {
         Some(_) => Reason::LogIncomplete,
+        None if traced_death.is_some() => Reason::EnvironmentLimit,
         None if has_failed_restart => Reason::RestartFailed,
         None => Reason::ContactLost,
     };
@@ -230,6 +240,12 @@ pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judg
         let why = format!(
             "part of the log of {node} could not be searched for log patterns, because the log was \
              too large, rotated or unavailable; see the lines with `[tribunal:` in it, and repeat the run"
+        );
+        Verdict::Unknown { why }
+    } else if let Some(death) = traced_death {
+        let why = format!(
+            "{death}; the tracer may have caused that, so read the node's log, and repeat the run \
+             without slow functions, call events and --coverage"
         );
         Verdict::Unknown { why }
     } else if unreachable.is_empty() {
@@ -264,6 +280,9 @@ struct Scan<'a> {
     unreachable: BTreeSet<String>,
     unsearched: Option<String>,
     has_failed_restart: bool,
+    /// The nodes whose next death the tracer may have caused, and the first such death.
+    traced: BTreeSet<String>,
+    traced_death: Option<String>,
 }
 
 impl<'a> Scan<'a> {
@@ -311,6 +330,9 @@ impl<'a> Scan<'a> {
                 }
                 FaultStep::Installed | FaultStep::Indeterminate => {}
             },
+            Some(Note::Reached { node, place }) if place == TRACER_SUSPECTED => {
+                self.traced.insert(node);
+            }
             Some(Note::Died { node, how }) => self.death(index, event.time_ns, node, &how),
             None if history.text(event.f) == LOG_MATCH_NOTE => {
                 let Datum::Json(line) = history.datum(event.value) else { return };
@@ -330,6 +352,11 @@ impl<'a> Scan<'a> {
         let reason = Reason::of_uncoded(how);
         if reason == Reason::ContactLost || self.unreachable.contains(&node) {
             self.unreachable.insert(node);
+        } else if self.traced.remove(&node) && !GO_PROGRAM_ERRORS.iter().any(|it| how.contains(it))
+        {
+            let status = how.lines().next().unwrap_or_default();
+            self.traced_death
+                .get_or_insert(quoted(&format!("{node} died: {status}"), LINE_CHARS_MAX));
         } else if self.excuse_death(&node, time_ns) {
             self.expected += 1;
         } else if reason != Reason::SupervisorRestart {

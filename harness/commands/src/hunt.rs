@@ -182,6 +182,7 @@ fn given_settings(args: &HuntArgs, flags: &HuntFlags) -> Result<PartialSpec, Fai
     let own = PartialSpec {
         target: Some(args.target.clone()),
         on: flags.on.clone(),
+        coverage: flags.coverage.then_some(true),
         disk_model: flags.disk_model.map(Some),
         bug: args.bug.clone().map(Some),
         seed: args.seed.map(Some),

@@ -9,6 +9,7 @@ use targets::node::{DISK_COMES, NodeConfig, NodeError, await_disk};
 
 /// Runs a node until it is killed or cannot go on.
 pub(super) fn node(file: &Path) -> ExitCode {
+    targets::environments::code::protocol::await_tracer_if_asked();
     match serve(file) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

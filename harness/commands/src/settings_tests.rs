@@ -25,6 +25,7 @@ const SETTINGS: &[(&str, &str, &str)] = &[
     ("claim", "sequential", ""),
     ("clients", "23", ""),
     ("compose", "shop.yml", "run suite hunt test"),
+    ("coverage", "", "sim bundled"),
     ("crash-states", "5", "bundled"),
     ("deny-warnings", "", ""),
     ("disk-model", "posix", "sim+bundled"),

@@ -31,6 +31,11 @@ pub(crate) fn destroys_data(action: &Action) -> bool {
     *action == Action::Wipe || action.is(FaultType::damages_files)
 }
 
+/// Whether it hits each kind of request, system call or thread in turn.
+pub(crate) fn intercepts(fault: &FaultType) -> bool {
+    matches!(fault.feature, Some(Feature::Connections | Feature::Threads | Feature::Code))
+}
+
 fn is_one_node(target: &Target) -> bool {
     match target {
         Target::Nodes(nodes) => nodes.len() == 1,
@@ -128,11 +133,12 @@ impl<'a> FaultAdmission<'a> {
             || is_upgrade
             || matches!(action, Action::Command(_));
         let hits_one = at_event.map_or(is_one_node(target), |it| !it.hits_all);
-        let intercepts = action.uses(Feature::Connections) || action.uses(Feature::Threads);
+        let is_interception = action.is(intercepts);
         require(
             hits_one
                 || chooses_nodes
-                || !is_limited && (!adds_up || intercepts || action.is(FaultType::is_shutdown)),
+                || !is_limited
+                    && (!adds_up || is_interception || action.is(FaultType::is_shutdown)),
         )?;
         if is_limited && self.is_at_quorum_limit
             || adds_up && !self.active_classes.insert(class.to_owned())

@@ -2,6 +2,7 @@
 
 pub use super::subject::Subject;
 
+use super::code_coverage::CodeCoverage;
 use super::coverage::add_counts;
 use super::finding::{Finding, remove_run, store_of};
 use super::finding_record::{FindingRecord, join_records};
@@ -104,6 +105,8 @@ pub struct Journal {
     pub origin: BTreeMap<String, String>,
     #[serde(default)]
     pub(super) scope: Scope,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) code_coverage: Option<CodeCoverage>,
 }
 
 impl Journal {
@@ -140,6 +143,7 @@ impl Journal {
             earlier: None,
             origin: BTreeMap::new(),
             scope: Scope::default(),
+            code_coverage: None,
         }
     }
 
@@ -212,6 +216,9 @@ impl Journal {
         self.origin.extend(observed.build.clone().map(|it| (origin::BUILD.to_owned(), it)));
         let known = self.tally.reasons.clone();
         self.tally.add(&observed.tried);
+        if observed.run.is_some() {
+            CodeCoverage::count(&mut self.code_coverage, directory, self.tally.cases);
+        }
         self.has_retried = self.has_retried.max(observed.has_retried);
         self.otherwise_passed += u64::from(observed.has_otherwise_passed());
         let new = self.tally.reasons.keys().find(|reason| !known.contains_key(*reason));

@@ -14,6 +14,7 @@ mod admission;
 #[cfg(test)]
 mod admission_tests;
 mod capacity;
+mod code_coverage;
 mod confirm;
 mod corpus;
 pub mod corpus_directory;

@@ -24,9 +24,11 @@ use checkers::service::{Attempt, Record};
 use checkers::verdict::Judgement;
 use checkers::verdict::Verdict;
 use reports::Warnings;
+use serde::Deserialize;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use targets::links::NodeId;
 
 /// What a run has shown. Its directory is removed with it, unless it is kept.
 #[derive(Debug)]
@@ -71,6 +73,8 @@ pub struct Observation {
     pub(super) has_retried: Option<bool>,
     /// The image or the program that it tested.
     pub(super) build: Option<String>,
+    /// What `slow-code` has found: a node, a kind of goroutine or thread, and its function.
+    pub(super) frequent_functions: Vec<(NodeId, String, String)>,
     /// If it is an attempt of an exploration.
     pub(super) attempt: Option<AttemptResult>,
     pub(super) calls: Option<Calls>,
@@ -106,6 +110,7 @@ impl Observation {
             has_abandoned_removal: false,
             has_retried: None,
             build: None,
+            frequent_functions: Vec::new(),
             attempt: None,
             calls: None,
             store: None,
@@ -287,6 +292,9 @@ impl Observation {
                 }
                 Some(Note::Fault(note)) if note.step == FaultStep::Healed => {
                     healed_ms = [Some(time_ms); 2];
+                    if let Some(found) = note.seen["links"].get("frequent_functions") {
+                        self.frequent_functions = Vec::deserialize(found).unwrap_or_default();
+                    }
                 }
                 _ => {}
             }

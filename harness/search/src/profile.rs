@@ -51,6 +51,9 @@ pub struct Profile {
     /// In a run without faults.
     #[serde(default)]
     pub(crate) slowest_operation_ms: Option<u64>,
+    /// A frequent function of each kind of goroutine or thread, with the role that calls it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) functions: BTreeMap<String, String>,
 }
 
 /// Refuses the `--faults` of a hunt that a run of this case would refuse.
@@ -104,7 +107,7 @@ impl Profile {
         let is_claimed = |it: &FaultType| {
             system == Hunted::Bundled && case.target.system.survives().contains(&it.name)
                 || system == Hunted::Disposable
-                    && (it.feature == Some(Feature::Threads)
+                    && (matches!(it.feature, Some(Feature::Threads | Feature::Code))
                         || case.is_service() && is_for_services(it))
                     && case.why_never(it).is_none()
         };
@@ -169,6 +172,7 @@ impl Profile {
             value_bytes_max: None,
             election_ms: None,
             slowest_operation_ms: None,
+            functions: BTreeMap::new(),
             failover_ms,
         })
     }

@@ -3,7 +3,7 @@
 //! Each real run elects another leader, so `kill the leader; kill n2` is a different chain in each.
 
 use crate::verdict::injected::TimedStep;
-use nemesis::registry::FaultType;
+use nemesis::registry::{FaultType, Feature};
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::{Action, Relative, StepKind, Target};
 use std::collections::BTreeSet;
@@ -23,7 +23,9 @@ pub(super) fn with_relative_target(
         }
         (Action::Isolate(Some(_)), _) => return None,
         (_, Target::Nodes(_) | Target::Follower)
-            if action.as_verb().is_some() || action.is(FaultType::is_shutdown) =>
+            if action.as_verb().is_some()
+                || action.is(FaultType::is_shutdown)
+                || action.uses(Feature::Code) =>
         {
             action.clone()
         }

@@ -20,6 +20,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
+use targets::environments::code::coverage;
 
 /// The directory below a hunt's that holds its runs.
 pub(crate) const RUNS: &str = "runs";
@@ -247,6 +248,7 @@ impl<'a> Runner<'a> {
             defers_report: true,
             is_verdict_only: self.is_verdict_only,
             data_cache,
+            coverage: case.spec.coverage.then(|| self.directory.join(coverage::DIRECTORY)),
             backend_variables: self.projects.variables(),
         };
         let output = Output::Searched { store: &store, log: "log.txt", shortcuts };

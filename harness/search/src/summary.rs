@@ -416,6 +416,11 @@ impl Journal {
             _ => "UNKNOWN",
         };
         text += &format!("\n{word}: {}\n  {}\n", self.headline(), self.effort().join("\n  "));
+        for (_, totals) in
+            self.code_coverage.iter().flat_map(|it| it.sections(self.tally.cases)).take(1)
+        {
+            text.extend(totals.iter().map(|it| format!("  {}\n", harmless_sentence(it))));
+        }
         let exploration = self.knowledge.exploration.as_ref();
         for run in
             self.examples.values().filter(|_| exploration.is_some_and(Exploration::is_refused))
@@ -464,7 +469,7 @@ impl Journal {
         }));
         json!({
             "earlier_findings": absent, "origin": self.origin,
-            "exploration": self.knowledge.exploration,
+            "exploration": self.knowledge.exploration, "code_coverage": self.code_coverage,
             "known": known, "log_lines": self.log_lines(), "rows": self.knowledge.rows,
             "target": self.subject.system, "seed": self.seed, "shard": self.subject.shard.to_string(),
             "directory": directory.display().to_string(), "wall_ms": self.wall_ms, "tally": self.tally,
@@ -502,6 +507,7 @@ impl Journal {
             .collect();
         page.known.extend(self.remarks().map(|line| (line, Vec::new())));
         (page.scope, page.has_earlier_hunts) = (self.scope_sections(), self.earlier.is_some());
+        page.scope.extend(self.code_coverage.iter().flat_map(|it| it.sections(self.tally.cases)));
         // An exploration has no `--corpus` for the page to suggest.
         page.has_earlier_hunts |= self.knowledge.exploration.is_some();
         page.origin.extend((self.started_ms > 0).then(|| format!("Started {}", self.sighting())));

@@ -173,6 +173,7 @@ impl Cause {
             class @ ("kill" | "pause" | "partition" | "restart" | "upgrade" | "wipe") => {
                 with_article(class)
             }
+            "slow-code" => "a slow function".to_owned(),
             "lost-requests" => "a lost request".to_owned(),
             "lost-replies" => "a lost reply".to_owned(),
             "late-replies" => "a late reply".to_owned(),

@@ -57,6 +57,8 @@ mod slow {
     mod membership;
     pub(crate) mod mutants;
     mod mysql_tls;
+    #[cfg(target_arch = "x86_64")]
+    mod native_code;
     mod prepared_data;
     mod real_hunt;
     pub(crate) mod real_servers;

@@ -90,6 +90,10 @@ impl<E: Environment> Engine<E> {
         (trigger.while_starting, trigger.skipped) = (step.while_starting, step.skipped);
         trigger.context = step.context;
         let (step, trigger) = (step.clone(), hub.arm(trigger));
+        if let Event::Call { .. } = step.event {
+            let nodes = self.watched_nodes(&step.target);
+            self.environment.watch_calls(&nodes).map_err(|error| error.to_string())?;
+        }
         Ok(Waiting { step, trigger, since_ms: self.now_ms, fired_ms: None, holding: None })
     }
 
@@ -173,7 +177,7 @@ impl<E: Environment> Engine<E> {
                 }
                 action => format!(
                     "{}{}{}",
-                    action.verb(),
+                    action.leading_words(),
                     if step.hits_all { " all" } else { "" },
                     action.keeping()
                 ),

@@ -13,7 +13,9 @@ use crate::scenario::directed::{Directed, Effect, Wording};
 use crate::shape::list;
 use serde_json::{Value, json};
 use targets::connections::{ConnectionEffect, ConnectionFault, Replies};
-use targets::environment::{Environment, EnvironmentError, FaultAction, FaultKind, Reason};
+use targets::environment::{
+    Environment, EnvironmentError, FaultAction, FaultKind, Reason, Slowdown,
+};
 use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
 
 impl<E: Environment> Engine<E> {
@@ -101,6 +103,29 @@ impl<E: Environment> Engine<E> {
         }
     }
 
+    pub(super) fn begin_slowdown(
+        &mut self,
+        (id, stop_ms): (u32, u64),
+        action: &Action,
+        nodes: &[NodeId],
+        mut seen: Value,
+    ) {
+        let (function, delay_ms) = match action {
+            Action::Slow { function, delay_ms } => (Some(function.clone()), *delay_ms),
+            _ => (None, registry::draw_call_delay_ms(&mut self.stream)),
+        };
+        let mut described = FaultAction::default();
+        described.nodes = nodes.iter().map(ToString::to_string).collect();
+        action::record(&described, &mut seen);
+        seen["delay_ms"] = delay_ms.into();
+        let text = format!("{} on {}", action.leading_words(), list(nodes));
+        if let Some(index) = self.open_fault((id, stop_ms), (action.name(), &text), true, seen) {
+            let slowdown = Slowdown { function, delay_ms, seed: self.stream.draw() };
+            let armed = self.environment.slow_function(id, nodes, &slowdown);
+            self.report_armed(index, &text, armed);
+        }
+    }
+
     /// Reports a fault and writes it to the ledger. Returns its index, unless it is skipped.
     fn open_fault(
         &mut self,
@@ -183,7 +208,12 @@ impl<E: Environment> Engine<E> {
             self.report_step(&planned, Step::Indeterminate, text.to_owned(), seen);
         }
         let text = format!("hits: {}", hits.count);
-        Observation { confirmed: true, text, seen: json!({ "hits": hits.first }) }
+        let mut seen = json!({ "hits": hits.first });
+        if !hits.frequent_functions.is_empty() {
+            seen["frequent_functions"] = json!(hits.frequent_functions);
+            seen["slowed_functions"] = json!(hits.slowed_functions);
+        }
+        Observation { confirmed: true, text, seen }
     }
 }
 

@@ -587,6 +587,9 @@ impl<E: Environment> Engine<E> {
                     let stop_ms = if is_rolling { 0 } else { stop_ms };
                     return self.begin_stop((id, stop_ms), fault, nodes[0], seen);
                 }
+                Mechanism::SlowCode => {
+                    return self.begin_slowdown((id, stop_ms), action, &nodes, seen);
+                }
                 Mechanism::Stalls => {
                     return self.begin_stalls((id, stop_ms), fault.name, &nodes, seen);
                 }
@@ -611,6 +614,7 @@ impl<E: Environment> Engine<E> {
                 let to = if let Some(Target::Nodes(to)) = to { Some(&to[..]) } else { None };
                 return self.begin_directed((id, stop_ms), directed, (&nodes, to), seen);
             }
+            Action::Slow { .. } => return self.begin_slowdown((id, stop_ms), action, &nodes, seen),
             Action::FailOperation | Action::Hold => unreachable!("these follow only an event"),
             Action::Isolate(from) => {
                 let mut other =

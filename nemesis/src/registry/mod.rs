@@ -4,7 +4,7 @@
 //!   planned     the faults of the released catalogue     selection   the parser of `--faults`
 //!   shutdown    graceful stops and deletions             verbs       `kill TARGET` and its like
 //!   damage      damaged files                            removal     membership changes
-//!   connections resets, and lost or late replies         threads     stalled threads
+//!   connections resets, and lost or late replies         threads     stalled or slow threads
 //! ```
 //!
 //! To add a fault, write a [`FaultType`] in a file of this directory, and list it in `TABLE`.
@@ -21,6 +21,8 @@ mod verbs;
 #[doc(hidden)]
 pub use connections::{name_of_connection_fault, service_faults};
 pub use selection::{DEFAULT, FaultSelection, SelectionError, expand_default};
+#[doc(hidden)]
+pub use threads::{SLOW_CODE, draw_call_delay_ms};
 pub use verbs::{VERBS, Verb, verb};
 
 use crate::catalogue::{self, Entry};
@@ -47,6 +49,7 @@ const TABLE: &[FaultType] = &[
     connections::RESET_CONNECTIONS,
     threads::STALL_THREADS,
     connections::ERROR_RESPONSES,
+    SLOW_CODE,
 ];
 
 static REGISTRY: OnceLock<Vec<FaultType>> = OnceLock::new();
@@ -105,6 +108,8 @@ pub enum Feature {
     Connections,
     /// Scheduling single threads.
     Threads,
+    /// Setting breakpoints in a native program.
+    Code,
 }
 
 /// The systems whose hunts inject a fault by default. Each value includes those before it.
@@ -139,6 +144,8 @@ pub(crate) enum Mechanism {
     Connections(targets::connections::ConnectionEffect),
     /// Stalls threads of the nodes.
     Stalls,
+    /// Finds the frequent functions of the nodes, and slows one.
+    SlowCode,
 }
 
 /// Names are unique in the registry.

@@ -14,3 +14,23 @@ pub(super) const STALL_THREADS: FaultType = FaultType {
         Mechanism::Stalls,
     )
 };
+
+#[doc(hidden)]
+pub const SLOW_CODE: FaultType = FaultType {
+    feature: Some(Feature::Code),
+    // A hunt of native programs adds it.
+    hunted: Hunted::Never,
+    observed_by: "the number of calls that it has delayed",
+    undone_by: "the tracer releases every thread, and detaches",
+    ..FaultType::with_mechanism(
+        "slow-code",
+        "Delays each call of a frequent function by 20 to 500 ms: causes a backlog in one process.",
+        Mechanism::SlowCode,
+    )
+};
+
+/// The delay of each call, if no step gives one.
+#[doc(hidden)]
+pub fn draw_call_delay_ms(stream: &mut targets::seed::Stream) -> u64 {
+    stream.spread(20, 500)
+}

@@ -147,6 +147,14 @@ impl Step {
         self.kind.action()
     }
 
+    fn awaited_function(&self) -> Option<&str> {
+        if let Event::Call { function } = &self.kind.event_step()?.event {
+            Some(function)
+        } else {
+            None
+        }
+    }
+
     fn needs(&self) -> impl Iterator<Item = Need> {
         let watches_files = matches!(&self.kind, StepKind::AtEvent(it) if it.event.is_of_file());
         let of_action = self.action().into_iter().flat_map(|(action, _)| action.needs());
@@ -172,7 +180,25 @@ impl Scenario {
 
     /// Its steps that inject a fault of the registry, each with that fault.
     pub fn faults(&self) -> impl Iterator<Item = (&str, &'static FaultType)> {
-        self.steps.iter().filter_map(|it| Some((it.text.as_str(), it.action()?.0.fault_type()?)))
+        let of_actions = self
+            .steps
+            .iter()
+            .filter_map(|it| Some((it.text.as_str(), it.action()?.0.fault_type()?)));
+        // A call event needs the same of its environment as a slow function.
+        let at_calls = self.steps.iter().filter(|it| it.awaited_function().is_some());
+        of_actions.chain(at_calls.map(|it| (it.text.as_str(), &crate::registry::SLOW_CODE)))
+    }
+
+    /// The functions that its steps name, each with its step.
+    #[doc(hidden)]
+    pub fn functions(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.steps.iter().flat_map(|step| {
+            let slowed = match step.action() {
+                Some((Action::Slow { function, .. }, _)) => Some(function.as_str()),
+                _ => None,
+            };
+            slowed.into_iter().chain(step.awaited_function()).map(|it| (step.text.as_str(), it))
+        })
     }
 
     /// The first step whose fault is excluded.

@@ -6,6 +6,7 @@
 //!   cut TARGET from TARGET [for DURATION]   wait for a [new] leader [within DURATION [or skip]]
 //!   NAME [for DURATION] as JSON             end
 //!   audit quorum [or skip]                  audit quiet [for DURATION]          audit restart
+//!   slow "FUNCTION" by DURATION [on TARGET] [for DURATION]
 //!   flip-bit|truncate TARGET [in PATH] [for DURATION]
 //! ```
 
@@ -248,9 +249,11 @@ impl<'a> Words<'a> {
     }
 
     fn injection(&mut self, name: &'a str) -> Parsed<StepKind> {
-        if self.rest.contains('{') {
+        // The name of a function may have any characters.
+        let is_quoted = self.peek().starts_with('"');
+        if !is_quoted && self.rest.contains('{') {
             return self.exact(name);
-        } else if self.has_parameters() {
+        } else if !is_quoted && self.has_parameters() {
             let action = Action::Exact(
                 registry::stored_name(name).to_owned(),
                 self.fault_with_parameters(name)?,
@@ -269,7 +272,9 @@ impl<'a> Words<'a> {
                 default_target(name, self.roster).map_err(|why| self.error(self.peek(), why))?
             }
             (Action::Named(fault, _), "" | "for") => implicit_target(fault, self.roster),
-            (Action::Wipe, "" | "for") => Target::OneOf(self.roster.victims()),
+            (Action::Wipe | Action::Slow { .. }, "" | "for") => {
+                Target::OneOf(self.roster.victims())
+            }
             _ => self.target()?,
         };
         if name == "cut" {
@@ -327,12 +332,17 @@ impl<'a> Words<'a> {
         self.take(&["for"]).then(|| self.duration_ms()).transpose()
     }
 
-    fn action(&self, name: &str) -> Parsed<Action> {
+    fn action(&mut self, name: &str) -> Parsed<Action> {
         Ok(match name {
             "isolate" | "cut" => Action::Isolate(None),
             "kill" => Action::Kill,
             "pause" => Action::Pause,
             "power-off" => Action::PowerOff(None),
+            "slow" if self.peek().starts_with('"') => {
+                let function = self.quoted("function's name")?;
+                self.take(&["by"]);
+                Action::Slow { function, delay_ms: u64::from(self.delay_us()?) / 1000 }
+            }
             "wipe" => Action::Wipe,
             _ if self.roster.commands.contains_key(name) => Action::Command(name.to_owned()),
             // After the commands, because a system's file may have one of this name.
@@ -542,6 +552,8 @@ mod tests {
             r#"drop the 2nd request from dcs to db-1 db-2 named "GET /a/*""#,
             r#"kill the caller after the 1st reply from db-1 to dcs matching "a" named "SET""#,
             "respond 503 from db-1 to dcs the 3rd time",
+            r#"slow "db.(*T).get" by 60ms on the leader for 5s"#,
+            r#"before 2nd call "a::b" within 9s: slow "c" by 1ms"#,
             "heal db-1 dcs",
             "heal fault 7",
         ] {

@@ -103,8 +103,11 @@ fn print_target(target: &Target, roster: &Roster) -> String {
     }
 }
 
-fn print_verb(action: &Action) -> &str {
-    if let Action::Named(fault, _) = action { display_name(fault.name) } else { action.verb() }
+fn print_verb(action: &Action) -> String {
+    match action {
+        Action::Named(fault, _) => display_name(fault.name).to_owned(),
+        _ => action.leading_words(),
+    }
 }
 
 fn print_fault(action: &Action, target: &Target, roster: &Roster) -> String {
@@ -124,8 +127,10 @@ fn print_fault(action: &Action, target: &Target, roster: &Roster) -> String {
         Action::Named(fault, _) if fault.is_shutdown() || fault.damages_files() => {
             format!("{verb} {nodes}")
         }
-        Action::Named(fault, _) if *target == implicit_target(fault, roster) => verb.to_owned(),
-        Action::Named(..) | Action::Command(_) => format!("{verb} on {nodes}"),
+        Action::Named(fault, _) if *target == implicit_target(fault, roster) => verb,
+        Action::Named(..) | Action::Command(_) | Action::Slow { .. } => {
+            format!("{verb} on {nodes}")
+        }
         _ => format!("{verb} {nodes}"),
     }
 }
@@ -211,7 +216,7 @@ fn print_reaction(step: &EventStep) -> String {
     }
     [
         text_if(step.hold_ms > 0, &format!("hold {}ms then ", step.hold_ms)),
-        print_verb(&step.action),
+        &print_verb(&step.action),
         text_if(step.hits_all, " all"),
         &print_details(&step.action),
         &print_length(step.length_ms),

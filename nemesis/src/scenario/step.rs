@@ -117,6 +117,11 @@ pub enum Action {
     Hold,
     /// A fault of what the target sends to the receivers; by default to everyone.
     Directed(Directed, Option<Target>),
+    /// Delays each call of a function.
+    Slow {
+        function: String,
+        delay_ms: u64,
+    },
 }
 
 /// Which nodes a step is about.
@@ -220,6 +225,7 @@ impl Action {
         match self {
             Self::Named(fault, _) => fault.name,
             Self::Directed(directed, _) => directed.name(),
+            Self::Slow { .. } => registry::SLOW_CODE.name,
             Self::Command(name) | Self::Exact(name, _) => name,
             _ => self.as_verb().map_or("wipe", |verb| verb.name),
         }
@@ -228,6 +234,14 @@ impl Action {
     /// The word of its step.
     pub fn verb(&self) -> &str {
         self.as_verb().map_or_else(|| self.name(), |verb| verb.word)
+    }
+
+    /// The words of its step that precede the target.
+    pub fn leading_words(&self) -> String {
+        match self {
+            Self::Slow { function, delay_ms } => format!("slow \"{function}\" by {delay_ms}ms"),
+            _ => self.verb().to_owned(),
+        }
     }
 
     /// The words of its step that follow the target.
@@ -240,7 +254,11 @@ impl Action {
 
     /// Whether it is a fault of the registry with this property.
     pub fn is(&self, property: impl Fn(&FaultType) -> bool) -> bool {
-        matches!(self, Self::Named(fault, _) if property(fault))
+        match self {
+            Self::Named(fault, _) => property(fault),
+            Self::Slow { .. } => property(&registry::SLOW_CODE),
+            _ => false,
+        }
     }
 
     pub fn uses(&self, feature: Feature) -> bool {
@@ -367,7 +385,7 @@ const STALL_MS: u64 = 500;
 impl EventStep {
     /// Whether its hold is a fault of its own. The checks have to know why the node was silent.
     pub fn stalls(&self) -> bool {
-        self.action == Action::Hold || self.event.is_of_file() && self.hold_ms > STALL_MS
+        self.action == Action::Hold || self.event.can_be_held() && self.hold_ms > STALL_MS
     }
 
     /// The step that waits in the background for the next such event of a ready node.

@@ -414,6 +414,15 @@ impl Environment for Cluster {
         Ok(())
     }
 
+    fn slow_function(
+        &mut self,
+        id: u32,
+        nodes: &[NodeId],
+        slowdown: &targets::environment::Slowdown,
+    ) -> Result<(), EnvironmentError> {
+        self.stall_threads(id, nodes, slowdown.seed)
+    }
+
     fn end_interception(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
         let mut hits = Hits::default();
         hits.count = self.with(|state| state.interceptions.remove(&id)).into();

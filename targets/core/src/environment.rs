@@ -450,6 +450,25 @@ pub trait Environment: Send {
         Ok(Hits::default())
     }
 
+    /// Delays each call of a function, until [`Environment::end_interception`].
+    #[doc(hidden)]
+    fn slow_function(
+        &mut self,
+        id: u32,
+        nodes: &[NodeId],
+        slowdown: &Slowdown,
+    ) -> Result<(), EnvironmentError> {
+        let _ = (id, nodes, slowdown);
+        Err(unsupported("slowing a function"))
+    }
+
+    /// Begins at once to report the calls that triggers of these nodes wait for.
+    #[doc(hidden)]
+    fn watch_calls(&mut self, nodes: &[NodeId]) -> Result<(), EnvironmentError> {
+        let _ = nodes;
+        Err(unsupported("waiting for a call"))
+    }
+
     /// What an active fault of connections has done so far.
     #[doc(hidden)]
     fn interception_state(&self, id: u32) -> InterceptionState {
@@ -750,6 +769,19 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
         (**self).interception_state(id)
     }
 
+    fn slow_function(
+        &mut self,
+        id: u32,
+        nodes: &[NodeId],
+        slowdown: &Slowdown,
+    ) -> Result<(), EnvironmentError> {
+        (**self).slow_function(id, nodes, slowdown)
+    }
+
+    fn watch_calls(&mut self, nodes: &[NodeId]) -> Result<(), EnvironmentError> {
+        (**self).watch_calls(nodes)
+    }
+
     fn stall_threads(
         &mut self,
         id: u32,
@@ -762,6 +794,16 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
     fn news(&mut self) -> Vec<NodeNews> {
         (**self).news()
     }
+}
+
+/// A delay of each call of one function.
+#[derive(Clone, Debug)]
+#[doc(hidden)]
+pub struct Slowdown {
+    /// Without one, the seed chooses among the frequent functions of the node.
+    pub function: Option<String>,
+    pub delay_ms: u64,
+    pub seed: u64,
 }
 
 #[doc(hidden)]

@@ -8,6 +8,8 @@ pub mod compat;
 pub mod linux;
 pub mod local;
 
+pub use targets_code as code;
+
 // What the modules of this crate import through `crate::`.
 use crate as environments;
 use targets_core as core;

@@ -21,6 +21,9 @@ pub(crate) fn why_never(
         Some(Feature::Threads) if !is_program || !backend.schedules_threads() => {
             Some("it needs your own programs, with --on sim")
         }
+        Some(Feature::Code) if !is_program || !backend.traces_code() => {
+            Some("it needs your own native programs, with --on local")
+        }
         Some(Feature::Deletion) if !is_program || !backend.deletes_nodes() => {
             Some("it needs existing pods, with --on k8s; see docs/kubernetes.md")
         }

@@ -66,6 +66,10 @@ impl Backend for Local {
         true
     }
 
+    fn traces_code(&self) -> bool {
+        true
+    }
+
     fn diagnose(&self, _: Option<&str>) -> Result<Ending, Failure> {
         Ok(diagnose())
     }

@@ -120,6 +120,11 @@ pub trait Backend: Sync {
         None
     }
 
+    /// Whether it can set breakpoints in the programs of its nodes.
+    fn traces_code(&self) -> bool {
+        false
+    }
+
     /// Whether it decides when each thread of a program runs.
     fn schedules_threads(&self) -> bool {
         false

@@ -62,6 +62,11 @@ impl CaseDraft {
             let text = "--restart-crashed is not supported for a simulated bundled system";
             return Err(Failure::Usage(text.to_owned()));
         }
+        if let Some(why) =
+            case.spec.coverage.then(|| case.why_never(&nemesis::registry::SLOW_CODE)).flatten()
+        {
+            return Err(Failure::Usage(format!("--coverage is not supported: {why}")));
+        }
         case.check_steps(|fault| case.why_never(fault)).map_err(Failure::Usage)?;
         Ok(case)
     }

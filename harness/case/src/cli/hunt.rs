@@ -77,6 +77,9 @@ pub struct HuntFlags {
     /// other shards
     #[arg(long, value_name = "DIR", value_hint = clap::ValueHint::DirPath)]
     pub corpus: Option<PathBuf>,
+    /// Report which code of local native programs the cases run, and write it as LCOV
+    #[arg(long)]
+    pub coverage: bool,
     /// Which cases are generated: guided, crash-states, mixed for both, or events [default:
     /// mixed; swarm for a simulated bundled system]
     #[arg(long, value_name = "NAME")]

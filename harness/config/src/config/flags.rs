@@ -97,6 +97,8 @@ impl PartialSpec {
                 typed.scenario = Some(Some(steps.to_owned()));
             } else if option == "events=on" {
                 typed.events = Some(true);
+            } else if option == "coverage=on" {
+                typed.coverage = Some(true);
             } else if option == "restart-crashed=on" {
                 typed.restart_crashed = Some(true);
             } else {
@@ -111,6 +113,7 @@ impl PartialSpec {
         self.disk_model.take_if(|model| model.is_none());
         self.crash_states.take_if(|count| count.is_none());
         self.events.take_if(|records| !*records);
+        self.coverage.take_if(|records| !*records);
         self.restart_crashed.take_if(|restarts| !*restarts);
         Ok(self.over(typed))
     }
@@ -211,6 +214,7 @@ impl CaseSpec {
             ("antithesis", switch(self.antithesis)),
             ("check-budget", millis(Some(self.check_budget))),
             ("deny-warnings", switch(self.deny_warnings)),
+            ("coverage", switch(self.coverage)),
             ("keep-data", switch(self.keep_data)),
             ("progress", choice(Some(self.progress))),
             ("json", switch(self.json)),

@@ -226,6 +226,10 @@ settings! {
     /// Restart a node that crashes and continue, even with --stop-on; the run is still invalid
     #[arg(long, help_heading = "Checking")]
     restart_crashed: bool,
+    /// Record which code of local native programs runs, and write it as LCOV
+    #[arg(long, help_heading = "Output")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    coverage: bool,
     /// Keep the nodes' data directories in the run directory
     #[arg(long, help_heading = "Output")]
     keep_data: bool,
@@ -258,9 +262,19 @@ impl Default for CaseSpec {
 impl CaseSpec {
     /// The same case without the settings that no history depends on.
     pub fn portable(&self) -> Self {
-        let Self { check_budget, deny_warnings, keep_data, progress, json, .. } = Self::default();
+        let Self { check_budget, coverage, deny_warnings, keep_data, progress, json, .. } =
+            Self::default();
         let store = DEFAULT_STORE.into();
-        Self { check_budget, deny_warnings, keep_data, store, progress, json, ..self.clone() }
+        Self {
+            check_budget,
+            coverage,
+            deny_warnings,
+            keep_data,
+            store,
+            progress,
+            json,
+            ..self.clone()
+        }
     }
 
     /// Refuses `--compose` without the names of services, and names without it.

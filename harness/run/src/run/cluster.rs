@@ -6,6 +6,7 @@ use crate::run::cluster_steps::ClusterSteps;
 use crate::run::runner::nemesis_thread::EXIT_POLL;
 use crate::store::RunDir;
 use crate::store::log_excerpts::log_end;
+use crate::terminal::screen::harmless_sentence;
 use nemesis::fault::Need;
 use nemesis::sweep;
 use nix::sys::statvfs::statvfs;
@@ -20,6 +21,7 @@ use targets::environment::{Environment, NodeEvent, NodeNews};
 use targets::environments::cluster::{
     ClientsNetwork, ClusterSpec, Deployment, NodeFile, NodeSpec, RealCluster,
 };
+use targets::environments::code::protocol::AWAITS_TRACER;
 use targets::external::{CONFIG_DIRECTORY, TopologyNode};
 use targets::fresh_keys::FreshKeys;
 use targets::links::NodeId;
@@ -64,6 +66,7 @@ pub fn start_with(
     spec.args = vec!["node".into()];
     spec.node_specs = node_specs(case);
     spec.environment = vec![(sweep::RUN_TAG.into(), tag.into())];
+    spec.environment.extend(case.spec.coverage.then(|| (AWAITS_TRACER.into(), "1".into())));
     let mut environment =
         deployment.build(spec).map_err(|error| Failure::SetUp(error.to_string()))?;
     let capabilities = deployment.capabilities();
@@ -74,6 +77,9 @@ pub fn start_with(
         environment.add_disks().map_err(|error| Failure::SetUp(error.to_string()))?;
     }
     super::runner::disks::configure(case, Some(run), &mut environment)?;
+    if case.spec.coverage {
+        environment.record_coverage(super::code_coverage::prepare(run)?);
+    }
     if case.watches_events() {
         environment.watch_events(&run.file("nodes"));
     }
@@ -107,6 +113,11 @@ pub fn start_with(
     }
     steps.iter().try_for_each(|steps| steps.set_up(case, run, interrupted))?;
     super::runner::disks::sync_setup(case, &mut environment)?;
+    for (step, function) in case.scenarios().iter().flat_map(nemesis::scenario::Scenario::functions)
+    {
+        let refuse = |error| Failure::SetUp(harmless_sentence(&format!("`{step}`: {error}")));
+        environment.check_code(Some(function)).map_err(refuse)?;
+    }
     let addresses = environment.addresses().into();
     let network = environment.clients_network();
     Ok((Cluster { environment, addresses, network, news }, steps))

@@ -2,6 +2,7 @@
 
 pub mod cluster;
 pub mod cluster_steps;
+pub mod code_coverage;
 pub mod executor;
 pub mod greeting;
 pub mod needs;

@@ -8,6 +8,7 @@ use std::process::Command;
 const DEFERS_REPORT: &str = "TRIBUNAL_DEFERS_REPORT";
 const VERDICT_ONLY: &str = "TRIBUNAL_VERDICT_ONLY";
 const DATA_CACHE: &str = "TRIBUNAL_DATA_CACHE";
+const COVERAGE: &str = "TRIBUNAL_COVERAGE_DIRECTORY";
 
 #[derive(Clone, Debug, Default)]
 #[doc(hidden)]
@@ -18,6 +19,8 @@ pub struct Shortcuts {
     pub is_verdict_only: bool,
     /// The directory in which runs share the results of `[cluster] prepare`.
     pub data_cache: Option<PathBuf>,
+    /// The directory in which runs share their coverage. The caller then writes its report.
+    pub coverage: Option<PathBuf>,
     /// The variables that let a backend reuse what it has set up for earlier runs.
     pub backend_variables: Vec<(&'static str, OsString)>,
 }
@@ -28,6 +31,7 @@ impl Shortcuts {
             defers_report: std::env::var_os(DEFERS_REPORT).is_some(),
             is_verdict_only: std::env::var_os(VERDICT_ONLY).is_some(),
             data_cache: std::env::var_os(DATA_CACHE).map(PathBuf::from),
+            coverage: std::env::var_os(COVERAGE).map(PathBuf::from),
             backend_variables: Vec::new(),
         }
     }
@@ -36,6 +40,7 @@ impl Shortcuts {
         command.envs(self.defers_report.then_some((DEFERS_REPORT, "1")));
         command.envs(self.is_verdict_only.then_some((VERDICT_ONLY, "1")));
         command.envs(self.data_cache.iter().map(|directory| (DATA_CACHE, directory)));
+        command.envs(self.coverage.iter().map(|directory| (COVERAGE, directory)));
         command.envs(self.backend_variables.iter().cloned());
     }
 }

@@ -63,6 +63,8 @@ struct Injected {
     end_ms: Option<u64>,
     /// How long it lasted until its undo began, if the history says so.
     held_ms: Option<u64>,
+    /// The function that a slowdown has chosen, if all of its nodes chose the same.
+    function: Option<String>,
     leader: Option<String>,
 }
 
@@ -147,6 +149,7 @@ pub fn timed_steps(history: &History, plan: &[PlannedFault], roster: &Roster) ->
                             effect: None,
                             end_ms: None,
                             held_ms: None,
+                            function: None,
                             leader: crashed.or_else(|| leader.clone()),
                         },
                     );
@@ -156,6 +159,9 @@ pub fn timed_steps(history: &History, plan: &[PlannedFault], roster: &Roster) ->
                 }
                 (FaultStep::Healed | FaultStep::HealFailed, Some(fault)) => {
                     fault.end_ms = Some(time_ms);
+                    let slowed =
+                        <[String; 1]>::deserialize(&note.seen["links"]["slowed_functions"]);
+                    fault.function = slowed.ok().map(|[function]| function);
                     fault.held_ms = fault.held_ms.or(note.seen["held_ms"].as_u64());
                 }
                 _ => {}
@@ -230,6 +236,11 @@ fn step(fault: &Injected, plan: &[PlannedFault], roster: &Roster) -> Option<Time
         target: Target::OneOf(roster.victims()),
         length_ms: None,
     });
+    if let (StepKind::Inject { action, .. }, Some(function), Some(delay_ms)) =
+        (&mut kind, fault.function.clone(), seen["delay_ms"].as_u64())
+    {
+        *action = Action::Slow { function, delay_ms };
+    }
     kind.set_length_ms(length_ms);
     let healed_ms = fault.end_ms.unwrap_or(fault.start_ms + length_ms);
     Some(TimedStep {

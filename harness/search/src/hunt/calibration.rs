@@ -31,6 +31,8 @@ impl Search<'_> {
             case.shorten_wait_for_duplicates();
             if calibration == Calibration::Counted {
                 return self.measure_once(case);
+            } else if calibration == Calibration::Uncounted {
+                return Ok(self.run_calibration(case, &|| false).ok());
             }
             // A system that rejects a setting would use up every timeout of the run.
             let limit = Duration::from_millis(*counted_ms.get_or_init(|| self.journal().wall_ms));

@@ -113,7 +113,12 @@ impl Hunt<'_> {
         });
         progress.finish();
         search.exchange_corpus(&|_| {});
-        let journal = search.journal().clone();
+        let mut journal = search.journal().clone();
+        if let Some(Err(why)) =
+            journal.code_coverage.as_mut().map(|it| it.summarize(&self.runner.directory))
+        {
+            journal.add_warning(Reason::Unsupported, &why.to_string());
+        }
         (journal, search.failure.into_inner())
     }
 }

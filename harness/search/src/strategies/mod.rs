@@ -37,6 +37,8 @@ pub enum Calibration {
     Counted,
     /// It tries a setting that the system need not support.
     Tentative,
+    /// It tries a fault that the programs need not support.
+    Uncounted,
 }
 
 /// Runs a case of the calibration. Returns nothing if the hunt was stopped.

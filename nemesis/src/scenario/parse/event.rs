@@ -16,7 +16,7 @@ use targets::user_input::unknown_name;
 /// How long a step waits for its event by default.
 const EVENT_WITHIN_MS: u64 = 60_000;
 
-const OTHER_EVENTS: [&str; 4] = ["log", "connect", "transfer", "election"];
+const OTHER_EVENTS: [&str; 5] = ["call", "log", "connect", "transfer", "election"];
 
 impl<'a> Words<'a> {
     /// `first` is the step's first word, which has been taken.
@@ -58,6 +58,9 @@ impl<'a> Words<'a> {
         let while_starting = self.take(&["while"]);
         if while_starting && !self.take(&["starting"]) {
             return Err(self.error(self.peek(), "expected `while starting`"));
+        }
+        if while_starting && matches!(event, Event::Call { .. }) {
+            return Err(self.error(written, "calls are seen only once a node is ready"));
         }
         let written = written[..written.len() - self.rest.len()].split_whitespace();
         let when = written.fold(moment.to_owned(), |text, word| format!("{text} {word}"));
@@ -102,6 +105,10 @@ impl<'a> Words<'a> {
             return Ok(Event::File { is_after: moment == "after", operation, path });
         }
         let event = match name {
+            "call" if moment == "after" => {
+                return Err(self.error(moment, "`after` is not supported for `call`; use `before`"));
+            }
+            "call" => return Ok(Event::Call { function: self.quoted("function's name")? }),
             "log" => Event::Log { text: self.quoted("log line")? },
             "connect" => {
                 let port = self.next();
@@ -118,10 +125,10 @@ impl<'a> Words<'a> {
         };
         match moment {
             "after" => Ok(event),
-            _ => {
-                Err(self
-                    .error(moment, "`before` is supported only for file operations; use `after`"))
-            }
+            _ => Err(self.error(
+                moment,
+                "`before` is supported only for file operations and calls; use `after`",
+            )),
         }
     }
 
@@ -145,7 +152,7 @@ impl<'a> Words<'a> {
             "fail" => {
                 return Err(self.error(name, "`fail` is supported only before a file operation"));
             }
-            "" if step.hold_ms > 0 && step.event.is_of_file() => return Ok(()),
+            "" if step.hold_ms > 0 && step.event.can_be_held() => return Ok(()),
             "" | "cut" => return Err(self.error(name, "expected a fault, such as kill or isolate")),
             _ => self.action(name)?,
         };

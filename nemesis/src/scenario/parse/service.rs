@@ -218,7 +218,7 @@ impl Words<'_> {
         })
     }
 
-    fn delay_us(&mut self) -> Parsed<u32> {
+    pub(super) fn delay_us(&mut self) -> Parsed<u32> {
         let word = self.peek();
         match self.duration_ms() {
             Ok(ms @ 1..=DELAY_MS_MAX) => Ok(ms as u32 * 1000),

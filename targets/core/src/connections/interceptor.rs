@@ -242,7 +242,7 @@ impl Interceptor {
         let calls =
             if id == OBSERVER_ID { std::mem::take(&mut self.calls.0) } else { BTreeMap::new() };
         let first = ended.hits.into_iter().map(hit).collect();
-        Hits { count: ended.count, first, calls: calls.into_values().collect() }
+        Hits { count: ended.count, first, calls: calls.into_values().collect(), ..Hits::default() }
     }
 
     pub fn state(&self, id: u32) -> InterceptionState {

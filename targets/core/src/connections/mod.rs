@@ -12,8 +12,8 @@ mod tests;
 #[doc(hidden)]
 pub use interceptor::{Decision, Interceptor, TcpSegment};
 #[doc(hidden)]
-#[doc(hidden)]
 pub use requests::UNNAMED;
+#[doc(hidden)]
 pub use responses::ErrorResponse;
 
 use crate::links::Endpoint;
@@ -130,6 +130,12 @@ pub struct Hits {
     /// What an observer has seen.
     #[doc(hidden)]
     pub calls: Vec<Call>,
+    /// Of a slowdown.
+    #[doc(hidden)]
+    pub slowed_functions: BTreeSet<String>,
+    /// What a slowdown without a function has found: a node, a kind of thread, and its function.
+    #[doc(hidden)]
+    pub frequent_functions: Vec<(crate::links::NodeId, String, String)>,
 }
 
 /// What a fault has done so far.
@@ -162,6 +168,6 @@ impl Hits {
     #[doc(hidden)]
     pub fn new(count: u64, first: impl Iterator<Item = (u64, String)>) -> Self {
         let first = first.map(|(age_us, text)| Hit { age_us, text }).collect();
-        Self { count, first, calls: Vec::new() }
+        Self { count, first, ..Self::default() }
     }
 }

@@ -247,6 +247,16 @@ impl EventHub {
         self.state().armed.values().any(|armed| is_read(&armed.trigger.event))
     }
 
+    /// The functions whose calls on this node a trigger waits for, or holds.
+    #[doc(hidden)]
+    pub fn awaited_calls(&self, node: NodeId) -> Vec<String> {
+        let function = |Armed { trigger, .. }: &Armed| match &trigger.event {
+            Event::Call { function } if trigger.nodes.contains(&node) => Some(function.clone()),
+            _ => None,
+        };
+        self.state().armed.values().filter_map(function).collect()
+    }
+
     /// Reports an event for which `thread` waits. If it fires a trigger, it has to be held.
     #[doc(hidden)]
     pub fn observe_held(

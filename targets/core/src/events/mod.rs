@@ -48,6 +48,11 @@ pub enum Event {
     Transfer,
     /// It becomes the leader.
     Election,
+    /// Its native program calls a function, which can be held.
+    Call {
+        /// The name, or its end.
+        function: String,
+    },
 }
 
 /// What is done to a file.
@@ -141,6 +146,11 @@ impl Event {
         matches!(self, Self::File { .. })
     }
 
+    /// Whether the node can be made to wait at it.
+    pub fn can_be_held(&self) -> bool {
+        matches!(self, Self::File { .. } | Self::Call { .. })
+    }
+
     /// Whether an error can be returned in its place.
     pub fn can_fail(&self) -> bool {
         matches!(self, Self::File { is_after: false, .. })
@@ -167,6 +177,8 @@ impl Event {
             Self::Log { text } => {
                 Self::Log { text: Some(mask_line(text)).filter(|text| text.len() > 3)? }
             }
+            // Calls are seen only while a trigger waits for them, so they are not counted.
+            Self::Call { .. } => return None,
             other => other.clone(),
         })
     }
@@ -183,6 +195,7 @@ impl fmt::Display for Event {
             }
             Self::Log { text } => write!(f, "after log \"{text}\""),
             Self::Connection { port } => write!(f, "after connect {port}"),
+            Self::Call { function } => write!(f, "before call \"{function}\""),
             Self::Transfer => f.write_str("after transfer"),
             Self::Election => f.write_str("after election"),
         }

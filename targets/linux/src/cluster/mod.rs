@@ -14,6 +14,7 @@
 //! Tear-down is `Drop`: nodes are killed, the switch stops, and the namespaces go with the last
 //! descriptor. After `kill -9` of the controller the kernel does the same.
 
+mod code;
 #[doc(hidden)]
 pub mod log;
 mod log_watch;
@@ -69,6 +70,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use targets_core::environment::Slowdown;
 use targets_core::vec_map::VecMap;
 
 /// The port on which every node of a namespaced cluster serves.
@@ -184,6 +186,7 @@ pub struct RealCluster {
     /// The nodes that were asked to stop, with how each has ended once it has.
     stopping: VecMap<NodeId, Option<String>>,
     events: Option<(Arc<EventHub>, Vec<LogWatch>)>,
+    code: code::CodeTracing,
 }
 
 /// Reports what was found out about nodes as if they had said it.
@@ -265,6 +268,7 @@ impl RealCluster {
             names: None,
             stopping: VecMap::new(),
             events: None,
+            code: code::CodeTracing::default(),
         }
     }
 
@@ -430,7 +434,9 @@ impl RealCluster {
                         continue;
                     }
                 }
-                self.desk.add(id, node.generation(), death);
+                for news in self.code.suspicion(id, &death).into_iter().chain([death]) {
+                    self.desk.add(id, node.generation(), news);
+                }
             }
         }
         for node in lost {
@@ -466,6 +472,7 @@ impl Environment for RealCluster {
         self.hub().into_iter().for_each(|hub| hub.node_starts(node));
         let seen = self.nodes[usize::from(node.0)].start(&self.desk)?;
         self.locate(node)?;
+        self.trace_new_process(node)?;
         Ok(seen)
     }
 
@@ -481,6 +488,7 @@ impl Environment for RealCluster {
         let located = started.into_iter().map(|(node, seen)| {
             let seen = seen?;
             self.locate(node)?;
+            self.trace_new_process(node)?;
             Ok(seen)
         });
         located.collect()
@@ -586,12 +594,13 @@ impl Environment for RealCluster {
         self.notice_deaths();
         // A thread that waits for the disk cannot be stopped.
         self.hub().into_iter().for_each(|hub| hub.release(node));
+        self.set_probes_paused(node, true);
         self.node(node)?.pause()
     }
 
     fn resume(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {
         self.notice_deaths();
-        self.node(node)?.resume()
+        self.node(node)?.resume().inspect(|_| self.set_probes_paused(node, false))
     }
 
     fn set_links(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError> {
@@ -608,7 +617,20 @@ impl Environment for RealCluster {
     }
 
     fn end_interception(&mut self, id: u32) -> Result<Hits, EnvironmentError> {
-        Ok(self.network.switch()?.release(id)?)
+        self.end_slowdown(id).map_or_else(|| Ok(self.network.switch()?.release(id)?), Ok)
+    }
+
+    fn slow_function(
+        &mut self,
+        id: u32,
+        nodes: &[NodeId],
+        slowdown: &Slowdown,
+    ) -> Result<(), EnvironmentError> {
+        self.begin_slowdown(id, nodes, slowdown)
+    }
+
+    fn watch_calls(&mut self, nodes: &[NodeId]) -> Result<(), EnvironmentError> {
+        self.trace_awaited_calls(nodes)
     }
 
     fn interception_state(&self, id: u32) -> InterceptionState {
@@ -617,11 +639,13 @@ impl Environment for RealCluster {
 
     fn set_clock(&mut self, node: NodeId, clock: &Clock) -> Result<(), EnvironmentError> {
         self.notice_deaths();
+        self.code.detach(node);
         self.node(node)?.set_clock(Which::All, clock)
     }
 
     fn set_wall_clock(&mut self, node: NodeId, clock: &Clock) -> Result<(), EnvironmentError> {
         self.notice_deaths();
+        self.code.detach(node);
         self.node(node)?.set_clock(Which::Wall, clock)
     }
 
@@ -733,10 +757,11 @@ impl Environment for RealCluster {
         self.notice_deaths();
         self.notice_others();
         let news = self.desk.take();
-        if let Some(hub) = self.hub() {
-            let ready = news.iter().filter(|news| news.what == NodeEvent::Serving);
-            ready.for_each(|news| hub.node_is_ready(news.node));
+        for ready in news.iter().filter(|news| news.what == NodeEvent::Serving) {
+            self.hub().into_iter().for_each(|hub| hub.node_is_ready(ready.node));
+            self.code.node_serves(ready.node);
         }
+        self.update_tracers();
         news
     }
 }

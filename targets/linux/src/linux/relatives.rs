@@ -97,6 +97,17 @@ fn relatives(proc: &Path, node: Pid, network: Option<&OwnedFd>) -> Vec<Seen> {
         .collect()
 }
 
+/// The node's own process and its relatives, the one with the most memory first.
+pub(crate) fn by_memory(proc: &Path, node: Pid) -> Vec<i32> {
+    let resident_kib = |pid: &i32| -> Option<u64> {
+        field(&status(proc, &pid.to_string())?, "VmRSS")?.split_whitespace().next()?.parse().ok()
+    };
+    let others = relatives(proc, node, None).into_iter().map(|seen| seen.pid);
+    let mut all = Vec::from_iter(others.chain([node]).map(Pid::as_raw));
+    all.sort_by_cached_key(|pid| std::cmp::Reverse(resident_kib(pid)));
+    all
+}
+
 /// Sends a signal to all relatives of a node until it has done its work on each; says whether it
 /// did so in time. Who is started meanwhile is found, too.
 pub(crate) fn signal_all(
@@ -107,9 +118,11 @@ pub(crate) fn signal_all(
     within: Duration,
 ) -> bool {
     let deadline = Instant::now() + within;
+    // A process at a breakpoint looks stopped too, so each gets the signal at least once.
+    let mut signalled = std::collections::BTreeSet::new();
     loop {
         let left = relatives(proc, node, network).into_iter().filter(|seen| match signal {
-            Signal::SIGSTOP => !seen.is_stopped(),
+            Signal::SIGSTOP => signalled.insert(seen.pid) || !seen.is_stopped(),
             Signal::SIGCONT => seen.is_stopped(),
             _ => true,
         });

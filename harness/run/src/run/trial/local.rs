@@ -8,7 +8,6 @@ use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::run::cluster::{self, Cluster};
 use crate::run::cluster_steps::ClusterSteps;
-use crate::run::greeting;
 use crate::run::runner::crash_states::RealNodes;
 use crate::run::runner::driver::{NemesisReport, RunClock};
 use crate::run::runner::interrupt::Interrupts;
@@ -18,6 +17,7 @@ use crate::run::runner::scheduler::Scheduler;
 use crate::run::runner::session::Session;
 use crate::run::runner::{RealRun, Recorded, disks};
 use crate::run::test_data::FIRST_KEY;
+use crate::run::{code_coverage, greeting};
 use crate::store::RunDir;
 use crate::terminal::progress::Progress;
 use crate::verdict::log_search::LogSearch;
@@ -28,6 +28,7 @@ use checkers::reason::Reason;
 use nemesis::engine::{Adaptation, Engine, EngineOptions};
 use nemesis::fault::Need;
 use nemesis::ledger::{self, Ledger, Mode};
+use nemesis::registry::SLOW_CODE;
 use std::time::Duration;
 use targets::environment::Environment;
 use targets::environments::cluster::{ClientsNetwork, Deployment};
@@ -66,9 +67,10 @@ pub(super) fn take_place(
     let search = LogSearch::start(run.file("nodes"), case.spec.nodes, &case.checks());
     let started = cluster::start_with(case, run, deployment, tag, &needs, &interrupted);
     // Configuration files may hold secrets.
-    let (Cluster { environment, addresses, network, news }, steps) =
+    let (Cluster { mut environment, addresses, network, news }, steps) =
         started.inspect_err(|_| cluster::remove_data(case, run))?;
     let events = environment.events();
+    let why_not_traced = events.as_ref().and_then(|_| environment.check_code(None).err());
     let session = case.is_exec().then(|| Session {
         case,
         site,
@@ -101,8 +103,13 @@ pub(super) fn take_place(
 
     let (sender, reports) = tokio::sync::mpsc::unbounded_channel();
     let watcher = probes.clone();
+    let fault_marker = case.spec.coverage.then(|| run.file(code_coverage::FAULT_MARKER));
     let report = move |report: NemesisReport| {
         watcher.iter().for_each(|probes| probes.observe(&report.note));
+        if let (Some(marker), Note::Fault(_)) = (&fault_marker, &report.note) {
+            // Without it, the report only takes more code for ordinary.
+            let _ = std::fs::write(marker, "");
+        }
         // Without a driver there is nobody to tell.
         let _ = sender.send(report);
     };
@@ -159,6 +166,10 @@ pub(super) fn take_place(
     let mut environment: Option<Box<dyn Environment>> = nemesis.join();
     let mut warnings = reports::Warnings::default();
     let mut seen = super::events::EventsFile::new(of_setup, site, events.as_deref());
+    if let Some(why) = why_not_traced {
+        seen.supported_faults.retain(|name| name != SLOW_CODE.name);
+        seen.unsupported_faults.insert(SLOW_CODE.name.to_owned(), why.to_string());
+    }
     let stored = environment.as_mut().map(|it| disks::store_power_failures(case, run, it));
     warnings.warn(Reason::Other, stored.and_then(Result::err).map(|failure| failure.to_string()));
     let recorded = recorded.and_then(|(mut recorded, clock)| {
@@ -206,6 +217,7 @@ pub(super) fn take_place(
     };
     super::assertions::record(assertions, run, &mut recorded);
     drop(environment);
+    code_coverage::report(run, &mut warnings);
     late_notes::append_from_logs(search, run, &mut recorded);
     if let Some(doubts) = probes.map(|probes| probes.doubts(&recorded.history)) {
         // A test often heals before a probe can time out, and has seen the effect itself.

@@ -2,9 +2,10 @@
 
 use super::dimensions::{Effect, Picker};
 use crate::search::coverage::Coverage;
+use crate::search::fault_admission::intercepts;
 use crate::search::profile::Profile;
 use crate::search::symptom::Cause;
-use nemesis::registry::{self, FaultType, Feature, Hunted, Verb};
+use nemesis::registry::{self, Hunted, Verb};
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::{self, Action, Directed, Target, Wording};
 use std::collections::BTreeMap;
@@ -20,10 +21,6 @@ pub(super) struct Actions {
     named: Option<Vec<Action>>,
     /// The values of `--faults` that are not avoided.
     names: Vec<String>,
-}
-
-fn intercepts(fault: &FaultType) -> bool {
-    matches!(fault.feature, Some(Feature::Connections | Feature::Threads))
 }
 
 fn is_degradation(action: &Action) -> bool {
@@ -129,6 +126,18 @@ impl Actions {
         };
         stream.pick(&choices).copied().cloned()
     }
+}
+
+/// The kinds of goroutine or thread take turns.
+pub(super) fn slow_function(
+    stream: &mut Stream,
+    profile: &Profile,
+    coverage: &mut Coverage,
+) -> Option<Action> {
+    let turns = |function: &String| coverage.drawn_faults.get(&format!("slow {function}")).copied();
+    let function = profile.functions.keys().min_by_key(|it| (turns(it), stream.draw()))?.clone();
+    *coverage.drawn_faults.entry(format!("slow {function}")).or_default() += 1;
+    Some(Action::Slow { function, delay_ms: registry::draw_call_delay_ms(stream) })
 }
 
 pub(super) fn torn_crash(stream: &mut Stream) -> Action {

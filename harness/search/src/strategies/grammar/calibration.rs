@@ -7,13 +7,16 @@ use crate::exit::Failure;
 use crate::run::executor::outcome::CaseOutcome;
 use crate::search::profile::Profile;
 use crate::search::strategies::{Calibration, Measure};
-use nemesis::registry::Verb;
+use nemesis::registry::{SLOW_CODE, Verb};
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::StepKind::{self, AwaitLeader, Heal, Inject, Wait};
 use nemesis::scenario::step::{Action, Target};
+use std::collections::BTreeMap;
 
 /// Calibration waits so long for a new leader.
 const FAILOVER_MS_MAX: u64 = 45_000;
+/// Enough for a tracer to find the frequent functions, even on a busy machine.
+const PROFILE_MS: u64 = 2500;
 /// The first of these that the system accepts is the size of its largest value.
 const VALUE_BYTES: [u32; 2] = [16 << 10, 1 << 10];
 
@@ -73,7 +76,38 @@ impl Grammar {
         if self.has_form(Form::Recording) && !profile.faults.is_empty() && !profile.is_exclusive {
             profile.value_bytes_max = self.largest_value(&calm.case, &profile, measure);
         }
+        if profile.allows(SLOW_CODE.name) {
+            self.find_functions(&mut profile, measure)?;
+        }
         Ok(Some(profile))
+    }
+
+    /// Without any, the hunt goes on without slowing code, unless that was requested.
+    fn find_functions(&self, profile: &mut Profile, measure: &Measure<'_>) -> Result<(), Failure> {
+        let (action, target) = (Action::named(&SLOW_CODE), Target::Nodes(self.roster.victims()));
+        let fault = Inject { action, target, length_ms: None };
+        let steps = [Wait { ms: profile.warm_up_ms }, fault, Wait { ms: PROFILE_MS }, Heal];
+        let case = self.admission.admit(self.calibration_draft(&steps))?;
+        let observed = measure(&case, Calibration::Uncounted)?;
+        let found = observed.iter().flat_map(|it| &it.frequent_functions);
+        let kinds = BTreeMap::from_iter(found.filter_map(|(node, kind, function)| {
+            Some(((&self.roster.labels.get(usize::from(node.0))?.role, kind), function))
+        }));
+        profile.functions =
+            kinds.into_iter().map(|((role, _), it)| (it.clone(), role.clone())).collect();
+        if !profile.functions.is_empty() {
+            return Ok(());
+        }
+        profile.faults.retain(|name| name != SLOW_CODE.name);
+        match observed.as_ref().map(|it| &it.tried.outcome) {
+            Some(CaseOutcome::Vacuous(why) | CaseOutcome::Unknown(why))
+                if profile.requested.contains_key(SLOW_CODE.name)
+                    && !case.spec.allow_missing_faults =>
+            {
+                Err(Failure::SetUp(format!("--faults {}: {why}", SLOW_CODE.name)))
+            }
+            _ => Ok(()),
+        }
     }
 
     fn largest_value(

@@ -1,6 +1,6 @@
 //! Fills the holes of a row, and writes the result as the steps of a scenario. Pure.
 
-use super::actions::{Actions, torn_crash};
+use super::actions::{Actions, slow_function, torn_crash};
 use super::dimensions::{Aftermath, Effect, Ending, Picker, Span, Trigger, Victim};
 use super::rows::{Slot, at_once};
 use crate::case::TestCase;
@@ -207,6 +207,10 @@ impl<'a> Writer<'a> {
         if has_files && action == Action::PowerOff(None) && self.picker.one_in(2) {
             action = torn_crash(&mut self.picker.stream);
         }
+        if action.uses(Feature::Code) {
+            action = slow_function(&mut self.picker.stream, self.profile, self.coverage)
+                .unwrap_or(action);
+        }
         let span = if action.is(|it| it.is_script) { Span::Seconds } else { choice.length };
         // A reply is late only once its caller has given up.
         let timeout_ms = if choice.effect == Effect::Interception {
@@ -241,6 +245,15 @@ impl<'a> Writer<'a> {
             Action::Command(name) => return roster.target_of_command(name),
             Action::Named(fault, _) if has_own_target(fault) => {
                 return Some(implicit_target(fault, roster));
+            }
+            // The nodes of other roles run other programs.
+            Action::Slow { function, .. } => {
+                let role = self.profile.functions.get(function)?;
+                let mut nodes = victims.clone();
+                nodes.retain(|it| roster.labels[usize::from(it.0)].role == *role);
+                if nodes != victims || nodes.len() == 1 {
+                    return Some(Target::OneOf(nodes));
+                }
             }
             _ if victims.len() == 1 => return Some(Target::OneOf(victims)),
             _ => {}
