@@ -16,6 +16,8 @@ fn a_double_booking_is_found_and_shown_in_the_report() {
     // So few seats are sold out at once, which is no outage.
     seats.edit("correct.toml", "1..500", "1..9");
     seats.expect(0, "correct.toml", FLAGS);
+    // Among many seats, two clients might never ask for the same free one at once.
+    seats.edit("racy.toml", "1..500", "1..5");
     seats.edit(
         "server.py",
         "    with lock:\n        if not",
