@@ -98,41 +98,50 @@ impl Record for Supervised {
 }
 
 impl Supervised {
-    /// Until when a run has to go on, to see whether the last such exit is part of a crash loop.
+    /// Until when a run has to go on, to see whether such an exit recurs without a fault. After a
+    /// late exit, the next process gets as much idle time, which may have been the real cause.
     pub fn watched_until_ns(history: &History) -> u64 {
-        let last = Self::exits(history).pop_last();
-        last.map_or(0, |index| history.events()[index].time_ns + EXITS_WITHIN_NS / 2)
+        let until_ns = |(index, idle_ns): (usize, u64)| {
+            history.events()[index].time_ns + idle_ns + EXITS_WITHIN_NS / 2
+        };
+        Self::exits_with_idle_times(history).into_iter().map(until_ns).max().unwrap_or(0)
     }
 
     /// The indexes of the deaths that are such exits. A signal is a crash under any supervisor.
     pub fn exits(history: &History) -> BTreeSet<usize> {
-        let Some((_, supervised)) = Self::all_in(history).last() else { return BTreeSet::new() };
+        Self::exits_with_idle_times(history).into_keys().collect()
+    }
+
+    /// The time is zero unless only its silence excuses an exit.
+    fn exits_with_idle_times(history: &History) -> BTreeMap<usize, u64> {
+        let Some((_, supervised)) = Self::all_in(history).last() else { return BTreeMap::new() };
         let faults = FaultSpan::all_in(history);
         let mut silences_s = BTreeMap::<String, u32>::new();
-        let is_excused = |index: &usize| {
-            let event = &history.events()[*index];
+        let excused = |index: usize| {
+            let event = &history.events()[index];
             let (node, how) = match Note::from_event(history, event) {
                 Some(Note::Died { node, how }) => (node, how),
                 Some(Note::Reached { node, place }) => {
                     let seconds = place.strip_prefix(SILENCE_BEFORE_EXIT).map(str::parse);
                     silences_s.extend(seconds.and_then(Result::ok).map(|it| (node, it)));
-                    return false;
+                    return None;
                 }
-                _ => return false,
+                _ => return None,
             };
             let hinders = |fault: &FaultSpan| match supervised.dependencies.get(&node) {
                 Some(others) => others.iter().chain([&node]).any(|it| fault.may_affect(it)),
                 None => true,
             };
             let silent_ns = u64::from(silences_s.remove(&node).unwrap_or(0)) * 1_000_000_000;
-            let since_ns = event.time_ns.saturating_sub(silent_ns);
-            let overlaps =
-                |it: &FaultSpan| it.time_ns.start <= event.time_ns && since_ns < it.time_ns.end;
-            supervised.nodes.contains(&node)
+            let earlier = faults.iter().filter(|it| it.time_ns.start <= event.time_ns);
+            let end_ns = earlier.filter(|it| hinders(it)).map(|it| it.time_ns.end).max()?;
+            let idle_ns = if event.time_ns < end_ns { 0 } else { silent_ns + EXITS_WITHIN_NS };
+            let is_excused = supervised.nodes.contains(&node)
                 && is_voluntary_exit(&how)
-                && faults.iter().any(|it| overlaps(it) && hinders(it))
+                && event.time_ns.saturating_sub(silent_ns) < end_ns;
+            is_excused.then_some((index, idle_ns))
         };
-        history.notes().iter().map(|index| *index as usize).filter(is_excused).collect()
+        history.notes().iter().map(|index| *index as usize).filter_map(excused).collect()
     }
 }
 

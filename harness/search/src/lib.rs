@@ -39,6 +39,7 @@ pub mod matrix_coverage;
 pub mod merge;
 pub mod migrate;
 pub mod observation;
+mod plural;
 pub mod pool;
 pub mod profile;
 mod rate;

@@ -4,6 +4,7 @@ use super::finding::{Finding, is_set_aside};
 use super::finding_record::{Sighting, State};
 use super::journal::Journal;
 use super::known::KnownFinding;
+use super::plural::count;
 use super::symptom::Cause;
 use crate::exit::Failure;
 use crate::store::write_whole;
@@ -18,11 +19,6 @@ const FINDINGS: &str = "findings";
 
 const TITLED_FAULTS_MAX: usize = 3;
 pub(super) const SHOWN_LINES_MAX: usize = 5;
-
-pub(super) fn count(number: impl Into<u64>, noun: &str) -> String {
-    let number = number.into();
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
-}
 
 #[derive(Serialize)]
 #[doc(hidden)]

@@ -91,7 +91,9 @@ fn leftover_data_is_blamed_on_the_service_only_if_the_test_leaves_none() {
     let Some(system) = checkout() else { return };
     let untidy =
         format!("[ $(redis-cli -h db setnx user 1) = 1 ]\n{ORDER}\nredis-cli -h db del user");
-    explore(&system, "--faults lost-replies", &untidy, (0, &["recovery was not checked"]));
+    explore(&system, "--faults lost-replies", &untidy, (2, &["kept failing on stored data"]));
+    // No call of the test gets this fault, so nothing shows who has left the data.
+    explore(&system, "--faults kill", &untidy, (2, &["kept failing on stored data"]));
     let lock = r#"redis("EVAL", "return redis.call('SETNX', 'lock', 1) == 1 and 0", "0")"#;
     system.edit(
         "api.py",
@@ -99,6 +101,13 @@ fn leftover_data_is_blamed_on_the_service_only_if_the_test_leaves_none() {
         &format!("  {lock}; store(order); redis('DEL', 'lock')\n"),
     );
     explore(&system, "--faults lost-replies", ORDER, (1, &["did not pass again"]));
+}
+
+#[test]
+fn a_call_that_never_gets_its_fault_rules_out_a_pass() {
+    let Some(system) = checkout() else { return };
+    let cached = format!("[ -e cache ] || redis-cli -h db incr runs >cache\n{ORDER}");
+    explore(&system, "--faults lost-replies", &cached, (2, &["its call did not occur again"]));
 }
 
 #[test]

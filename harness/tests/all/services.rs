@@ -327,18 +327,37 @@ fn a_restart_of_the_workers_frees_a_skipped_job_but_does_not_excuse_a_stalled_wo
     }
 }
 
+/// Kills the broker of a worker that runs this script.
+fn expect_of_worker(script: &str, result: (i32, &str)) {
+    let Some(shop) = shop() else { return };
+    shop.write("work.sh", script);
+    add_tables(&shop, "[roles.worker]\nstart = 'sh work.sh'\nclients = false\nafter = 'db'");
+    let steps = "wait 1s; drop a reply from api to clients; wait 2s; heal; kill db; wait 1s; heal";
+    expect(&shop, "--check duplicates-within=35s", &format!("{steps}; wait 2s"), result);
+}
+
+const UNTIL_FAULT: &str = "redis-cli -h db blpop jobs 0";
+
 #[test]
-fn a_late_exit_is_excused_only_if_the_worker_was_blocked_since_the_fault() {
-    let steps = "wait 1s; kill db; wait 1s; heal; drop a reply from api to clients; wait 2s";
-    for (until_exit, result) in [
-        ("sleep 25; exit 1", (0, "exits of supervised nodes")),
-        ("for _ in $(seq 100); do redis-cli -h db ping; sleep 0.3; done", (1, "worker died")),
-    ] {
-        let Some(shop) = shop() else { return };
-        shop.write("work.sh", &format!("redis-cli -h db blpop jobs 0; {until_exit}"));
-        add_tables(&shop, "[roles.worker]\nstart = 'sh work.sh'\nclients = false\nafter = 'db'");
-        expect(&shop, "--check duplicates-within=40s", steps, result);
-    }
+fn a_late_exit_is_excused_if_the_worker_was_blocked_since_the_fault() {
+    expect_of_worker(&format!("{UNTIL_FAULT}; sleep 20; exit 1"), (0, "exits of supervised nodes"));
+}
+
+#[test]
+fn a_late_exit_is_a_crash_if_the_worker_had_resumed_its_work() {
+    let work = "for _ in $(seq 80); do redis-cli -h db ping; sleep 0.3; done";
+    expect_of_worker(&format!("{UNTIL_FAULT}; {work}"), (1, "worker died"));
+}
+
+#[test]
+fn a_late_exit_is_a_crash_if_the_worker_had_waited_for_work() {
+    let wait = "sleep 8; redis-cli -h db blpop jobs 15";
+    expect_of_worker(&format!("{UNTIL_FAULT}; {wait}; exit 1"), (1, "worker died"));
+}
+
+#[test]
+fn a_late_exit_is_a_crash_if_it_recurs_without_a_fault() {
+    expect_of_worker("redis-cli -h db llen jobs; sleep 30; exit 1", (1, "worker died"));
 }
 
 #[test]

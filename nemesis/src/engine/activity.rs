@@ -1,8 +1,9 @@
 //! Records when supervised nodes send packets. This distinguishes a worker that was blocked from a
-//! fault until its exit from one that resumed its work and crashed later.
+//! fault until its exit from one that resumed its work, or waited for work, and crashed later.
 
 use super::{Engine, Happened};
 use std::collections::VecDeque;
+use targets::connections::{ConnectionEffect, ConnectionFault, OBSERVER_ID, Replies};
 use targets::environment::{EXITS_WITHIN_S, Environment, SILENCE_BEFORE_EXIT};
 use targets::links::{Endpoint, NodeId};
 
@@ -53,12 +54,33 @@ impl<E: Environment> Engine<E> {
         }
     }
 
+    /// Unlike the count of calls, this lasts beyond the main phase.
+    pub(super) fn observe_blocking_calls(&mut self, node: NodeId) {
+        let mut observer = ConnectionFault::new(ConnectionEffect::Observe, Replies::All);
+        let servers = self.all_nodes().filter(|it| *it != node);
+        observer.links.extend(servers.map(|it| (Endpoint::Node(it), Endpoint::Node(node))));
+        let _ = self.environment.begin_connection_fault(observer_of(node), &observer);
+    }
+
     pub(super) fn report_silence_before_exit(&mut self, node: NodeId) {
-        let seconds = self.activity[usize::from(node.0)].silent_s(self.now_ms / 1000);
         // A node that has never called another cannot have been waiting for one.
-        if seconds > 0 && self.packets_to_other_nodes(node).is_some_and(|it| it > 0) {
+        if self.packets_to_other_nodes(node).is_none_or(|it| it == 0) {
+            return;
+        }
+        let mut seconds = self.activity[usize::from(node.0)].silent_s(self.now_ms / 1000);
+        // A blocking call that was answered shows that the node was idle, and had recovered from
+        // every fault that ended before that call began.
+        for call in self.environment.end_interception(observer_of(node)).unwrap_or_default().first {
+            seconds = seconds.min((call.age_us / 1_000_000).saturating_sub(EXITS_WITHIN_S));
+        }
+        self.observe_blocking_calls(node);
+        if seconds > 0 {
             let place = format!("{SILENCE_BEFORE_EXIT}{seconds}");
             self.report(Happened::Reached { node, place });
         }
     }
+}
+
+fn observer_of(node: NodeId) -> u32 {
+    OBSERVER_ID - 1 - u32::from(node.0)
 }

@@ -38,6 +38,9 @@ impl<E: Environment> Engine<E> {
             let is_running =
                 self.roster.counts_calls && self.roster.observe_calls(&mut self.environment);
             self.calls = if is_running { CallCount::Running } else { CallCount::Ended(None) };
+            for node in self.roster.supervised.clone().into_iter().filter(|_| is_running) {
+                self.observe_blocking_calls(node);
+            }
         }
     }
 

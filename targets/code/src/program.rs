@@ -11,7 +11,7 @@ use std::fs::File;
 use std::ops::{Range, RangeInclusive};
 use std::path::Path;
 
-/// Parking depends on the runtime. `scripts/check-go-versions` tests each of these versions.
+/// Parking depends on the runtime. `scripts/check-go-versions` says how these versions are tested.
 const GO_VERSIONS: RangeInclusive<u32> = 19..=27;
 /// The position of `text` among the words of `runtime.moduledata`.
 const MODULE_TEXT: usize = 22;

@@ -24,6 +24,9 @@ pub struct Call {
     pub distinct_requests: usize,
     #[serde(default)]
     pub distinct_replies: usize,
+    /// How long before the end of the main phase it last had a request that could not be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unreadable_age_ms: Option<u64>,
     /// How often each fault has hit it.
     pub faults: BTreeMap<String, u64>,
 }

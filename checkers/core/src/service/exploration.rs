@@ -81,6 +81,9 @@ pub struct AttemptResult {
     pub was_hit: Option<bool>,
     /// How long the command took the first time.
     pub command_ms: u64,
+    /// Whether it failed or hung then.
+    #[serde(default)]
+    pub was_aborted: bool,
     /// Nothing if duplicates are allowed or not listed. The error is that of the listing.
     pub effects: Option<Result<NewEffects, String>>,
     /// Nothing if the command was not run again.

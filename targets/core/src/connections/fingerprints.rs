@@ -1,7 +1,8 @@
 //! Recognizes repetitions of a call, such as polls, without knowing its protocol. Pure.
 //!
 //! A fingerprint covers the words of a message. Ids, times and amounts differ between repetitions,
-//! so everything that contains a digit is left out.
+//! so everything that contains a digit is left out. A request without a name or a word, such as an
+//! encrypted one, repeats another only if all of their bytes are equal.
 
 use super::requests::{REQUEST_BYTES_MAX, UNNAMED, executed_statement, only_prepares_statement};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -18,6 +19,8 @@ pub(super) struct Fingerprints {
     /// The same without the request before it.
     content: u64,
     has_prepared_statement: bool,
+    /// Whether the latest request has neither a name nor a word.
+    pub(super) is_unreadable: bool,
 }
 
 impl Fingerprints {
@@ -25,7 +28,11 @@ impl Fingerprints {
         let words = words(data);
         // Some drivers prepare a statement anew, under another number, for each execution.
         let statement = executed_statement(data).filter(|_| !self.has_prepared_statement);
-        let content = hash((name, &words, statement, (name == UNNAMED).then_some(data.len())));
+        self.is_unreadable = name == UNNAMED && words.is_empty();
+        let content = match self.is_unreadable {
+            true => hash(data),
+            false => hash((name, &words, statement, (name == UNNAMED).then_some(data.len()))),
+        };
         // A lone word, such as COMMIT, also gets its meaning from the request before it.
         let continues = self.has_prepared_statement || words.len() == 1 && statement.is_none();
         self.request = hash((content, continues.then_some(self.content)));

@@ -12,6 +12,7 @@ use super::{
     Call, ConnectionEffect, ConnectionFault, Hit, Hits, InterceptionState, OBSERVER_ID, Replies,
     VARIANTS_MAX,
 };
+use crate::environment::EXITS_WITHIN_S;
 use crate::links::Endpoint;
 use crate::seed::{Seed, Stream};
 use crate::vec_map::VecMap;
@@ -64,6 +65,8 @@ pub enum Decision {
 struct Connection {
     /// The beginning of the request that awaits its reply.
     request: Option<Vec<u8>>,
+    /// When the latest call began, if that was seen.
+    request_ns: Option<u64>,
     /// The decoded request lines of the latest HTTP/2 requests.
     request_lines: String,
     http2: Option<RequestReader>,
@@ -135,6 +138,7 @@ type Kind = (u16, usize, usize);
 #[derive(Clone, Copy)]
 struct Exchange<'a> {
     request: &'a [u8],
+    request_ns: Option<u64>,
     request_lines: &'a str,
     name: &'a str,
     kind: Kind,
@@ -185,6 +189,8 @@ impl CallTable {
             hits: BTreeMap::new(),
             requests: BTreeSet::new(),
             replies: BTreeSet::new(),
+            unreadable_age_ms: None,
+            unreadable_ns: None,
         })
     }
 }
@@ -195,7 +201,7 @@ impl Interceptor {
             // Until now, the only clients were Tribunal's own probes.
             self.calls.0.retain(|(caller, ..), _| *caller != Endpoint::Clients);
             for call in self.calls.0.values_mut() {
-                (call.count, call.requests, call.replies) = Default::default();
+                (call.count, call.requests, call.replies, call.unreadable_ns) = Default::default();
             }
         }
         let seed = if let Replies::EachKind(seed) = fault.replies { seed } else { 0 };
@@ -242,7 +248,11 @@ impl Interceptor {
         let calls =
             if id == OBSERVER_ID { std::mem::take(&mut self.calls.0) } else { BTreeMap::new() };
         let first = ended.hits.into_iter().map(hit).collect();
-        Hits { count: ended.count, first, calls: calls.into_values().collect(), ..Hits::default() }
+        let calls = calls.into_values().map(|call| Call {
+            unreadable_age_ms: call.unreadable_ns.map(|it| now_ns.saturating_sub(it) / 1_000_000),
+            ..call
+        });
+        Hits { count: ended.count, first, calls: calls.collect(), ..Hits::default() }
     }
 
     pub fn state(&self, id: u32) -> InterceptionState {
@@ -307,7 +317,11 @@ impl Interceptor {
         let request = connection.request.take_if(|_| is_from_server && !is_control);
         let earlier_bytes = connection.request.as_ref().map_or(0, Vec::len);
         if !is_from_server {
-            for name in connection.add_request(segment, is_control).iter().filter(|_| is_observed) {
+            let names = connection.add_request(segment, is_control);
+            if !names.is_empty() {
+                connection.request_ns = Some(now_ns);
+            }
+            for name in names.iter().filter(|_| is_observed) {
                 self.calls.entry(call_link, name).count +=
                     u64::from(!is_handshake(segment.payload));
             }
@@ -318,6 +332,7 @@ impl Interceptor {
         let request = if is_from_server || is_control { &request } else { &connection.request };
         let exchange = request.as_deref().map(|request| Exchange {
             request,
+            request_ns: connection.request_ns,
             request_lines: &connection.request_lines,
             name: &connection.name,
             kind: (ends.1.port(), connection.previous_size, size_class(request.len())),
@@ -331,7 +346,9 @@ impl Interceptor {
         if let Some(exchange) = exchange.filter(|it| is_observed && !is_handshake(it.request)) {
             let call = self.calls.entry(call_link, exchange.name);
             let seen = if is_from_server { &mut call.replies } else { &mut call.requests };
-            add_variant(seen, exchange.fingerprint);
+            if add_variant(seen, exchange.fingerprint) && connection.fingerprints.is_unreadable {
+                call.unreadable_ns = connection.request_ns;
+            }
         }
         let hit = self
             .faults
@@ -384,7 +401,14 @@ impl ActiveFault {
         now_ns: u64,
     ) -> Option<Decision> {
         let (decision, text) = match self.fault.effect {
-            ConnectionEffect::Observe => return None,
+            ConnectionEffect::Observe => {
+                let request_ns = exchange.filter(|it| it.is_delivered)?.request_ns?;
+                let waited_s = now_ns.saturating_sub(request_ns) / 1_000_000_000;
+                if waited_s >= EXITS_WITHIN_S && self.fault.links.contains(&link) {
+                    self.hits = vec![(request_ns, String::new())];
+                }
+                return None;
+            }
             ConnectionEffect::Reset => {
                 let (from, to) = link;
                 self.fault.links.iter().find(|it| [link, (to, from)].contains(it))?;

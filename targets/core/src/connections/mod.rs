@@ -12,8 +12,6 @@ mod tests;
 #[doc(hidden)]
 pub use interceptor::{Decision, Interceptor, TcpSegment};
 #[doc(hidden)]
-pub use requests::UNNAMED;
-#[doc(hidden)]
 pub use responses::ErrorResponse;
 
 use crate::links::Endpoint;
@@ -46,7 +44,8 @@ pub enum ConnectionEffect {
     DropRequest,
     /// The reply is held, so that its caller can be killed before it acts on it.
     KillCaller,
-    /// Nothing happens to it, and its calls are counted.
+    /// Nothing happens to it. Under [`OBSERVER_ID`], its calls are counted. An observer's only hit
+    /// is the latest request that was answered after a long wait, such as a blocking poll.
     #[doc(hidden)]
     Observe,
 }
@@ -161,6 +160,9 @@ pub struct Call {
     /// The fingerprints of its requests and of its replies, since the observer last began.
     pub requests: BTreeSet<u64>,
     pub replies: BTreeSet<u64>,
+    /// How long before the end of the observation its last new unreadable request was sent.
+    pub unreadable_age_ms: Option<u64>,
+    unreadable_ns: Option<u64>,
 }
 
 impl Hits {

@@ -9,8 +9,7 @@ const REDIS_HANDSHAKE: [&str; 5] = ["AUTH", "CLIENT", "HELLO", "PING", "SELECT"]
 const KEYWORDS: [&str; 7] = ["COMMIT", "ROLLBACK", "BEGIN", "INSERT", "UPDATE", "DELETE", "SELECT"];
 const KEYWORD_WITHIN_BYTES: usize = 24;
 const NAME_CHARS_MAX: usize = 100;
-#[doc(hidden)]
-pub const UNNAMED: &str = "a request";
+pub(super) const UNNAMED: &str = "a request";
 
 /// Whether a caller only logs in or negotiates with this data.
 pub(super) fn is_handshake(data: &[u8]) -> bool {

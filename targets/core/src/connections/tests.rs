@@ -104,6 +104,8 @@ fn a_named_fault_counts_repetitions_once() {
         ("B\0\0\0\x11\0_pg3_0\0\0\0 17", "ok"),
         ("B\0\0\0\x11\0_pg3_0\0\0\0 18", "ok"),
         ("B\0\0\0\x11\0_pg3_1\0\0\0 18", "ok"),
+        ("\x17\x03\x03\0\x04qzkv", "ok"),
+        ("\x17\x03\x03\0\x04wxyj", "ok"),
     ];
     let [caller, server] = [40_000, 5432].map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it));
     for (effect, name, expected) in [
@@ -112,6 +114,7 @@ fn a_named_fault_counts_repetitions_once() {
         (ConnectionEffect::DropRequest, "INSERT", Some(6)),
         (ConnectionEffect::KillCaller, "COMMIT", Some(7)),
         (ConnectionEffect::DropRequest, "EXECUTE", Some(10)),
+        (ConnectionEffect::DropReply, "a request", Some(12)),
     ] {
         let mut fault = ConnectionFault::new(effect, Replies::Nth(2));
         (fault.links, fault.named) = (vec![(SERVER, Endpoint::Clients)], Some(name.to_owned()));

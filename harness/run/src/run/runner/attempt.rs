@@ -80,6 +80,7 @@ impl Attempt<'_> {
         let is_baseline = self.case.scenarios().iter().all(|it| it.fault_names().is_empty());
         let (end, length, was_hit) = self.run_under_fault(command).await?;
         result.command_ms = length.as_millis() as u64;
+        result.was_aborted = !matches!(end, CommandEnd::Succeeded);
         result.was_hit = (!is_baseline).then_some(was_hit);
         result.recover_within_ms = checks.recover_within.map(|it| it.as_millis() as u64);
         *calls = self.nemesis.take_calls().await;

@@ -29,6 +29,8 @@ pub(super) fn record(
         replies.extend(call.replies);
         let kind = kinds.entry(key).or_insert(Call { caller, server, name, ..Call::default() });
         kind.count += call.count;
+        kind.unreadable_age_ms =
+            kind.unreadable_age_ms.into_iter().chain(call.unreadable_age_ms).min();
         (kind.distinct_requests, kind.distinct_replies) = (requests.len(), replies.len());
         for (effect, hits) in &call.hits {
             let fault = nemesis::registry::name_of_connection_fault(*effect);

@@ -235,12 +235,7 @@ impl<C: Client> RealRun<'_, C> {
             if args.attempt.is_none() {
                 driver.wait_for(rest(args.settle, interrupts)).await;
             }
-            while let Some(ns) =
-                Supervised::watched_until_ns(driver.history()).checked_sub(clock.now_ns())
-                && !interrupts.interrupted()
-            {
-                driver.wait_for(rest(Duration::from_nanos(ns), interrupts)).await;
-            }
+            watch_for_repeated_exits(&mut driver, clock, interrupts).await;
             if rounds.waits_while_settling() {
                 let observe =
                     |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
@@ -263,6 +258,7 @@ impl<C: Client> RealRun<'_, C> {
                 run_final_queries(queries, cluster, clients, (clock, interrupts), &mut progress)
                     .await;
             }
+            watch_for_repeated_exits(&mut driver, clock, interrupts).await;
             complete = !interrupts.interrupted();
         }
         // Without this note the history itself says that its run was cut short.
@@ -275,6 +271,18 @@ impl<C: Client> RealRun<'_, C> {
         let (history, file) = recorder.finish();
         let interrupted = interrupts.interrupted();
         Recorded { history, file, final_reads: complete, interrupted, healed, violation }
+    }
+}
+
+async fn watch_for_repeated_exits<C: Client>(
+    driver: &mut Driver<C>,
+    clock: RunClock,
+    interrupts: &Interrupts,
+) {
+    while let Some(ns) = Supervised::watched_until_ns(driver.history()).checked_sub(clock.now_ns())
+        && !interrupts.interrupted()
+    {
+        driver.wait_for(rest(Duration::from_nanos(ns), interrupts)).await;
     }
 }
 

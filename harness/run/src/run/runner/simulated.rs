@@ -393,12 +393,7 @@ impl Stage<'_> {
         }
         self.phase(Phase::Settle, "settle");
         self.wait_until(self.now_ns() + args.settle.as_nanos() as u64);
-        while let until_ns = Supervised::watched_until_ns(self.recorder.history())
-            && self.now_ns() < until_ns
-            && !self.is_stopped()
-        {
-            self.wait_until(until_ns);
-        }
+        self.watch_for_repeated_exits();
         let mut rounds = EveryNode::new(case, self.recorder.history());
         if rounds.waits_while_settling() {
             self.read_every_node(&mut rounds, false);
@@ -412,11 +407,21 @@ impl Stage<'_> {
         self.read_every_node(&mut rounds, true);
         self.await_recovery(RecoveryWait::after_final_reads(case, self.recorder.history()));
         self.run_final_queries(case);
+        self.watch_for_repeated_exits();
         if self.is_stopped() {
             return false;
         }
         self.note(&Note::Phase(Phase::Done));
         true
+    }
+
+    fn watch_for_repeated_exits(&mut self) {
+        while let until_ns = Supervised::watched_until_ns(self.recorder.history())
+            && self.now_ns() < until_ns
+            && !self.is_stopped()
+        {
+            self.wait_until(until_ns);
+        }
     }
 
     fn run_final_queries(&mut self, case: &TestCase) {

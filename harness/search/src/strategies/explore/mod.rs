@@ -2,13 +2,14 @@
 //!
 //! The first round is a baseline, which records the calls of the test. The second has an attempt
 //! for each call and fault, on a fresh cluster. Later rounds repeat the attempts without a result,
-//! and confirm with a longer wait that the service does not recover.
+//! try the calls that only those have shown, and confirm with a longer wait that the service does
+//! not recover.
 
 mod steps;
 mod summary;
 
 use super::{Knowledge, Proposal, Strategy};
-use crate::case::CaseDraft;
+use crate::case::{CaseDraft, TestCase};
 use crate::config::checks::CheckSetting;
 use crate::config::values::AttemptMode;
 use crate::exit::Failure;
@@ -23,9 +24,10 @@ use checkers::sorting::SharedSort;
 use checkers::verdict::Verdict;
 use nemesis::registry::FaultSelection;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use steps::Caller;
-use targets::connections::{UNNAMED, VARIANTS_MAX};
+use targets::connections::VARIANTS_MAX;
 use targets::seed::Seed;
 
 /// A finding needs a scenario, even if it has no fault.
@@ -50,17 +52,20 @@ pub(crate) struct Exploration {
     refusal: Option<String>,
     command_ms: u64,
     has_workers: bool,
-    /// A description of each call that has steps.
-    calls: Vec<String>,
     attempts: Vec<Attempt>,
     /// What the baseline shows that no attempt can check.
     limits: Vec<String>,
+    /// Why some calls may get no fault although they should, which rules out a pass.
+    gap: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Attempt {
     step: String,
+    call: String,
     caller: Caller,
+    is_from_baseline: bool,
+    was_aborted: bool,
     state: State,
     tries: u32,
     is_confirmation: bool,
@@ -73,11 +78,11 @@ enum State {
     Running,
     Passed,
     Failed,
-    /// Its call did not occur again.
+    /// Its variant of the call depends on timing, and did not occur again.
     Missed,
     Inconclusive(String),
     Suspected(Recovery),
-    /// The test fails on the data of its own aborted run, so recovery cannot be checked.
+    /// The test keeps failing on stored data, which either it or the service may have left.
     LeftoverData,
 }
 
@@ -125,12 +130,22 @@ impl Strategy for Explorer {
     fn observe(&self, observed: &Observation, knowledge: &mut Knowledge) {
         let (exploration, step) =
             (knowledge.exploration.get_or_insert_default(), &observed.case.spec.scenario);
-        match exploration.attempts.iter_mut().find(|it| Some(&it.step) == step.as_ref()) {
-            Some(attempt) => attempt.state = State::of(observed),
-            None => {
-                exploration.refusal =
-                    exploration.plan(observed, &self.faults).err().map(|it| it.to_string());
-            }
+        let mut attempts = exploration.attempts.iter_mut();
+        let Some(attempt) = attempts.find(|it| Some(&it.step) == step.as_ref()) else {
+            exploration.refusal =
+                exploration.plan(observed, &self.faults).err().map(|it| it.to_string());
+            return;
+        };
+        attempt.state = State::of(observed);
+        attempt.was_aborted = observed.attempt.as_ref().is_some_and(|it| it.was_aborted);
+        if attempt.state != State::Missed || !attempt.is_from_baseline {
+            return;
+        }
+        let has_call = |it: &&Calls| it.calls.iter().any(|it| steps::describe(it) == attempt.call);
+        match observed.calls.as_ref().filter(has_call) {
+            // This run had no fault, so it shows the calls that were made instead.
+            Some(calls) => exploration.plan_attempts(calls, &observed.case, &self.faults),
+            None => attempt.state = State::Inconclusive(summary::CALL_VANISHED.to_owned()),
         }
     }
 }
@@ -193,7 +208,7 @@ impl Exploration {
         if !calls.has_client_calls() {
             return Err(Refusal::NeverContacted);
         }
-        self.plan_attempts(calls, &baseline.case.roster(), faults);
+        self.plan_attempts(calls, &baseline.case, faults);
         let has_verify =
             baseline.judgements.iter().any(|it| it.checker == checkers::service::verify::CHECKER);
         self.plan_checks(result, has_verify);
@@ -203,42 +218,39 @@ impl Exploration {
         if self.attempts.is_empty() { Err(Refusal::NoSteps) } else { Ok(()) }
     }
 
-    fn plan_attempts(
-        &mut self,
-        calls: &Calls,
-        roster: &nemesis::scenario::Roster,
-        faults: &FaultSelection,
-    ) {
-        let mut all = Vec::new();
+    /// Adds the steps that are not planned yet.
+    fn plan_attempts(&mut self, calls: &Calls, case: &TestCase, faults: &FaultSelection) {
+        let (roster, is_from_baseline) = (case.roster(), self.attempts.is_empty());
+        let planned = BTreeSet::from_iter(self.attempts.iter().map(|it| it.step.clone()));
+        let mut new = Vec::new();
         for call in calls.calls.iter().filter(|it| it.distinct_requests + it.distinct_replies > 0) {
-            let server = if call.server.is_empty() { "the nodes" } else { &call.server };
-            let name = format!("{} from {} to {server}", call.name, call.caller);
-            let (steps, caller) = (steps::of_call(call, roster, faults), Caller::of(call, calls));
+            let (name, caller) = (steps::describe(call), Caller::of(call, calls));
+            let steps = steps::of_call(call, &roster, faults);
             self.has_workers |= caller == Caller::Worker;
-            if call.distinct_requests.max(call.distinct_replies) >= VARIANTS_MAX {
-                self.limits
-                    .push(format!("only the first {VARIANTS_MAX} variants of {name} get faults"));
-            }
-            if call.name == UNNAMED && !steps.is_empty() {
-                self.limits.push(format!(
-                    "some calls from {} to {server} are encrypted or not recognized, so different \
-                     ones of the same size may have counted as one",
-                    call.caller
+            let is_recent = |ms| 2 * Duration::from_millis(ms) < case.spec.settle;
+            if steps.is_empty() {
+                self.limits.extend(is_from_baseline.then(|| {
+                    format!("{name} gets no fault; see --faults, and `faults` of these roles")
+                }));
+            } else if call.unreadable_age_ms.is_some_and(is_recent) {
+                self.gap = Some(format!("{name} {}", summary::UNREADABLE_POLL));
+            } else if call.distinct_requests.max(call.distinct_replies) >= VARIANTS_MAX {
+                self.gap = Some(format!(
+                    "only the first {VARIANTS_MAX} variants of {name} got faults; explore a \
+                     shorter test"
                 ));
             }
-            match steps.len() {
-                0 => self.limits.push(format!(
-                    "{name} gets no fault; see --faults, and `faults` of these roles"
-                )),
-                number => self.calls.push(format!("{name}: {}", steps::format_count(number))),
-            }
-            all.extend(steps.into_iter().map(|(variant, step)| (variant, caller, step)));
+            let steps = steps.into_iter().filter(|(_, step)| !planned.contains(step));
+            new.extend(steps.map(|(variant, step)| (variant, caller, name.clone(), step)));
         }
         // If time runs out, the calls inside the service matter most.
-        all.shared_sort_by_key(|(variant, caller, _)| (*caller == Caller::Test, *variant));
-        self.attempts.extend(all.into_iter().map(|(_, caller, step)| Attempt {
+        new.shared_sort_by_key(|(variant, caller, ..)| (*caller == Caller::Test, *variant));
+        self.attempts.extend(new.into_iter().map(|(_, caller, call, step)| Attempt {
             step,
+            call,
             caller,
+            is_from_baseline,
+            was_aborted: false,
             state: State::Waiting,
             tries: 0,
             is_confirmation: false,
@@ -260,20 +272,29 @@ impl Exploration {
         self.limits.splice(0..0, of_invariants.into_iter().chain(of_reruns).map(String::from));
     }
 
+    /// The test's own calls reach the service whole or not at all, so their faults are a control:
+    /// the test is known to leave no harmful data if it passes again after an abort at each call.
+    fn survives_aborts(&self) -> bool {
+        let own = || self.attempts.iter().filter(|it| it.caller == Caller::Test);
+        let survived = own().filter(|it| it.was_aborted && it.state == State::Passed);
+        let survived = BTreeSet::from_iter(survived.map(|it| &it.call));
+        let leaves_data = |it: &Attempt| {
+            matches!(it.state, State::Suspected(Recovery::KeptFailing) | State::LeftoverData)
+        };
+        !survived.is_empty() && own().all(|it| survived.contains(&it.call) && !leaves_data(it))
+    }
+
     /// Returns how many attempts are due.
     fn plan_round(&mut self) -> u64 {
-        // The test's own calls reach the service whole or not at all. If their faults leave data on
-        // which the test fails, then aborting it is enough, and the service is not to blame.
-        let leaves_data = self.attempts.iter().any(|it| {
-            it.caller == Caller::Test
-                && matches!(it.state, State::Suspected(Recovery::KeptFailing) | State::LeftoverData)
-        });
+        let survives_aborts = self.survives_aborts();
         for attempt in &mut self.attempts {
             match attempt.state {
-                State::Suspected(Recovery::KeptFailing) if leaves_data => {
+                State::Suspected(Recovery::KeptFailing) | State::LeftoverData
+                    if !survives_aborts =>
+                {
                     attempt.state = State::LeftoverData;
                 }
-                State::Suspected(_) if !attempt.is_confirmation => {
+                State::Suspected(_) | State::LeftoverData if !attempt.is_confirmation => {
                     (attempt.state, attempt.is_confirmation) = (State::Waiting, true);
                 }
                 State::Missed | State::Inconclusive(_) | State::Running

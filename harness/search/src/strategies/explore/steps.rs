@@ -37,8 +37,10 @@ impl Caller {
     }
 }
 
-pub(super) fn format_count(steps: usize) -> String {
-    if steps == 1 { "1 step".to_owned() } else { format!("{steps} steps") }
+/// `INSERT from api to db`.
+pub(super) fn describe(call: &Call) -> String {
+    let server = if call.server.is_empty() { "the nodes" } else { &call.server };
+    format!("{} from {} to {server}", call.name, call.caller)
 }
 
 /// The steps that the system file and `--faults` permit, each with the number of its variant.

@@ -1,7 +1,8 @@
 //! What an exploration has tried, what it has left untried, and whether it can pass. Pure.
 
-use super::steps::format_count;
 use super::{Exploration, State};
+use crate::search::plural::count;
+use std::collections::BTreeMap;
 
 pub(super) const NO_INVARIANT: &str = "there was no invariant to check, so lost and duplicated \
     effects cannot be found; add [effects], or `verify` in [cluster]";
@@ -11,6 +12,13 @@ pub(super) const NOT_REPEATABLE: &str = "recovery was not checked, because the t
     twice on one cluster; let it use new ids, or delete old data when it begins";
 pub(super) const NOT_IDEMPOTENT: &str = "without any fault, a second run of the test duplicates an \
     effect or breaks an invariant, so these were checked only after its first run";
+pub(super) const CALL_VANISHED: &str = "its call did not occur again; turn off any cache of test \
+    results, and put a digit into each id of a URL";
+pub(super) const UNREADABLE_POLL: &str = "is encrypted or unreadable, and went on after the test, \
+    so its polls cannot be told apart from other calls; turn off encryption, or increase --settle";
+const LEFTOVER_DATA: &str = "the test kept failing on stored data, which either the service or \
+    the aborted test has left; let the test use new ids or delete old data when it begins, or \
+    pass --check recovery=false";
 
 /// The JSON document has all of them.
 const LINES_MAX: usize = 20;
@@ -39,43 +47,48 @@ impl Exploration {
                 "most calls did not occur again; a cache may have skipped the test".to_owned(),
             );
         }
-        self.attempts.iter().find_map(|it| match &it.state {
+        let of_step = self.attempts.iter().find_map(|it| match &it.state {
             State::Inconclusive(why) => Some(format!("`{}` had no result: {why}", it.step)),
+            State::LeftoverData => Some(format!("after `{}`, {LEFTOVER_DATA}", it.step)),
             _ => None,
-        })
+        });
+        self.gap.clone().or(of_step)
     }
 
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let about = |state: State, text: &str| {
-            let steps = self.steps_in(|it| *it == state);
-            let number = format_count(steps.len());
-            steps.first().map(|first| format!("for {number}, such as `{first}`, {text}"))
-        };
-        let leftover = "recovery was not checked, because the test also keeps failing after one of \
-            its own calls has failed; let it use new ids, or delete old data when it begins";
-        let missed = about(State::Missed, "the call did not occur again, so no fault was injected");
-        about(State::LeftoverData, leftover)
-            .into_iter()
-            .chain(missed)
-            .chain(self.limits.clone())
-            .collect()
+        let missed = self.steps_in(|it| *it == State::Missed);
+        let of_missed = missed.first().map(|first| {
+            format!(
+                "for {}, such as `{first}`, that variant of the call did not occur again, so the \
+                 calls that occurred instead were explored",
+                count(missed.len() as u64, "step")
+            )
+        });
+        of_missed.into_iter().chain(self.limits.clone()).collect()
     }
 
     /// `12 of 30 steps`.
     pub(crate) fn progress(&self) -> String {
         let all = self.attempts.len();
         let untried = self.unfinished().len() + self.steps_in(|it| *it == State::Missed).len();
-        format!("{} of {}", all - untried, format_count(all))
+        format!("{} of {}", all - untried, count(all as u64, "step"))
     }
 
     /// Headings, each with at least one line.
     pub(crate) fn sections(&self) -> Vec<(String, Vec<String>)> {
+        let mut steps = BTreeMap::<&str, u64>::new();
+        self.attempts.iter().for_each(|it| *steps.entry(&it.call).or_default() += 1);
+        let calls =
+            Vec::from_iter(steps.iter().map(|(call, n)| format!("{call}: {}", count(*n, "step"))));
         let sections = [
-            ("Calls", self.calls.iter().map(String::as_str).collect()),
-            ("Steps that failed", self.steps_in(|it| *it == State::Failed)),
+            ("Calls", calls.iter().map(String::as_str).collect()),
+            ("Steps with a new or known finding", self.steps_in(|it| *it == State::Failed)),
             ("Steps without a result", self.steps_in(|it| matches!(it, State::Inconclusive(_)))),
             ("Steps whose call did not occur again", self.steps_in(|it| *it == State::Missed)),
-            ("Steps without a check of recovery", self.steps_in(|it| *it == State::LeftoverData)),
+            (
+                "Steps after which the test kept failing",
+                self.steps_in(|it| *it == State::LeftoverData),
+            ),
             ("Steps left untried or unconfirmed", self.unfinished()),
         ];
         let shorten = |(heading, lines): (&str, Vec<&str>)| {
