@@ -5,7 +5,7 @@ use crate::search::coverage::Coverage;
 use crate::search::fault_admission::intercepts;
 use crate::search::profile::Profile;
 use crate::search::symptom::Cause;
-use nemesis::registry::{self, Hunted, Verb};
+use nemesis::registry::{self, Hunted, SLOW_CODE, Verb};
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::{self, Action, Directed, Target, Wording};
 use std::collections::BTreeMap;
@@ -119,6 +119,9 @@ impl Actions {
             Effect::Named => named.collect(),
             Effect::Interception => named.filter(|it| it.is(intercepts)).collect(),
             Effect::Degradation => named.filter(|it| is_degradation(it)).collect(),
+            Effect::Slowdown => {
+                return self.names.iter().find(|it| *it == SLOW_CODE.name).and_then(action_of);
+            }
             Effect::TornCrash => return Some(torn_crash(stream)),
             Effect::Stall => return Some(Action::Hold),
             Effect::Error => return Some(Action::FailOperation),

@@ -81,6 +81,8 @@ dimensions! {
         Degradation = 0,
         /// One of those that hits each kind of request or system call in turn.
         Interception = 0,
+        /// One kind of goroutine or thread falls behind, so that its queue fills up.
+        Slowdown = 0,
     }
     /// The length of a fault, or the delay before it. A file operation is held for the delay.
     Span {
@@ -123,6 +125,8 @@ dimensions! {
     Data {
         /// Clients contend for a few keys.
         Hot = 3,
+        /// The whole load goes through the locks and queues of one key.
+        OneKey = 0,
         /// A lost write is seldom overwritten.
         Wide = 2,
         /// Keys are retired after a few operations, so many requests are the first on theirs.

@@ -1,7 +1,7 @@
 //! The kinds of cases. A row fixes some dimensions, and an empty list is a hole that is drawn.
 
 use super::dimensions::Effect::{
-    Crash, Degradation, Error, Interception, Outage, Stall, TornCrash,
+    Crash, Degradation, Error, Interception, Outage, Slowdown, Stall, TornCrash,
 };
 use super::dimensions::Span::{
     Brief, Failover, Instant, Long, Outlasting, Partial, Seconds, Throughout, Timeout,
@@ -149,6 +149,11 @@ pub(super) const ROWS: &[Row] = &[
         slot(&[FrequentEvent, Overlap], &[Brief], &[TornCrash], &[Leader, Any, All], &[Brief]),
     ]),
     row("requests", [10, 14], &[at_once(&[Interception], &[All], &[Seconds])]).under(STEADY, &[]),
+    // A backlog needs time and load. A node that is then cut off still works through old messages.
+    row("backlog", [12, 24], &[
+        at_once(&[Slowdown], &[Leader, All], &[Seconds]),
+        slot(&[Handover], &[Long], &[Outage], &[Leader], &[Long]).times(0, 1),
+    ]).under(STEADY, &[Data::OneKey, Data::OneKey, Data::Hot]),
     // Each leader is deposed before it has caught the others up.
     row("failovers", [0, 3], &[
         at_once(&[Outage], &[Leader, LeadersMinority], &[Failover]),

@@ -108,6 +108,7 @@ fn draw_data(
     if workload.has("keys") {
         let (fewest, most) = match data {
             Data::Hot | Data::ShortLived => (1, 7),
+            Data::OneKey => (1, 1),
             Data::Wide => (8, 60),
             Data::Bulk => (64, 500),
         };

@@ -112,7 +112,7 @@ fn every_allowed_pair_of_values_of_two_dimensions_is_drawn() {
             if trigger.contains("Event") { &["Link"] } else { &["Stall", "Error"] };
         *at > 0 || !unsupported.contains(&effect.as_str())
     }));
-    let (grammar, mut knowledge) = calibrated("--faults default,lost-replies");
+    let (grammar, mut knowledge) = calibrated("--faults default,lost-replies,slow-code");
     let row = ROWS.iter().find(|it| it.form == Form::UniformSteps).unwrap();
     for seed in 0..20_000 {
         if let Some(case) = grammar.draw(row, Seed(seed), &mut knowledge, &[]) {
