@@ -85,7 +85,7 @@ impl Backend for Local {
     fn requirement(&self, need: Need) -> Option<&'static str> {
         match need {
             Need::Links => Some("namespaces"),
-            Need::Clock => Some("x86-64, seccomp"),
+            Need::Clock => Some("seccomp"),
             Need::Disk => Some("/dev/fuse"),
             Need::Process | Need::Pause | Need::Pace | Need::Members => None,
         }
@@ -136,6 +136,7 @@ fn guardian(run: &RunDir, ended: Ended) -> ExitCode {
 
 /// Without what is missing, local runs fall back.
 fn diagnose() -> Ending {
+    const IS_X86_64: bool = cfg!(target_arch = "x86_64");
     let facts = Facts::read();
     let mut missing = false;
     let beside = beside();
@@ -163,6 +164,10 @@ fn diagnose() -> Ending {
             [finding.piece.name().to_owned(), finding.needed_for.to_owned(), state]
         })
         .chain(rows_beside)
+        .chain((!IS_X86_64).then(|| {
+            let features = "slow-code, call events, --coverage, and --on sim for your own programs";
+            ["x86-64", features, "not supported on this architecture"].map(String::from)
+        }))
         .collect();
     let kernel = facts.kernel.as_deref().unwrap_or("unknown");
     let user = if facts.uid == 0 { "root".to_owned() } else { format!("user {}", facts.uid) };
@@ -171,6 +176,7 @@ fn diagnose() -> Ending {
             "`tribunal run` falls back to plain processes on loopback: kill and pause faults only"
                 .to_owned()
         }
+        [] if !IS_X86_64 => "all other faults of the `local` environment are available".to_owned(),
         [] => "all faults of the `local` environment are available".to_owned(),
         lacking => format!("`tribunal run` will run without {}", lacking.join(" and without ")),
     };

@@ -13,7 +13,7 @@
 //! A thread that waits for the warden takes no signals, so the warden looks for pending ones.
 
 use super::family::Process;
-use super::filter::{SYS_ARCH_PRCTL, SYS_TIME};
+use super::filter::SYS_TIME;
 use super::memory::Both;
 use super::settings::Settings;
 use super::sys::calls::{self, Call};
@@ -63,8 +63,7 @@ struct Wait {
 
 /// Whether a call that the filter picked is one for [`Waits::begin`].
 pub(super) fn has_deadline(call: &Call) -> bool {
-    ![SYS_ARCH_PRCTL, libc::SYS_clock_gettime, libc::SYS_gettimeofday, SYS_TIME]
-        .contains(&call.number)
+    ![libc::SYS_clock_gettime, libc::SYS_gettimeofday, SYS_TIME].contains(&call.number)
 }
 
 impl Waits {

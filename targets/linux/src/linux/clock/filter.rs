@@ -16,12 +16,19 @@ const THIRD_ARGUMENT: u32 = 32;
 const FOURTH_ARGUMENT: u32 = 40;
 const FIFTH_ARGUMENT: u32 = 48;
 const LAST_ARGUMENT: u32 = 56;
-/// `AUDIT_ARCH_X86_64`.
-const X86_64: u32 = 0xc000_003e;
-/// System calls of x86-64 that `libc` lacks elsewhere. The filter picks no call there.
-pub(super) const SYS_ARCH_PRCTL: i64 = 158;
-pub(super) const SYS_OPEN: i64 = 2;
-pub(super) const SYS_TIME: i64 = 201;
+const IS_ARM64: bool = cfg!(target_arch = "aarch64");
+/// `AUDIT_ARCH_AARCH64` or `AUDIT_ARCH_X86_64`. The filter picks no call of another architecture.
+const NATIVE: u32 = if IS_ARM64 { 0xc000_00b7 } else { 0xc000_003e };
+/// System calls that only x86-64 has. On arm64, they get numbers that no call has.
+const ABSENT: i64 = if IS_ARM64 { 1 << 20 } else { 0 };
+const SYS_ARCH_PRCTL: i64 = 158 + ABSENT;
+pub(super) const SYS_OPEN: i64 = 2 + ABSENT;
+pub(super) const SYS_TIME: i64 = 201 + ABSENT;
+
+/// A program makes one of these calls before it can ask for the time. On arm64, the thread pointer
+/// is set without a call, but C libraries begin with the second one, and Go with the third.
+pub(super) const STARTUP_CALLS: [i64; 3] =
+    [SYS_ARCH_PRCTL, libc::SYS_set_tid_address, libc::SYS_sched_getaffinity];
 
 /// Where the parts of [`time_rules`] begin.
 const SETS_UP: u8 = 7;
@@ -49,7 +56,7 @@ fn sync_rules() -> Vec<Instruction> {
     let unnamed = (libc::O_TMPFILE & !libc::O_DIRECTORY) as u32;
     vec![
         load(ARCHITECTURE),
-        jump(1, libc::BPF_JEQ, X86_64, 2, next),
+        jump(1, libc::BPF_JEQ, NATIVE, 2, next),
         load(NUMBER),
         jump(3, libc::BPF_JEQ, libc::SYS_sync as u32, tell, 4),
         jump(4, libc::BPF_JEQ, libc::SYS_syncfs as u32, tell, 5),
@@ -103,7 +110,7 @@ fn deadline_rules() -> Vec<Instruction> {
     };
     let rules = rules.into_iter().flat_map(|(call, rule)| only_if(call as u32, rule));
     let rules = std::iter::once(load(NUMBER)).chain(rules).collect();
-    [vec![load(ARCHITECTURE)], only_if(X86_64, rules)].concat()
+    [vec![load(ARCHITECTURE)], only_if(NATIVE, rules)].concat()
 }
 
 /// Tells of programs that begin, and of questions for the time that do not come from our
@@ -112,12 +119,16 @@ fn time_rules() -> Vec<Instruction> {
     let next = |at: u8| at + 1;
     let number = |call: i64| call as u32;
     let is = |at, value, yes, no| jump(at, libc::BPF_JEQ, value, yes, no);
+    let [(first, after_first), (second, after_second)] = match IS_ARM64 {
+        true => [(libc::SYS_set_tid_address, TELL), (libc::SYS_sched_getaffinity, TELL)],
+        false => [(SYS_ARCH_PRCTL, SETS_UP), (SYS_TIME, WHO)],
+    };
     vec![
         load(ARCHITECTURE),
-        is(1, X86_64, next(1), PASS),
+        is(1, NATIVE, next(1), PASS),
         load(NUMBER),
-        is(3, number(SYS_ARCH_PRCTL), SETS_UP, next(3)),
-        is(4, number(SYS_TIME), WHO, next(4)),
+        is(3, number(first), after_first, next(3)),
+        is(4, number(second), after_second, next(4)),
         is(5, number(libc::SYS_gettimeofday), WHO, next(5)),
         is(6, number(libc::SYS_clock_gettime), WHICH, PASS),
         // A program that begins says where its first thread keeps its data.

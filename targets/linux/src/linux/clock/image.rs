@@ -12,7 +12,6 @@ const PROGRAM_HEADER_BYTES: usize = 56;
 const SYMBOL_BYTES: usize = 24;
 const DYNAMIC_SEGMENT: u64 = 2;
 /// Entries of the dynamic segment.
-const HASH_TABLE: u64 = 4;
 const STRING_TABLE: u64 = 5;
 const SYMBOL_TABLE: u64 = 6;
 /// Our instructions begin at a multiple of this.
@@ -53,7 +52,8 @@ impl Image {
             (found.0 == wanted).then_some(found.1 as usize)
         };
         let (symbols, names) = (entry(SYMBOL_TABLE)?, entry(STRING_TABLE)?);
-        let count = self.number(entry(HASH_TABLE)? + 4, 4)? as usize;
+        // Some kernels have no hash table with the count, but the names always follow the symbols.
+        let count = names.checked_sub(symbols)? / SYMBOL_BYTES;
         let mut symbols = (0..count).map(|n| symbols + SYMBOL_BYTES * n);
         let symbol = symbols.find(|at| {
             let text = self.number(*at, 4).and_then(|offset| self.0.get(names + offset as usize..));
@@ -74,12 +74,14 @@ impl Image {
         self.0.get(begin..begin + length)
     }
 
-    /// Where so many bytes fit behind everything that is there.
+    /// Where so many bytes fit, if possible behind everything that is there.
     pub(super) fn room_for(&self, bytes: usize) -> Option<usize> {
         let sections = self.number(40, 8)? + self.number(60, 2)? * self.number(58, 2)?;
         let last = self.0.iter().rposition(|byte| *byte != 0)? + 1;
-        let begin = (sections as usize).max(last).next_multiple_of(ALIGNMENT);
-        (begin + bytes <= self.0.len()).then_some(begin)
+        // On arm64 it may fill its only page, but no program needs what follows its loaded segment.
+        let loaded = self.number(self.number(32, 8)? as usize + 32, 8)? as usize;
+        let ends = [(sections as usize).max(last), loaded].map(|it| it.next_multiple_of(ALIGNMENT));
+        ends.into_iter().find(|begin| begin + bytes <= self.0.len())
     }
 
     fn number(&self, at: usize, bytes: usize) -> Option<u64> {

@@ -18,8 +18,8 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-/// `jmp` and where to, counted from behind it.
-const JUMP_BYTES: usize = 5;
+/// The length of a [`jump`].
+const JUMP_BYTES: usize = if cfg!(target_arch = "aarch64") { 8 } else { 5 };
 
 /// The instructions that lead behind the jump that bends a clock: what the jump takes the place of,
 /// and another jump. Nothing if that cannot stand elsewhere; the kernel is asked then, which takes
@@ -27,7 +27,7 @@ const JUMP_BYTES: usize = 5;
 fn way_back(code: &sys::Code, image: &Image, place: usize) -> Option<Vec<u8>> {
     let begin = image.function("__vdso_clock_gettime")?;
     let moved = image.movable(begin, JUMP_BYTES)?;
-    let back = jump(place + code.truth + moved.len(), begin + moved.len());
+    let back = jump(place + code.truth? + moved.len(), begin + moved.len());
     let way = [moved, &back].concat();
     (way.len() <= sys::TRUTH_BYTES).then_some(way)
 }
@@ -53,12 +53,14 @@ impl Layout {
     /// # Errors
     /// Why clocks cannot be bent on this machine.
     pub(super) fn new() -> Result<Self, String> {
-        let mut code = sys::code().ok_or("clock faults are supported only on x86-64")?;
+        let mut code = sys::code().ok_or("clock faults are supported only on x86-64 and arm64")?;
         let image = own_image().map_err(|error| format!("cannot read the vDSO: {error}"))?;
         let place = image.room_for(code.bytes.len());
         let place = place.ok_or("the vDSO has no room for the clock patch")?;
-        if let Some(way) = way_back(&code, &image, place).filter(|_| library_knows_the_time()) {
-            code.bytes[code.truth..code.truth + way.len()].copy_from_slice(&way);
+        image.function(code.functions[0].0).ok_or("the vDSO has no clock_gettime")?;
+        let way = way_back(&code, &image, place).filter(|_| library_knows_the_time());
+        if let Some((way, truth)) = way.zip(code.truth) {
+            code.bytes[truth..truth + way.len()].copy_from_slice(&way);
         }
         Ok(Self { code, image, place })
     }
@@ -190,8 +192,16 @@ fn own_image() -> io::Result<Image> {
 }
 
 /// `jmp` from one place to another, both counted from the library's beginning.
+#[cfg(not(target_arch = "aarch64"))]
 fn jump(from: usize, to: usize) -> [u8; JUMP_BYTES] {
     let distance = to as i32 - (from + JUMP_BYTES) as i32;
     let [a, b, c, d] = distance.to_le_bytes();
     [0xe9, a, b, c, d]
+}
+
+/// `bti c; b`. With branch protection, a function has to begin with that landing pad.
+#[cfg(target_arch = "aarch64")]
+fn jump(from: usize, to: usize) -> [u8; JUMP_BYTES] {
+    let instructions = (to.wrapping_sub(from + 4) as u64 >> 2) & 0x03ff_ffff;
+    ((0x1400_0000 | instructions) << 32 | 0xd503_245f).to_le_bytes()
 }

@@ -26,8 +26,9 @@
 //! What a rate has made of a monotonic clock stays until the node is started again, see
 //! [`crate::core::node_clock::NodeClock`]; a wall clock is put right at once.
 //!
-//! Limits: x86-64. Who reads the processor's counter by himself sees the true time, as do time
-//! stamps of files. [`deadlines`] says which waits until an absolute time follow the node's clocks.
+//! Limits: x86-64 and arm64. Who reads the processor's counter by himself sees the true time, as do
+//! time stamps of files. [`deadlines`] says which waits until an absolute time follow the node's
+//! clocks.
 
 mod deadlines;
 mod family;

@@ -57,12 +57,13 @@ pub(super) struct Code {
     /// Where the first of the two settings is.
     pub(super) settings: usize,
     /// Where the true time comes from: there is room for [`TRUTH_BYTES`].
-    pub(super) truth: usize,
+    /// Nothing if it always comes from a system call.
+    pub(super) truth: Option<usize>,
     /// The functions of the kernel's library, and what takes their place.
-    pub(super) functions: [(&'static str, usize); 3],
+    pub(super) functions: Vec<(&'static str, usize)>,
 }
 
-#[cfg(not(target_arch = "x86_64"))]
+#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
 pub(super) fn code() -> Option<Code> {
     None
 }
@@ -202,14 +203,19 @@ tribunal_clock_end:
     ours = const OURS,
 );
 
-#[cfg(target_arch = "x86_64")]
+#[cfg(target_arch = "aarch64")]
+std::arch::global_asm!(include_str!("sys/aarch64.s"), ours = const OURS);
+
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 pub(super) fn code() -> Option<Code> {
     unsafe extern "C" {
         static tribunal_clock_begin: u8;
         static tribunal_clock_settings: u8;
         static tribunal_clock_gettime: u8;
         static tribunal_clock_timeofday: u8;
+        #[cfg(target_arch = "x86_64")]
         static tribunal_clock_time: u8;
+        #[cfg(target_arch = "x86_64")]
         static tribunal_clock_true: u8;
         static tribunal_clock_end: u8;
     }
@@ -218,14 +224,19 @@ pub(super) fn code() -> Option<Code> {
     let length = place(&raw const tribunal_clock_end);
     // SAFETY: the instructions lie between the two symbols, in memory that is never written.
     let bytes = unsafe { std::slice::from_raw_parts(begin, length) }.to_vec();
-    Some(Code {
-        bytes,
-        settings: place(&raw const tribunal_clock_settings),
-        truth: place(&raw const tribunal_clock_true),
-        functions: [
-            ("__vdso_clock_gettime", place(&raw const tribunal_clock_gettime)),
-            ("__vdso_gettimeofday", place(&raw const tribunal_clock_timeofday)),
+    let gettime = place(&raw const tribunal_clock_gettime);
+    let timeofday = place(&raw const tribunal_clock_timeofday);
+    #[cfg(target_arch = "x86_64")]
+    let (truth, functions) = (
+        Some(place(&raw const tribunal_clock_true)),
+        vec![
+            ("__vdso_clock_gettime", gettime),
+            ("__vdso_gettimeofday", timeofday),
             ("__vdso_time", place(&raw const tribunal_clock_time)),
         ],
-    })
+    );
+    #[cfg(target_arch = "aarch64")]
+    let (truth, functions) =
+        (None, vec![("__kernel_clock_gettime", gettime), ("__kernel_gettimeofday", timeofday)]);
+    Some(Code { bytes, settings: place(&raw const tribunal_clock_settings), truth, functions })
 }

@@ -8,15 +8,15 @@
 //!          runs, and may ask for the time now
 //! ```
 //!
-//! Every program tells the processor where its first thread keeps its data (arch_prctl(2)), long
-//! before it could ask for the time. One that never does has its clocks when they are set next.
+//! Every program makes one of the [`STARTUP_CALLS`], long before it could ask for the time. One
+//! that never does has its clocks when they are set next.
 //!
 //! One warden goes with each start of a node, and hears all processes that come from it. It ends
 //! with the last of them. Should it end before, with this program, the nodes end too.
 
 use super::deadlines::{Untranslated, Waits, has_deadline};
 use super::family::Process;
-use super::filter::{SYS_ARCH_PRCTL, SYS_OPEN, filter};
+use super::filter::{STARTUP_CALLS, SYS_OPEN, filter};
 use super::memory::{Layout, Memory};
 use super::syncs::{self, SyncTarget};
 use super::sys::calls::{self, Call};
@@ -59,7 +59,7 @@ pub(super) fn serve(stream: &UnixStream, clocks: Option<Arc<NodeClocks>>, disks:
     match calls::receive_descriptor(stream) {
         Ok(Some(listener)) => {
             // The filter knows the calls of no other architecture.
-            if !cfg!(target_arch = "x86_64") {
+            if !cfg!(any(target_arch = "x86_64", target_arch = "aarch64")) {
                 syncs::note_missed();
             }
             Warden { clocks: clocks.unwrap_or_default(), disks, listener: listener.into() }.watch();
@@ -92,7 +92,7 @@ impl Warden {
                 return;
             }
             match calls::next(self.listener()) {
-                Ok(Some(call)) if call.number == SYS_ARCH_PRCTL => {
+                Ok(Some(call)) if STARTUP_CALLS.contains(&call.number) => {
                     self.begin(&call);
                     calls::answer(self.listener(), &call, None);
                 }
@@ -141,6 +141,10 @@ impl Warden {
 
     /// Sets the clocks of a program that has just begun. Its only thread waits for us.
     fn begin(&self, call: &Call) {
+        // Running programs make this call too, and their other threads may be in the clock code.
+        if call.number == libc::SYS_sched_getaffinity && !is_only_thread(call.thread) {
+            return;
+        }
         let mut state = self.clocks.state();
         let applied = Layout::new().map_err(io::Error::other).and_then(|layout| {
             let memory = Memory::of(&Process::new(call.thread)?.folder, &layout)?;
@@ -196,4 +200,9 @@ impl Warden {
         }
         memory.write_all_at(bytes, place).ok()
     }
+}
+
+fn is_only_thread(thread: i32) -> bool {
+    let threads = Process::new(thread).and_then(|it| std::fs::read_dir(it.folder.join("task")));
+    threads.is_ok_and(|it| it.count() == 1)
 }
