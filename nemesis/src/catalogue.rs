@@ -183,7 +183,7 @@ pub struct Entry {
 impl Entry {
     /// Why the environment cannot do it; nothing if it can.
     pub fn missing(&self, capabilities: &Capabilities) -> Option<String> {
-        missing(self.needs, capabilities)
+        missing(self.needs, &capabilities.for_fault(self.class == Class::Power))
     }
 
     /// Whether clocks keep what leases assume of them while it lasts: no jumps, and no rate more

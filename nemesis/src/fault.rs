@@ -264,7 +264,7 @@ impl Fault {
 
     /// Why the environment cannot do it; nothing if it can.
     pub fn missing(&self, capabilities: &Capabilities) -> Option<String> {
-        missing(self.needs(), capabilities)
+        missing(self.needs(), &capabilities.for_fault(matches!(self, Self::Power { .. })))
     }
 
     /// The nodes that it names.

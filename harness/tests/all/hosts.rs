@@ -4,6 +4,7 @@
 mod existing_service;
 mod guard_rails;
 mod logins;
+mod power;
 mod secrets;
 
 use crate::prerequisite::{Prerequisite, require, require_command, require_path};

@@ -26,7 +26,7 @@ pub const OFFERS: &[Offer] = &[
     offer(Need::Process, &["sim", "local", "docker", "ssh"], ""),
     offer(Need::Pause,   &["sim", "local", "docker", "ssh"], ""),
     offer(Need::Links,   &["sim", "local", "docker", "ssh"], "namespaces"),
-    offer(Need::Clock,   &["sim", "local", "docker", "ssh"], "x86-64, seccomp"),
+    offer(Need::Clock,   &["sim", "local", "docker", "ssh"], "seccomp"),
     offer(Need::Disk,    &["sim", "local", "docker"], "/dev/fuse"),
     offer(Need::Pace,    &["sim", "docker"],          ""),
     offer(Need::Members, &["sim", "local", "docker", "ssh"], ""),
@@ -49,7 +49,8 @@ impl Entry {
         let places = OFFERS.iter().flat_map(|offer| offer.places);
         let mut found: Vec<&str> = Vec::new();
         for place in places {
-            let is_offered = self.needs.iter().all(|need| need.is_offered_in(place));
+            let is_offered = self.needs.iter().all(|need| need.is_offered_in(place))
+                || self.class == crate::catalogue::Class::Power && *place == "ssh";
             if is_offered && !found.contains(place) {
                 found.push(place);
             }

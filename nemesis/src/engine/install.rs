@@ -254,11 +254,12 @@ impl<E: Environment> Engine<E> {
         self.active[index].stage = Stage::Holding;
         match fault {
             Fault::Kill { on: Victims::Nodes(nodes) } => {
-                self.announce_kills(nodes);
+                self.announce_kills(nodes, E::about_to_kill);
                 let taken = self.take_some(id, nodes, Self::take_by_kill);
                 self.report_taken(id, taken, words);
             }
             Fault::Power { on: Victims::Nodes(nodes), torn } => {
+                self.announce_kills(nodes, E::about_to_power_off);
                 let power = |engine: &mut Self, id, node| engine.take_by_power(id, node, *torn);
                 let taken = self.take_some(id, nodes, power);
                 self.report_taken(id, taken, words);
@@ -323,12 +324,12 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Lets the environment begin to kill several nodes at once.
-    fn announce_kills(&mut self, nodes: &[NodeId]) {
+    fn announce_kills(&mut self, nodes: &[NodeId], announce: fn(&mut E, &[NodeId])) {
         let mut alive = nodes.to_vec();
         let is_alive = |state| matches!(state, NodeState::Up | NodeState::Paused { .. });
         alive.retain(|node| is_alive(self.state(*node)));
         if alive.len() > 1 {
-            self.environment.about_to_kill(&alive);
+            announce(&mut self.environment, &alive);
         }
     }
 
@@ -562,7 +563,7 @@ impl<E: Environment> Engine<E> {
                     failures.extend(self.apply_links().err().map(|error| error.to_string()));
                 }
                 Action::Kill(node) => {
-                    self.announce_kills(&std::mem::take(&mut victims));
+                    self.announce_kills(&std::mem::take(&mut victims), E::about_to_kill);
                     match self.take_by_kill(id, node) {
                         Taken::Unconfirmed(reason, _) => failures.push(reason),
                         Taken::Confirmed(seen) => killed = Some((node, seen)),

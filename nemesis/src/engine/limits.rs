@@ -20,9 +20,18 @@ impl<E: Environment> Engine<E> {
         let strays: Vec<String> =
             self.all_nodes().filter(is_stray).map(|it| it.to_string()).collect();
         let strays = Some(strays.join(", ")).filter(|it| !it.is_empty())?;
+        let is_off = |node| {
+            let owner = self.state(node).owner().and_then(|id| self.index_of(id));
+            owner.is_some_and(|at| matches!(self.active[at].planned.does, Fault::Power { .. }))
+        };
         match self.roster.max_down {
-            // Its agent has lifted the faults that the run believes to be in force.
-            _ if self.roster.spares_clients && self.lost.is_some() => {
+            // Its agent has lifted the faults that the run believes to be in force, or its host
+            // has not returned.
+            _ if self
+                .lost
+                .as_ref()
+                .is_some_and(|it| self.roster.spares_clients || is_off(it.0)) =>
+            {
                 self.lost.as_ref().map(|(_, why)| format!("contact was lost with {strays}: {why}"))
             }
             Some(limit) => (self.nodes_down() > limit.into()).then(|| {

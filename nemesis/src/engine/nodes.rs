@@ -63,6 +63,10 @@ impl<E: Environment> Engine<E> {
         self.all_nodes().filter(|node| self.state(*node).owner() == Some(id)).collect()
     }
 
+    pub(super) fn is_any_booting(&self) -> bool {
+        self.all_nodes().any(|node| self.environment.is_booting(node))
+    }
+
     pub(super) fn died(&mut self, node: NodeId, before: NodeState) {
         let by = self.deadly_disk(node).or(match before {
             // A node that its fault brings back is tried again by that fault.

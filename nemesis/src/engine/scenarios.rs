@@ -474,6 +474,9 @@ impl<E: Environment> Engine<E> {
         let Some((aimed, nodes)) = aimed else {
             let patience_ms =
                 TARGET_WITHIN_MS.max(self.options.serving_deadline.as_millis() as u64);
+            if self.is_any_booting() {
+                progress.since_ms = self.now_ms;
+            }
             let is_over = self.now_ms - progress.since_ms > patience_ms;
             return if is_over {
                 Err("its target is unknown or down".to_owned())

@@ -250,8 +250,15 @@ impl<E: Environment> Engine<E> {
     }
 
     /// A node that still works through its files is slow, and has not crashed. One that is
-    /// restarted again and again gets no more time.
+    /// restarted again and again gets no more time. The boot of its machine does not count.
     fn extend_for_recovery(&mut self, index: usize, mut deadline_ms: u64) -> u64 {
+        if self.is_any_booting()
+            && let Stage::Undoing { deadline_ms: stored, .. } = &mut self.active[index].stage
+        {
+            *stored =
+                deadline_ms.max(self.now_ms + self.options.serving_deadline.as_millis() as u64);
+            return *stored;
+        }
         let Some(hub) = self.environment.events().filter(|_| self.now_ms >= deadline_ms) else {
             return deadline_ms;
         };

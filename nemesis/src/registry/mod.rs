@@ -192,7 +192,12 @@ impl FaultType {
 
     /// The first of its primitives that is missing, with the reason.
     pub fn missing(&self, capabilities: &Capabilities) -> Option<String> {
-        fault::missing(self.needs, capabilities)
+        fault::missing(self.needs, &capabilities.for_fault(self.is_power_failure()))
+    }
+
+    #[doc(hidden)]
+    pub fn is_power_failure(&self) -> bool {
+        self.class == Verb::POWER_OFF.name
     }
 
     /// Whether the leader has to be known.

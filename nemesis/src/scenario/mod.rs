@@ -155,6 +155,15 @@ impl Step {
         }
     }
 
+    /// Whether it cuts the power without watching files or choosing what survives.
+    fn is_plain_power_failure(&self) -> bool {
+        self.kind.event_step().is_none_or(|it| !it.event.is_of_file())
+            && self.action().is_some_and(|(action, _)| match action {
+                Action::PowerOff(survivors) => survivors.is_none(),
+                _ => action.is(FaultType::is_power_failure),
+            })
+    }
+
     fn needs(&self) -> impl Iterator<Item = Need> {
         let watches_files = matches!(&self.kind, StepKind::AtEvent(it) if it.event.is_of_file());
         let of_action = self.action().into_iter().flat_map(|(action, _)| action.needs());
@@ -216,7 +225,8 @@ impl Scenario {
     /// The first step that needs a missing primitive, and why that is missing.
     pub fn unsupported_step(&self, capabilities: &Capabilities) -> Option<(&str, String)> {
         self.steps.iter().find_map(|step| {
-            let why = crate::fault::missing(&Vec::from_iter(step.needs()), capabilities)?;
+            let available = capabilities.for_fault(step.is_plain_power_failure());
+            let why = crate::fault::missing(&Vec::from_iter(step.needs()), &available)?;
             Some((step.text.as_str(), why))
         })
     }

@@ -44,6 +44,22 @@ pub struct Capabilities {
 }
 
 impl Capabilities {
+    /// Begins the error of `disk` if the nodes' machines can lose power nevertheless. This released
+    /// type cannot get a field for that.
+    #[doc(hidden)]
+    pub const REAL_DISKS: &str = "nodes use real disks, whose only fault is a plain power failure";
+
+    /// What is available to a fault that is a power failure, or is not.
+    #[doc(hidden)]
+    pub fn for_fault(&self, is_power_failure: bool) -> std::borrow::Cow<'_, Self> {
+        match &self.disk {
+            Err(why) if is_power_failure && why.starts_with(Self::REAL_DISKS) => {
+                std::borrow::Cow::Owned(Self { disk: Ok(()), ..self.clone() })
+            }
+            _ => std::borrow::Cow::Borrowed(self),
+        }
+    }
+
     /// Nothing at all, for this reason.
     pub fn none(reason: &str) -> Self {
         let no = || Err(reason.to_owned());
@@ -274,6 +290,19 @@ pub trait Environment: Send {
     /// while, all of them are killed now.
     fn about_to_kill(&mut self, nodes: &[NodeId]) {
         let _ = nodes;
+    }
+
+    /// The same for [`Environment::power_off`].
+    #[doc(hidden)]
+    fn about_to_power_off(&mut self, nodes: &[NodeId]) {
+        let _ = nodes;
+    }
+
+    /// Whether a node that was started still waits for its machine, which has its own time limit.
+    #[doc(hidden)]
+    fn is_booting(&self, node: NodeId) -> bool {
+        let _ = node;
+        false
     }
 
     /// Kills a node at once (SIGKILL) and waits until it is gone. A paused node dies too.
@@ -581,6 +610,14 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
 
     fn about_to_kill(&mut self, nodes: &[NodeId]) {
         (**self).about_to_kill(nodes);
+    }
+
+    fn about_to_power_off(&mut self, nodes: &[NodeId]) {
+        (**self).about_to_power_off(nodes);
+    }
+
+    fn is_booting(&self, node: NodeId) -> bool {
+        (**self).is_booting(node)
     }
 
     fn kill(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {

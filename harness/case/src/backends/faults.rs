@@ -32,7 +32,7 @@ pub(crate) fn why_never(
         }
         _ => backend.refuses(fault, is_program),
     };
-    fault.missing(&with_alternatives(backend)).or(why.map(String::from))
+    fault.missing(&with_alternatives(backend.capabilities())).or(why.map(String::from))
 }
 
 /// The names of the backends that support a fault, for any of these values of `is_program`.
@@ -72,8 +72,7 @@ pub fn requirements(fault: &FaultType) -> Vec<&'static str> {
 }
 
 /// A backend's capabilities, where each reason also names the backends that have the primitive.
-pub(super) fn with_alternatives(backend: &dyn Backend) -> Capabilities {
-    let mut capabilities = backend.capabilities();
+pub(super) fn with_alternatives(mut capabilities: Capabilities) -> Capabilities {
     for (position, primitive) in primitives(&mut capabilities).into_iter().enumerate() {
         let Err(reason) = primitive else { continue };
         let has_it =

@@ -60,6 +60,12 @@ pub trait Backend: Sync {
     /// [`Site::capabilities`] narrows this to one machine.
     fn capabilities(&self) -> Capabilities;
 
+    /// Why this argument rules out the power failures that it supports at best. They are then left
+    /// out of groups of faults without a warning.
+    fn lacks_power(&self, _argument: Option<&str>) -> Option<&'static str> {
+        None
+    }
+
     /// Makes the environment ready for one run.
     fn prepare(&self, launch: &Launch<'_>) -> Result<Preparation, Failure>;
 

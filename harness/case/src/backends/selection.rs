@@ -70,7 +70,11 @@ impl Selection {
 
     /// What faults can be built from here, before the machine is examined.
     pub fn capabilities(&self) -> Capabilities {
-        faults::with_alternatives(self.backend)
+        let mut capabilities = self.backend.capabilities();
+        if let Some(why) = self.backend.lacks_power(self.argument()) {
+            capabilities.disk = Err(why.to_owned());
+        }
+        faults::with_alternatives(capabilities)
     }
 
     /// See [`Backend::configure`].

@@ -145,6 +145,9 @@ impl TestCase {
             fault,
             self.target.system.is_a_program(),
         )
+        .or_else(|| {
+            fault.is_power_failure().then(|| fault.missing(&self.environment.capabilities()))?
+        })
     }
 
     /// Whether a fault of the run may need this primitive.

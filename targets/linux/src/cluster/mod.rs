@@ -501,6 +501,17 @@ impl Environment for RealCluster {
         at_once(chosen(&mut self.nodes, nodes), |(_, place)| drop(place.kill()));
     }
 
+    fn about_to_power_off(&mut self, nodes: &[NodeId]) {
+        if !self.has_disks {
+            self.notice_deaths();
+            at_once(chosen(&mut self.nodes, nodes), |(_, place)| place.about_to_power_off());
+        }
+    }
+
+    fn is_booting(&self, node: NodeId) -> bool {
+        self.nodes.get(usize::from(node.0)).is_some_and(|place| place.is_booting())
+    }
+
     fn kill(&mut self, node: NodeId) -> Result<ProcessSeen, EnvironmentError> {
         self.notice_deaths();
         self.abandon_held_operation(node);
@@ -685,6 +696,9 @@ impl Environment for RealCluster {
         node: NodeId,
         request: DiskRequest,
     ) -> Result<Vec<DiskReply>, EnvironmentError> {
+        if matches!(request, DiskRequest::Sync) {
+            self.node(node)?.sync_real_disk()?;
+        }
         let replies =
             self.node(node)?.node_disks().into_iter().enumerate().map(|(position, disk)| {
                 let mut request = request.clone();

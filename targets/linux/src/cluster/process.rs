@@ -188,6 +188,19 @@ pub trait Place: std::fmt::Debug + Send {
         self.add_disk()
     }
 
+    /// Begins a [`Place::power_off`] that takes long, so that several can run at once.
+    fn about_to_power_off(&mut self) {}
+
+    /// Whether its machine has yet to return from a power failure.
+    fn is_booting(&self) -> bool {
+        false
+    }
+
+    /// Makes the node's files durable, if they are on a real disk that can lose power.
+    fn sync_real_disk(&mut self) -> Result<(), EnvironmentError> {
+        Ok(())
+    }
+
     /// Kills the node and takes the power from its disk.
     fn power_off(&mut self, survivors: &Survivors) -> Result<ProcessSeen, EnvironmentError> {
         let _ = survivors;

@@ -3,59 +3,92 @@
 
 use super::client::Known;
 use super::command_transport::CommandTransport;
+use super::power::BOOT_ID;
+use super::program::Program;
 use super::session::{LoginError, SessionTransport};
 use super::transport::{Transport, Tunnel};
-use super::{Host, HostSettings, POLICY_FLAG, ReachError, Wanted, greeting};
-use flate2::Compression;
-use flate2::write::GzEncoder;
-use sha2::{Digest, Sha256};
-use std::fmt::Write as _;
-use std::io::{self, Write};
-use std::net::{Ipv4Addr, TcpListener};
-use std::sync::OnceLock;
+use super::{
+    Host, HostSettings, KEEPS_FILES, POLICY_FLAG, ReachError, Ready, RestartedAgent, Wanted,
+    greeting,
+};
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::os::unix::net::UnixStream;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 /// Where this program is kept on a host, and whether it is there. Only the program is left behind.
 const LOOK: &str = "d=${XDG_CACHE_HOME:-$HOME/.cache}/tribunal; f=PROGRAM; uname -m; \
-                    echo \"$SSH_CONNECTION\"; echo \"$f\"; \
+                    echo \"$(cat BOOT_ID)\"; echo \"$SSH_CONNECTION\"; echo \"$f\"; \
                     [ \"$(sha256sum 2>/dev/null <\"$f\" | cut -c1-64)\" != HASH ] || echo there";
 
-/// Copies it: beside its place first, so that half a program is never started. Other versions go.
+/// Copies it: beside its place first, so that half a program is never started. Older versions go.
 /// Hosts may share their home, so nobody touches what another one is copying.
 const COPY: &str = "d=${XDG_CACHE_HOME:-$HOME/.cache}/tribunal; f=$d/HASH; umask 077; \
                     mkdir -p \"$d\" && gzip -dc >\"$f.$$\" && \
                     [ \"$(sha256sum <\"$f.$$\" | cut -c1-64)\" = HASH ] && chmod 700 \"$f.$$\" && \
                     { [ \"$(sha256sum 2>/dev/null <\"$f\" | cut -c1-64)\" = HASH ] || rm -f \"$f\"; } && \
                     { ln \"$f.$$\" \"$f\" 2>/dev/null; rm -f \"$f.$$\"; } && \
-                    find \"$d\" -maxdepth 1 -type f ! -name HASH \\( ! -name '*.*' -o -mmin +60 \\) -delete";
+                    { find \"$d\" -maxdepth 1 -type f ! -name HASH -mmin +60 -exec rm -f {} + || true; }";
 
 /// Lines around what a command prints. Before it the user's shell may greet, or warn of a locale.
 const BEGUN: &str = "tribunal-begun";
 const SUCCEEDED: &str = "tribunal-succeeded";
 
-/// This program, as it is copied.
-struct Program {
-    hash: String,
-    bytes: Vec<u8>,
-    packed: OnceLock<Vec<u8>>,
+/// An agent that has greeted.
+struct Login {
+    wire: UnixStream,
+    ready: Ready,
+    address: Option<Ipv4Addr>,
+    tunnel: Option<SocketAddr>,
+    connection: String,
+    boot_id: String,
 }
 
 pub(super) fn reach(wanted: &Wanted, settings: &HostSettings) -> Result<Host, ReachError> {
+    let Login { wire, ready, address, tunnel, connection, boot_id } =
+        start_agent(wanted, settings, None)?;
+    let mut host = Host::greeted(&Wanted { address, ..wanted.clone() }, wire, tunnel, ready)?;
+    // sudo does not pass the variable on.
+    host.ready.connection = Some(connection).filter(|it| !it.is_empty());
+    (host.settings, host.boot_id) = (settings.clone(), boot_id);
+    Ok(host)
+}
+
+pub(super) fn restart_agent(host: &Host) -> Result<RestartedAgent, String> {
+    let (name, address, never) = (host.name.clone(), Some(host.address), host.never.clone());
+    let wanted = Wanted { name, address, port: host.port, grants: host.grants, never };
+    let login = start_agent(&wanted, &host.settings, Some(host)).map_err(|it| it.to_string())?;
+    Ok(RestartedAgent { wire: login.wire, boot_id: login.boot_id })
+}
+
+/// After a reboot, `earlier` has the tunnel that the clients know.
+fn start_agent(
+    wanted: &Wanted,
+    settings: &HostSettings,
+    earlier: Option<&Host>,
+) -> Result<Login, ReachError> {
     let (transport, is_direct) = choose_transport(&wanted.name, settings)?;
-    let program = program()?;
-    let installed = settings.agent.as_ref().map(|(agent, _)| quote(agent));
-    let look = LOOK.replace("HASH", &program.hash);
-    let look = look.replace("PROGRAM", &installed.unwrap_or(format!("$d/{}", program.hash)));
-    let look = run(&*transport, &look, &[])?;
-    let mut lines = look.lines();
-    let mut line = || lines.next().unwrap_or_default().to_owned();
-    let (machine, connection, path, there) = (line(), line(), line(), line());
-    if machine != std::env::consts::ARCH {
-        let ours = std::env::consts::ARCH;
-        return Err(format!(
-            "the host is {machine}, but this binary is for {ours}; build one for the host"
-        )
-        .into());
+    let look_for = |program: &Program| -> Result<[String; 5], String> {
+        let installed = settings.agent.as_ref().map(|(agent, _)| quote(agent));
+        let look = LOOK.replace("HASH", &program.hash).replace("BOOT_ID", BOOT_ID);
+        let look = look.replace("PROGRAM", &installed.unwrap_or(format!("$d/{}", program.hash)));
+        let look = run(&*transport, &look, &[])?;
+        let mut lines = look.lines();
+        Ok(std::array::from_fn(|_| lines.next().unwrap_or_default().to_owned()))
+    };
+    let mut program = Program::own().map_err(|it| it.to_string())?;
+    let mut found = look_for(&program)?;
+    let is_foreign = found[0] != std::env::consts::ARCH;
+    if is_foreign {
+        let path = settings.other_binary.as_ref().map(|(path, _)| path.as_path());
+        program = Program::for_machine(&found[0], path).map_err(|it| it.to_string())?;
+        found = look_for(&program)?;
+    }
+    let [_, boot_id, connection, path, there] = found;
+    let is_ours = std::fs::read_to_string(BOOT_ID).is_ok_and(|it| it.trim() == boot_id);
+    if settings.power.is_some() && is_ours {
+        let why = "it shares its kernel with this machine, so it cannot have the grant \"power\"";
+        return Err(why.to_owned().into());
     }
     let command = match &settings.agent {
         Some(_) if there != "there" => {
@@ -73,16 +106,27 @@ pub(super) fn reach(wanted: &Wanted, settings: &HostSettings) -> Result<Host, Re
                 run(&*transport, &COPY.replace("HASH", &program.hash), program.packed())
                     .map_err(|error| format!("cannot copy this binary to the host: {error}"))?;
             }
-            format!("{} host{}", quote(&path), if wanted.grants.links { " --links" } else { "" })
+            let prefix = earlier.map(|_| format!("env {KEEPS_FILES}=1 ")).unwrap_or_default();
+            let flags = if wanted.grants.links { " --links" } else { "" };
+            format!("{prefix}{} host{flags}", quote(&path))
         }
     };
+    // A hash cannot show that both ends speak the same protocol.
+    if let Some((_, version)) = settings.other_binary.as_ref().filter(|_| is_foreign) {
+        let printed = run(&*transport, &format!("{} --version", quote(&path)), &[])?;
+        if !printed.split_whitespace().any(|it| it == version) {
+            let printed = printed.trim();
+            return Err(format!("`other-binary` is {printed:.80}, but this is {version}").into());
+        }
+    }
     // Whoever has to pass another host comes by the session, and so do the clients.
     let server = connection.split(' ').nth(2).and_then(|ip| ip.parse().ok());
     let address: Option<Ipv4Addr> = wanted.address.or(server);
     let tunnel = match address.filter(|_| !is_direct) {
         None => None,
         Some(address) => {
-            let listener = tunnel_listener(wanted.port);
+            let known = earlier.and_then(|host| host.tunnel);
+            let listener = known.map_or_else(|| tunnel_listener(wanted.port), TcpListener::bind);
             let listener =
                 listener.map_err(|error| format!("cannot open a port for its clients: {error}"))?;
             Some(Tunnel { listener, to: (address, wanted.port) })
@@ -102,11 +146,7 @@ pub(super) fn reach(wanted: &Wanted, settings: &HostSettings) -> Result<Host, Re
         }
         error => error,
     })?;
-    let mut host = Host::greeted(&Wanted { address, ..wanted.clone() }, wire, near, ready)?;
-    // sudo does not pass the variable on.
-    host.ready.connection = Some(connection).filter(|it| !it.is_empty());
-    host.settings = settings.clone();
-    Ok(host)
+    Ok(Login { wire, ready, address, tunnel: near, connection, boot_id })
 }
 
 /// Also says whether clients can connect to the host without it.
@@ -146,38 +186,6 @@ fn tunnel_listener(port: u16) -> io::Result<TcpListener> {
     let [.., high, low] = std::process::id().to_be_bytes();
     let address = Ipv4Addr::new(127, high | 1, low, TUNNELS.fetch_add(1, Ordering::Relaxed));
     TcpListener::bind((address, port)).or_else(|_| TcpListener::bind((address, 0)))
-}
-
-/// This program, read once for all hosts.
-fn program() -> Result<&'static Program, String> {
-    static PROGRAM: OnceLock<Result<Program, String>> = OnceLock::new();
-    let read = || {
-        if !cfg!(target_feature = "crt-static") {
-            return Err("this binary is dynamically linked and would not run on other hosts; \
-                        `tribunal doctor` shows how to get a static one"
-                .to_owned());
-        }
-        let failed = |error: io::Error| format!("cannot read this binary: {error}");
-        let bytes = std::fs::read("/proc/self/exe").map_err(failed)?;
-        let mut hash = String::new();
-        for byte in Sha256::digest(&bytes) {
-            write!(hash, "{byte:02x}").expect("text takes everything");
-        }
-        Ok(Program { hash, bytes, packed: OnceLock::new() })
-    };
-    PROGRAM.get_or_init(read).as_ref().map_err(Clone::clone)
-}
-
-impl Program {
-    fn packed(&self) -> &[u8] {
-        self.packed.get_or_init(|| {
-            let mut packer = GzEncoder::new(Vec::new(), Compression::fast());
-            packer
-                .write_all(&self.bytes)
-                .and_then(|()| packer.finish())
-                .expect("memory takes everything")
-        })
-    }
 }
 
 /// Runs a script, and gives what it printed.

@@ -1,7 +1,8 @@
 //! Clusters whose nodes are on hosts, joined by the hosts' own network.
 
+use super::nodes::reboot::HostPower;
 use super::nodes::{self, Remote};
-use super::{Host, Hosts};
+use super::{Host, Hosts, PowerSwitch};
 use crate::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
 use crate::environments::cluster::network::Network;
 use crate::environments::cluster::process::{NO_PACE, Place};
@@ -11,12 +12,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-const NO_DISKS: &str = "nodes write to their host's real disk, and Tribunal mounts nothing there";
+pub const NO_POWER: &str = "nodes write to their host's real disk, and Tribunal mounts nothing \
+    there; a power failure needs the grant \"power\" on every host";
 
 /// What hosts support if the inventory grants everything.
 pub fn supported() -> Capabilities {
     Capabilities {
-        disk: Err(NO_DISKS.to_owned()),
+        disk: Err(Capabilities::REAL_DISKS.to_owned()),
         pace: Err(NO_PACE.to_owned()),
         ..Capabilities::ALL
     }
@@ -37,11 +39,13 @@ impl Deployment for &'static Hosts {
             true => Ok(()),
             false => Err(format!("the inventory does not grant \"{name}\" on every host")),
         };
+        let has_power = self.hosts.iter().all(|host| host.settings.power.is_some());
         Capabilities {
             process: granted(self.grants().kill, "kill"),
             pause: granted(self.grants().pause, "pause"),
             links: self.lacks_links().map_or(Ok(()), Err),
             clock: self.lacks_clocks().map_or(Ok(()), Err),
+            disk: if has_power { supported().disk } else { Err(NO_POWER.to_owned()) },
             ..supported()
         }
     }
@@ -68,7 +72,10 @@ impl Deployment for &'static Hosts {
             let line = Arc::clone(&lines[usize::from(id.0)]);
             let file = String::from_utf8_lossy(&files[usize::from(id.0)]).into_owned();
             let part = self.part(id, file, spec.seed);
-            Box::new(Remote::new(line, part, &spec.node_dir(id))) as Box<dyn Place>
+            let hosts: &'static Hosts = self;
+            let marker = PowerSwitch::marker(&spec.run_dir, id);
+            let power = HostPower::of(&hosts.hosts[usize::from(id.0)], marker);
+            Box::new(Remote::new(line, part, power)) as Box<dyn Place>
         };
         Ok(RealCluster::assemble(Parts {
             nodes: spec.node_ids().map(remote).collect(),

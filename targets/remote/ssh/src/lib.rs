@@ -19,6 +19,9 @@ mod control_socket;
 #[doc(hidden)]
 pub mod deployment;
 mod nodes;
+mod power;
+#[cfg(feature = "ssh")]
+mod program;
 #[cfg(feature = "ssh")]
 mod pump;
 #[cfg(feature = "ssh")]
@@ -33,6 +36,8 @@ use crate as ssh;
 use targets_core::{environment, inspection, links, node, protocol, secrets, seed, threads};
 use targets_linux::{cluster, linux};
 
+#[doc(hidden)]
+pub use deployment::NO_POWER;
 pub use deployment::supported;
 pub use nodes::agent::serve as serve_host;
 pub use nodes::agent::serve_with_policy;
@@ -47,6 +52,8 @@ pub use nodes::selector::check as check_service;
 pub use nodes::words::Survey;
 #[doc(hidden)]
 pub use nodes::{Network as AgentNetwork, pod::PodAgent};
+#[doc(hidden)]
+pub use power::{PowerError, PowerSwitch};
 pub use settings::{DEFAULT_POLICY, HostSettings, POLICY_FLAG};
 
 use serde::{Deserialize, Serialize};
@@ -188,6 +195,16 @@ impl Ready {
     }
 }
 
+/// Tells an agent that the files of the last run on its host are still needed.
+const KEEPS_FILES: &str = "TRIBUNAL_KEEP_RUN_FILES";
+
+/// The agent that continues a run after a reboot.
+#[cfg_attr(not(feature = "ssh"), allow(dead_code))]
+struct RestartedAgent {
+    wire: UnixStream,
+    boot_id: String,
+}
+
 /// A host whose agent answers.
 #[derive(Debug)]
 pub struct Host {
@@ -206,6 +223,7 @@ pub struct Host {
     /// What its agent said first.
     pub ready: Ready,
     settings: HostSettings,
+    boot_id: String,
     line: Arc<nodes::Line>,
     /// The ports of its service, once it has been surveyed.
     ports: OnceLock<Vec<u16>>,
@@ -247,6 +265,7 @@ impl Host {
             never: wanted.never.clone(),
             ready,
             settings: HostSettings::default(),
+            boot_id: String::new(),
             line: nodes::Line::open(wanted.name.clone(), wire)
                 .map_err(|error| error.to_string())?,
             ports: OnceLock::new(),
@@ -405,6 +424,14 @@ pub fn steps(wanted: &Wanted) -> Vec<String> {
 #[cfg(feature = "ssh")]
 pub fn connect(wanted: &Wanted, settings: &HostSettings) -> Result<Host, ReachError> {
     bootstrap::reach(wanted, settings)
+}
+
+#[cfg(feature = "ssh")]
+use bootstrap::restart_agent;
+
+#[cfg(not(feature = "ssh"))]
+fn restart_agent(_: &Host) -> Result<RestartedAgent, String> {
+    Err("this binary was built without SSH support".to_owned())
 }
 
 /// As [`connect`], with the error as text.

@@ -111,7 +111,10 @@ impl Pump {
             let reads = if reads { PollFlags::POLLIN } else { PollFlags::empty() };
             let writes = !way.from_host.is_empty();
             let writes = if writes { PollFlags::POLLOUT } else { PollFlags::empty() };
-            polled.push(PollFd::new(way.socket.as_fd(), reads | writes));
+            // A closed socket is always ready, and a host without power never ends its channel.
+            if !(reads | writes).is_empty() {
+                polled.push(PollFd::new(way.socket.as_fd(), reads | writes));
+            }
         }
         let _ = poll(&mut polled, PollTimeout::from(LOOK_EVERY_MS));
     }

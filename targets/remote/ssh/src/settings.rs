@@ -2,7 +2,7 @@
 //!
 //! [`Wanted`]: super::Wanted
 
-use super::Running;
+use super::{PowerSwitch, Running};
 use serde::{Deserialize, Serialize};
 
 /// Where the installed agent reads its policy by default.
@@ -31,4 +31,12 @@ pub struct HostSettings {
     pub may_corrupt: bool,
     /// Whether commands of the system's file may run beside such a service.
     pub may_run_commands: bool,
+    /// Present if the run may cut the host's power.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub power: Option<PowerSwitch>,
+    /// This program for hosts of the other architecture, and the version that it has to print.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub other_binary: Option<(std::path::PathBuf, String)>,
 }

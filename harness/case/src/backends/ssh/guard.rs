@@ -11,7 +11,8 @@ use nemesis::ledger::Mode;
 use nemesis::scenario::Roster;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use targets::environments::ssh::{Host, Hosts};
+use targets::environments::ssh::{Host, Hosts, PowerSwitch};
+use targets::links::NodeId;
 
 #[derive(Debug)]
 pub(super) struct HostGuard {
@@ -75,7 +76,9 @@ impl Guard for HostGuard {
                 |service| host.survey(service).is_ok_and(|it| it.accepts && !it.is_paused);
             !host.is_lost() && self.hosts.running.as_ref().is_none_or(is_serving)
         };
-        if *is_healed && self.hosts.hosts.iter().all(is_up) {
+        let mut nodes = (0..).map(NodeId).take(self.hosts.hosts.len());
+        let may_be_off = nodes.any(|node| PowerSwitch::marker(run.path(), node).exists());
+        if *is_healed && !may_be_off && self.hosts.hosts.iter().all(is_up) {
             recovery::forget(run);
             return unhealthy_after_run(self.health.as_ref()).into_iter().collect();
         }

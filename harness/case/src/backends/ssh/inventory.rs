@@ -24,10 +24,12 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::Path;
 use targets::environments::cluster::NODE_PORT;
-use targets::environments::ssh::{DEFAULT_POLICY, Grants, HostSettings, Wanted};
+use targets::environments::ssh::{DEFAULT_POLICY, Grants, HostSettings, PowerSwitch, Wanted};
 
 /// How many hosts a run can have.
 const HOSTS_MAX: usize = 9;
+
+const DEFAULT_BOOT_TIMEOUT: &str = "5m";
 
 /// What an inventory says.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,6 +65,10 @@ struct File {
     max_down: Option<u8>,
     #[serde(default)]
     faults: Vec<Grant>,
+    power_off: Option<String>,
+    power_on: Option<String>,
+    boot_timeout: Option<String>,
+    other_binary: Option<String>,
     #[serde(default)]
     never_touch: Vec<Ipv4Addr>,
     window: Option<String>,
@@ -80,6 +86,8 @@ struct One {
     faults: Option<Vec<Grant>>,
     role: Option<String>,
     ports: Option<Vec<u16>>,
+    power_off: Option<String>,
+    power_on: Option<String>,
     logs: Option<String>,
 }
 
@@ -92,6 +100,51 @@ enum Grant {
     Links,
     Corrupt,
     Commands,
+    Power,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum PowerSettingError {
+    #[error("the grant \"power\" needs the command `{0}`")]
+    NoCommand(&'static str),
+    #[error("`{0}` would affect the same machine for every host: use {{host}}, or set it per host")]
+    SameMachine(&'static str),
+    #[error("the grant \"power\" also needs the grant \"kill\"")]
+    NoKill,
+    #[error("boot-timeout: {0}")]
+    Timeout(String),
+}
+
+impl File {
+    fn power_switch(
+        &self,
+        name: &str,
+        own: &One,
+        directory: &Path,
+    ) -> Result<Option<PowerSwitch>, PowerSettingError> {
+        let faults = own.faults.as_ref().unwrap_or(&self.faults);
+        if !faults.contains(&Grant::Power) {
+            return Ok(None);
+        } else if !faults.contains(&Grant::Kill) {
+            return Err(PowerSettingError::NoKill);
+        }
+        let command = |key, own: &Option<String>, common: &Option<String>| {
+            let script = own.as_ref().or(common.as_ref()).filter(|it| !it.trim().is_empty());
+            let script = script.ok_or(PowerSettingError::NoCommand(key))?;
+            if own.is_none() && self.hosts.len() != 1 && !script.contains("{host}") {
+                return Err(PowerSettingError::SameMachine(key));
+            }
+            Ok(script.replace("{host}", &crate::terminal::shell::quoted(name)))
+        };
+        let timeout = self.boot_timeout.as_deref().unwrap_or(DEFAULT_BOOT_TIMEOUT);
+        Ok(Some(PowerSwitch {
+            off: command("power-off", &own.power_off, &self.power_off)?,
+            on: command("power-on", &own.power_on, &self.power_on)?,
+            directory: directory.to_owned(),
+            timeout: crate::config::values::duration(timeout)
+                .map_err(PowerSettingError::Timeout)?,
+        }))
+    }
 }
 
 fn grants(given: &[Grant]) -> Grants {
@@ -108,6 +161,18 @@ impl Inventory {
     /// Whether what stands behind `--on ssh:` is a file, and not a list of hosts.
     fn is_file(text: &str) -> bool {
         text.ends_with(".toml") || text.contains('/')
+    }
+
+    /// Whether any host has that grant. Unlike [`Self::find`], this never runs Ansible.
+    pub(super) fn grants_power(argument: &str) -> bool {
+        let text =
+            Self::is_file(argument).then(|| std::fs::read_to_string(argument).ok()).flatten();
+        let file =
+            text.and_then(|it| toml::from_str::<File>(it.trim_start_matches('\u{feff}')).ok());
+        file.is_some_and(|file| {
+            let of_hosts = file.host.values().flat_map(|it| &it.faults);
+            of_hosts.chain([&file.faults]).any(|it| it.contains(&Grant::Power))
+        })
     }
 
     /// Hosts with their options of `ssh`, on which a run may touch only what it starts itself.
@@ -214,6 +279,12 @@ impl Inventory {
             settings.logs = own.logs.clone().or(file.logs.clone());
             settings.may_corrupt = faults.contains(&Grant::Corrupt);
             settings.may_run_commands = faults.contains(&Grant::Commands);
+            settings.power =
+                file.power_switch(name, own, directory).map_err(|it| it.to_string())?;
+            settings.other_binary = file
+                .other_binary
+                .as_ref()
+                .map(|path| (directory.join(path), crate::store::build_id::VERSION.to_owned()));
             inventory.roles[at].clone_from(&own.role);
         }
         Ok(inventory)
@@ -289,6 +360,23 @@ mod tests {
         assert!(wrong("hosts = ['a']\n[host.c]\n").contains("[host.c] is not one of the hosts: a"));
         assert!(wrong("hosts = ['a']\nfaults = ['burn']\n").contains("unknown variant `burn`"));
         assert!(wrong("hosts = ['a']\nwindow = 'night'\n").contains("\"20:00-06:00\""));
+    }
+
+    #[test]
+    fn power_needs_its_grant_and_a_pair_of_commands_for_each_host() {
+        let read =
+            |rest: &str| Inventory::read(&format!("hosts = ['a', 'b;c']\n{rest}"), ".".as_ref());
+        let commands = "power-off = 'stop {host}'\npower-on = 'start {host}'";
+        assert_eq!(read(commands).unwrap().settings[0].power, None);
+        let granted = format!("faults = ['kill', 'power']\n{commands}");
+        assert_eq!(read(&granted).unwrap().settings[1].power.as_ref().unwrap().off, "stop 'b;c'");
+        for (from, to, error) in [
+            ("'kill', ", "", "also needs the grant"),
+            ("stop {host}", "stop a", "the same machine"),
+            ("power-on", "# ", "needs the command `power-on`"),
+        ] {
+            assert!(read(&granted.replace(from, to)).unwrap_err().contains(error), "{error}");
+        }
     }
 
     #[test]

@@ -40,6 +40,10 @@ impl Backend for Ssh {
         hosts::supported()
     }
 
+    fn lacks_power(&self, argument: Option<&str>) -> Option<&'static str> {
+        (!argument.is_some_and(Inventory::grants_power)).then_some(hosts::NO_POWER)
+    }
+
     fn prepare(&self, launch: &Launch<'_>) -> Result<Preparation, Failure> {
         connect(launch).map(Preparation::from)
     }
@@ -133,6 +137,9 @@ pub fn inventory(
             if let Some((agent, _)) = &settings.agent {
                 steps.splice(1..3, [format!("start {agent} as root, within its policy")]);
             }
+            steps.extend(settings.power.iter().map(|power| {
+                format!("cut its power with `{}`, and restore it with `{}`", power.off, power.on)
+            }));
             format!("{}\n  {}", wanted.name, steps.join("\n  "))
         });
         say(&steps.collect::<Vec<_>>().join("\n\n"));

@@ -37,6 +37,7 @@ pub(super) fn of_service(
         ] {
             lines.push(format!("  {what:<9}  {}", harmless_sentence(&text)));
         }
+        lines.extend(host.settings().power.iter().map(|it| format!("  power-off  {}", it.off)));
         lines.extend(dependents.map(|text| format!("  {text}")));
     }
     Ok(Some(lines.join("\n")))

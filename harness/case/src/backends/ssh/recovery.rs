@@ -8,7 +8,8 @@ use nemesis::ledger::Mode;
 use serde::{Deserialize, Serialize};
 use std::net::Ipv4Addr;
 use std::time::{Duration, Instant};
-use targets::environments::ssh::{self as hosts, Grants, Host, HostSettings, Wanted};
+use targets::environments::ssh::{self as hosts, Grants, Host, HostSettings, PowerSwitch, Wanted};
+use targets::links::NodeId;
 use targets::threads;
 
 /// In a run's directory for as long as its hosts are not known to be healed.
@@ -41,8 +42,13 @@ pub(crate) fn recover(run: &RunDir, mode: Mode) -> Vec<Finding> {
         Ok(visited) => visited,
         Err(error) => return vec![(FILE.to_owned(), Err(error.to_string()))],
     };
-    let mut findings = threads::at_once(visited.hosts.iter().collect(), |host| {
-        (host.name.clone(), host.recover(mode))
+    let mut findings = threads::at_once(visited.hosts.iter().zip(0..).collect(), |(host, node)| {
+        let marker = PowerSwitch::marker(run.path(), NodeId(node));
+        let state = host.recover(mode, host.settings.power.as_ref().filter(|_| marker.exists()));
+        if mode == Mode::Undo && state.is_ok() {
+            let _ = std::fs::remove_file(marker);
+        }
+        (host.name.clone(), state)
     });
     findings.extend(visited.health.map(|check| {
         let passed = check.pass_within(UP_WITHIN).map(|()| "passed".to_owned());
@@ -69,11 +75,18 @@ impl VisitedHost {
         }
     }
 
-    /// A new agent removes the files of earlier ones by itself.
-    fn recover(&self, mode: Mode) -> Result<String, String> {
-        let host = self.reach().map_err(|why| format!("cannot be reached: {why}"))?;
+    /// A new agent removes the files of earlier ones by itself. There is a switch if the run has
+    /// cut the host's power, and has not seen it return.
+    fn recover(&self, mode: Mode, switch: Option<&PowerSwitch>) -> Result<String, String> {
+        let host = match (switch, mode) {
+            (Some(it), Mode::Undo) => it.turn_on(|| self.reach()).map_err(|it| it.to_string())?,
+            (Some(it), _) => {
+                self.reach().map_err(|_| format!("is OFF; `{}` restores it", it.on))?
+            }
+            (None, _) => self.reach().map_err(|why| format!("cannot be reached: {why}"))?,
+        };
         let Some(service) = &self.settings.service else {
-            return Ok("nothing left over".to_owned());
+            return Ok(if switch.is_some() { "powered on" } else { "nothing left over" }.to_owned());
         };
         let down = |why: &str| {
             format!(
@@ -83,7 +96,8 @@ impl VisitedHost {
             )
         };
         if mode == Mode::Undo {
-            host.recover(service).map_err(|why| down(&why))?;
+            let recover = if switch.is_some() { Host::recover_after_reboot } else { Host::recover };
+            recover(&host, service).map_err(|why| down(&why))?;
         }
         let began = Instant::now();
         loop {

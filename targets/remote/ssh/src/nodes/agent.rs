@@ -83,7 +83,9 @@ fn serve_within(lock_name: &[u8], with_links: bool, policy: Option<Policy>) -> R
     let connection = std::env::var("SSH_CONNECTION").ok();
     let _lock = lock(lock_name, connection.as_deref())?;
     // What an agent has left that was killed, or whose host went down.
-    remove_state_of_runs();
+    if std::env::var_os(hosts::KEEPS_FILES).is_none() {
+        remove_state_of_runs();
+    }
     let (helper, lacks_links) = match with_links.then(Helper::start) {
         None => {
             (None, policy.as_ref().map(|_| "the host's policy does not allow \"links\"".to_owned()))
@@ -351,6 +353,12 @@ impl Agent {
                 granted(grants.kill, "\"kill\"")?;
                 seat.node.place().wipe().map(|()| Answer::Done).map_err(failed)
             }
+            Order::Sync if seat.part.running.is_some() => Ok(Answer::Done),
+            Order::Sync => {
+                let directory = std::fs::File::open(state_of_runs());
+                let synced = directory.and_then(|it| Ok(nix::unistd::syncfs(it)?));
+                synced.map(|()| Answer::Done).map_err(|error| error.to_string())
+            }
             Order::Pause => {
                 granted(grants.pause, "\"pause\"")?;
                 seat.node.place().pause().map(Answer::Process).map_err(failed)
@@ -439,9 +447,17 @@ impl Agent {
         } else {
             // A node's command is filled in from this host's environment.
             crate::secrets::register_named_in(&part.node_file);
-            std::fs::create_dir_all(&folder)
-                .and_then(|()| std::fs::write(process::node_file(&folder), &part.node_file))
-                .map_err(failed(folder.display().to_string()))?;
+            if !part.has_rebooted {
+                std::fs::create_dir_all(folder.join("data"))
+                    .and_then(|()| std::fs::write(process::node_file(&folder), &part.node_file))
+                    .map_err(failed(folder.display().to_string()))?;
+            } else if !process::node_file(&folder).exists() {
+                // That file was synced, so the system under test is not to blame for its data.
+                return Err(format!(
+                    "{} is gone; it has to be on a persistent disk",
+                    folder.display()
+                ));
+            }
             let node = own_node(&part, &folder).map_err(failed("a node".to_owned()))?;
             (
                 Occupant::Own(Box::new(node)),

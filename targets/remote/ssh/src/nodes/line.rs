@@ -1,14 +1,15 @@
 //! The controller's end of a host's lines: orders go out, answers come back to whoever waits, and
 //! news go to the desk.
 
-use super::words::{Answer, BEATS, Order, PATIENCE, Said, Told, write_line};
+use super::command::OUTPUT_BYTES_MAX;
+use super::words::{Answer, BEATS, Order, PATIENCE, Part, Said, Told, write_line};
 use crate::environment::NodeEvent;
 use crate::environments::cluster::log;
 use crate::environments::cluster::output::NewsDesk;
 use crate::environments::ssh::LEASE;
 use crate::links::NodeId;
 use crate::threads;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io::{BufRead, BufReader, Read};
 use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
@@ -45,6 +46,22 @@ struct State {
     lost: Option<String>,
     /// While the node shuts down as it was told: its death, once that has come.
     stopping: Option<Vec<NodeEvent>>,
+    power: PowerState,
+}
+
+/// What it takes to continue with another agent after a power failure.
+#[derive(Debug, Default)]
+struct PowerState {
+    /// Counts the connections. The threads of an earlier one must not affect a later one.
+    connection: u64,
+    /// While the power is being cut, a connection that ends is no loss.
+    is_cutting: bool,
+    is_off: bool,
+    has_rebooted: bool,
+    /// The last order about each subject that outlasts a reboot.
+    lasting: BTreeMap<String, Order>,
+    /// What the node has logged before the last power failure.
+    earlier_log: String,
 }
 
 /// An order whose answer is under way.
@@ -66,15 +83,103 @@ impl Line {
         wire: UnixStream,
         answer_within: Duration,
     ) -> std::io::Result<Arc<Self>> {
-        let ear = BufReader::new(wire.try_clone()?);
-        let state =
-            State { asked: HashMap::new(), heard: Instant::now(), lost: None, stopping: None };
+        let state = State {
+            asked: HashMap::new(),
+            heard: Instant::now(),
+            lost: None,
+            stopping: None,
+            power: PowerState::default(),
+        };
         let (out, state, next) = (Mutex::new(wire), Mutex::new(state), AtomicU64::new(0));
         let line = Arc::new(Self { name, out, state, next, answer_within, node: OnceLock::new() });
-        let (listener, beater) = (Arc::downgrade(&line), Arc::downgrade(&line));
-        threads::try_spawn("line", move || listen(ear, &listener))?;
-        threads::try_spawn("beat", move || beat(&beater))?;
+        line.start_threads()?;
         Ok(line)
+    }
+
+    fn start_threads(self: &Arc<Self>) -> std::io::Result<()> {
+        let ear = BufReader::new(self.output().try_clone()?);
+        let (listener, beater) = (Arc::downgrade(self), Arc::downgrade(self));
+        let connection = self.lock().power.connection;
+        threads::try_spawn("line", move || listen(ear, &listener, connection))?;
+        threads::try_spawn("beat", move || beat(&beater, connection))
+    }
+
+    /// If the power failure does not happen, a death in the meantime is reported after all.
+    pub(super) fn expect_power_failure(&self, is_expected: bool) {
+        let death = self.take_stop();
+        self.expect_stop(is_expected);
+        self.lock().power.is_cutting = is_expected;
+        death.into_iter().for_each(|it| self.hear(it));
+    }
+
+    /// The host is off. Until [`Self::resume`], orders fail or are kept for its next agent.
+    pub(super) fn suspend(&self, log: &str) {
+        self.close();
+        let State { asked, power, .. } = &mut *self.lock();
+        asked.clear();
+        (power.is_cutting, power.is_off, power.connection) = (false, true, power.connection + 1);
+        power.earlier_log = match log.len().checked_sub(OUTPUT_BYTES_MAX) {
+            Some(excess) => format!("{}\n{}", log::LOG_GAP, &log[log.ceil_char_boundary(excess)..]),
+            None => log.to_owned(),
+        };
+    }
+
+    /// Gives a new agent the host's part of the run, and the faults that are in force.
+    pub(super) fn resume(self: &Arc<Self>, wire: UnixStream, part: Part) -> Result<(), String> {
+        *self.output() = wire;
+        self.lock().heard = Instant::now();
+        self.start_threads().map_err(|error| error.to_string())?;
+        let begun = self.send(&self.output(), Order::Begin(part.into()))?;
+        begun.wait()?;
+        // No newer order may overtake these.
+        let output = self.output();
+        let lasting = {
+            let power = &mut self.lock().power;
+            (power.is_off, power.has_rebooted) = (false, true);
+            power.lasting.clone()
+        };
+        let answers = Vec::from_iter(lasting.into_values().map(|order| match order {
+            Order::SetLinks { links, .. } => {
+                self.send(&output, Order::SetLinks { at_ns: 0, links })
+            }
+            order => self.send(&output, order),
+        }));
+        drop(output);
+        // A grant that is missing was refused the first time too, and links are probed anyway.
+        answers.into_iter().try_for_each(|it| it.map(|answer| drop(answer.wait())))
+    }
+
+    pub(super) fn is_suspended(&self) -> bool {
+        self.lock().power.is_off
+    }
+
+    /// Whether the host's monotonic clock has begun anew since the last call.
+    pub(super) fn take_reboot(&self) -> bool {
+        std::mem::take(&mut self.lock().power.has_rebooted)
+    }
+
+    pub(super) fn give_up(&self, why: String) {
+        self.lock().lost = Some(why);
+        self.close();
+    }
+
+    /// Updates the stored log of the node, and returns it.
+    pub(super) fn fetch_log(&self) -> String {
+        if let Ok(Answer::Log(text)) = self.ask(Order::Log) {
+            return self.store_log(&text);
+        }
+        let Some((.., path)) = self.node.get() else { return String::new() };
+        let earlier = std::fs::read_to_string(path).unwrap_or_default();
+        let why = "[tribunal: the host did not send the rest of the log]";
+        let text = format!("{earlier}\n{why}\n{}\n", log::LOG_GAP);
+        log::replace(path, &text);
+        text
+    }
+
+    fn store_log(&self, since_boot: &str) -> String {
+        let text = self.lock().power.earlier_log.clone() + since_boot;
+        self.node.get().into_iter().for_each(|(.., path)| log::replace(path, &text));
+        text
     }
 
     /// Makes the host a node, whose log is kept in this file. False if it is one already.
@@ -84,7 +189,7 @@ impl Line {
 
     /// Ends the agent's input.
     pub(crate) fn close(&self) {
-        let _ = self.out.lock().unwrap_or_else(PoisonError::into_inner).shutdown(Shutdown::Write);
+        let _ = self.output().shutdown(Shutdown::Write);
     }
 
     /// Keeps the node's next death from the desk, for [`Self::take_stop`].
@@ -96,7 +201,7 @@ impl Line {
         self.lock().stopping.take_if(|deaths| !deaths.is_empty())?.pop()
     }
 
-    fn hear(&self, event: NodeEvent) {
+    pub(super) fn hear(&self, event: NodeEvent) {
         match (&event, &mut self.lock().stopping, self.node.get()) {
             (NodeEvent::Died { .. }, Some(deaths), _) => deaths.push(event),
             (_, _, Some((node, desk, _))) => desk.tell(*node, event),
@@ -111,6 +216,24 @@ impl Line {
 
     /// Gives an order.
     pub(super) fn tell(&self, order: Order) -> Result<Answering<'_>, String> {
+        let (output, subject) = (self.output(), order.lasting_subject());
+        let mut state = self.lock();
+        state.power.lasting.extend(subject.clone().map(|it| (it, order.clone())));
+        if !state.power.is_off {
+            drop(state);
+            return self.send(&output, order);
+        } else if subject.is_none() {
+            return Err(state
+                .lost
+                .clone()
+                .unwrap_or_else(|| format!("{} has no power", self.name)));
+        }
+        let (asked, answer) = sync_channel(1);
+        let _ = asked.send(Ok(Answer::Done));
+        Ok(Answering { line: self, answer })
+    }
+
+    fn send(&self, output: &UnixStream, order: Order) -> Result<Answering<'_>, String> {
         let id = self.next.fetch_add(1, Ordering::Relaxed);
         let (asked, answer) = sync_channel(1);
         {
@@ -120,8 +243,7 @@ impl Line {
             }
             state.asked.insert(id, asked);
         }
-        let out = || self.out.lock().unwrap_or_else(PoisonError::into_inner);
-        let sent = write_line(&*out(), &Told { id, order });
+        let sent = write_line(output, &Told { id, order });
         sent.map_err(|error| self.lose(&error.to_string()))?;
         Ok(Answering { line: self, answer })
     }
@@ -134,6 +256,10 @@ impl Line {
     /// Nothing more will be heard. Whoever waits is told.
     fn lose(&self, why: &str) -> String {
         let mut state = self.lock();
+        if state.power.is_cutting || state.power.is_off {
+            state.asked.clear();
+            return format!("{} has no power", self.name);
+        }
         let (name, lease) = (&self.name, LEASE.as_secs());
         let told = || {
             format!("lost the connection to {name} ({why}); it undoes all faults within {lease} s")
@@ -141,6 +267,14 @@ impl Line {
         let why = state.lost.get_or_insert_with(told).clone();
         state.asked.clear();
         why
+    }
+
+    fn output(&self) -> MutexGuard<'_, UnixStream> {
+        self.out.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn uses(&self, connection: u64) -> bool {
+        self.lock().power.connection == connection
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -164,6 +298,10 @@ impl Answering<'_> {
         }
     }
 
+    pub(super) fn arrives_within(self, limit: Duration) -> bool {
+        self.answer.recv_timeout(limit).is_ok()
+    }
+
     pub(super) fn wait(self) -> Result<Answer, String> {
         let limit = self.line.answer_within;
         match self.answer.recv_timeout(limit) {
@@ -177,12 +315,12 @@ impl Answering<'_> {
 }
 
 /// Hears what the host says, until nobody is interested or nothing comes.
-fn listen(mut ear: BufReader<UnixStream>, line: &Weak<Line>) {
+fn listen(mut ear: BufReader<UnixStream>, line: &Weak<Line>, connection: u64) {
     let mut text = Vec::new();
     loop {
         text.clear();
         let read = ear.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut text);
-        let Some(line) = line.upgrade() else { return };
+        let Some(line) = line.upgrade().filter(|it| it.uses(connection)) else { return };
         if !matches!(read, Ok(1..)) {
             line.lose("the connection was closed");
             return;
@@ -197,25 +335,23 @@ fn listen(mut ear: BufReader<UnixStream>, line: &Weak<Line>) {
                 }
             }
             Ok(Said::News(event)) => line.hear(event),
-            Ok(Said::Log(text)) => {
-                line.node.get().into_iter().for_each(|(.., log)| log::replace(log, &text));
-            }
+            Ok(Said::Log(text)) => drop(line.store_log(&text)),
             Ok(Said::Here) | Err(_) => {}
         }
     }
 }
 
 /// Says that we are here, and notices when the host is silent.
-fn beat(line: &Weak<Line>) {
+fn beat(line: &Weak<Line>, connection: u64) {
     loop {
         std::thread::sleep(LEASE / BEATS);
-        let Some(line) = line.upgrade() else { return };
+        let Some(line) = line.upgrade().filter(|it| it.uses(connection)) else { return };
         if line.lock().heard.elapsed() > PATIENCE {
             line.lose("its heartbeat timed out");
             line.close();
         }
         // The answer is the sign of life of the other side.
-        if line.tell(Order::Now).is_err() {
+        if line.tell(Order::Now).is_err() && line.lost().is_some() {
             return;
         }
     }

@@ -29,6 +29,8 @@ enum Gap {
     Rotated,
     #[error("the log is too large; lower the log level")]
     TooLarge,
+    #[error("after a reboot, the service started before its log was followed")]
+    MissedStart,
     #[error("no log available: {0}")]
     Unreadable(#[from] io::Error),
 }
@@ -49,6 +51,10 @@ impl FollowedFile {
             Ok(open)
         });
         Self { path, current: current.ok(), renamed: None, text: VecDeque::new(), gap: None }
+    }
+
+    pub(super) fn note_missed_start(&mut self) {
+        self.gap = Some(Gap::MissedStart);
     }
 
     /// Takes what has been written since the last call.

@@ -32,12 +32,19 @@ pub(super) fn source(service: &Service, pids: &[i32]) -> Option<String> {
 }
 
 impl NodeLog {
-    /// What the service logs from now on.
+    /// What the service logs from now on, or since the boot that followed a power failure.
     pub(super) fn of_service(service: &Service, pids: &[i32]) -> Self {
         let Some(source) = source(service, pids) else { return Self::Unknown };
-        let epoch = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        let uptime_s =
+            if service.has_rebooted { super::probes::now_ns() / 1_000_000_000 } else { 0 };
+        let now_s = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        let epoch = now_s.saturating_sub(uptime_s);
         if source.starts_with('/') && !source.contains(' ') {
-            return Self::File(FollowedFile::new(source.into()));
+            let mut file = FollowedFile::new(source.into());
+            if service.has_rebooted && !pids.is_empty() {
+                file.note_missed_start();
+            }
+            return Self::File(file);
         }
         let script = source.replace("{start}", "@{epoch}").replace("{epoch}", &epoch.to_string());
         Self::Script(match service.logs.is_some() || sudo().is_empty() {

@@ -32,6 +32,7 @@ pub(crate) mod network;
 pub(crate) mod pod;
 pub(crate) mod policy;
 mod probes;
+pub(crate) mod reboot;
 pub(crate) mod remote;
 mod running;
 pub(crate) mod selector;

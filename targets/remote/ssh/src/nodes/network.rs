@@ -81,15 +81,16 @@ impl Network {
     }
 
     /// Gives every agent its order, and then waits for one answer after the other. A pod may go at
-    /// any time, and then has no answer.
+    /// any time, and then has no answer, like a host without power.
     fn ask_all(&self, order: impl Fn(usize) -> Order) -> Vec<Result<Option<Answer>, String>> {
         let lines = self.lines.iter().enumerate();
-        let told: Vec<_> =
-            lines.map(|(at, it)| it.as_ref().map(|it| (it, it.tell(order(at))))).collect();
+        let told: Vec<_> = lines
+            .map(|(at, it)| it.as_ref().map(|it| (it, it.is_suspended(), it.tell(order(at)))))
+            .collect();
         let answers = told.into_iter().map(|told| {
-            let Some((line, told)) = told else { return Ok(None) };
+            let Some((line, was_off, told)) = told else { return Ok(None) };
             match told.and_then(super::line::Answering::wait) {
-                Err(_) if self.pods.is_some() && line.lost().is_some() => Ok(None),
+                Err(_) if was_off || self.pods.is_some() && line.lost().is_some() => Ok(None),
                 answer => answer.map(Some),
             }
         });
@@ -152,7 +153,10 @@ impl Network {
 
     fn look_at_clocks(&mut self) -> Result<(), String> {
         for (line, ahead_ns) in self.lines.iter().zip(&mut self.ahead_ns) {
-            let Some(line) = line.as_ref().filter(|_| ahead_ns.is_none()) else { continue };
+            let Some(line) = line.as_ref().filter(|it| !it.is_suspended()) else { continue };
+            if !line.take_reboot() && ahead_ns.is_some() {
+                continue;
+            }
             let mut best = (u64::MAX, 0);
             for _ in 0..LOOKS_AT_CLOCK {
                 let asked_ns = now_ns();

@@ -54,6 +54,7 @@ impl PodAgent {
         seed: Seed,
     ) -> Result<(), String> {
         let part = Part {
+            has_rebooted: false,
             node,
             tag: String::new(),
             node_file: String::new(),

@@ -92,6 +92,7 @@ impl Policy {
         }
         (service.running, service.logs) = (self.running(), self.logs.clone());
         service.may_corrupt &= self.allows("corrupt");
+        service.has_rebooted &= self.allows("kill");
         service.may_run_commands = false;
         Ok(())
     }

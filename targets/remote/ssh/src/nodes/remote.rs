@@ -1,26 +1,31 @@
 //! A node on another host, as a place like any other.
 
 use super::line::Line;
+use super::reboot::HostPower;
 use super::words::{Answer, Order, Part};
 use crate::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
-use crate::environments::cluster::log;
 use crate::environments::cluster::output::NewsDesk;
 use crate::environments::cluster::process::Place;
 use crate::environments::cluster::shell::{NodeCommand, NodeShell, PortCheck};
 use crate::environments::linux::clock::Which;
 use crate::links::NodeId;
+use crate::power::PowerError;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
+use std::thread::JoinHandle;
 use std::time::Duration;
+use targets_core::persistence::Survivors;
 
 #[derive(Debug)]
 pub(crate) struct Remote {
     id: NodeId,
     line: Arc<Line>,
-    /// What the host has not been told yet.
-    part: Option<Box<Part>>,
-    log: PathBuf,
+    part: Part,
+    power: Option<Arc<HostPower>>,
+    /// The result of a power failure that has begun together with others.
+    early_cut: Option<Result<(), PowerError>>,
+    /// The thread that waits for the host, while the run goes on.
+    boot: Option<JoinHandle<()>>,
     generation: u64,
     /// Whether it has been said that the host is lost.
     is_given_up: bool,
@@ -75,19 +80,31 @@ impl NodeShell for RemoteShell {
 }
 
 impl Remote {
-    /// A node that has never run. Its log is kept in this folder.
-    pub(crate) fn new(line: Arc<Line>, part: Part, folder: &Path) -> Self {
-        let (id, log) = (part.node, folder.join("stderr.log"));
+    /// A node that has never run.
+    pub(crate) fn new(line: Arc<Line>, part: Part, power: Option<HostPower>) -> Self {
+        let (id, power) = (part.node, power.map(Arc::new));
         let addresses = part.nodes.iter().map(|node| SocketAddr::from(*node)).collect();
         let shell =
             Arc::new(RemoteShell { line: Arc::clone(&line), addresses, data: OnceLock::new() });
-        Self { id, line, part: Some(Box::new(part)), log, generation: 0, is_given_up: false, shell }
+        Self {
+            id,
+            line,
+            part,
+            power,
+            early_cut: None,
+            boot: None,
+            generation: 0,
+            is_given_up: false,
+            shell,
+        }
+    }
+
+    fn failure(&self, what: &str, reason: &dyn ToString) -> EnvironmentError {
+        EnvironmentError::Failed { what: format!("{what} {}", self.id), reason: reason.to_string() }
     }
 
     fn ask(&self, what: &str, order: Order) -> Result<Answer, EnvironmentError> {
-        let failed =
-            |reason| EnvironmentError::Failed { what: format!("{what} {}", self.id), reason };
-        self.line.ask(order).map_err(failed)
+        self.line.ask(order).map_err(|why| self.failure(what, &why))
     }
 
     fn seen(&self, what: &str, order: Order) -> Result<ProcessSeen, EnvironmentError> {
@@ -107,15 +124,48 @@ impl Place for Remote {
     }
 
     fn start(&mut self, desk: &Arc<NewsDesk>) -> Result<ProcessSeen, EnvironmentError> {
-        if let Some(part) = self.part.take()
-            && let Answer::Begun(data) = self.ask("set up", Order::Begin(part))?
+        if self.generation == 0
+            && let Answer::Begun(data) =
+                self.ask("set up", Order::Begin(self.part.clone().into()))?
         {
             let _ = self.shell.data.set(data);
+            self.sync_real_disk()?;
         }
         self.line.expect_stop(false);
         self.generation += 1;
         desk.born(self.id, self.generation);
-        self.seen("start", Order::Start)
+        let is_off = self.line.is_suspended() && self.line.lost().is_none() && !self.is_booting();
+        let Some(power) = self.power.clone().filter(|_| is_off) else {
+            return self.seen("start", Order::Start);
+        };
+        let part = self.part.clone();
+        let boot =
+            std::thread::Builder::new().name("boot".into()).spawn(move || power.restore(part));
+        self.boot = Some(boot.map_err(|error| self.failure("start", &error))?);
+        Ok(ProcessSeen::Started { pid: 0 })
+    }
+
+    fn about_to_power_off(&mut self) {
+        // The node may serve just before that thread has removed the record of the last failure.
+        let _ = self.boot.take().map(JoinHandle::join);
+        self.early_cut = self.early_cut.take().or_else(|| Some(self.power.as_ref()?.cut()));
+    }
+
+    fn power_off(&mut self, _: &Survivors) -> Result<ProcessSeen, EnvironmentError> {
+        self.about_to_power_off();
+        match self.early_cut.take() {
+            Some(Ok(())) => Ok(ProcessSeen::Gone { how: "its host lost power".to_owned() }),
+            Some(Err(error)) => Err(self.failure("power off", &error)),
+            None => Err(self.failure("power off", &crate::deployment::NO_POWER)),
+        }
+    }
+
+    fn is_booting(&self) -> bool {
+        self.boot.as_ref().is_some_and(|it| !it.is_finished())
+    }
+
+    fn sync_real_disk(&mut self) -> Result<(), EnvironmentError> {
+        self.power.iter().try_for_each(|_| self.ask("sync the disk of", Order::Sync).map(drop))
     }
 
     fn kill(&mut self) -> Result<ProcessSeen, EnvironmentError> {
@@ -140,7 +190,8 @@ impl Place for Remote {
     }
 
     fn wipe(&mut self) -> Result<(), EnvironmentError> {
-        self.ask("wipe the disk of", Order::Wipe).map(drop)
+        self.ask("wipe the disk of", Order::Wipe)?;
+        self.sync_real_disk()
     }
 
     fn pause(&mut self) -> Result<ProcessSeen, EnvironmentError> {
@@ -181,20 +232,12 @@ impl Place for Remote {
     }
 
     fn follow_clocks(&mut self) {
-        if let Some(part) = &mut self.part {
-            part.follows_clocks = true;
-        }
+        self.part.follows_clocks = true;
     }
 
     fn let_go(&mut self) {
         // A host that does not hear it undoes everything by itself.
         let _ = self.line.ask(Order::End);
-        if let Ok(Answer::Log(text)) = self.line.ask(Order::Log) {
-            log::replace(&self.log, &text);
-        } else {
-            let earlier = std::fs::read_to_string(&self.log).unwrap_or_default();
-            let why = "[tribunal: the host did not send the rest of the log]";
-            log::replace(&self.log, &format!("{earlier}\n{why}\n{}\n", log::LOG_GAP));
-        }
+        self.line.fetch_log();
     }
 }

@@ -51,12 +51,19 @@ impl RunningService {
     pub(super) fn new(id: NodeId, service: Service, record: PathBuf) -> Result<Self, String> {
         let selector = Selector::parse(&service.running.process)?;
         // A service that is down now was not stopped by this run, and is not started by it.
-        let pids = selector.processes().map_err(|error| error.to_string())?;
+        let pids = match selector.processes() {
+            Err(error) if service.has_rebooted && error.is_down() => Vec::new(),
+            found => found.map_err(|error| error.to_string())?,
+        };
         let keeper = Keeper::start(false)
             .map_err(|error| format!("cannot start the service's undo helper: {error}"))?;
         Ok(Self {
             id,
-            pending: Pending { service: service.running.process.clone(), ..Pending::default() },
+            pending: Pending {
+                service: service.running.process.clone(),
+                is_stopped: service.has_rebooted,
+                ..Pending::default()
+            },
             service,
             selector,
             keeper: Some(keeper),

@@ -34,6 +34,13 @@ impl Host {
     pub fn recover(&self, running: &Running) -> Result<(), String> {
         self.line.ask(Order::Recover(Box::new(self.service(running)))).map(drop)
     }
+
+    /// The same after a power failure, which has stopped the service too.
+    #[doc(hidden)]
+    pub fn recover_after_reboot(&self, running: &Running) -> Result<(), String> {
+        let service = Service { has_rebooted: true, ..self.service(running) };
+        self.line.ask(Order::Recover(Box::new(service))).map(drop)
+    }
 }
 
 /// `ports_of` gives the ports on which processes listen.
@@ -80,9 +87,11 @@ pub(super) fn survey(
 pub(super) fn recover(service: &Service, record: &Path) -> Result<(), String> {
     let read =
         std::fs::read(record).ok().and_then(|text| serde_json::from_slice::<Pending>(&text).ok());
-    let Some(mut pending) = read.filter(|it| it.service == service.running.process) else {
-        return Ok(());
-    };
+    let name = service.running.process.clone();
+    let read = read.filter(|it| it.service == name);
+    let of_reboot = service.has_rebooted.then(|| Pending { service: name, ..Pending::default() });
+    let Some(mut pending) = read.or(of_reboot) else { return Ok(()) };
+    pending.is_stopped |= service.has_rebooted;
     // The ids may be other processes' by now.
     pending.stopping.clear();
     let undone = pending.undo(&service.running);

@@ -65,6 +65,8 @@ pub(super) enum Order {
         undo: Vec<String>,
     },
     Wipe,
+    /// Makes the files of a node that the run has started durable.
+    Sync,
     Pause,
     Resume,
     SetClock {
@@ -98,6 +100,20 @@ pub(super) enum Order {
     Now,
 }
 
+impl Order {
+    /// What it sets, if a new agent has to be told again after a reboot.
+    pub(super) fn lasting_subject(&self) -> Option<String> {
+        Some(match self {
+            Self::SetLinks { .. } => "links".to_owned(),
+            Self::SetClock { is_wall, .. } => format!("clock {is_wall}"),
+            Self::Promise { fault, .. } => format!("undo {fault}"),
+            Self::Upgrade => "version".to_owned(),
+            Self::MarkRejoined => "membership".to_owned(),
+            _ => return None,
+        })
+    }
+}
+
 /// A host's part of a run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Part {
@@ -121,6 +137,9 @@ pub(crate) struct Part {
     /// What the agent is in charge of, if the node is an existing Kubernetes pod.
     #[serde(default)]
     pub(super) pod: Option<PodPart>,
+    /// Whether it continues after a power failure, with the files that have survived.
+    #[serde(default)]
+    pub(super) has_rebooted: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -141,6 +160,9 @@ pub(super) struct Service {
     pub(super) logs: Option<String>,
     pub(super) may_corrupt: bool,
     pub(super) may_run_commands: bool,
+    /// Whether the run has cut the power of its host, and so has to start it unless the boot does.
+    #[serde(default)]
+    pub(super) has_rebooted: bool,
 }
 
 impl Host {
@@ -153,6 +175,7 @@ impl Host {
             logs: settings.logs.clone(),
             may_corrupt: settings.may_corrupt,
             may_run_commands: settings.may_run_commands,
+            has_rebooted: false,
         }
     }
 }
@@ -191,6 +214,7 @@ impl Hosts {
                 .map(|it| it.ports.get().unwrap_or(&it.settings.ports).clone())
                 .collect(),
             pod: None,
+            has_rebooted: false,
         }
     }
 }

@@ -1,0 +1,90 @@
+//! A real power failure of a node's host: the run loses its agent, and continues with a new one.
+
+use super::line::Line;
+use super::words::{Answer, Order, Part};
+use crate::environment::{NodeEvent, ProcessSeen};
+use crate::power::{PowerError, PowerSwitch};
+use crate::{Host, restart_agent};
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// A host that is silent for so long is taken to be off. Its next boot id confirms that.
+const SILENCE: Duration = Duration::from_millis(500);
+
+#[derive(Debug)]
+pub(crate) struct HostPower {
+    host: &'static Host,
+    switch: &'static PowerSwitch,
+    marker: PathBuf,
+    boot_id: Mutex<String>,
+    was_shut_down: AtomicBool,
+}
+
+impl HostPower {
+    /// Nothing unless the inventory grants it.
+    pub(crate) fn of(host: &'static Host, marker: PathBuf) -> Option<Self> {
+        let (switch, boot_id) = (host.settings.power.as_ref()?, host.boot_id.clone().into());
+        Some(Self { host, switch, marker, boot_id, was_shut_down: false.into() })
+    }
+
+    pub(super) fn cut(&self) -> Result<(), PowerError> {
+        let line = &self.host.line;
+        // The end of the log is not synced, so the host will lose it.
+        let log = line.fetch_log();
+        File::create(&self.marker)?.sync_all()?;
+        line.expect_power_failure(true);
+        let result = self.switch.turn_off();
+        // A command may return before it takes effect, or fail after it has.
+        let patience = if result.is_ok() { self.switch.timeout } else { Duration::ZERO };
+        if !falls_silent(line, patience) {
+            line.expect_power_failure(false);
+            return result.and(Err(PowerError::StillOn(self.switch.off.clone())));
+        }
+        self.was_shut_down.store(line.take_stop().is_some(), Ordering::Relaxed);
+        line.suspend(&log);
+        Ok(())
+    }
+
+    /// Waits for the host, and starts its node. After a failure, the host counts as lost.
+    pub(super) fn restore(&self, part: Part) {
+        if let Err(error) = self.resume(part) {
+            self.host.line.give_up(format!("the host {}: {error}", self.host.name));
+        }
+    }
+
+    fn resume(&self, mut part: Part) -> Result<(), PowerError> {
+        let agent = self.switch.turn_on(|| restart_agent(self.host))?;
+        let mut boot_id = self.boot_id.lock().unwrap_or_else(PoisonError::into_inner);
+        if std::mem::replace(&mut *boot_id, agent.boot_id) == *boot_id {
+            return Err(PowerError::NotRebooted(self.switch.off.clone()));
+        } else if self.was_shut_down.load(Ordering::Relaxed) {
+            return Err(PowerError::ShutDown(self.switch.off.clone()));
+        }
+        part.has_rebooted = true;
+        part.running.iter_mut().for_each(|service| service.has_rebooted = true);
+        let line = &self.host.line;
+        let started = line.resume(agent.wire, part).and_then(|()| line.ask(Order::Start));
+        if let Answer::Process(ProcessSeen::Gone { how }) =
+            started.map_err(PowerError::NotResumed)?
+        {
+            line.hear(NodeEvent::Died { how });
+        }
+        // If it stays, the end of the run merely checks the host once more.
+        let _ = fs::remove_file(&self.marker);
+        Ok(())
+    }
+}
+
+fn falls_silent(line: &Line, within: Duration) -> bool {
+    let began = Instant::now();
+    while line.tell(Order::Now).is_ok_and(|it| it.arrives_within(SILENCE)) {
+        if began.elapsed() >= within {
+            return false;
+        }
+        std::thread::sleep(SILENCE / 10);
+    }
+    true
+}
