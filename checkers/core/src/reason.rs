@@ -100,6 +100,78 @@ reasons! {
 }
 
 impl Reason {
+    /// What to do if it makes a verdict unknown. Nothing if it is only a warning or a note.
+    #[doc(hidden)]
+    pub fn remedy(self) -> Option<&'static str> {
+        Some(match self {
+            Self::Undecided => {
+                "If a limit was reached, run `tribunal check` with a larger `--budget` or \
+                 `--mem`, or use fewer clients for each key. Otherwise record a longer history."
+            }
+            Self::CheckTimedOut => {
+                "Increase `--check-budget`, or run `tribunal check` with a larger `--budget`."
+            }
+            Self::IncompleteRun => "Repeat the run, and let it finish.",
+            Self::TooFewOperations => {
+                "Check the client with `tribunal try` and `--faults none`. If both pass, increase \
+                 `--time`, `--fault-interval` or `--op-timeout`."
+            }
+            Self::FinalReadsMissing | Self::NodeUnresponsive => {
+                "Read the logs of the nodes. If they recover slowly, increase `--settle`."
+            }
+            Self::ReplicationLag => "Allow more time with `--check converge-within=DURATION`.",
+            Self::NotRecovered => {
+                "Read the logs of the nodes. `--check recover-within=90s` waits longer, and then \
+                 fails the run."
+            }
+            Self::SetupMayBeLost => {
+                "Create the schema at every start, or pass `--check recover-within=90s`."
+            }
+            Self::ContactLost => "Check the host, and run `tribunal heal`.",
+            Self::RestartFailed => "Correct `restart` in the system file, and run `tribunal heal`.",
+            Self::LogIncomplete => {
+                "Lower the log level, and turn off log rotation. On SSH hosts, set `logs` in the \
+                 inventory."
+            }
+            Self::CommandFailed => {
+                "Correct the command. Its output is in the directory of the run."
+            }
+            Self::NoRetries => "Add `lost-replies` to `--faults`, or increase `--time`.",
+            Self::WatchStalled => {
+                "Read the log of that node. If it is only slow, increase `--settle`."
+            }
+            Self::OutOfTime => "Increase `--time`, or request fewer kinds of fault.",
+            Self::Unsupported => {
+                "Run `tribunal doctor`, or exclude the fault with `--faults default,-NAME`."
+            }
+            Self::NoLeader | Self::MissedLeader => {
+                "Check `[leader]` with `tribunal try`. If elections are slow, increase \
+                 `--fault-interval`."
+            }
+            Self::MaxDown => "Increase `max-down`, or choose a fault that stops fewer nodes.",
+            Self::NoTarget => "Add nodes, or choose faults that do not compete for the same node.",
+            Self::NotInjected | Self::Unconfirmed => {
+                "The report says what was observed for each fault. Check the environment with \
+                 `tribunal doctor`, and on a busy machine increase `--fault-length`."
+            }
+            Self::NoTraffic => {
+                "Add what the nodes talk to as a role with `clients = false`. On SSH hosts, set \
+                 `address` to one on the service's network."
+            }
+            Self::KeptAnswering => {
+                "Correct `runs` or `start`, so that faults hit the server and not a wrapper."
+            }
+            Self::EnvironmentLimit | Self::DiskLimit => {
+                "Repeat the run without the feature that the message names, or in another \
+                 environment."
+            }
+            Self::StoppedEarly => {
+                "Restore the cluster with `tribunal heal`, and then use fewer or shorter faults."
+            }
+            _ => return None,
+        })
+    }
+
     pub(crate) fn from_code(code: &str) -> Self {
         Self::ALL.iter().copied().find(|reason| reason.code() == code).unwrap_or(Self::Other)
     }

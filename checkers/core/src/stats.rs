@@ -140,5 +140,5 @@ pub fn interrupted(history: &History) -> Option<String> {
         Phase::FinalReads => "the final reads",
         Phase::Done => return None,
     };
-    Some(format!("the run was interrupted during {during}"))
+    Some(format!("the run ended early, during {during}"))
 }

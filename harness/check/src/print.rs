@@ -4,10 +4,13 @@ use super::answer::{Answer, KeyOrder};
 use crate::cli::check::CheckArgs;
 use crate::exit::Failure;
 use crate::terminal::output::say_json;
+use crate::terminal::remedies;
 use crate::terminal::screen::{self, harmless, harmless_sentence, say};
 use crate::verdict::judge::HistoryVerdict;
 use checkers::history::{History, Value, pairing};
 use checkers::linearizable::order::Linearization;
+use checkers::reason::Reason;
+use checkers::verdict::Judgement;
 use checkers::verdict::{Evidence, Verdict};
 use rustc_hash::FxHashMap;
 
@@ -30,6 +33,12 @@ pub(super) fn all(args: &CheckArgs, results: &[Result<Answer, Failure>]) -> Resu
     }
     if !answers.is_empty() {
         say(&table(&answers));
+    }
+    let unknown = answers.iter().filter(|it| matches!(it.verdict.verdict, Verdict::Unknown { .. }));
+    let reasons =
+        Vec::from_iter(unknown.flat_map(|it| &it.verdict.judgements).flat_map(Judgement::reasons));
+    if !reasons.is_empty() {
+        say(remedies::describe(reasons).trim_end());
     }
     for answer in answers {
         let bad = answer.verdict.verdict != Verdict::Valid;
@@ -75,6 +84,10 @@ pub(super) fn one_stream(args: &CheckArgs, answer: &Answer) {
     let word = verdict.word().to_uppercase();
     let after = events_read.map_or(String::new(), |events| format!(" after {events} events"));
     say(&format!("{input}: {word}{after}{at}{why}{notes}"));
+    if let Verdict::Unknown { .. } = verdict {
+        // Standard output has one line for each stream.
+        crate::terminal::output::tell(remedies::describe([Reason::Undecided]).trim_end());
+    }
 }
 
 fn key(evidence: &Evidence) -> Option<&str> {

@@ -197,6 +197,9 @@ fn run_task(
     announce(format!("{}: {}\n  {}", result.answer.words(), result.title, result.why));
     result.report.iter().for_each(|it| announce(format!("  report  {it}")));
     result.command.iter().for_each(|it| announce(format!("  run it  {it}")));
+    if !matches!(result.answer, Answer::Fixed | Answer::StillOccurs) {
+        announce("  manual  docs/guides/verify-a-fix.md".to_owned());
+    }
     // The runs of a fixed system must not erase the rate.
     if flags.measure.is_some() && result.rate.failed > 0 {
         write_rate(&task.file, task.position, result.rate)?;

@@ -13,9 +13,9 @@ use crate::store::crash_states::UNKNOWN_SYNC_RANGE;
 use crate::store::log_excerpts::log_end;
 use crate::store::write_whole;
 use crate::terminal::output::tell;
-use crate::terminal::screen;
 use crate::terminal::screen::{harmless, harmless_sentence};
 use crate::terminal::shell;
+use crate::terminal::{remedies, screen};
 use checkers::reason::Reason;
 use checkers::sorting::SharedSort;
 use reports::Warnings;
@@ -85,13 +85,13 @@ impl Journal {
         Some(if self.unrecovered > 0 {
             format!(
                 "the system did not recover in {} of {cases}, which no repetition has confirmed; \
-                 see the report, or hunt with -- --check recover-within=90s",
+                 see the report, or hunt with --check recover-within=90s",
                 self.unrecovered
             )
         } else if let Some(down) = self.reason_codes.get(&Reason::SetupMayBeLost) {
             format!(
                 "the system stayed down after a crash in {down} of {cases}; if a crash erases its \
-                 schema, create that at every start, or else hunt with -- --check \
+                 schema, create that at every start, or else hunt with --check \
                  recover-within=90s"
             )
         } else if let Some(count) = self.reason_codes.get(&Reason::DiskLimit) {
@@ -104,13 +104,19 @@ impl Journal {
             || self.is_unfinished
             || self.new_findings().next().is_some()
         {
-            format!("the hunt is incomplete after {cases}")
+            format!("the hunt is incomplete after {cases}; continue it with --resume")
         } else if !self.has_searched() {
-            format!("no case finished in {}, apart from calibration", duration(self.wall_ms))
+            format!(
+                "no case finished in {}, apart from calibration; increase --time",
+                duration(self.wall_ms)
+            )
         } else if ended > ENDED_PER_CONCLUSIVE_MAX * searched {
-            format!("known findings ended {ended} of {cases}, which leaves too few for other bugs")
+            format!(
+                "known findings ended {ended} of {cases}, which leaves too few for other bugs; \
+                 exclude their faults with --faults default,-NAME"
+            )
         } else if !self.is_mostly_inconclusive() && !untested.is_empty() {
-            format!("{untested} never took effect in {cases}")
+            format!("{untested} never took effect in {cases}; increase --time")
         } else if self.has_retried == Some(false) {
             format!("no request was retried in {cases}; use faults that lose replies")
         } else if self.is_mostly_inconclusive() || searched == 0 {
@@ -349,7 +355,7 @@ impl Journal {
             ));
         }
         lines.push(format!(
-            "up to {} in parallel; {} repeated findings",
+            "up to {} in parallel; minimizing and confirming findings took {}",
             count(self.parallel_runs as u64, "cluster"),
             count(self.repetitions, "further run")
         ));
@@ -434,6 +440,10 @@ impl Journal {
         {
             text +=
                 &format!("  {} without a result: {}\n", count(*cases, "case"), harmless(reason));
+        }
+        if self.ending() == Ending::Unknown {
+            let reasons = self.reason_codes.keys().copied().filter(|_| exploration.is_none());
+            text += &remedies::describe(reasons);
         }
         if self.subject.build.is_none() && self.new_findings().next().is_some() {
             text += "  to accept a finding, copy its file into a directory, and pass --known DIR\n";

@@ -217,7 +217,10 @@ fn stop_on_violation_ends_a_run_at_a_crash_but_not_at_a_stop_under_a_disk_fault(
     };
     let Some(directory) = crash_store("counter-in-place") else { return };
     let (code, text) = run_until_violation(&directory, "after truncate compactions: kill for 50ms");
-    assert!(code == 1 && text.contains("proved a violation: n1 died"), "{text}");
+    assert!(
+        code == 1 && text.contains("at the first violation") && text.contains("n1 died"),
+        "{text}"
+    );
 
     let Some(directory) = crash_store("none") else { return };
     // The heal restarts a node that still runs, so the fault has to outlast the node's own exit.

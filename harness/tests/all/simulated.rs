@@ -138,7 +138,7 @@ fn a_run_that_stops_on_a_violation_is_shorter_and_the_same_again() {
     assert_eq!(code, 1, "{text}");
     let (code, text, stopped) = run(&["--stop-on", "violation"]);
     assert_eq!(code, 1, "{text}");
-    assert!(text.contains("stopped") && text.contains("proved a violation"), "{text}");
+    assert!(text.contains("stopped") && text.contains("at the first violation"), "{text}");
     assert!(stopped.len() < whole.len() / 2, "{} of {} bytes", stopped.len(), whole.len());
     let (_, _, again) = run(&["--stop-on", "violation"]);
     assert!(stopped == again, "it stops at the same event");

@@ -73,7 +73,7 @@ fn runs_end_with_their_first_violation_whatever_is_asked() {
         let (code, text) = run(folder.path(), workload, &words);
         assert_eq!(code, 1, "{}: {text}", workload.name);
         // That fork shows in the final reads only, and their end is the end of the run.
-        let is_early = text.contains("proved a violation");
+        let is_early = text.contains("at the first violation");
         assert!(is_early || workload.name == "long-fork", "{}: {text}", workload.name);
     }
 }

@@ -68,6 +68,18 @@ impl TestCase {
         self.words_of(&CaseSpec { store: self.spec.store.clone(), ..self.stored_spec() })
     }
 
+    /// The same without the defaults that the system's file, as it is now, leaves in force.
+    pub fn short_words(&self) -> Vec<String> {
+        let spec = CaseSpec { store: self.spec.store.clone(), ..self.stored_spec() };
+        let implied = CaseDraft::merge(self.system, PartialSpec::default());
+        let Some(implied) = implied.ok().filter(|_| !self.is_exec()) else { return self.words() };
+        let flags = spec.flags().into_iter().zip(implied.spec.flags());
+        let overridden = flags.filter(|(own, implied)| own != implied && own.0 != "store");
+        let overridden = Vec::from_iter(overridden.map(|(own, _)| own.0.replace('-', "_")));
+        let always = Vec::from_iter(overridden.iter().map(String::as_str).chain(["faults"]));
+        [vec!["tribunal".into(), "run".into(), spec.target.clone()], spec.words(&always)].concat()
+    }
+
     /// The same for any machine: it names no store.
     pub fn portable_words(&self) -> Vec<String> {
         let mut spec = self.stored_spec();

@@ -28,7 +28,7 @@ Examples:
   # Find a planted bug in a bundled system, in deterministic simulation
   tribunal hunt raft --bug stale-read
   # Run the third of eight shards of 100000 cases
-  tribunal hunt raft --seed 1 --seeds 100000 --shard 3/8";
+  tribunal hunt raft --seed 1 --cases 100000 --shard 3/8";
 
 pub(crate) const SUITE: &str = "\
 Examples:

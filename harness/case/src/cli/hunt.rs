@@ -2,10 +2,11 @@
 
 use crate::backends::on::On;
 use crate::cli::examples;
+use crate::config::PartialSpec;
 use crate::config::values::{StopOn, StoreArgs, clients, duration};
 use crate::shard::Shard;
 use crate::terminal::Progress;
-use clap::Args;
+use clap::{Arg, ArgAction, ArgMatches, Args, Command};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -19,13 +20,15 @@ pub struct HuntArgs {
     /// Enable this planted bug in the target (tribunal show TARGET)
     #[arg(long)]
     pub bug: Option<String>,
-    /// Base seed from which all cases are generated [default: random]
+    /// Seed of the search; only for a simulated bundled system does it repeat a whole hunt
+    /// [default: random]
     #[arg(long)]
     pub seed: Option<u64>,
     /// Stop after this many cases
-    #[arg(long, value_parser = clap::value_parser!(u64).range(1..), visible_alias = "test-count")]
+    #[arg(long = "cases", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(visible_aliases = ["seeds", "test-count"])]
     pub seeds: Option<u64>,
-    /// Wall-clock time limit for the whole hunt [default without --seeds: 60s; 10m on real nodes]
+    /// Wall-clock time limit for the whole hunt [default without --cases: 60s; 10m on real nodes]
     #[arg(long, value_parser = duration, value_name = "DURATION")]
     pub time: Option<Duration>,
     /// Number of cases to run in parallel [default: one per core; on real nodes, as many as the
@@ -87,16 +90,43 @@ pub struct HuntFlags {
     /// What survives a power failure: ext4, posix or bytes [default: ext4]
     #[arg(long, value_name = "MODEL")]
     pub disk_model: Option<targets::persistence::DiskModel>,
-    /// Additional `run` flags for every case
+    /// Flags of `run` for every case; they also work without `--`
     #[arg(value_name = "RUN FLAGS", last = true)]
     pub run_flags: Vec<String>,
+}
+
+const FLAGS_OF_RUN: &str = "Other flags of `run` (the same in every case)";
+
+/// Adds those that a hunt does not define itself. They are validated like the flags after `--`.
+pub(super) fn with_flags_of_run(hunt: Command) -> Command {
+    let run = PartialSpec::parser();
+    let is_new = |name: &&str| hunt.get_arguments().all(|it| it.get_long() != Some(name));
+    let copies = Vec::from_iter(run.get_arguments().filter_map(|flag| {
+        flag.get_long().filter(is_new)?;
+        let copy = flag.clone().help_heading(FLAGS_OF_RUN).default_value(None);
+        Some(copy.hide(flag.is_hide_set() || flag.get_id() == "scenario"))
+    }));
+    hunt.args(copies)
+}
+
+pub(super) fn given_flags_of_run(hunt: &Command, matches: &ArgMatches) -> Vec<String> {
+    let words_of = |flag: &Arg| -> Vec<String> {
+        let (id, name) = (flag.get_id().as_str(), flag.get_long().unwrap_or_default());
+        if let ArgAction::SetTrue = flag.get_action() {
+            return Vec::from_iter(matches.get_flag(id).then(|| format!("--{name}")));
+        }
+        let values = matches.get_raw(id).into_iter().flatten();
+        values.map(|value| format!("--{name}={}", value.to_string_lossy())).collect()
+    };
+    let flags = hunt.get_arguments().filter(|it| it.get_help_heading() == Some(FLAGS_OF_RUN));
+    flags.flat_map(words_of).collect()
 }
 
 /// What is the same in every case of a hunt, instead of being drawn.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Fixed parameters (the same in every case)")]
 pub struct PinArgs {
-    /// Workload to run (tribunal list workloads) [default: the most thorough one for the target]
+    /// Workload to run (tribunal list workloads) [default: chosen for each case]
     #[arg(short, long)]
     pub workload: Option<String>,
     /// Number of nodes

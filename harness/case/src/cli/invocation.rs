@@ -289,6 +289,10 @@ impl Invocation {
         if let Action::Shrink { has_budget, .. } = &mut parsed.command {
             *has_budget = flags.value_source("budget") == Some(ValueSource::CommandLine);
         }
+        if let Action::Hunt { flags: hunt, .. } = &mut parsed.command {
+            let command = parser.find_subcommand("hunt").expect("it has been parsed");
+            hunt.run_flags.splice(..0, super::hunt::given_flags_of_run(command, flags));
+        }
         Ok(parsed)
     }
 }
@@ -299,6 +303,8 @@ pub fn parser() -> clap::Command {
         .mut_subcommands(with_all_backends)
         .mut_subcommand("exec", super::exec::adjust_flags)
         .mut_subcommand("up", super::exec::adjust_flags_of_up)
+        .mut_subcommand("hunt", super::hunt::with_flags_of_run)
+        .mut_subcommands(super::overview::with_short_help)
 }
 
 #[cfg(test)]
@@ -313,6 +319,15 @@ mod tests {
             let environment = Invocation::parse_words(words.split(' ')).unwrap().environment;
             assert_eq!(environment.unwrap().to_string(), "ssh:a,b", "{command}");
         }
+    }
+
+    #[test]
+    fn a_hunt_takes_the_flags_of_run_with_or_without_a_separator() {
+        let words = "tribunal hunt --check a=1 --cases 3 --keep-data --check b=2 -- --keys 2";
+        let parsed = Invocation::parse_words(words.split(' ')).unwrap().command;
+        let super::Action::Hunt { args, flags } = parsed else { panic!("{parsed:?}") };
+        assert_eq!(args.seeds, Some(3));
+        assert_eq!(flags.run_flags.join(" "), "--check=a=1 --check=b=2 --keep-data --keys 2");
     }
 
     #[test]

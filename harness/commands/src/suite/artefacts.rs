@@ -74,6 +74,9 @@ pub(crate) fn write(folder: &Path, mut results: SuiteResults) -> Result<(), Fail
         say(&format!("\n{label}: {}\n  in: {tests}", lines.join("\n  ")));
     }
     say(&format!("\n{}\n   report  {}", results.counts(), folder.join("index.html").display()));
+    if results.facts.tests.iter().any(|it| it.verdict.as_deref() == Some("unknown")) {
+        say(crate::terminal::remedies::describe([]).trim_end());
+    }
     Ok(())
 }
 

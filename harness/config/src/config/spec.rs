@@ -106,7 +106,9 @@ settings! {
     #[arg(long, default_value = "30s", value_parser = duration, value_name = "DURATION")]
     #[arg(help_heading = "Workload", visible_alias = "time-limit")]
     time: Duration,
-    /// Number of nodes, or the names of the --compose services
+    /// Number of nodes, or the names of the --compose services [default: as in the system file; 5
+    /// for a bundled system]
+    #[arg(hide_default_value = true)]
     #[arg(long, default_value = "5", value_parser = node_count, value_name = "NUMBER|A,B,...")]
     #[arg(help_heading = "Cluster", visible_alias = "node-count")]
     nodes: u8,

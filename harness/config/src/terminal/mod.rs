@@ -4,6 +4,8 @@ pub mod colour;
 pub mod inert;
 pub mod output;
 pub mod progress;
+#[doc(hidden)]
+pub mod remedies;
 pub mod screen;
 pub mod shell;
 pub mod suggest;

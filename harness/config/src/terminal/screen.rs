@@ -7,6 +7,7 @@ pub use crate::terminal::output::say;
 use crate::terminal::inert;
 use checkers::history::History;
 use checkers::history::notes::{FaultStep, Note};
+use checkers::reason::Reason;
 use checkers::service::test_command;
 use checkers::stats::{Counts, Stats};
 use checkers::transactions::explain::{definition, op_name, plain};
@@ -22,8 +23,12 @@ use tabled::settings::{Alignment, Modify, Style, object::Columns};
 const COUNTEREXAMPLE_LINES_MAX: usize = 12;
 
 /// How a checker worked, which only the report and `--json` show.
-const ENGINE_FIGURES: [&str; 3] =
-    ["decided by", "configurations explored", checkers::verdict::VIOLATED_FIGURE];
+const ENGINE_FIGURES: [&str; 4] = [
+    "indeterminate operations that matter",
+    "decided by",
+    "configurations explored",
+    checkers::verdict::VIOLATED_FIGURE,
+];
 
 /// Transactions of an anomaly in a counterexample.
 const ANOMALY_TXNS_MAX: usize = 6;
@@ -94,7 +99,6 @@ pub fn opening_with(facts: &RunFacts, folder: &str, claim: &str, is_imposed: boo
         ("where", format!("{} nodes, {}", facts.nodes, facts.environment)),
         ("for", format!("{limit}{} s", facts.main_phase_ms as f64 / 1e3)),
         ("run", folder.to_owned()),
-        ("repeat", facts.repeat_command.clone()),
     ];
     for (name, value) in rows {
         let _ = writeln!(text, "{name:>9}  {value}");
@@ -195,7 +199,14 @@ fn closing_with(
     }
     let mut table = Builder::default();
     table.push_record(["checker", "verdict", "why"]);
+    let is_cut_short = |it: &Judgement| it.has_reason(Reason::IncompleteRun);
+    let has_stopped_early =
+        matches!(verdict, Verdict::Invalid { .. }) && judgements.iter().any(is_cut_short);
     for judgement in judgements {
+        if has_stopped_early && matches!(judgement.verdict, Verdict::Unknown { .. }) {
+            table.push_record([&judgement.checker, "skipped", "the run ended early"]);
+            continue;
+        }
         let why = match &judgement.verdict {
             Verdict::Valid => {
                 judgement.why_skipped().map_or_else(|| figures(judgement), harmless_sentence)
@@ -212,6 +223,14 @@ fn closing_with(
         let _ = writeln!(text, "{}", counterexample(evidence));
     }
     let _ = writeln!(text, "{}\n", headline(verdict, judgements));
+    if let Verdict::Unknown { .. } = verdict {
+        let reasons = judgements.iter().flat_map(Judgement::reasons);
+        // The other reasons of an incomplete run follow from that one.
+        text += &match judgements.iter().any(is_cut_short) {
+            true => super::remedies::describe([Reason::IncompleteRun]),
+            false => super::remedies::describe(reasons),
+        };
+    }
     for (name, value) in next {
         let _ = writeln!(text, "{name:>9}  {value}");
     }

@@ -381,7 +381,7 @@ impl Search<'_> {
                 }
                 Confirmation::SlowRecovery => {
                     let text = "the system recovers very slowly; give its deadline with \
-                                -- --check recover-within=DURATION";
+                                --check recover-within=DURATION";
                     self.journal().add_warning(Reason::SlowRecovery, text);
                     return observed;
                 }

@@ -122,7 +122,7 @@ fn ctrl_c_removes_a_started_project_and_heal_does_after_kill_9() {
         command.stdin(Stdio::null()).stdout(output.try_clone().unwrap()).stderr(output);
         let mut run = command.spawn().unwrap();
         let (began, said) = (Instant::now(), || fs::read_to_string(&log).unwrap());
-        while !said().contains("repeat") {
+        while !said().contains("      run  ") {
             assert!(
                 run.try_wait().unwrap().is_none() && began.elapsed().as_secs() < 180,
                 "{}",

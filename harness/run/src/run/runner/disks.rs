@@ -190,7 +190,7 @@ pub(crate) fn conclude(
     let tried = if counts.tried > 0 || explanation.is_empty() {
         counts.to_string()
     } else {
-        "power failed".to_owned()
+        "power failures were simulated".to_owned()
     };
     warnings.note(Reason::CrashStates, [format!("{tried} under --disk-model {model}")]);
     warnings.note(Reason::DiskLimit, limits);

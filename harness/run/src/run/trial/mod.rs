@@ -275,7 +275,7 @@ impl Trial<'_> {
             (&judged, trace.as_ref()),
             &warnings,
             failure.or(untested).or(denial),
-            case.spec.json,
+            case,
         )
     }
 
@@ -448,16 +448,15 @@ fn conclude(
     (judged, trace): (&HistoryVerdict, Option<&Trace>),
     warnings: &Warnings,
     failure: Option<String>,
-    as_json: bool,
+    case: &TestCase,
 ) -> Result<Ending, Failure> {
     let HistoryVerdict { verdict, judgements, stats } = judged;
     let Stored { ending, report, mut failures } =
         store(run, record, recorded, judged, trace, failure.is_some());
     failures.extend(warnings::write(run, warnings).err());
     let mut next = vec![("report", report), ("check", record.facts.check_command.clone())];
-    if let Some(Violation { index, sentence, .. }) = &recorded.violation {
-        let sentence = screen::harmless_sentence(sentence);
-        next.push(("stopped", format!("early, when event {index} proved a violation: {sentence}")));
+    if let Some(Violation { index, .. }) = &recorded.violation {
+        next.push(("stopped", format!("at the first violation (event {index})")));
     }
     next.extend(failures.iter().map(|failure| ("error", failure.to_string())));
     if remains(record, recorded) {
@@ -470,8 +469,8 @@ fn conclude(
         });
     }
     next.extend(failure.map(|why| ("failed", why)));
-    next.push(("repeat", record.facts.repeat_command.clone()));
-    if as_json {
+    next.push(("repeat", repeat_command(&case.short_words(), run, case.origin.as_deref())));
+    if case.spec.json {
         let mut document = describe::judged(run, record, judged);
         document["damage"] = failures.iter().map(ToString::to_string).collect();
         document["warnings"] = warnings.warnings.clone().into();
