@@ -4,6 +4,7 @@
 #   zookeeper.sh ID ADDRESS DATA ID=ADDRESS,... TICK
 #
 # Sessions run out on a tick, which is so many milliseconds. Servers wait for each other for 5 s.
+# The jars of another version can be given in CLASSPATH.
 
 id=$1 ip=$2 data=$3 servers=$4 tick=$5
 jars=/usr/share/java
@@ -26,4 +27,5 @@ END
   for server in $servers; do echo "server.${server%%=*}=${server#*=}:2888:3888"; done
 } >"$data/zoo.cfg"
 exec java -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dorg.slf4j.simpleLogger.defaultLogLevel=warn \
-  -cp "$jars/zookeeper.jar:$jars/slf4j-simple.jar" org.apache.zookeeper.server.quorum.QuorumPeerMain "$data/zoo.cfg"
+  -cp "${CLASSPATH:+$CLASSPATH:}$jars/zookeeper.jar:$jars/slf4j-simple.jar" \
+  org.apache.zookeeper.server.quorum.QuorumPeerMain "$data/zoo.cfg"
