@@ -1,5 +1,5 @@
 # Tribunal with the Docker and Compose commands, for CI runners, macOS and Windows. It needs the
-# engine's socket; see docs/docker.md.
+# engine's socket; see docs/guides/docker.md.
 #
 #   docker build -t tribunal-runner .
 #   docker run --rm -v /var/run/docker.sock:/var/run/docker.sock -v "$PWD:/work" tribunal-runner run raft --on docker

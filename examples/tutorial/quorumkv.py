@@ -1,4 +1,4 @@
-"""A replicated key-value store, with the bug that docs/tutorial.md finds and fixes.
+"""A replicated key-value store, with the bug that docs/start/tutorial.md finds and fixes.
 
     python3 quorumkv.py NAME IP DATA_DIRECTORY IP,IP,...
 

@@ -1,4 +1,4 @@
-"""Writes the downstream fixture of one release. See docs/compatibility.md."""
+"""Writes the downstream fixture of one release. See CONTRIBUTING.md."""
 
 import argparse
 import os

@@ -1,4 +1,4 @@
-"""A client of dqlite-demo: an operation a line, as docs/client-programs.md has it.
+"""A client of dqlite-demo: an operation a line, as docs/guides/write-a-client.md has it.
 
     client.py HOST:PORT
 

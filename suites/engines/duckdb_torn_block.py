@@ -1,7 +1,7 @@
 """Shows without Tribunal that a torn checkpoint write destroys a DuckDB database.
 
 It builds the files that a power failure leaves if only a part of one write reaches
-the disk. The controls keep none and all of that write. See docs/findings.md.
+the disk. The controls keep none and all of that write. See docs/evidence/findings.md.
 """
 
 import importlib

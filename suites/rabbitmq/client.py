@@ -1,4 +1,4 @@
-"""A client of one RabbitMQ server: an operation a line, as docs/client-programs.md has it.
+"""A client of one RabbitMQ server: an operation a line, as docs/guides/write-a-client.md has it.
 
     client.py ADDRESS QUEUE-TYPE    a queue for each key, which is a set: messages are its elements
 

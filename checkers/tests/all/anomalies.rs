@@ -9,8 +9,8 @@
 //!
 //! A file's name begins with the anomaly that its first history has and its second one lacks, and
 //! the test holds it to that, so that nobody rewrites the output without noticing. Transactions
-//! are called after the event that completes them. The page `docs/anomalies.md` is made of the
-//! definitions and the scripts, so that it cannot say anything else than the checker does.
+//! are called after the event that completes them. The page `docs/reference/anomalies.md` is made
+//! of the definitions and the scripts, so that it cannot say anything else than the checker does.
 //! `UPDATE_GOLDENFILES=1` rewrites both.
 
 use checkers::budget::Budget;
@@ -65,12 +65,15 @@ fn every_anomaly_is_named_in_its_history_and_not_in_the_twin_and_documented() {
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
     others(&mut page, &scripts);
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/anomalies.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/anomalies.md");
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         std::fs::write(&path, &page).unwrap();
     }
     let written = std::fs::read_to_string(&path).unwrap();
-    assert!(written == page, "docs/anomalies.md is outdated: UPDATE_GOLDENFILES=1 makes it anew");
+    assert!(
+        written == page,
+        "docs/reference/anomalies.md is outdated: UPDATE_GOLDENFILES=1 makes it anew"
+    );
 }
 
 const DOCS_BEGIN: &str = "\

@@ -229,7 +229,7 @@ fn in_elles_words(analysis: &Analysis) -> Answer {
     answer
 }
 
-/// A reason why a verdict is not Elle's; `docs/elle-differences.md` argues each of them.
+/// A reason why a verdict is not Elle's; `docs/design/elle-differences.md` argues each of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Why {
     /// A read of what nobody wrote: Elle passes over it, or stops.
@@ -388,7 +388,7 @@ fn verdicts_are_those_that_elle_gave_or_differ_for_a_reason() {
 /// The histories of the page that argues the differences are judged as it says.
 #[test]
 fn the_histories_of_the_page_about_differences_are_judged_as_it_says() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/elle-differences.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/design/elle-differences.md");
     let page = std::fs::read_to_string(page).expect("the page");
     let mut judged = 0;
     for block in page.split("```text\n").skip(1) {

@@ -3,7 +3,7 @@
 //! where it is not.
 //!
 //! Where a verdict differs from the expected one it is listed in [`DIFFERENT`] with the reason;
-//! `docs/invariants.md` says the same of each invariant.
+//! `docs/reference/invariants.md` says the same of each invariant.
 
 use crate::prerequisite::require_corpus;
 use checkers::history::History;

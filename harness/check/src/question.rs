@@ -176,7 +176,7 @@ fn transactions(args: &CheckArgs, kind: Kind) -> Result<TxnQuestion, Failure> {
     let anomalies = elle.anomalies.iter().map(|name| {
         Anomaly::from_name(name).ok_or_else(|| {
             let known = Anomaly::ALL.iter().map(|anomaly| anomaly.name());
-            Failure::Usage(suggest::unknown("anomaly", name, known, "docs/anomalies.md"))
+            Failure::Usage(suggest::unknown("anomaly", name, known, "docs/reference/anomalies.md"))
         })
     });
     options.anomalies = anomalies.collect::<Result<Anomalies, Failure>>()?;

@@ -48,7 +48,7 @@ pub(super) fn do_steps(flags: DoFlags) -> Result<Ending, Failure> {
     match error {
         None => Ok(Ending::Valid),
         Some(StepError::Invalid(why)) => {
-            Err(Failure::Usage(format!("{why}\nsee docs/scenarios.md")))
+            Err(Failure::Usage(format!("{why}\nsee docs/reference/scenarios.md")))
         }
         Some(StepError::Failed(why)) => {
             tell(&format!("tribunal: {why}"));

@@ -95,13 +95,14 @@ fn target_text(target: &Target) -> String {
         let is_text = |line: &&str| !line.starts_with("```");
         let lines = run.trim_end().lines().filter(is_text).map(|line| format!("  {line}"));
         let lines: Vec<String> = lines.map(|line| line.trim_end().to_owned()).collect();
-        let _ = write!(text, "\nexample violation (docs/tour.md):\n\n{}\n", lines.join("\n"));
+        let _ =
+            write!(text, "\nexample violation (docs/design/tour.md):\n\n{}\n", lines.join("\n"));
     }
     text
 }
 
 /// The page on which every bundled system is broken.
-const TOUR: &str = include_str!("../../../docs/tour.md");
+const TOUR: &str = include_str!("../../../docs/design/tour.md");
 
 /// What the tour says of a system: a run that breaks it, and what that shows. Nothing of a system
 /// that is not on it.

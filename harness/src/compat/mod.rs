@@ -1,5 +1,5 @@
 //! Interfaces of earlier releases, as thin adapters that are exported at their released paths. See
-//! `docs/compatibility.md`.
+//! `docs/reference/compatibility.md`.
 
 pub(crate) mod case;
 pub mod cluster;

@@ -11,7 +11,7 @@ use std::process::Command;
 #[test]
 fn the_manual_shows_the_programs_that_are_tried() {
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
-    let page = std::fs::read_to_string(root.join("../docs/client-programs.md")).unwrap();
+    let page = std::fs::read_to_string(root.join("../docs/reference/client-programs.md")).unwrap();
     let own = ["client.py", "client.mjs", "client.go", "Client.java"];
     let own = own.map(|name| root.join("tests/own").join(name));
     for program in own.into_iter().chain([root.join("examples/client.rs")]) {

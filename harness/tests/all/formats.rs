@@ -202,7 +202,7 @@ fn lines_with_our_fields_may_be_those_of_others() {
 
 /// The scripts of the page, by the name in their first line.
 fn scripts(folder: &Path) {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/other-checkers.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/guides/other-checkers.md");
     let page = std::fs::read_to_string(page).expect("the page");
     let blocks = page.split("```python\n# ").skip(1);
     for block in blocks {

@@ -1,16 +1,16 @@
 //! The reference pages agree with the code: keys, faults, exit codes, commands, messages and flag
 //! aliases. A table is found by the first cell of its header.
 //!
-//! `UPDATE_GOLDENFILES=1` regenerates the tables of faults and of features.
+//! `UPDATE_GOLDENFILES=1` regenerates the part of each page that is between the two markers.
 
-use super::support::tribunal;
-use checkers::reason::Reason;
+use super::support::{reference_pages, tribunal};
 use clap::{Arg, Command};
 use harness::exit::{Ending, Failure};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use targets::catalogue::TARGETS;
 use targets::external::clients::operation_names;
 
 const CRATES: [&str; 6] = ["checkers", "harness", "nemesis", "reports", "targets", "workloads"];
@@ -112,7 +112,7 @@ fn the_system_file_reference_has_exactly_the_keys_of_the_schema() {
     let mut actual = BTreeSet::new();
     add_schema_keys(&json_output(&["schema", "system"]), "", &mut actual);
 
-    let page = page("system-file.md");
+    let page = page("reference/system-file.md");
     let mut documented = BTreeSet::new();
     for row in rows_under(&page, "table") {
         let tables = spans(row.cells[0]).map(|table| table.trim_matches(['[', ']']));
@@ -123,12 +123,12 @@ fn the_system_file_reference_has_exactly_the_keys_of_the_schema() {
             documented.extend(spans(row.cells[0]).map(|key| format!("{table}.{key}")));
         }
     }
-    assert_same("system-file.md", &documented, &actual);
+    assert_same("reference/system-file.md", &documented, &actual);
 }
 
 #[test]
 fn the_documented_defaults_of_the_test_table_are_those_of_the_flags() {
-    let page = page("system-file.md");
+    let page = page("reference/system-file.md");
     for row in rows_under(&page, "key of `[test]`") {
         // Other defaults are computed, and described in words.
         let Some(literal) = row.cells[2].strip_prefix('`') else { continue };
@@ -143,7 +143,7 @@ fn the_documented_defaults_of_the_test_table_are_those_of_the_flags() {
 #[test]
 fn the_fault_table_is_what_list_faults_prints() {
     assert_generated(
-        "faults.md",
+        "reference/faults.md",
         &super::support::fault_table::render(&json_output(&["list", "faults", "--json"])),
     );
 }
@@ -151,7 +151,7 @@ fn the_fault_table_is_what_list_faults_prints() {
 #[test]
 #[cfg(target_arch = "x86_64")]
 fn the_feature_table_is_what_runs_accept() {
-    assert_generated("reference.md", &super::support::feature_table::render());
+    assert_generated("reference/features.md", &super::support::feature_table::render());
 }
 
 fn assert_generated(name: &str, actual: &str) {
@@ -183,10 +183,10 @@ fn the_reference_and_the_help_have_exactly_the_exit_codes() {
     let codes = [endings.map(Ending::code), failures.map(|failure| failure(String::new()).code())];
     let actual: BTreeSet<String> = codes.iter().flatten().map(u8::to_string).collect();
 
-    let page = page("reference.md");
+    let page = page("reference/exit-codes.md");
     let documented: BTreeSet<String> =
         rows_under(&page, "code").iter().map(|row| row.cells[0].to_owned()).collect();
-    assert_same("reference.md", &documented, &actual);
+    assert_same("reference/exit-codes.md", &documented, &actual);
 
     let help = harness::parser().get_after_help().expect("the help lists them").to_string();
     let numbers = help.split(|c: char| !c.is_ascii_digit()).filter(|number| !number.is_empty());
@@ -199,11 +199,11 @@ fn the_reference_has_exactly_the_visible_commands() {
     let visible = parser.get_subcommands().filter(|command| !command.is_hide_set());
     let actual: BTreeSet<String> = visible.map(Command::get_name).map(str::to_owned).collect();
 
-    let page = page("reference.md");
+    let page = page("reference/commands.md");
     let table = rows_under(&page, "command");
     let documented: BTreeSet<String> =
         table.iter().flat_map(|row| spans(row.cells[0])).map(str::to_owned).collect();
-    assert_same("reference.md", &documented, &actual);
+    assert_same("reference/commands.md", &documented, &actual);
 }
 
 /// A source file without comment lines and unit tests, and with continued string literals joined.
@@ -245,12 +245,12 @@ fn every_message_in_the_troubleshooting_guide_is_in_the_source() {
     for name in CRATES {
         add_sources(&root().join(name), &mut sources);
     }
-    let page = page("troubleshooting.md");
+    let page = ["reference/troubleshooting.md", "guides/fix-unknown.md"].map(page).concat();
     let table = rows_under(&page, "message");
     let quoted = table.iter().flat_map(|row| spans(row.cells[0]));
     let missing: Vec<&str> =
         quoted.filter(|message| !sources.iter().any(|code| has_message(code, message))).collect();
-    assert!(missing.is_empty(), "docs/troubleshooting.md quotes unknown messages: {missing:#?}");
+    assert!(missing.is_empty(), "the manual quotes unknown messages: {missing:#?}");
 }
 
 #[test]
@@ -268,7 +268,7 @@ fn messages_are_found_in_product_code_only() {
 
 #[test]
 fn each_jepsen_alias_parses_as_its_flag() {
-    let page = page("jepsen.md");
+    let page = page("guides/jepsen.md");
     for row in rows_under(&page, "alias") {
         let example = row.cells[0].trim_matches('`');
         let (alias, value) = example.split_once(' ').expect("an alias with an example value");
@@ -285,8 +285,27 @@ fn each_jepsen_alias_parses_as_its_flag() {
 
 #[test]
 fn every_reason_code_is_documented_with_its_meaning() {
-    let page = page("reference.md");
-    let documented = rows_under(&page, "reason").into_iter().map(|row| row.cells.join(" "));
-    let actual = Reason::ALL.iter().map(|it| format!("`{}` {}", it.code(), it.meaning()));
-    assert_same("reference.md", &documented.collect(), &actual.collect());
+    assert_generated("reference/reasons.md", &reference_pages::reasons());
+}
+
+#[test]
+fn the_commands_and_flags_are_those_of_the_parser() {
+    assert_generated("reference/commands.md", &reference_pages::commands());
+}
+
+#[test]
+fn the_workloads_checkers_and_models_are_what_list_prints() {
+    let list = |what| json_output(&["list", what, "--json"]);
+    assert_generated("reference/workloads.md", &reference_pages::workloads(&list("workloads")));
+    let checkers = reference_pages::listing(&list("checkers"), ["checker", "decides whether"]);
+    assert_generated("reference/checks.md", &checkers);
+    let models = reference_pages::listing(&list("models"), ["model", "about"]);
+    assert_generated("reference/models.md", &models);
+}
+
+#[test]
+fn the_bundled_systems_are_what_show_prints() {
+    let shown = TARGETS.iter().map(|target| json_output(&["show", target.name, "--json"]));
+    let sections = String::from_iter(shown.map(|it| reference_pages::system(&it)));
+    assert_generated("reference/bundled-systems.md", &sections);
 }

@@ -1,5 +1,5 @@
-//! `docs/tour.md`: every bundled system in a few lines, with a run that breaks it and what that run
-//! prints. The page is made here, so that no command and no picture on it can be wrong.
+//! `docs/design/tour.md`: every bundled system in a few lines, with a run that breaks it and what
+//! that run prints. The page is made here, so that no command and no picture on it can be wrong.
 //!
 //! ```text
 //!   cargo test -p tribunal --test all tour      is it what the runs print today?
@@ -11,7 +11,7 @@ use std::fmt::Write;
 use std::path::Path;
 use targets::catalogue::{Breaks, TARGETS, Target};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/tour.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/design/tour.md");
 
 /// Seeds that are tried for a run that breaks a system.
 const SEEDS: u64 = 20;
@@ -55,7 +55,7 @@ fn picture(command: &str) -> Option<String> {
     Some(format!("These {}", &shown[..end]))
 }
 
-fn wrapped(text: &str) -> String {
+pub(crate) fn wrapped(text: &str) -> String {
     let mut lines = vec![String::new()];
     for word in text.split_whitespace() {
         let line = lines.last().map_or(0, |line| line.chars().count());
@@ -120,6 +120,7 @@ fn the_tour_shows_what_its_commands_print() {
     }
     assert!(
         made == page || updates,
-        "docs/tour.md is out of date: make it anew with UPDATE_GOLDENFILES=1. It should be:\n{made}"
+        "docs/design/tour.md is out of date: make it anew with UPDATE_GOLDENFILES=1. \
+         It should be:\n{made}"
     );
 }

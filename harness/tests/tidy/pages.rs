@@ -1,5 +1,6 @@
 //! What a machine can check of the manual: links and paths lead somewhere, every page is in the
-//! README's table, shown commands are accepted by the command line, and prose is not too wide.
+//! README's table and in the book, shown commands are accepted by the command line, and prose is
+//! not too wide.
 
 use super::{assert_none, root};
 use std::collections::BTreeSet;
@@ -21,10 +22,13 @@ fn entries(folder: &Path) -> impl Iterator<Item = String> {
 /// Every page, as (path below the root, text).
 fn pages() -> Vec<(String, String)> {
     let mut names = Vec::new();
-    for folder in ["", "docs/", "docs/guides/"] {
-        for entry in entries(&root().join(folder)) {
+    let mut folders = vec![String::new(), "docs/".to_owned()];
+    while let Some(folder) = folders.pop() {
+        for entry in entries(&root().join(&folder)) {
             if entry.ends_with(".md") {
                 names.push(format!("{folder}{entry}"));
+            } else if !folder.is_empty() && root().join(&folder).join(&entry).is_dir() {
+                folders.push(format!("{folder}{entry}/"));
             }
         }
     }
@@ -106,16 +110,25 @@ fn links_and_paths_lead_somewhere() {
     assert_none(&complaints);
 }
 
+/// Pages of one line are exempt: they forward from a path that the messages of a release name.
+fn assert_links_to_every_page(folder: &str, index: &str) {
+    let text = fs::read_to_string(root().join(folder).join(index)).expect("the index exists");
+    let named: BTreeSet<&str> = text.lines().flat_map(links).chain([index]).collect();
+    let pages = pages();
+    let full = pages.iter().filter(|(_, text)| text.lines().count() > 1);
+    let names = full.filter_map(|(page, _)| page.strip_prefix(folder));
+    let missing = names.filter(|page| !named.contains(page));
+    assert_none(&Vec::from_iter(missing.map(|page| format!("{index} does not link to {page}"))));
+}
+
 #[test]
 fn the_readme_names_every_page() {
-    let pages = pages();
-    let readme = &pages.iter().find(|(page, _)| page == "README.md").unwrap().1;
-    let named: BTreeSet<&str> = readme.lines().flat_map(links).collect();
-    let missing = pages.iter().map(|(page, _)| page.as_str()).filter(|page| *page != "README.md");
-    let missing = missing.filter(|page| !named.contains(page));
-    assert_none(
-        &missing.map(|page| format!("README.md does not link to {page}")).collect::<Vec<_>>(),
-    );
+    assert_links_to_every_page("", "README.md");
+}
+
+#[test]
+fn the_book_has_every_page() {
+    assert_links_to_every_page("docs/", "SUMMARY.md");
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! A downstream crate that uses everything that a release offered. `scripts/check-api` compiles it;
-//! an error here means that a change breaks users. See `docs/compatibility.md`.
+//! an error here means that a change breaks users. See `CONTRIBUTING.md`.
 
 #![cfg(feature = "check")]
 // The generated code is never run, and only its errors matter.

@@ -1,8 +1,8 @@
 //! What each anomaly is, in one sentence, and who defined it.
 //!
 //! A cycle is named by its edges, and its sentence is put together the same way: what the base is,
-//! then what `-process` and `-realtime` add. `docs/anomalies.md` says the same at length; a test
-//! holds the two together.
+//! then what `-process` and `-realtime` add. `docs/reference/anomalies.md` says the same at length;
+//! a test holds the two together.
 
 use super::super::lattice::{Anomaly, Model};
 

@@ -25,7 +25,7 @@ pub(crate) fn why_never(
             Some("it needs your own native programs, with --on local")
         }
         Some(Feature::Deletion) if !is_program || !backend.deletes_nodes() => {
-            Some("it needs existing pods, with --on k8s; see docs/kubernetes.md")
+            Some("it needs existing pods, with --on k8s; see docs/guides/kubernetes.md")
         }
         _ if is_program && fault.needs.contains(&Need::Members) => {
             Some("only bundled systems support it; for your own, use remove-member")

@@ -25,7 +25,9 @@ pub struct Selection {
 pub enum SelectionError {
     #[error(
         "{}",
-        suggest::unknown("environment", .0, all_backends().map(|it| it.name()), "docs/running.md")
+        suggest::unknown(
+            "environment", .0, all_backends().map(|it| it.name()), "docs/reference/runs.md"
+        )
     )]
     Unknown(String),
     #[error("the environment {0} takes no argument after a colon")]

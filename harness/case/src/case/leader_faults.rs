@@ -30,7 +30,8 @@ pub fn leave_out(case: &mut TestCase) -> Result<Warnings, Failure> {
     if !named.is_empty() && !case.spec.allow_missing_faults {
         let text = format!(
             "--faults {} is not supported: {why}, so it would hit a random node\nadd [leader] \
-             (docs/system-file.md), or use a fault such as kill-one\nto continue without it: \
+             (docs/reference/system-file.md), or use a fault such as kill-one\n\
+             to continue without it: \
              --allow-missing-faults",
             named.join(",")
         );

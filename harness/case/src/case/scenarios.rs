@@ -93,7 +93,8 @@ impl TestCase {
         {
             let name = self.target.name;
             format!(
-                "`{step}` needs the leader of {name}, which is not known\nsee [leader] in docs/system-file.md"
+                "`{step}` needs the leader of {name}, which is not known\n\
+                 see [leader] in docs/reference/system-file.md"
             )
         } else if u128::from(scenario.shortest_ms()) >= self.spec.time.as_millis() {
             format!(
@@ -182,7 +183,8 @@ fn parse(origin: &str, text: &str, roster: &Roster) -> Result<Scenario, Failure>
         let Location { line, column, excerpt, .. } = Location::of(text, error.span.clone());
         let message = crate::config::toml_error::shorten(&error.message);
         Failure::Usage(format!(
-            "{origin}: line {line}, column {column}\n{excerpt}\n{message}\nsee docs/scenarios.md"
+            "{origin}: line {line}, column {column}\n{excerpt}\n{message}\n\
+             see docs/reference/scenarios.md"
         ))
     })
 }

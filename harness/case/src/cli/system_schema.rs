@@ -218,7 +218,8 @@ impl Types {
     fn client(&self) -> Value {
         let more = [("version", &self.text, "For read: where to find the version in the response")];
         let operation = table(&[&self.request()[..], &more].concat());
-        let keys = key_names().into_iter().map(|name| (name, &self.any, "See docs/clients.md"));
+        let keys =
+            key_names().into_iter().map(|name| (name, &self.any, "See docs/reference/clients.md"));
         let operations =
             operation_names().iter().map(|name| (*name, &operation, "An operation over HTTP"));
         table(

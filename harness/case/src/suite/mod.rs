@@ -78,7 +78,7 @@ pub fn read_profile(text: &str, profile: Option<&str>) -> Result<Vec<Test>, BadS
             "test" => tests = Some(item),
             other => {
                 let known = ["defaults", "profile", "test"];
-                let problem = suggest::unknown("key", other, known, "docs/ci.md");
+                let problem = suggest::unknown("key", other, known, "docs/reference/suites.md");
                 return Err(source.bad(key.span(), problem));
             }
         }

@@ -31,7 +31,7 @@ pub(super) fn chosen(args: &SuiteArgs) -> Result<Selection, Failure> {
     let file = args.file.display();
     let text = fs::read_to_string(&args.file).map_err(|error| {
         Failure::Usage(format!(
-            "{file} cannot be read: {error}\nsee docs/ci.md for the suite format"
+            "{file} cannot be read: {error}\nsee docs/reference/suites.md for the suite format"
         ))
     })?;
     let last = args.rerun_failed.then(|| artefacts::read(&args.out)).transpose()?;

@@ -54,7 +54,7 @@ pub(super) fn compare_two_runs(
         Some(place) => {
             say(&format!(
                 "NOT DETERMINISTIC: the runs differ at {place}\nfindings may not replay; for the \
-                 usual causes, see docs/simulated-programs.md"
+                 usual causes, see docs/guides/simulate-your-program.md"
             ));
             Ok(Ending::Unknown)
         }

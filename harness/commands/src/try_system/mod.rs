@@ -149,7 +149,7 @@ fn examine(
         }
     }
     if !findings.is_empty() {
-        return Err(Failure::SetUp(format!("{findings}\nsee docs/your-system.md")));
+        return Err(Failure::SetUp(format!("{findings}\nsee docs/guides/describe-a-cluster.md")));
     }
     steps
         .iter()

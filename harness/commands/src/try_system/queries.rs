@@ -66,7 +66,7 @@ fn repeat(
             return Ok(());
         };
         if began.elapsed() > PATIENCE || is_pending_within(PAUSE) {
-            return Err(Failure::SetUp(format!("{name}: {why}\nsee docs/services.md")));
+            return Err(Failure::SetUp(format!("{name}: {why}\nsee docs/reference/services.md")));
         }
     }
 }

@@ -70,7 +70,7 @@ impl SystemUnderTest {
         let known = self.configuration.map(|it| it.description.settings()).unwrap_or_default();
         if let Some(name) = chosen.keys().find(|name| !known.contains_key(*name)) {
             let known = known.keys().map(String::as_str);
-            let list = "[vary] in docs/system-file.md";
+            let list = "[vary] in docs/reference/system-file.md";
             return Err(Failure::Usage(suggest::unknown("[vary] setting", name, known, list)));
         }
         match self.configuration.filter(|_| !chosen.is_empty()) {
@@ -134,7 +134,7 @@ pub fn load(path: &Path) -> Result<SystemConfig, Failure> {
     })?;
     let description: SystemFile = toml::from_str(text).map_err(|error| {
         Failure::Usage(format!(
-            "{shown}: {}\nsee docs/system-file.md",
+            "{shown}: {}\nsee docs/reference/system-file.md",
             crate::config::toml_error::describe(text, &error)
         ))
     })?;
@@ -162,7 +162,10 @@ fn refusal(path: &Path, error: &ConfigError) -> Failure {
     let (file, subject) = (template.as_deref().unwrap_or(path), error.subject());
     let place = subject.map(|subject| excerpt(file, &subject)).unwrap_or_default();
     let message = crate::config::toml_error::shorten(&error.to_string());
-    Failure::Usage(format!("{}: {place}{message}\nsee docs/system-file.md", file.display()))
+    Failure::Usage(format!(
+        "{}: {place}{message}\nsee docs/reference/system-file.md",
+        file.display()
+    ))
 }
 
 fn file_of(path: &Path) -> PathBuf {
@@ -187,7 +190,8 @@ pub fn excerpt(path: &Path, word: &str) -> String {
 }
 
 fn made_of(name: &str, configuration: SystemConfig) -> Result<SystemUnderTest, Failure> {
-    let refuse = |why: String| Failure::Usage(format!("{name}: {why}\nsee docs/system-file.md"));
+    let refuse =
+        |why: String| Failure::Usage(format!("{name}: {why}\nsee docs/reference/system-file.md"));
     let description = &configuration.description;
     configuration.check().map_err(|error| refusal(Path::new(name), &error))?;
     let interface = description.interface().map_err(|error| refuse(error.to_string()))?;

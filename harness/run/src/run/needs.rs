@@ -53,7 +53,7 @@ pub fn of_suite(file: &Path) -> Result<Vec<Finding>, Failure> {
     let shown = file.display();
     let text = std::fs::read_to_string(file).map_err(|error| {
         Failure::Usage(format!(
-            "{shown} cannot be read: {error}\nsee docs/ci.md for the suite format"
+            "{shown} cannot be read: {error}\nsee docs/reference/suites.md for the suite format"
         ))
     })?;
     let tests = suite::read(&text).map_err(|bad| Failure::Usage(format!("{shown}:{bad}")))?;

@@ -118,15 +118,18 @@ pub fn create(
 ) -> Result<Box<dyn Strategy>, Failure> {
     if let Some((name, part)) = name.and_then(|it| it.rsplit_once(",-")) {
         let mut strategy = create(Some(name), base, case, given)?;
-        let unknown = format!("--strategy {name} has no part {part:?}; see docs/search.md");
+        let unknown = format!("--strategy {name} has no part {part:?}; see docs/design/search.md");
         return strategy.disable(part).then_some(strategy).ok_or(Failure::Usage(unknown));
     }
     let is_in_memory = case.runs_in_memory();
     let name = name.unwrap_or(if is_in_memory { "swarm" } else { "mixed" });
     match (STRATEGIES.into_iter().find(|it| *it == name), is_in_memory) {
-        (None, _) => {
-            Err(Failure::Usage(suggest::unknown("strategy", name, STRATEGIES, "docs/search.md")))
-        }
+        (None, _) => Err(Failure::Usage(suggest::unknown(
+            "strategy",
+            name,
+            STRATEGIES,
+            "docs/design/search.md",
+        ))),
         (Some("swarm"), true) => swarm::create(base, given),
         (Some("swarm"), false) | (Some("mixed" | "crash-states"), true) => {
             let (system, on) = (base.system.argument, &base.spec.on);

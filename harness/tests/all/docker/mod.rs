@@ -115,7 +115,7 @@ fn example(page: &str, language: &str) -> String {
 #[test]
 fn the_compose_file_of_the_manual_is_put_on_trial_and_left_as_it_was() {
     let folder = tempfile::tempdir().expect("a folder");
-    let file = example(include_str!("../../../../docs/docker.md"), "yaml");
+    let file = example(include_str!("../../../../docs/guides/compose.md"), "yaml");
     // Another test of this machine may have the manual's network.
     let network = format!("10.90.{}.", 1 + std::process::id() % 250);
     let file = file.replace("10.90.0.", &network);

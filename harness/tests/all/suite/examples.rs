@@ -1,5 +1,5 @@
-//! The CI recipes of `docs/ci.md`, `examples/ci` and `action.yml`, run without their servers.
-//! The commands are taken from the recipes, and get the variables that a server would set.
+//! The CI recipes of `docs/guides/ci.md`, `examples/ci` and `action.yml`, run without their
+//! servers. The commands are taken from the recipes, and get the variables that a server would set.
 
 use super::{links, results, tribunal};
 use std::fs;
@@ -7,7 +7,9 @@ use std::path::Path;
 use std::process::{Command, Output};
 use tempfile::TempDir;
 
-const PAGE: &str = include_str!("../../../../docs/ci.md");
+const PAGE: &str = include_str!("../../../../docs/guides/ci.md");
+const CLUSTER_PAGE: &str = include_str!("../../../../docs/guides/ci-on-a-cluster.md");
+const REFERENCE: &str = include_str!("../../../../docs/reference/suites.md");
 const ACTION: &str = include_str!("../../../../action.yml");
 const GITHUB: &str = include_str!("../../../../examples/ci/github-shards.yml");
 const GITLAB: &str = include_str!("../../../../examples/ci/gitlab-ci.yml");
@@ -34,7 +36,7 @@ fn project() -> TempDir {
 
 /// The code blocks below this heading of the page.
 fn blocks(heading: &str) -> String {
-    let (_, rest) = PAGE.split_once(&format!("\n### {heading}\n")).expect(heading);
+    let (_, rest) = CLUSTER_PAGE.split_once(&format!("\n## {heading}\n")).expect(heading);
     let text = rest.split("\n##").next().unwrap();
     // YAML folds these lines into one.
     text.split("```").skip(1).step_by(2).collect::<String>().replace(";\n", ";")
@@ -163,7 +165,7 @@ fn the_jenkins_recipe_runs_the_suite_with_the_permissions_of_the_gitlab_runner()
 #[test]
 fn the_suite_file_on_the_page_is_valid() {
     let folder = tempfile::tempdir().unwrap();
-    let (_, rest) = PAGE.split_once("## The suite file\n\n```toml\n").unwrap();
+    let (_, rest) = REFERENCE.split_once("## The suite file\n\n```toml\n").unwrap();
     fs::write(folder.path().join("suite.toml"), rest.split("```").next().unwrap()).unwrap();
     // No test matches, so the file is validated and nothing runs.
     let mut command = tribunal(folder.path());

@@ -9,7 +9,7 @@
 //!   request     what a disk can be asked
 //! ```
 //!
-//! `docs/crash-consistency.md` has the rules with their sources.
+//! `docs/design/disk-model.md` has the rules with their sources.
 
 mod digest;
 mod pending;

@@ -40,7 +40,7 @@ pub enum KubernetesError {
     #[error("{0}\n`tribunal doctor` with the same --on prints the Role that has this right")]
     Forbidden(String),
     /// Pod Security, OpenShift or a webhook has refused a pod or a container.
-    #[error("{0}\nan administrator can exempt the namespace; see docs/kubernetes.md")]
+    #[error("{0}\nan administrator can exempt the namespace; see docs/guides/kubernetes.md")]
     Admission(String),
     /// There is no such object.
     #[error("{0}")]

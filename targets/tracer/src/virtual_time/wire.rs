@@ -211,7 +211,8 @@ pub(crate) enum MachineError {
     Architecture,
     #[error(
         "this machine does not allow {what}: {reason}\nin Docker, add `--cap-add SYS_PTRACE \
-         --security-opt seccomp=unconfined`; see \"Permissions\" in docs/simulated-programs.md"
+         --security-opt seccomp=unconfined`; see \"Permissions\" in \
+         docs/guides/simulate-your-program.md"
     )]
     Refused { what: String, reason: String },
     #[error("{0}")]

@@ -59,7 +59,7 @@ impl ClusterFile {
         let (context, namespace) = text.rsplit_once('/').ok_or_else(|| {
             Failure::Usage(
                 "the context and the namespace must be explicit: --on k8s:CONTEXT/NAMESPACE, or \
-                 --on k8s:CLUSTER.toml (see docs/kubernetes.md)"
+                 --on k8s:CLUSTER.toml (see docs/guides/kubernetes.md)"
                     .to_owned(),
             )
         })?;

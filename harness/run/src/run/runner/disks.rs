@@ -205,7 +205,7 @@ pub(crate) fn conclude(
         return Some(UNKNOWN_SYNC_RANGE.to_owned());
     }
     if case.spec.crash_states.is_some() && counts.tried == 0 {
-        return Some("no crash state was checked; see docs/crash-consistency.md".to_owned());
+        return Some("no crash state was checked; see docs/guides/crash-consistency.md".to_owned());
     }
     let doubt =
         format!("{} crash states have no verdict; the first: {}", counts.inconclusive, doubt?);

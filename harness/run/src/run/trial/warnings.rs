@@ -123,7 +123,7 @@ fn true_deadlines(case: &TestCase, site: &Site) -> Option<String> {
 pub(super) fn missed_syncs(verdict: &Verdict, run: &RunDir) -> Option<String> {
     let text = "sync and syncfs could not be intercepted on every node, or in the commands that \
                 were executed in containers: if the system relies on them, data that a power \
-                failure has lost is not a bug (see docs/crash-consistency.md#limits)";
+                failure has lost is not a bug (see docs/design/disk-model.md#limits)";
     let has_lost_power = || CrashStatesFile::read(run).is_some();
     (matches!(verdict, Verdict::Invalid { .. }) && may_have_missed_syncs() && has_lost_power())
         .then(|| text.to_owned())

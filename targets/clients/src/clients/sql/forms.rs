@@ -26,7 +26,7 @@ impl SqlForms {
         name: "sql",
         takes: "plain, all, or a list of forms",
         default: "plain; random in a hunt",
-        about: "The SQL forms of transactions; see docs/clients.md.",
+        about: "The SQL forms of transactions; see docs/reference/clients.md.",
     };
     /// How the error of a transaction begins whose form the server lacks.
     pub const UNSUPPORTED: &str = "the server does not support the SQL form";
