@@ -95,7 +95,7 @@ fn what_is_no_permitted_power_failure_does_not_pass() {
         (("transport", "#"), "power-off n1", 10, "shares its kernel"),
         ((", 'power'", ""), "power-off n1", 64, "needs the grant"),
         (("1m", "1m"), "power-off n1 keeping nothing", 64, "real disks"),
-        (("boot-", "max-down = 1\nboot-"), "power-off n1; power-off n2", 2, "max-down"),
+        (("boot-", "max-down = 1\nboot-"), "power-off all", 2, "max-down"),
         (("sh machine.sh off", "false"), "power-off n1", 2, "`false a` failed"),
         (("sh machine.sh on ", "echo first >boot-"), "power-off n1", 2, "did not reboot"),
     ] {

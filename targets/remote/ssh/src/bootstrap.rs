@@ -3,7 +3,7 @@
 
 use super::client::Known;
 use super::command_transport::CommandTransport;
-use super::power::BOOT_ID;
+use super::nodes::power::BOOT_ID;
 use super::program::Program;
 use super::session::{LoginError, SessionTransport};
 use super::transport::{Transport, Tunnel};

@@ -2,7 +2,7 @@
 
 use super::nodes::reboot::HostPower;
 use super::nodes::{self, Remote};
-use super::{Host, Hosts, PowerSwitch};
+use super::{Host, Hosts, NO_POWER, PowerSwitch};
 use crate::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
 use crate::environments::cluster::network::Network;
 use crate::environments::cluster::process::{NO_PACE, Place};
@@ -11,9 +11,6 @@ use crate::links::{Endpoint, LinkMatrix, NodeId};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-
-pub const NO_POWER: &str = "nodes write to their host's real disk, and Tribunal mounts nothing \
-    there; a power failure needs the grant \"power\" on every host";
 
 /// What hosts support if the inventory grants everything.
 pub fn supported() -> Capabilities {

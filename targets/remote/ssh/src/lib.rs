@@ -19,7 +19,6 @@ mod control_socket;
 #[doc(hidden)]
 pub mod deployment;
 mod nodes;
-mod power;
 #[cfg(feature = "ssh")]
 mod program;
 #[cfg(feature = "ssh")]
@@ -36,8 +35,6 @@ use crate as ssh;
 use targets_core::{environment, inspection, links, node, protocol, secrets, seed, threads};
 use targets_linux::{cluster, linux};
 
-#[doc(hidden)]
-pub use deployment::NO_POWER;
 pub use deployment::supported;
 pub use nodes::agent::serve as serve_host;
 pub use nodes::agent::serve_with_policy;
@@ -48,12 +45,12 @@ pub use nodes::command::run as run_command;
 pub use nodes::keeper::serve as keep_service;
 pub use nodes::links::serve as serve_packets;
 pub use nodes::policy::Policy;
+#[doc(hidden)]
+pub use nodes::power::{NO_POWER, PowerError, PowerSwitch};
 pub use nodes::selector::check as check_service;
 pub use nodes::words::Survey;
 #[doc(hidden)]
 pub use nodes::{Network as AgentNetwork, pod::PodAgent};
-#[doc(hidden)]
-pub use power::{PowerError, PowerSwitch};
 pub use settings::{DEFAULT_POLICY, HostSettings, POLICY_FLAG};
 
 use serde::{Deserialize, Serialize};

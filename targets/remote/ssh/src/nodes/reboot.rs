@@ -1,9 +1,9 @@
 //! A real power failure of a node's host: the run loses its agent, and continues with a new one.
 
 use super::line::Line;
+use super::power::{PowerError, PowerSwitch};
 use super::words::{Answer, Order, Part};
 use crate::environment::{NodeEvent, ProcessSeen};
-use crate::power::{PowerError, PowerSwitch};
 use crate::{Host, restart_agent};
 use std::fs::{self, File};
 use std::path::PathBuf;

@@ -1,6 +1,7 @@
 //! A node on another host, as a place like any other.
 
 use super::line::Line;
+use super::power::{NO_POWER, PowerError};
 use super::reboot::HostPower;
 use super::words::{Answer, Order, Part};
 use crate::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
@@ -9,7 +10,6 @@ use crate::environments::cluster::process::Place;
 use crate::environments::cluster::shell::{NodeCommand, NodeShell, PortCheck};
 use crate::environments::linux::clock::Which;
 use crate::links::NodeId;
-use crate::power::PowerError;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
@@ -156,7 +156,7 @@ impl Place for Remote {
         match self.early_cut.take() {
             Some(Ok(())) => Ok(ProcessSeen::Gone { how: "its host lost power".to_owned() }),
             Some(Err(error)) => Err(self.failure("power off", &error)),
-            None => Err(self.failure("power off", &crate::deployment::NO_POWER)),
+            None => Err(self.failure("power off", &NO_POWER)),
         }
     }
 

@@ -1,11 +1,15 @@
 //! The commands that cut and restore the power of a host. They run on the controller's machine.
 
+use super::command;
 use crate::links::NodeId;
-use crate::nodes::command;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
+
+#[doc(hidden)]
+pub const NO_POWER: &str = "nodes write to their host's real disk, and Tribunal mounts nothing \
+    there; a power failure needs the grant \"power\" on every host";
 
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
