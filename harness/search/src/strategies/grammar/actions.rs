@@ -131,15 +131,18 @@ impl Actions {
     }
 }
 
-/// The kinds of goroutine or thread take turns.
+/// The kinds of goroutine or thread take turns, separately for each effect, so that a brief
+/// slowdown does not use up the turn for a long one.
 pub(super) fn slow_function(
+    effect: Effect,
     stream: &mut Stream,
     profile: &Profile,
     coverage: &mut Coverage,
 ) -> Option<Action> {
-    let turns = |function: &String| coverage.drawn_faults.get(&format!("slow {function}")).copied();
+    let key = |function: &String| format!("slow {function} as {effect:?}");
+    let turns = |function: &String| coverage.drawn_faults.get(&key(function)).copied();
     let function = profile.functions.keys().min_by_key(|it| (turns(it), stream.draw()))?.clone();
-    *coverage.drawn_faults.entry(format!("slow {function}")).or_default() += 1;
+    *coverage.drawn_faults.entry(key(&function)).or_default() += 1;
     Some(Action::Slow { function, delay_ms: registry::draw_call_delay_ms(stream) })
 }
 

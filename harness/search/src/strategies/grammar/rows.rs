@@ -150,10 +150,10 @@ pub(super) const ROWS: &[Row] = &[
     ]),
     row("requests", [10, 14], &[at_once(&[Interception], &[All], &[Seconds])]).under(STEADY, &[]),
     // A backlog needs time and load. A node that is then cut off still works through old messages.
-    row("backlog", [12, 24], &[
-        at_once(&[Slowdown], &[Leader, All], &[Seconds]),
+    row("backlog", [12, 32], &[
+        at_once(&[Slowdown], &[Leader, All], &[Timeout]),
         slot(&[Handover], &[Long], &[Outage], &[Leader], &[Long]).times(0, 1),
-    ]).under(STEADY, &[Data::OneKey, Data::OneKey, Data::Hot]),
+    ]).under(STEADY, &[Data::OneKey]),
     // Each leader is deposed before it has caught the others up.
     row("failovers", [0, 3], &[
         at_once(&[Outage], &[Leader, LeadersMinority], &[Failover]),

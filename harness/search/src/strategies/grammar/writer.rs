@@ -208,8 +208,9 @@ impl<'a> Writer<'a> {
             action = torn_crash(&mut self.picker.stream);
         }
         if action.uses(Feature::Code) {
-            action = slow_function(&mut self.picker.stream, self.profile, self.coverage)
-                .unwrap_or(action);
+            action =
+                slow_function(choice.effect, &mut self.picker.stream, self.profile, self.coverage)
+                    .unwrap_or(action);
         }
         let span = if action.is(|it| it.is_script) { Span::Seconds } else { choice.length };
         // A reply is late only once its caller has given up.
