@@ -333,6 +333,8 @@ pub struct Engine<E> {
     was_stopped: bool,
     /// A node whose host is lost.
     lost: Option<(NodeId, String)>,
+    /// For how long hosts have been booting.
+    boot_ms: u64,
     roster: Roster,
     runner: Option<std::panic::AssertUnwindSafe<Box<dyn CommandRunner>>>,
     commands: Vec<commands::ActiveCommand>,
@@ -408,6 +410,7 @@ impl<E: Environment> Engine<E> {
             is_ended: false,
             was_stopped: false,
             lost: None,
+            boot_ms: 0,
             roster: Roster::default(),
             runner: None,
             commands: Vec::new(),
@@ -452,6 +455,7 @@ impl<E: Environment> Engine<E> {
         if let Some(schedule) = &mut self.schedule {
             let gap_ms = (since_main_start.as_millis() as u64).saturating_sub(self.now_ms);
             schedule.speed.begin_poll(gap_ms);
+            self.boot_ms += if self.is_any_booting() { gap_ms } else { 0 };
         }
         self.now_ns = since_main_start.as_nanos() as u64;
         self.now_ms = since_main_start.as_millis() as u64;

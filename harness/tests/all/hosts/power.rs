@@ -59,6 +59,13 @@ fn a_run_continues_after_a_reboot_with_the_files_that_survived() {
 }
 
 #[test]
+fn a_boot_may_outlast_the_run_and_the_deadline_of_a_restart() {
+    let Some(staging) = Staging::set_up() else { return };
+    staging.prepare_power(&[("power-on = '", "power-on = 'sleep 25; ")], "power-off all");
+    staging.expect_ending(&RAFT.replace("5m", "20s"), 0, "1 observed, 1 healed");
+}
+
+#[test]
 fn a_host_that_does_not_return_is_named_with_its_command() {
     let Some(staging) = Staging::set_up() else { return };
     let edits = [("off {host}", "off {host}; touch broken"), ("1m", "8s")];

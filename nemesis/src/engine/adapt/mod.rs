@@ -171,6 +171,13 @@ impl<E: Environment> Engine<E> {
             || schedule.queue.iter().any(|it| schedule.is_outstanding(it.entry))
     }
 
+    /// Whether the main phase should go on, because the boots of hosts do not count as its time.
+    #[doc(hidden)]
+    pub fn makes_up_for_boots(&self) -> bool {
+        let is_due = |it: &Schedule| self.now_ms < it.settings.main_phase_ms + self.boot_ms;
+        self.boot_ms > 0 && self.schedule.as_ref().is_some_and(is_due)
+    }
+
     /// Begins at most one fault: the environment may block, which makes this poll's time stale.
     pub(super) fn start_queued(&mut self) {
         let Some(mut schedule) = self.schedule.take() else { return };

@@ -179,8 +179,8 @@ impl<C: Client> RealRun<'_, C> {
             nemesis.is_ended()
         };
         driver.run_until(&mut scheduler, &mut observe, follow_faults).await;
-        if nemesis.is_auditing() && scheduler.extend_main(0, AUDIT_OVERTIME) {
-            let is_done = |it: &mut Scheduler| follow_faults(it) || !nemesis.is_auditing();
+        if nemesis.is_in_overtime() && scheduler.extend_main(0, AUDIT_OVERTIME) {
+            let is_done = |it: &mut Scheduler| follow_faults(it) || !nemesis.is_in_overtime();
             driver.run_until(&mut scheduler, &mut observe, is_done).await;
         }
         scheduler.throttle(None);

@@ -63,6 +63,7 @@ struct Signals {
     needs_more_time: AtomicBool,
     is_in_outage: AtomicBool,
     is_auditing: AtomicBool,
+    makes_up_for_boots: AtomicBool,
     is_quiet: AtomicBool,
     service: Mutex<Option<ServiceReport>>,
 }
@@ -128,6 +129,12 @@ impl NemesisThread {
     /// See [`Engine::set_outage`].
     pub(super) fn set_outage(&self, is_in_outage: bool) {
         self.signals.is_in_outage.store(is_in_outage, Ordering::Relaxed);
+    }
+
+    /// Whether an audit step or the boot of a host extends the main phase.
+    pub(super) fn is_in_overtime(&self) -> bool {
+        self.is_auditing()
+            || self.signals.makes_up_for_boots.load(Ordering::Relaxed) && !self.is_ended()
     }
 
     /// See [`Engine::is_auditing`].
@@ -292,6 +299,7 @@ fn follow<E: Environment>(
             let _ = requests.remove(&number).map(|answer| answer.send((result, engine.status())));
         }
         signals.needs_more_time.store(engine.needs_more_time(), Ordering::Relaxed);
+        signals.makes_up_for_boots.store(engine.makes_up_for_boots(), Ordering::Relaxed);
         signals.is_auditing.store(engine.is_auditing(), Ordering::Relaxed);
         signals.is_quiet.store(engine.is_quiet(), Ordering::Relaxed);
         signals.is_ended.store(engine.is_ended(), Ordering::Relaxed);
