@@ -150,7 +150,7 @@ pub(super) const ROWS: &[Row] = &[
     ]),
     row("requests", [10, 14], &[at_once(&[Interception], &[All], &[Seconds])]).under(STEADY, &[]),
     // A backlog needs time and load. A node that is then cut off still works through old messages.
-    row("backlog", [12, 32], &[
+    row("backlog", [6, 12], &[
         at_once(&[Slowdown], &[Leader, All], &[Timeout]),
         slot(&[Handover], &[Long], &[Outage], &[Leader], &[Long]).times(0, 1),
     ]).under(STEADY, &[Data::OneKey]),
