@@ -262,7 +262,7 @@ impl Settings {
             return refuse("--time 0s is too short for a hunt: use at least 1s".into());
         } else if cases_max == 0 {
             return refuse(format!(
-                "--seeds leaves no case for shard {}: increase --seeds",
+                "--cases leaves no case for shard {}: increase --cases",
                 args.shard
             ));
         } else if given.scenario.is_some() {
@@ -446,7 +446,7 @@ impl Settings {
                 Some(("the hunt had stopped at a finding".to_owned(), "--keep-going"))
             }
             done if done >= self.cases_max => {
-                Some((format!("all {done} cases had been tried"), "--seeds MORE"))
+                Some((format!("all {done} cases had been tried"), "--cases MORE"))
             }
             _ => None,
         };

@@ -88,7 +88,7 @@ fn a_hunt_that_has_nothing_new_to_try_says_so_until_another_build_asks() {
     said(folder.path(), &words);
     let (known, out, error) = said(folder.path(), &words);
     assert!(out.contains("nothing new was tried: all 2 cases"), "{out}{error}");
-    assert!(out.contains("--fresh to start over, or --seeds MORE to continue"), "{out}");
+    assert!(out.contains("--fresh to start over, or --cases MORE to continue"), "{out}");
     let (code, document) = json(folder.path(), &hunt(&["--seed", "5", "--seeds", "3"]));
     assert_eq!((&document["tally"]["cases"], &document["notes"]), (&3.into(), &[""; 0][..].into()));
 
@@ -202,12 +202,12 @@ fn what_cannot_be_hunted_is_refused_with_what_to_do() {
         (&["hunt", "raft", "--shard", "9/8"], ["--shard", "such as 3/8"]),
         (&["hunt", "raft", "--shard", "0/8"], ["--shard", "such as 3/8"]),
         (&["hunt", "raft", "--time", "0s"], ["--time 0s", "at least 1s"]),
-        (&["hunt", "raft", "--seeds", "0"], ["--seeds", "0"]),
+        (&["hunt", "raft", "--seeds", "0"], ["--cases", "0"]),
         (&["hunt", "raft", "--run-time", "0s"], ["--run-time 0", "too short"]),
         // Case 0 of this seed has no faults, and later ones have.
         (&["hunt", "raft", "--seed", "6", "--run-time", "500ms"], ["--run-time 500ms", "1000ms"]),
         (&["hunt", "raft", "--faults", "none", "--run-time", "0s"], ["--run-time 0", "1ms"]),
-        (&["hunt", "raft", "--seeds", "2", "--shard", "3/3"], ["--seeds", "increase --seeds"]),
+        (&["hunt", "raft", "--seeds", "2", "--shard", "3/3"], ["--cases", "increase --cases"]),
         (&["hunt", "raft", "--threads", "0"], ["--threads", "0"]),
         (&["matrix", "rafft"], ["\"raft\"", "tribunal list targets"]),
         (&["matrix", "raft", "--bug", "x-fsync"], ["\"no-fsync\"", "tribunal show raft"]),

@@ -146,7 +146,7 @@ fn an_interrupt_heals_saves_and_analyses() {
     let output = child.wait_with_output().expect("it ended");
     let said = text(&output);
     assert_eq!(output.status.code(), Some(13), "{said}");
-    assert!(said.contains("UNKNOWN") && said.contains("interrupted"), "{said}");
+    assert!(said.contains("UNKNOWN") && said.contains("ended early"), "{said}");
     assert!(path.join("report.html").is_file() && path.join("verdict.json").is_file());
     assert_eq!(nodes_alive(&tag), 0);
 }

@@ -323,11 +323,14 @@ mod tests {
 
     #[test]
     fn a_hunt_takes_the_flags_of_run_with_or_without_a_separator() {
-        let words = "tribunal hunt --check a=1 --cases 3 --keep-data --check b=2 -- --keys 2";
+        let words =
+            "t hunt --check all=false --cases 3 --keep-data --check majority=true -- --keys 2";
         let parsed = Invocation::parse_words(words.split(' ')).unwrap().command;
         let super::Action::Hunt { args, flags } = parsed else { panic!("{parsed:?}") };
         assert_eq!(args.seeds, Some(3));
-        assert_eq!(flags.run_flags.join(" "), "--check=a=1 --check=b=2 --keep-data --keys 2");
+        let mut given = flags.run_flags;
+        given.sort();
+        assert_eq!(given.join(" "), "--check=all=false --check=majority=true --keep-data --keys 2");
     }
 
     #[test]
