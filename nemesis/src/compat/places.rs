@@ -77,7 +77,10 @@ pub fn offered_in(place: &str) -> Capabilities {
         pause: can(Need::Pause),
         links: can(Need::Links),
         clock: can(Need::Clock),
-        disk: can(Need::Disk),
+        disk: can(Need::Disk).map_err(|why| match place {
+            "ssh" => format!("{}; {why}", Capabilities::REAL_DISKS),
+            _ => why,
+        }),
         pace: can(Need::Pace),
         members: can(Need::Members),
     }

@@ -108,8 +108,12 @@ fn every_allowed_pair_of_values_of_two_dimensions_is_drawn() {
     );
     // Scenarios support stalls and errors only at events, and faults of single links only without.
     let mut missing = BTreeSet::from_iter(pairs(&all).filter(|[(at, trigger), (_, effect)]| {
-        let unsupported: &[_] =
-            if trigger.contains("Event") { &["Link"] } else { &["Stall", "Error"] };
+        let unsupported: &[_] = match trigger.as_str() {
+            // Admission refuses faults that add up in the background, where they could overlap.
+            "BackgroundEvent" | "EventInContext" => &["Link", "Slowdown"],
+            "FrequentEvent" | "RareEvent" => &["Link"],
+            _ => &["Stall", "Error"],
+        };
         *at > 0 || !unsupported.contains(&effect.as_str())
     }));
     let (grammar, mut knowledge) = calibrated("--faults default,lost-replies,slow-code");
