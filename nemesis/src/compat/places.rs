@@ -49,8 +49,7 @@ impl Entry {
         let places = OFFERS.iter().flat_map(|offer| offer.places);
         let mut found: Vec<&str> = Vec::new();
         for place in places {
-            let is_offered = self.needs.iter().all(|need| need.is_offered_in(place))
-                || self.class == crate::catalogue::Class::Power && *place == "ssh";
+            let is_offered = self.missing(&offered_in(place)).is_none();
             if is_offered && !found.contains(place) {
                 found.push(place);
             }

@@ -9,6 +9,9 @@ const MACHINE: &str = r#"action=$1 host=$2; shift 2
 case $action in
 on) [ ! -e broken ] && date +%s%N >"boot-$host" ;;
 off) rm "boot-$host"; pids=$(ip netns pids "PREFIX$host"); kill -STOP $pids; kill -9 $pids; : ;;
+shutdown) for pid in $(ip netns pids "PREFIX$host"); do
+        if grep -q shutdown /proc/$pid/task/*/comm; then kill $pid; fi
+    done; sleep 2; sh "$0" off "$host" ;;
 enter) HOME=$PWD XDG_CACHE_HOME=$PWD/cache-$host exec ip netns exec "PREFIX$host" \
     sh -c 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"' "boot-$host" "$@" ;;
 esac"#;
@@ -104,6 +107,7 @@ fn what_is_no_permitted_power_failure_does_not_pass() {
         (("1m", "1m"), "power-off n1 keeping nothing", 64, "real disks"),
         (("boot-", "max-down = 1\nboot-"), "power-off all", 2, "max-down"),
         (("sh machine.sh off", "false"), "power-off n1", 2, "`false a` failed"),
+        (("sh off", "sh shutdown"), "power-off n1", 2, "has shut it down"),
         (("sh machine.sh on ", "echo first >boot-"), "power-off n1", 2, "did not reboot"),
     ] {
         staging.prepare_power(&[edit], steps);

@@ -12,7 +12,7 @@ use super::running::RunningService;
 use super::words::{
     Answer, BEATS, Order, PATIENCE, Part, PodPart, Said, Service, Told, ear_of, say,
 };
-use super::{command, discovery, survey};
+use super::{command, discovery, shutdown_marker, survey};
 use crate::environment::{EnvironmentError, NodeEvent};
 use crate::environments::cluster::output::NewsDesk;
 use crate::environments::cluster::port_probe::reacts_to_close;
@@ -433,7 +433,18 @@ impl Agent {
             .map_err(|it| it.to_string())?;
         let here = part.nodes.get(usize::from(part.node.0)).copied();
         let here = here.ok_or("this node is not part of the run")?;
-        let folder = state_of_runs().join(part.node.to_string());
+        let directory = state_of_runs();
+        if part.has_rebooted && !shutdown_marker::exists_in(&directory) {
+            return Err(format!(
+                "`power-off` has shut it down instead of cutting its power, or {} is not on a \
+                 persistent disk",
+                directory.display()
+            ));
+        } else if part.may_lose_power {
+            shutdown_marker::create_in(&directory)
+                .map_err(failed(directory.display().to_string()))?;
+        }
+        let folder = directory.join(part.node.to_string());
         let (node, log) = if let Some(pod) = &part.pod {
             let container = match pod {
                 PodPart::Container(id) => Container::find(id).map_err(|it| it.to_string())?,
@@ -451,12 +462,6 @@ impl Agent {
                 std::fs::create_dir_all(folder.join("data"))
                     .and_then(|()| std::fs::write(process::node_file(&folder), &part.node_file))
                     .map_err(failed(folder.display().to_string()))?;
-            } else if !process::node_file(&folder).exists() {
-                // That file was synced, so the system under test is not to blame for its data.
-                return Err(format!(
-                    "{} is gone; it has to be on a persistent disk",
-                    folder.display()
-                ));
             }
             let node = own_node(&part, &folder).map_err(failed("a node".to_owned()))?;
             (

@@ -37,6 +37,7 @@ pub(crate) mod reboot;
 pub(crate) mod remote;
 mod running;
 pub(crate) mod selector;
+mod shutdown_marker;
 pub(crate) mod survey;
 mod units;
 pub(super) mod words;

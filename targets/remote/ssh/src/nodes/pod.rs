@@ -54,6 +54,7 @@ impl PodAgent {
         seed: Seed,
     ) -> Result<(), String> {
         let part = Part {
+            may_lose_power: false,
             has_rebooted: false,
             node,
             tag: String::new(),

@@ -83,6 +83,7 @@ impl Remote {
     /// A node that has never run.
     pub(crate) fn new(line: Arc<Line>, part: Part, power: Option<HostPower>) -> Self {
         let (id, power) = (part.node, power.map(Arc::new));
+        let part = Part { may_lose_power: power.is_some(), ..part };
         let addresses = part.nodes.iter().map(|node| SocketAddr::from(*node)).collect();
         let shell =
             Arc::new(RemoteShell { line: Arc::clone(&line), addresses, data: OnceLock::new() });

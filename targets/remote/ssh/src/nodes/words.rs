@@ -137,6 +137,8 @@ pub(crate) struct Part {
     /// What the agent is in charge of, if the node is an existing Kubernetes pod.
     #[serde(default)]
     pub(super) pod: Option<PodPart>,
+    #[serde(default)]
+    pub(super) may_lose_power: bool,
     /// Whether it continues after a power failure, with the files that have survived.
     #[serde(default)]
     pub(super) has_rebooted: bool,
@@ -214,6 +216,7 @@ impl Hosts {
                 .map(|it| it.ports.get().unwrap_or(&it.settings.ports).clone())
                 .collect(),
             pod: None,
+            may_lose_power: false,
             has_rebooted: false,
         }
     }
