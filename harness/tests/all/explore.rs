@@ -107,7 +107,28 @@ fn leftover_data_is_blamed_on_the_service_only_if_the_test_leaves_none() {
 fn a_call_that_never_gets_its_fault_rules_out_a_pass() {
     let Some(system) = checkout() else { return };
     let cached = format!("[ -e cache ] || redis-cli -h db incr runs >cache\n{ORDER}");
-    explore(&system, "--faults lost-replies", &cached, (2, &["its call did not occur again"]));
+    explore(
+        &system,
+        "--faults lost-replies --settle 200ms",
+        &cached,
+        (2, &["its call did not occur again"]),
+    );
+}
+
+#[test]
+fn a_cached_variant_of_a_call_rules_out_a_pass() {
+    let Some(system) = checkout() else { return };
+    let calls = "redis-cli -h db incr runs; [ -e cache ] || redis-cli -h db incr logins >cache";
+    let flags = "--faults lost-replies --settle 200ms";
+    explore(&system, flags, &format!("{calls}\n{ORDER}"), (2, &["its call did not occur again"]));
+}
+
+#[test]
+fn a_test_that_hangs_on_its_own_data_is_no_finding() {
+    let Some(system) = checkout() else { return };
+    let lock = "taken=$(redis-cli -h db incrby lock 1); [ $taken = 1 ] || exec sleep 1000";
+    let script = format!("{lock}\nredis-cli -h db incrby lock -1");
+    explore(&system, "--faults lost-replies", &script, (2, &["kept failing on stored data"]));
 }
 
 #[test]

@@ -19,7 +19,7 @@ const VALUE_CHARS_MAX: usize = 120;
 #[doc(hidden)]
 pub enum Recovery {
     Passed,
-    /// It hung, or passed only once the processes of the service had been restarted.
+    /// It passed only once the processes of the service had been restarted.
     Stuck,
     /// Stored data may be the cause, which either the test or the service has left behind.
     KeptFailing,

@@ -1,10 +1,12 @@
 //! Recognizes repetitions of a call, such as polls, without knowing its protocol. Pure.
 //!
 //! A fingerprint covers the words of a message. Ids, times and amounts differ between repetitions,
-//! so everything that contains a digit is left out. A request without a name or a word, such as an
-//! encrypted one, repeats another only if all of their bytes are equal.
+//! so everything that contains a digit is left out. In an encrypted request, or one of an unknown
+//! binary protocol, any byte may select the operation, so all of them count.
 
-use super::requests::{REQUEST_BYTES_MAX, UNNAMED, executed_statement, only_prepares_statement};
+use super::requests::{
+    REQUEST_BYTES_MAX, UNNAMED, executed_statement, has_statement_text, only_prepares_statement,
+};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 const TLS_DATA: &[u8] = b"\x17\x03";
@@ -19,7 +21,7 @@ pub(super) struct Fingerprints {
     /// The same without the request before it.
     content: u64,
     has_prepared_statement: bool,
-    /// Whether the latest request has neither a name nor a word.
+    /// Whether the latest request is compared by its bytes.
     pub(super) is_unreadable: bool,
 }
 
@@ -28,7 +30,12 @@ impl Fingerprints {
         let words = words(data);
         // Some drivers prepare a statement anew, under another number, for each execution.
         let statement = executed_statement(data).filter(|_| !self.has_prepared_statement);
-        self.is_unreadable = name == UNNAMED && words.is_empty();
+        let is_binary = || {
+            data.iter().any(|it| it.is_ascii_control() && !it.is_ascii_whitespace())
+                || str::from_utf8(data).is_err_and(|it| it.error_len().is_some())
+        };
+        self.is_unreadable =
+            name == UNNAMED && (words.is_empty() || is_binary() && !has_statement_text(data));
         let content = match self.is_unreadable {
             true => hash(data),
             false => hash((name, &words, statement, (name == UNNAMED).then_some(data.len()))),
@@ -64,4 +71,30 @@ fn hash(value: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Fingerprints, UNNAMED};
+
+    #[test]
+    fn only_text_may_differ_in_a_repetition() {
+        for (requests, is_repetition) in [
+            ([&b"\x01\0orders\0paid"[..], b"\x02\0orders\0paid"], false),
+            ([b"\x91\xa6orders", b"\x92\xa6orders"], false),
+            ([b"\x01\0orders\0paid", b"\x01\0orders\0paid"], true),
+            ([b"touch job 17\r\n", b"touch job 18\r\n"], true),
+            (
+                [b"Q\0\0\0\x20WITH due AS (SELECT 17)\0", b"Q\0\0\0\x20WITH due AS (SELECT 18)\0"],
+                true,
+            ),
+        ] {
+            let [first, second] = requests.map(|data| {
+                let mut connection = Fingerprints::default();
+                connection.begin_request(UNNAMED, data);
+                connection.request
+            });
+            assert_eq!(first == second, is_repetition, "{}", requests[0].escape_ascii());
+        }
+    }
 }

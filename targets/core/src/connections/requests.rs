@@ -75,6 +75,12 @@ pub(super) fn name(request: &[u8]) -> String {
     redis_commands(request).next().or_else(keyword).unwrap_or(UNNAMED).to_owned()
 }
 
+/// Whether the request sends SQL to PostgreSQL or MySQL, to be executed or prepared.
+pub(super) fn has_statement_text(request: &[u8]) -> bool {
+    matches!(request, [b'Q' | b'P', 0, 0, ..] | [_, _, 0, 0, 0x03 | 0x16, ..])
+        && KEYWORDS.iter().any(|it| contains(request, it))
+}
+
 /// Whether the request only prepares a statement of PostgreSQL or MySQL, for the next to execute.
 pub(super) fn only_prepares_statement(request: &[u8]) -> bool {
     match request {

@@ -199,7 +199,6 @@ impl Attempt<'_> {
             self.heal_all().await;
             match end {
                 CommandEnd::Succeeded => return Ok(Recovery::Passed),
-                CommandEnd::Interrupted if is_last => return Ok(Recovery::Stuck),
                 _ if is_last => return Ok(Recovery::KeptFailing),
                 _ => sleep((began.elapsed() / 2).min(RERUN_PAUSE_MAX)).await,
             }

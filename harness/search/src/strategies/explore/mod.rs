@@ -33,6 +33,8 @@ use targets::seed::Seed;
 /// A finding needs a scenario, even if it has no fault.
 const BASELINE_STEP: &str = "wait 0s";
 const TRIES_MAX: u32 = 3;
+/// A request that depends on timing should not make the exploration unknown.
+const VANISHED_TRIES_MAX: u32 = 10;
 /// A command hangs if it takes so many times as long as in the baseline, plus the margin.
 const SLOWDOWN_MAX: u32 = 5;
 const SLOWDOWN_MARGIN: Duration = Duration::from_secs(15);
@@ -64,7 +66,8 @@ struct Attempt {
     step: String,
     call: String,
     caller: Caller,
-    is_from_baseline: bool,
+    /// How many distinct requests of its call the baseline had; zero if a later run added the step.
+    baseline_requests: usize,
     was_aborted: bool,
     state: State,
     tries: u32,
@@ -80,6 +83,8 @@ enum State {
     Failed,
     /// Its variant of the call depends on timing, and did not occur again.
     Missed,
+    /// A request of the baseline was not sent again, as if a cache had answered it.
+    Vanished,
     Inconclusive(String),
     Suspected(Recovery),
     /// The test keeps failing on stored data, which either it or the service may have left.
@@ -138,14 +143,17 @@ impl Strategy for Explorer {
         };
         attempt.state = State::of(observed);
         attempt.was_aborted = observed.attempt.as_ref().is_some_and(|it| it.was_aborted);
-        if attempt.state != State::Missed || !attempt.is_from_baseline {
+        if attempt.state != State::Missed || attempt.baseline_requests == 0 {
             return;
         }
-        let has_call = |it: &&Calls| it.calls.iter().any(|it| steps::describe(it) == attempt.call);
-        match observed.calls.as_ref().filter(has_call) {
-            // This run had no fault, so it shows the calls that were made instead.
-            Some(calls) => exploration.plan_attempts(calls, &observed.case, &self.faults),
-            None => attempt.state = State::Inconclusive(summary::CALL_VANISHED.to_owned()),
+        let mut calls = observed.calls.iter().flat_map(|it| &it.calls);
+        let call = calls.find(|it| steps::describe(it) == attempt.call);
+        if call.is_none_or(|it| it.distinct_requests < attempt.baseline_requests) {
+            attempt.state = State::Vanished;
+        }
+        // This run had no fault, so it shows the calls that were made instead.
+        if let Some(calls) = &observed.calls {
+            exploration.plan_attempts(calls, &observed.case, &self.faults);
         }
     }
 }
@@ -241,20 +249,29 @@ impl Exploration {
                 ));
             }
             let steps = steps.into_iter().filter(|(_, step)| !planned.contains(step));
-            new.extend(steps.map(|(variant, step)| (variant, caller, name.clone(), step)));
+            new.extend(steps.map(|(variant, step)| {
+                (
+                    variant,
+                    Attempt {
+                        step,
+                        call: name.clone(),
+                        caller,
+                        baseline_requests: if is_from_baseline {
+                            call.distinct_requests
+                        } else {
+                            0
+                        },
+                        was_aborted: false,
+                        state: State::Waiting,
+                        tries: 0,
+                        is_confirmation: false,
+                    },
+                )
+            }));
         }
         // If time runs out, the calls inside the service matter most.
-        new.shared_sort_by_key(|(variant, caller, ..)| (*caller == Caller::Test, *variant));
-        self.attempts.extend(new.into_iter().map(|(_, caller, call, step)| Attempt {
-            step,
-            call,
-            caller,
-            is_from_baseline,
-            was_aborted: false,
-            state: State::Waiting,
-            tries: 0,
-            is_confirmation: false,
-        }));
+        new.shared_sort_by_key(|(variant, it)| (it.caller == Caller::Test, *variant));
+        self.attempts.extend(new.into_iter().map(|(_, attempt)| attempt));
     }
 
     /// An attempt is held only to what the test satisfies without a fault.
@@ -287,8 +304,13 @@ impl Exploration {
     /// Returns how many attempts are due.
     fn plan_round(&mut self) -> u64 {
         let survives_aborts = self.survives_aborts();
+        // Timing may change a few calls, but not most.
+        let may_be_timing = !self.lacks_most_calls();
         for attempt in &mut self.attempts {
             match attempt.state {
+                State::Vanished if may_be_timing && attempt.tries < VANISHED_TRIES_MAX => {
+                    attempt.state = State::Waiting;
+                }
                 State::Suspected(Recovery::KeptFailing) | State::LeftoverData
                     if !survives_aborts =>
                 {
@@ -297,7 +319,7 @@ impl Exploration {
                 State::Suspected(_) | State::LeftoverData if !attempt.is_confirmation => {
                     (attempt.state, attempt.is_confirmation) = (State::Waiting, true);
                 }
-                State::Missed | State::Inconclusive(_) | State::Running
+                State::Missed | State::Vanished | State::Inconclusive(_) | State::Running
                     if attempt.tries < TRIES_MAX =>
                 {
                     attempt.state = State::Waiting;
@@ -306,6 +328,14 @@ impl Exploration {
             }
         }
         self.steps_in(|state| *state == State::Waiting).len() as u64
+    }
+
+    fn steps_without_call(&self) -> Vec<&str> {
+        self.steps_in(|it| matches!(it, State::Missed | State::Vanished))
+    }
+
+    fn lacks_most_calls(&self) -> bool {
+        2 * self.steps_without_call().len() > self.attempts.len()
     }
 
     fn steps_in(&self, is_meant: impl Fn(&State) -> bool) -> Vec<&str> {

@@ -12,10 +12,11 @@ pub(super) const NOT_REPEATABLE: &str = "recovery was not checked, because the t
     twice on one cluster; let it use new ids, or delete old data when it begins";
 pub(super) const NOT_IDEMPOTENT: &str = "without any fault, a second run of the test duplicates an \
     effect or breaks an invariant, so these were checked only after its first run";
-pub(super) const CALL_VANISHED: &str = "its call did not occur again; turn off any cache of test \
-    results, and put a digit into each id of a URL";
-pub(super) const UNREADABLE_POLL: &str = "is encrypted or unreadable, and went on after the test, \
-    so its polls cannot be told apart from other calls; turn off encryption, or increase --settle";
+const CALL_VANISHED: &str = "its call did not occur again; turn off any cache that outlives the \
+    cluster, and put a digit into each id of a URL";
+pub(super) const UNREADABLE_POLL: &str = "is encrypted or binary, and went on after the test, so \
+    its polls cannot be told apart from other calls; turn off encryption, increase --settle, or \
+    give that server `faults = false`";
 const LEFTOVER_DATA: &str = "the test kept failing on stored data, which either the service or \
     the aborted test has left; let the test use new ids or delete old data when it begins, or \
     pass --check recovery=false";
@@ -42,13 +43,14 @@ impl Exploration {
         } else if unfinished > 0 {
             let advice = "increase --time, or explore fewer tests at once";
             return Some(format!("it was stopped with {unfinished} of {all} steps left; {advice}"));
-        } else if 2 * self.steps_in(|it| *it == State::Missed).len() > all {
+        } else if self.lacks_most_calls() {
             return Some(
                 "most calls did not occur again; a cache may have skipped the test".to_owned(),
             );
         }
         let of_step = self.attempts.iter().find_map(|it| match &it.state {
             State::Inconclusive(why) => Some(format!("`{}` had no result: {why}", it.step)),
+            State::Vanished => Some(format!("`{}` had no result: {CALL_VANISHED}", it.step)),
             State::LeftoverData => Some(format!("after `{}`, {LEFTOVER_DATA}", it.step)),
             _ => None,
         });
@@ -70,7 +72,7 @@ impl Exploration {
     /// `12 of 30 steps`.
     pub(crate) fn progress(&self) -> String {
         let all = self.attempts.len();
-        let untried = self.unfinished().len() + self.steps_in(|it| *it == State::Missed).len();
+        let untried = self.unfinished().len() + self.steps_without_call().len();
         format!("{} of {}", all - untried, count(all as u64, "step"))
     }
 
@@ -84,7 +86,7 @@ impl Exploration {
             ("Calls", calls.iter().map(String::as_str).collect()),
             ("Steps with a new or known finding", self.steps_in(|it| *it == State::Failed)),
             ("Steps without a result", self.steps_in(|it| matches!(it, State::Inconclusive(_)))),
-            ("Steps whose call did not occur again", self.steps_in(|it| *it == State::Missed)),
+            ("Steps whose call did not occur again", self.steps_without_call()),
             (
                 "Steps after which the test kept failing",
                 self.steps_in(|it| *it == State::LeftoverData),
