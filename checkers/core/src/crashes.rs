@@ -4,12 +4,11 @@
 //! The text of a `died` note is the exit status, followed by lines of the node's log.
 
 pub use crate::compat::messages::is_clean_exit;
-use crate::history::fault_action::FaultAction;
 use crate::history::notes::{FaultStep, Note};
 use crate::history::{Datum, Event, EventType, History, Process};
 use crate::reason::Reason;
 use crate::service::Record;
-use crate::service::listing::numbers_in;
+use crate::service::supervision::{Exit, Supervised};
 use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
 use serde::{Deserialize, Serialize};
@@ -43,16 +42,6 @@ const GO_PROGRAM_ERRORS: [&str; 3] = ["panic: ", "concurrent map ", "sync: "];
 /// A node may take this long after a disk fault to notice a failed write and stop.
 const FAIL_STOP_WITHIN_NS: u64 = 5_000_000_000;
 
-/// A supervised node may notice a broken connection, or end a timeout, this long after a fault.
-#[doc(hidden)]
-pub const EXITS_WITHIN_S: u64 = 10;
-const EXITS_WITHIN_NS: u64 = EXITS_WITHIN_S * 1_000_000_000;
-
-/// Begins a `reached` note before the exit of a supervised node, and is followed by a number. A
-/// process that awaits a timeout sends nothing, so those seconds are added to [`EXITS_WITHIN_S`].
-#[doc(hidden)]
-pub const SILENCE_BEFORE_EXIT: &str = "seconds without traffic before an exit: ";
-
 /// A fault may take effect this long before its note reaches the history.
 #[doc(hidden)]
 pub const NOTE_DELAY_NS: u64 = 1_000_000_000;
@@ -80,112 +69,6 @@ impl DiskFault {
     /// The fault with this id, which destroys data: the node may never start again.
     pub fn lasting(id: u32, node: String) -> Self {
         Self { id, node, is_lasting: true }
-    }
-}
-
-/// The nodes that rely on a supervisor: they may exit while a fault hinders them.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
-pub struct Supervised {
-    pub nodes: Vec<String>,
-    /// For each, the nodes that it was seen to depend on. If none is known, any node may be one.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub dependencies: BTreeMap<String, Vec<String>>,
-}
-
-impl Record for Supervised {
-    const NAME: &str = "supervised";
-}
-
-impl Supervised {
-    /// Until when a run has to go on, to see whether such an exit recurs without a fault. After a
-    /// late exit, the next process gets as much idle time, which may have been the real cause.
-    pub fn watched_until_ns(history: &History) -> u64 {
-        let until_ns = |(index, idle_ns): (usize, u64)| {
-            history.events()[index].time_ns + idle_ns + EXITS_WITHIN_NS / 2
-        };
-        Self::exits_with_idle_times(history).into_iter().map(until_ns).max().unwrap_or(0)
-    }
-
-    /// The indexes of the deaths that are such exits. A signal is a crash under any supervisor.
-    pub fn exits(history: &History) -> BTreeSet<usize> {
-        Self::exits_with_idle_times(history).into_keys().collect()
-    }
-
-    /// The time is zero unless only its silence excuses an exit.
-    fn exits_with_idle_times(history: &History) -> BTreeMap<usize, u64> {
-        let Some((_, supervised)) = Self::all_in(history).last() else { return BTreeMap::new() };
-        let faults = FaultSpan::all_in(history);
-        let mut silences_s = BTreeMap::<String, u32>::new();
-        let excused = |index: usize| {
-            let event = &history.events()[index];
-            let (node, how) = match Note::from_event(history, event) {
-                Some(Note::Died { node, how }) => (node, how),
-                Some(Note::Reached { node, place }) => {
-                    let seconds = place.strip_prefix(SILENCE_BEFORE_EXIT).map(str::parse);
-                    silences_s.extend(seconds.and_then(Result::ok).map(|it| (node, it)));
-                    return None;
-                }
-                _ => return None,
-            };
-            let hinders = |fault: &FaultSpan| match supervised.dependencies.get(&node) {
-                Some(others) => others.iter().chain([&node]).any(|it| fault.may_affect(it)),
-                None => true,
-            };
-            let silent_ns = u64::from(silences_s.remove(&node).unwrap_or(0)) * 1_000_000_000;
-            let earlier = faults.iter().filter(|it| it.time_ns.start <= event.time_ns);
-            let end_ns = earlier.filter(|it| hinders(it)).map(|it| it.time_ns.end).max()?;
-            let idle_ns = if event.time_ns < end_ns { 0 } else { silent_ns + EXITS_WITHIN_NS };
-            let is_excused = supervised.nodes.contains(&node)
-                && is_voluntary_exit(&how)
-                && event.time_ns.saturating_sub(silent_ns) < end_ns;
-            is_excused.then_some((index, idle_ns))
-        };
-        history.notes().iter().map(|index| *index as usize).filter_map(excused).collect()
-    }
-}
-
-/// Shells and container engines report a death by signal N as the exit code 128 + N.
-fn is_voluntary_exit(how: &str) -> bool {
-    let code = how.strip_prefix("exit code ").and_then(|rest| numbers_in(rest).next());
-    code.is_some_and(|code| !(129..160).contains(&code))
-}
-
-/// When a fault may make a program exit: while it holds, and for a while after that.
-struct FaultSpan {
-    time_ns: std::ops::Range<u64>,
-    /// Empty if it may affect any node.
-    targets: Vec<String>,
-}
-
-impl FaultSpan {
-    fn all_in(history: &History) -> Vec<Self> {
-        let mut faults = BTreeMap::new();
-        for event in history.notes().iter().map(|index| &history.events()[*index as usize]) {
-            let Some(Note::Fault(note)) = Note::from_event(history, event) else { continue };
-            match note.step {
-                FaultStep::Asked => {
-                    let action = FaultAction::deserialize(&note.seen[FaultAction::KEY]).ok();
-                    let is_local = |it: &FaultAction| {
-                        it.sides.is_none() && it.cuts.is_empty() && !it.has_unrecorded_steps
-                    };
-                    let targets = action.filter(is_local).map(|it| it.nodes).unwrap_or_default();
-                    let time_ns = event.time_ns.saturating_sub(NOTE_DELAY_NS)..u64::MAX;
-                    faults.insert(note.id, Self { time_ns, targets });
-                }
-                FaultStep::Skipped => _ = faults.remove(&note.id),
-                FaultStep::Healed => {
-                    let end_ns = event.time_ns + EXITS_WITHIN_NS;
-                    faults.entry(note.id).and_modify(|it| it.time_ns.end = end_ns);
-                }
-                _ => {}
-            }
-        }
-        faults.into_values().collect()
-    }
-
-    fn may_affect(&self, node: &String) -> bool {
-        self.targets.is_empty() || self.targets.contains(node)
     }
 }
 
@@ -235,6 +118,7 @@ pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judg
     let reason = match unsearched {
         Some(_) => Reason::LogIncomplete,
         None if traced_death.is_some() => Reason::EnvironmentLimit,
+        None if scan.ambiguous_exit.is_some() => Reason::LateExit,
         None if has_failed_restart => Reason::RestartFailed,
         None => Reason::ContactLost,
     };
@@ -255,6 +139,13 @@ pub fn check(target: &str, history: &History, disk_faults: &[DiskFault]) -> Judg
         let why = format!(
             "{death}; the tracer may have caused that, so read the node's log, and repeat the run \
              without slow functions, call events and --coverage"
+        );
+        Verdict::Unknown { why }
+    } else if let Some(exit) = scan.ambiguous_exit.map(|index| &history.events()[index]) {
+        let node = quoted(exit.node.map_or("a node", |it| history.text(it)), LINE_CHARS_MAX);
+        let why = format!(
+            "{node} exited at {}, long after a fault, and may have recovered from it before",
+            seconds(exit.time_ns)
         );
         Verdict::Unknown { why }
     } else if unreachable.is_empty() {
@@ -292,15 +183,18 @@ struct Scan<'a> {
     /// The nodes whose next death the tracer may have caused, and the first such death.
     traced: BTreeSet<String>,
     traced_death: Option<String>,
+    ambiguous_exit: Option<usize>,
 }
 
 impl<'a> Scan<'a> {
     fn of(history: &History, disk_faults: &'a [DiskFault]) -> Self {
         let mut scan = Scan { disk_faults, ..Scan::default() };
-        let excused = Supervised::exits(history);
+        let exits = Supervised::exits(history);
         for index in history.notes().iter().map(|index| *index as usize) {
-            if !excused.contains(&index) {
-                scan.note(history, index);
+            match exits.get(&index) {
+                Some(Exit { is_ambiguous: true, .. }) => scan.ambiguous_exit = Some(index),
+                Some(_) => {}
+                None => scan.note(history, index),
             }
         }
         LoggedPanic::all_in(history).for_each(|(index, panic)| scan.add_panic(index, panic));
@@ -585,8 +479,6 @@ mod tests {
             (25_000, "worker", "exit code 0", "valid"),
             (31_000, "worker", "exit code 1", "invalid"),
             (90_000, "worker", "exit code 0\nquitting", "invalid"),
-            (85_000, "blocked", "exit code 1", "valid"),
-            (95_000, "blocked", "exit code 1", "invalid"),
             (5000, "worker", "exit code 0", "invalid"),
             (5000, "worker", "exit code 1", "invalid"),
             (15_000, "worker", "signal 11", "invalid"),
@@ -597,16 +489,45 @@ mod tests {
         ] {
             let mut run = Builder::default();
             let supervised = serde_json::json!({
-                "nodes": ["worker", "mailer", "silent", "blocked"],
+                "nodes": ["worker", "mailer", "silent"],
                 "dependencies": {"worker": ["db"], "mailer": ["queue"]},
             });
             let supervised: super::Supervised = serde_json::from_value(supervised).unwrap();
             let event = supervised.to_event(0, &mut run.history.symbols);
             run.history.push(event);
-            let place = format!("{}60", super::SILENCE_BEFORE_EXIT);
-            run.note(&Note::Reached { node: "blocked".to_owned(), place });
             let verdict = verdict_after(run, (died_ms, node, how), &[]);
             assert_eq!(verdict.word(), expected, "{died_ms} {node} {how}");
+        }
+    }
+
+    #[test]
+    fn a_late_exit_is_excused_only_if_the_worker_has_ignored_requests_since_the_fault() {
+        use crate::service::{Record, supervision::ACTIVITY_BEFORE_EXIT};
+        // In seconds: the start of the process and its calls, and the last request of a client.
+        for (activity, request, expected) in [
+            (&[0, 15, 89][..], 25, "valid"),
+            (&[0, 15, 25], 25, "unknown"),
+            (&[0, 15, 45], 60, "unknown"),
+            (&[0, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30], 60, "invalid"),
+            (&[22, 23], 60, "invalid"),
+        ] {
+            let (mut run, node) = (Builder::default(), "worker".to_owned());
+            let supervised =
+                super::Supervised { nodes: vec![node.clone()], dependencies: [].into() };
+            let event = supervised.to_event(0, &mut run.history.symbols);
+            run.history.push(event);
+            for (ms, step) in [(10_000, FaultStep::Asked), (20_000, FaultStep::Healed)] {
+                run.at_ms(ms);
+                run.fault(1, step);
+            }
+            run.at_ms(request * 1000);
+            run.ok("api", "write", 0, "1", "1");
+            run.at_ms(90_000);
+            let ages_ms = Vec::from_iter(activity.iter().map(|second| (90 - second) * 1000));
+            let place = format!("{ACTIVITY_BEFORE_EXIT}{ages_ms:?}");
+            run.note(&Note::Reached { node: node.clone(), place });
+            run.note(&Note::Died { node, how: "exit code 1".to_owned() });
+            assert_eq!(check("db", &run.history, &[]).verdict.word(), expected, "{activity:?}");
         }
     }
 

@@ -54,6 +54,7 @@ reasons! {
     CommandFailed = "command-failed": "A listing, an invariant or a test command could not run."
     NoRetries = "no-retries": "Operations have `retry`, but none was retried."
     WatchStalled = "watch-stalled": "A watch stopped delivering events although its node answered reads."
+    LateExit = "late-exit": "A supervised node exited long after a fault, for an unclear reason."
     // Faults without effect.
     OutOfTime = "out-of-time": "The run or the fault's window ended before the fault began."
     Unsupported = "unsupported": "The environment does not support the fault."
@@ -139,6 +140,10 @@ impl Reason {
             Self::NoRetries => "Add `lost-replies` to `--faults`, or increase `--time`.",
             Self::WatchStalled => {
                 "Read the log of that node. If it is only slow, increase `--settle`."
+            }
+            Self::LateExit => {
+                "Read the log of that node. If the fault caused the exit, shorten the node's \
+                 timeouts, or let the workload continue for longer after the last fault."
             }
             Self::OutOfTime => "Increase `--time`, or request fewer kinds of fault.",
             Self::Unsupported => {

@@ -356,6 +356,13 @@ fn a_late_exit_is_a_crash_if_the_worker_had_waited_for_work() {
 }
 
 #[test]
+fn a_late_exit_is_unknown_if_the_worker_had_recovered_and_then_had_no_work() {
+    let work = "for _ in 1 2 3 4; do sleep 2; redis-cli -h db llen jobs; done";
+    let script = format!("{UNTIL_FAULT}; {work}; timeout 15 {UNTIL_FAULT}; exit 1");
+    expect_of_worker(&script, (2, "may have recovered"));
+}
+
+#[test]
 fn a_late_exit_is_a_crash_if_it_recurs_without_a_fault() {
     expect_of_worker("redis-cli -h db llen jobs; sleep 30; exit 1", (1, "worker died"));
 }

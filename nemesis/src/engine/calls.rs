@@ -1,9 +1,9 @@
-//! Counts the calls between roles during the main phase.
+//! Counts the calls between roles during the main phase, and observes those of supervised nodes.
 
-use super::Engine;
+use super::{Engine, Happened};
 use crate::scenario::Roster;
 use targets::connections::{Call, ConnectionEffect, ConnectionFault, OBSERVER_ID, Replies};
-use targets::environment::Environment;
+use targets::environment::{ACTIVITY_BEFORE_EXIT, Environment};
 use targets::links::{Endpoint, NodeId};
 
 #[derive(Debug, Default)]
@@ -39,8 +39,31 @@ impl<E: Environment> Engine<E> {
                 self.roster.counts_calls && self.roster.observe_calls(&mut self.environment);
             self.calls = if is_running { CallCount::Running } else { CallCount::Ended(None) };
             for node in self.roster.supervised.clone().into_iter().filter(|_| is_running) {
-                self.observe_blocking_calls(node);
+                self.observe_activity(node);
             }
+        }
+    }
+
+    /// Unlike the count of calls, this lasts beyond the main phase.
+    fn observe_activity(&mut self, node: NodeId) {
+        let mut observer = ConnectionFault::new(ConnectionEffect::Observe, Replies::All);
+        let servers = self.all_nodes().filter(|it| *it != node);
+        observer.links.extend(servers.map(|it| (Endpoint::Node(it), Endpoint::Node(node))));
+        let _ = self.environment.begin_connection_fault(observer_of(node), &observer);
+    }
+
+    pub(super) fn report_activity_before_exit(&mut self, node: NodeId) {
+        // A node that has never called another cannot have been waiting for one.
+        let sent = |to| self.environment.link_traffic(Endpoint::Node(node), Endpoint::Node(to));
+        if self.roster.counts_calls
+            && self.roster.supervised.contains(&node)
+            && self.all_nodes().any(|to| sent(to) > Some(0))
+            && let Ok(seen) = self.environment.end_interception(observer_of(node))
+        {
+            self.observe_activity(node);
+            let uptime_ms = self.now_ms - self.started_ms[usize::from(node.0)];
+            let place = format!("{ACTIVITY_BEFORE_EXIT}{uptime_ms} {:?}", seen.call_ages_ms);
+            self.report(Happened::Reached { node, place });
         }
     }
 
@@ -60,4 +83,8 @@ impl<E: Environment> Engine<E> {
             CallCount::NotBegun | CallCount::Running => None,
         }
     }
+}
+
+fn observer_of(node: NodeId) -> u32 {
+    OBSERVER_ID - 1 - u32::from(node.0)
 }

@@ -40,7 +40,6 @@
 //! **A plan** is followed as it is, unless [`Engine::adapt`] lets it follow the cluster.
 
 mod action;
-mod activity;
 mod adapt;
 mod at_event;
 mod audit;
@@ -351,7 +350,8 @@ pub struct Engine<E> {
     /// For each node with damaged files, how often it has exited since the last damage.
     exits_after_damage: Vec<Option<u8>>,
     exits: Vec<crashed::Exits>,
-    activity: Vec<activity::Activity>,
+    /// When the latest process of each node started.
+    started_ms: Vec<u64>,
     /// For each node, the ledger's entry of a process that could outlive the run.
     orphans: Vec<Option<EntryId>>,
     leader: Option<(NodeId, u64)>,
@@ -427,7 +427,7 @@ impl<E: Environment> Engine<E> {
             nodes: vec![NodeState::Up; nodes],
             exits_after_damage: vec![None; nodes],
             exits: vec![crashed::Exits::default(); nodes],
-            activity: vec![activity::Activity::default(); nodes],
+            started_ms: vec![0; nodes],
             orphans: vec![None; nodes],
             leader: None,
             recent_leaders: [None; 2],
@@ -461,7 +461,6 @@ impl<E: Environment> Engine<E> {
         self.now_ms = since_main_start.as_millis() as u64;
         self.stirred = false;
         self.begin_counting_calls();
-        self.sample_activity();
         self.collect_news();
         if let Some(Healing::Asked) = self.healing {
             self.heal();
@@ -597,7 +596,7 @@ impl<E: Environment> Engine<E> {
                     if let Some(why) = how.strip_prefix(targets::environment::CONTACT_LOST) {
                         self.lose_contact(node, why);
                     }
-                    self.report_silence_before_exit(node);
+                    self.report_activity_before_exit(node);
                     self.died(node, state);
                     Happened::Died { node, how }
                 }

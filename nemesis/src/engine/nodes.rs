@@ -208,7 +208,7 @@ impl<E: Environment> Engine<E> {
             Err(error) => return Err(error.to_string()),
         };
         self.set_state(node, state);
-        self.activity[usize::from(node.0)].restart(self.now_ms);
+        self.started_ms[usize::from(node.0)] = self.now_ms;
         self.remember_orphan(node).map_err(|error| error.to_string())
     }
 

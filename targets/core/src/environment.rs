@@ -13,10 +13,10 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 // What the nemesis records of a fault.
-#[doc(hidden)]
-pub use checkers::crashes::{EXITS_WITHIN_S, SILENCE_BEFORE_EXIT};
 pub use checkers::history::fault_action::{FaultAction, FaultKind};
 pub use checkers::reason::Reason;
+#[doc(hidden)]
+pub use checkers::service::supervision::{ACTIVITY_BEFORE_EXIT, EXITS_WITHIN_S};
 
 /// The place that a node is said to have reached when something else than the run has started it.
 pub const SUPERVISOR_RESTART: &str = checkers::still_answering::SUPERVISOR_RESTART;

@@ -16,6 +16,8 @@ pub mod effects;
 #[doc(hidden)]
 pub mod exploration;
 pub mod listing;
+#[doc(hidden)]
+pub mod supervision;
 pub mod test_command;
 #[cfg(test)]
 mod tests;

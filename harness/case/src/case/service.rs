@@ -3,9 +3,9 @@
 use super::TestCase;
 use crate::backends::{Nodes, Site, missing_feature};
 use crate::config::checks::{CheckSetting, FIRST_START};
-use checkers::crashes::Supervised;
 use checkers::service::calls::Calls;
 use checkers::service::listing::Guarantee;
+use checkers::service::supervision::Supervised;
 use checkers::service::test_command;
 use nemesis::registry::FaultType;
 use nemesis::scenario::{Roster, Scenario};

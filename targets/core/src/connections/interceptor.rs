@@ -160,6 +160,8 @@ struct ActiveFault {
     last_hit_ns: Option<u64>,
     count: u64,
     hits: Vec<(u64, String)>,
+    /// Of an observer: by second, the time of the last call.
+    active_ms: BTreeMap<u64, u64>,
 }
 
 #[derive(Debug, Default)]
@@ -220,6 +222,7 @@ impl Interceptor {
                 last_hit_ns,
                 count,
                 hits,
+                active_ms: BTreeMap::new(),
             },
         );
     }
@@ -252,7 +255,9 @@ impl Interceptor {
             unreadable_age_ms: call.unreadable_ns.map(|it| now_ns.saturating_sub(it) / 1_000_000),
             ..call
         });
-        Hits { count: ended.count, first, calls: calls.collect(), ..Hits::default() }
+        let age_ms = |ms| (now_ns / 1_000_000).saturating_sub(ms);
+        let call_ages_ms = ended.active_ms.into_values().map(age_ms).collect();
+        Hits { count: ended.count, first, calls: calls.collect(), call_ages_ms, ..Hits::default() }
     }
 
     pub fn state(&self, id: u32) -> InterceptionState {
@@ -402,11 +407,7 @@ impl ActiveFault {
     ) -> Option<Decision> {
         let (decision, text) = match self.fault.effect {
             ConnectionEffect::Observe => {
-                let request_ns = exchange.filter(|it| it.is_delivered)?.request_ns?;
-                let waited_s = now_ns.saturating_sub(request_ns) / 1_000_000_000;
-                if waited_s >= EXITS_WITHIN_S && self.fault.links.contains(&link) {
-                    self.hits = vec![(request_ns, String::new())];
-                }
+                self.record_activity(link, exchange?, now_ns);
                 return None;
             }
             ConnectionEffect::Reset => {
@@ -419,6 +420,28 @@ impl ActiveFault {
         (self.count, self.last_hit_ns) = (self.count + 1, Some(now_ns));
         self.hits.extend((self.hits.len() < HITS_MAX).then_some((now_ns, text)));
         Some(decision)
+    }
+
+    /// A blocking call that is answered, such as the poll of an idle worker, counts while it waits.
+    /// Only its beginning does, since the rest may be the recovery of a link.
+    fn record_activity(
+        &mut self,
+        (from, to): (Endpoint, Endpoint),
+        call: Exchange<'_>,
+        now_ns: u64,
+    ) {
+        if !self.fault.links.contains(&if call.is_delivered { (from, to) } else { (to, from) }) {
+            return;
+        }
+        let began_ns = call.request_ns.filter(|_| call.is_delivered).unwrap_or(now_ns);
+        for ms in
+            (began_ns / 1_000_000..=now_ns / 1_000_000).step_by(1000).take(EXITS_WITHIN_S as usize)
+        {
+            self.active_ms.entry(ms / 1000).and_modify(|it| *it = ms.max(*it)).or_insert(ms);
+            if self.active_ms.len() > EXITS_WITHIN_S as usize {
+                self.active_ms.pop_first();
+            }
+        }
     }
 
     fn decide_exchange(

@@ -44,8 +44,7 @@ pub enum ConnectionEffect {
     DropRequest,
     /// The reply is held, so that its caller can be killed before it acts on it.
     KillCaller,
-    /// Nothing happens to it. Under [`OBSERVER_ID`], its calls are counted. An observer's only hit
-    /// is the latest request that was answered after a long wait, such as a blocking poll.
+    /// Nothing happens to it. Under [`OBSERVER_ID`], its calls are counted.
     #[doc(hidden)]
     Observe,
 }
@@ -129,6 +128,9 @@ pub struct Hits {
     /// What an observer has seen.
     #[doc(hidden)]
     pub calls: Vec<Call>,
+    /// How long ago it saw calls, with one entry for each of the last few seconds that had any.
+    #[doc(hidden)]
+    pub call_ages_ms: Vec<u64>,
     /// Of a slowdown.
     #[doc(hidden)]
     pub slowed_functions: BTreeSet<String>,

@@ -251,7 +251,7 @@ pub(super) fn of_history(
     found.note(Reason::MissedLeader, tally(what, &missed));
     // Whether a death fails the run is for the checks to decide.
     let what = "nodes that exited by themselves or were lost";
-    let supervised = checkers::crashes::Supervised::exits(history).len();
+    let supervised = checkers::service::supervision::Supervised::exits(history).len();
     found.note(Reason::NodeDied, count(what, deaths - supervised));
     let what = "exits of supervised nodes during faults, each followed by a restart";
     found.note(Reason::SupervisorRestart, count(what, supervised));
