@@ -9,6 +9,7 @@ use super::journal::Journal;
 use super::known::{KnownFinding, KnownStatus, Listed};
 use super::symptom::{Cause, Symptom, rarest};
 use checkers::sorting::SharedSort;
+use nemesis::registry::SLOW_CODE;
 
 /// So many failing cases of a kind wait to be minimized, and so many new findings have a run.
 /// Further cases are counted with a new finding, which bounds the disk space.
@@ -158,7 +159,8 @@ impl Journal {
         let listed = self.known.iter().filter(|it| it.passes == 0 || self.occurrence(it).is_some());
         let listed = listed.map(|it| (it.entry.symptom(), it.entry.causes()));
         let avoided = |(symptom, causes): (Symptom, Vec<Cause>)| {
-            let cause = rarest(&causes)?;
+            // Functions take turns anyway, and a bug under one says nothing about the others.
+            let cause = rarest(&causes).filter(|it| it.class != SLOW_CODE.class)?;
             // Other bugs may need a whole class of faults, so every other case keeps it, unless it
             // alone damages data. Avoiding a kill also avoids power failures, which may do worse.
             let mut allowed = self.knowledge.profile.iter().flat_map(|it| &it.faults);

@@ -159,6 +159,7 @@ fn a_cause_is_avoided_before_minimization_ends_and_until_its_bug_seems_fixed() {
     let mut journal = hunt(&[minimized("durability", &["power"])]);
     journal.add(failing("integrity", &["pause"]));
     journal.add(failing("recovery", &["kill"; 9]));
+    journal.add(failing("crashes: b", &["slow-code"]));
     assert_eq!(journal.known_causes(0), ["power", "pause"].map(|it| Cause::new(it, false)));
     for (passes, status) in [(9, KnownStatus::NotSeen), (10, KnownStatus::NoLongerOccurs)] {
         journal.known[0].passes = passes;

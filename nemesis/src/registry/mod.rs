@@ -22,7 +22,7 @@ mod verbs;
 pub use connections::{name_of_connection_fault, service_faults};
 pub use selection::{DEFAULT, FaultSelection, SelectionError, expand_default};
 #[doc(hidden)]
-pub use threads::{SLOW_CODE, draw_call_delay_ms};
+pub use threads::{CALL_DELAY_MS_MAX, SLOW_CODE, draw_call_delay_ms};
 pub use verbs::{VERBS, Verb, verb};
 
 use crate::catalogue::{self, Entry};

@@ -29,8 +29,11 @@ pub const SLOW_CODE: FaultType = FaultType {
     )
 };
 
+#[doc(hidden)]
+pub const CALL_DELAY_MS_MAX: u64 = 500;
+
 /// The delay of each call, if no step gives one.
 #[doc(hidden)]
 pub fn draw_call_delay_ms(stream: &mut targets::seed::Stream) -> u64 {
-    stream.spread(20, 500)
+    stream.spread(20, CALL_DELAY_MS_MAX)
 }

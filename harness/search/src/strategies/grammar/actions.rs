@@ -143,7 +143,12 @@ pub(super) fn slow_function(
     let turns = |function: &String| coverage.drawn_faults.get(&key(function)).copied();
     let function = profile.functions.keys().min_by_key(|it| (turns(it), stream.draw()))?.clone();
     *coverage.drawn_faults.entry(key(&function)).or_default() += 1;
-    Some(Action::Slow { function, delay_ms: registry::draw_call_delay_ms(stream) })
+    // Short delays only reorder work, whereas a queue fills fastest under the longest one.
+    let delay_ms = match effect {
+        Effect::Slowdown => registry::CALL_DELAY_MS_MAX,
+        _ => registry::draw_call_delay_ms(stream),
+    };
+    Some(Action::Slow { function, delay_ms })
 }
 
 pub(super) fn torn_crash(stream: &mut Stream) -> Action {

@@ -149,10 +149,9 @@ pub(super) const ROWS: &[Row] = &[
         slot(&[FrequentEvent, Overlap], &[Brief], &[TornCrash], &[Leader, Any, All], &[Brief]),
     ]),
     row("requests", [10, 14], &[at_once(&[Interception], &[All], &[Seconds])]).under(STEADY, &[]),
-    // A backlog needs time and load. A node that is then cut off still works through old messages.
+    // Several functions share the startup of one cluster. Each backlog drains before the next.
     row("backlog", [6, 12], &[
-        at_once(&[Slowdown], &[Leader, All], &[Timeout]),
-        slot(&[Handover], &[Long], &[Outage], &[Leader], &[Long]).times(0, 1),
+        slot(&[Recovery], &[Partial], &[Slowdown], &[All], &[Seconds]).times(2, 4),
     ]).under(STEADY, &[Data::OneKey]),
     // Each leader is deposed before it has caught the others up.
     row("failovers", [0, 3], &[
