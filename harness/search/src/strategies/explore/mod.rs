@@ -151,8 +151,8 @@ impl Strategy for Explorer {
         if call.is_none_or(|it| it.distinct_requests < attempt.baseline_requests) {
             attempt.state = State::Vanished;
         }
-        // This run had no fault, so it shows the calls that were made instead.
-        if let Some(calls) = &observed.calls {
+        // This run had no fault, so it shows the variants that occurred instead.
+        if let Some(calls) = call.and(observed.calls.as_ref()) {
             exploration.plan_attempts(calls, &observed.case, &self.faults);
         }
     }
@@ -249,25 +249,17 @@ impl Exploration {
                 ));
             }
             let steps = steps.into_iter().filter(|(_, step)| !planned.contains(step));
-            new.extend(steps.map(|(variant, step)| {
-                (
-                    variant,
-                    Attempt {
-                        step,
-                        call: name.clone(),
-                        caller,
-                        baseline_requests: if is_from_baseline {
-                            call.distinct_requests
-                        } else {
-                            0
-                        },
-                        was_aborted: false,
-                        state: State::Waiting,
-                        tries: 0,
-                        is_confirmation: false,
-                    },
-                )
-            }));
+            let attempt = |step| Attempt {
+                step,
+                call: name.clone(),
+                caller,
+                baseline_requests: if is_from_baseline { call.distinct_requests } else { 0 },
+                was_aborted: false,
+                state: State::Waiting,
+                tries: 0,
+                is_confirmation: false,
+            };
+            new.extend(steps.map(|(variant, step)| (variant, attempt(step))));
         }
         // If time runs out, the calls inside the service matter most.
         new.shared_sort_by_key(|(variant, it)| (it.caller == Caller::Test, *variant));
