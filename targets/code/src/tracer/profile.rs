@@ -3,7 +3,7 @@
 //! Every function gets a breakpoint several times. A frequent one is hit early in each round.
 
 use super::probes::Thread;
-use crate::program::Program;
+use crate::program::{Function, Program};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -65,6 +65,13 @@ impl Profile {
         None
     }
 
+    /// Go's import paths change between versions of a program, so one is kept only if it is needed.
+    fn portable_name<'a>(&self, function: &'a Function) -> Option<&'a str> {
+        let names = [function.name.rsplit('/').next()?, &function.name];
+        let leads_here = |it: &Function| it.range == function.range;
+        names.into_iter().find(|name| self.program.find(name).is_ok_and(leads_here))
+    }
+
     /// By kind.
     pub(super) fn frequent_functions(&self) -> BTreeMap<String, String> {
         let recurs = |calls: &Calls| calls.kinds.len() == 1 && calls.time_left.len() > 1;
@@ -77,9 +84,9 @@ impl Profile {
                 && let Some(function) = self.program.function_at(*address)
                 && !function.name.contains(|c: char| c.is_control() || "\"#;{".contains(c))
                 && self.program.site(function).is_ok()
-                && self.program.find(&function.name).is_ok_and(|it| it.range == function.range)
+                && let Some(name) = self.portable_name(function)
             {
-                found.insert(kind.clone(), function.name.clone());
+                found.insert(kind.clone(), name.to_owned());
             }
         }
         found
