@@ -4,7 +4,7 @@
 //! The text of a `died` note is the exit status, followed by lines of the node's log.
 
 pub use crate::compat::messages::is_clean_exit;
-use crate::history::notes::{FaultStep, Note};
+use crate::history::notes::{FaultStep, NOTE_DELAY_NS, Note};
 use crate::history::{Datum, Event, EventType, History, Process};
 use crate::reason::Reason;
 use crate::service::Record;
@@ -41,10 +41,6 @@ const GO_PROGRAM_ERRORS: [&str; 3] = ["panic: ", "concurrent map ", "sync: "];
 
 /// A node may take this long after a disk fault to notice a failed write and stop.
 const FAIL_STOP_WITHIN_NS: u64 = 5_000_000_000;
-
-/// A fault may take effect this long before its note reaches the history.
-#[doc(hidden)]
-pub const NOTE_DELAY_NS: u64 = 1_000_000_000;
 
 const FINDINGS_SHOWN_MAX: usize = 5;
 

@@ -16,6 +16,10 @@ use super::{Datum, Event, EventType, History, Process, Symbols, Value};
 use crate::reason::Reason;
 use serde::{Deserialize, Serialize};
 
+/// A fault may take effect this long before its note reaches the history.
+#[doc(hidden)]
+pub const NOTE_DELAY_NS: u64 = 1_000_000_000;
+
 /// The parts of a run, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

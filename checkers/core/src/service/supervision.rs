@@ -2,9 +2,8 @@
 
 use super::Record;
 use super::listing::numbers_in;
-use crate::crashes::NOTE_DELAY_NS;
 use crate::history::fault_action::FaultAction;
-use crate::history::notes::{FaultStep, Note};
+use crate::history::notes::{FaultStep, NOTE_DELAY_NS, Note};
 use crate::history::{Event, EventType, History};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

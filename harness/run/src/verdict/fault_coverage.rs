@@ -261,7 +261,8 @@ impl FaultCoverage {
             let text = "a client program exited during an operation, which hides what it has seen \
                 (see clients.log; it can report a wrong answer with the type `wrong`)";
             // Many programs end when their connection breaks.
-            let latest_ns = history.events()[first].time_ns + checkers::crashes::NOTE_DELAY_NS;
+            let latest_ns =
+                history.events()[first].time_ns + checkers::history::notes::NOTE_DELAY_NS;
             let mut earlier = history.events().iter().take_while(|it| it.time_ns <= latest_ns);
             let follows_fault =
                 earlier.any(|it| matches!(Note::from_event(history, it), Some(Note::Fault(_))));
