@@ -113,8 +113,10 @@ impl Strategy for Explorer {
         {
             (attempt.state, attempt.tries) = (State::Running, attempt.tries + 1);
             (spec.scenario, spec.attempt) = (Some(attempt.step.clone()), exploration.mode);
+            // The machine may have become busier since the baseline, so each try waits longer.
+            let slowdown = SLOWDOWN_MAX * attempt.tries.min(TRIES_MAX).pow(2);
             spec.op_timeout =
-                SLOWDOWN_MAX * Duration::from_millis(exploration.command_ms) + SLOWDOWN_MARGIN;
+                slowdown * Duration::from_millis(exploration.command_ms) + SLOWDOWN_MARGIN;
             if attempt.is_confirmation {
                 let deadline = checks.recover_within.unwrap_or(CONFIRMED_AFTER);
                 spec.checks.push(CheckSetting::RecoverWithin(deadline));
@@ -306,7 +308,9 @@ impl Exploration {
                 State::Suspected(Recovery::KeptFailing) | State::LeftoverData
                     if !survives_aborts =>
                 {
-                    attempt.state = State::LeftoverData;
+                    // Stored data has the same effect every time, unlike a peak of load.
+                    attempt.state =
+                        if attempt.tries > 1 { State::LeftoverData } else { State::Waiting };
                 }
                 State::Suspected(_) | State::LeftoverData if !attempt.is_confirmation => {
                     (attempt.state, attempt.is_confirmation) = (State::Waiting, true);
