@@ -22,6 +22,7 @@ defect, interface, me, data = sys.argv[1:5]
 os.makedirs(data, exist_ok=True)
 journal = os.open(Path(data).resolve().parents[1] / "journal", os.O_RDWR | os.O_APPEND | os.O_CREAT)
 lock, serial = threading.Lock(), itertools.count()
+has_shown_a_write = threading.Event()
 
 
 class Refused(Exception):
@@ -133,7 +134,9 @@ def execute(f, key, value):
         record = {"id": name, "node": me, "time": time.time(), "op": [f, key, value]}
         os.write(journal, f"\n{json.dumps(record)}\n".encode())
         result = replica.catch_up(name)
-        if defect == "crashes" and writes > 4 and not os.path.exists(f"{data}/crashed"):
+        # A run in which the only node dies before any useful read is vacuous.
+        may_crash = writes > 4 and has_shown_a_write.is_set()
+        if defect == "crashes" and may_crash and not os.path.exists(f"{data}/crashed"):
             Path(f"{data}/crashed").touch()
             crash("index out of range")
         if result is Refused or defect == "denies-what-it-did" and writes % 3 == 0:
@@ -143,6 +146,8 @@ def execute(f, key, value):
 
 def read(f, key, value):
     result = apply(replica.keys, f, key, value)
+    if result:
+        has_shown_a_write.set()
     is_chosen = replica.writes > 0 and next(serial) % 3 == 0
     if defect == "serves-stale-data" and is_chosen:
         return cache.setdefault(key, result)
