@@ -4,6 +4,7 @@
 //! A reply is the first data of a server after data of its caller. The kind of an exchange is the
 //! size of its request and of the request before, which TLS does not hide.
 
+use super::binary_requests::BinaryRequest;
 use super::fingerprints::Fingerprints;
 use super::http2::RequestReader;
 use super::requests::{self, REQUEST_BYTES_MAX, UNNAMED, contains, is_handshake, is_http2_control};
@@ -319,7 +320,11 @@ impl Interceptor {
         let is_control = is_http2_control(segment.payload);
         let call_link = if is_from_server { (link.1, link.0) } else { link };
         let is_observed = self.faults.contains_key(&OBSERVER_ID);
-        let request = connection.request.take_if(|_| is_from_server && !is_control);
+        let request = connection.request.take_if(|_| match is_from_server {
+            true => !is_control,
+            // Kafka's clients do not wait for a reply before they send the next request.
+            false => BinaryRequest::parse(segment.payload).is_some(),
+        });
         let earlier_bytes = connection.request.as_ref().map_or(0, Vec::len);
         if !is_from_server {
             let names = connection.add_request(segment, is_control);

@@ -1,6 +1,7 @@
 //! Faults of single TCP connections. A cut link only delays a reply, because TCP sends it again;
 //! these reset its connection, or stall it while the others go on.
 
+mod binary_requests;
 mod fingerprints;
 mod http2;
 mod interceptor;

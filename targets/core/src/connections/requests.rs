@@ -1,6 +1,8 @@
 //! Tells requests and replies from what only opens or maintains a connection, and names them.
 //! Pure. A fault begins in the middle of connections, so each segment is judged by itself.
 
+use super::binary_requests::BinaryRequest;
+
 pub(super) const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// So much of the beginning of a request is searched.
 pub(super) const REQUEST_BYTES_MAX: usize = 4096;
@@ -13,6 +15,9 @@ pub(super) const UNNAMED: &str = "a request";
 
 /// Whether a caller only logs in or negotiates with this data.
 pub(super) fn is_handshake(data: &[u8]) -> bool {
+    if let Some(request) = BinaryRequest::parse(data) {
+        return request.is_handshake();
+    }
     let has_length = |length: [u8; 4], bytes| u32::from_be_bytes(length) as usize == bytes;
     match *data {
         // TLS, and the header of AMQP.
@@ -67,7 +72,9 @@ pub(super) fn name(request: &[u8]) -> String {
         let path = Vec::from_iter(parts.map(|part| if is_word(part) { part } else { "*" }));
         return format!("{method} {}", path.join("/")).chars().take(NAME_CHARS_MAX).collect();
     }
-    if executed_statement(request).is_some() {
+    if let Some(binary) = BinaryRequest::parse(request) {
+        return binary.name.to_owned();
+    } else if executed_statement(request).is_some() {
         return "EXECUTE".to_owned();
     }
     let start = &request[..request.len().min(KEYWORD_WITHIN_BYTES)];
@@ -148,7 +155,11 @@ mod tests {
     use super::{is_handshake, is_http2_control, name};
     use crate::seed::Seed;
 
-    const SAMPLES: [(&[u8], bool); 13] = [
+    const SAMPLES: [(&[u8], bool); 17] = [
+        (b"\0\0\0\x0d\0\x12\0\x02\0\0\0\x01\0\x03app", true),
+        (b"\0\0\0\x0b\0\x03\0\x02\0\0\0\x01\0\x01a\0\0\0\x11\0\x0c\0\x02\0\0\0\x02\0\x03app\0\x02id", false),
+        (b"%\0\0\0rand\0\0\0\0\xdd\x07\0\0\0\0\0\0\0\x10\0\0\0\x10hello\0\x01\0\0\0\0", true),
+        (b"(\0\0\0rand\0\0\0\0\xdd\x07\0\0\0\0\0\0\0\x13\0\0\0\x02find\0\x04\0\0\0job\0\0", false),
         (b"*2\r\n$5\r\nHELLO\r\n$1\r\n3\r\n*1\r\n$4\r\nping\r\n", true),
         (b"*1\r\n$5\r\nHELLO\r\n*2\r\n$5\r\nRPUSH\r\n$900\r\ncut", false),
         (b"\0\0\0\x08\x04\xd2\x16\x2f", true),
@@ -179,6 +190,8 @@ mod tests {
             (b"Q\0\0\0\x0bcommit\0", "COMMIT"),
             (b"PUT /v2/line-items/7a1/pay?key=secret HTTP/1.1\r\n", "PUT /v2/line-items/*/pay"),
             (b"POST /shop.v1.Ledger/Charge HTTP/2\r\n", "POST /shop.v1.Ledger/Charge"),
+            (SAMPLES[1].0, "Heartbeat"),
+            (SAMPLES[3].0, "find"),
             (b"PUB secret 5\r\n", "a request"),
         ] {
             assert_eq!(name(request), expected);
