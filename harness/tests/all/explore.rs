@@ -10,7 +10,7 @@ use crate::support::{tribunal, words};
 use crate::your_system::said;
 use std::process::{Command, Stdio};
 
-const QUICKLY: &str = "--threads 2 --check converge-within=1s --check recover-within=2s";
+const QUICKLY: &str = "--threads 2 --check converge-within=1s --check recover-within=5s";
 const ORDER: &str = r#"exec 3<>/dev/tcp/api/8080
     cat >&3 <<<"POST /orders/$(date +%s%N) HTTP/1.0"$'\n'
     grep -q ' 201 ' <&3"#;
@@ -84,6 +84,15 @@ fn a_leaked_connection_is_found() {
         ORDER,
         (1, &["did not pass again"]),
     );
+}
+
+#[test]
+fn a_leak_is_found_even_if_it_occurs_in_only_one_cluster() {
+    let Some(system) = checkout() else { return };
+    let once = "os.path.exists('leaked') or os.mkdir('leaked')";
+    system.edit("api.py", "import sys", "import os, sys");
+    system.edit("api.py", "BUG != \"leak\"", once);
+    explore(&system, "--faults lost-replies", ORDER, (1, &["did not pass again"]));
 }
 
 #[test]

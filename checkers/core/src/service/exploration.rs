@@ -19,7 +19,7 @@ const VALUE_CHARS_MAX: usize = 120;
 #[doc(hidden)]
 pub enum Recovery {
     Passed,
-    /// It passed only once the processes of the service had been restarted.
+    /// It passed only after a restart of the service, or failed although it leaves no data.
     Stuck,
     /// Stored data may be the cause, which either the test or the service has left behind.
     KeptFailing,
@@ -88,7 +88,7 @@ pub struct AttemptResult {
     pub effects: Option<Result<NewEffects, String>>,
     /// Nothing if the command was not run again.
     pub recovery: Option<Recovery>,
-    /// With a deadline, a failure to recover is a violation, and not only a suspicion.
+    /// For how long the command may be repeated.
     pub recover_within_ms: Option<u64>,
     /// Whether the invariants held after both runs of the baseline.
     pub is_repeatable: bool,
@@ -125,10 +125,10 @@ pub fn check(target: &str, history: &History) -> Vec<Judgement> {
         let text = "the command did not pass again after the fault was healed";
         let verdict = match (recovery, result.recover_within_ms) {
             (Recovery::Passed, _) => Verdict::Valid,
-            (_, Some(ms)) => {
+            (Recovery::Stuck, Some(ms)) if result.was_hit == Some(true) => {
                 invalid(format!("{text}, although it was repeated for {} s", ms / 1000))
             }
-            (_, None) => Verdict::Unknown { why: text.to_owned() },
+            _ => Verdict::Unknown { why: text.to_owned() },
         };
         judgement("recovery", "recovers after a fault", verdict).with_reason(Reason::NotRecovered)
     });

@@ -164,4 +164,6 @@ pub enum AttemptMode {
     Rerun,
     /// Do that, and check the invariants again
     Recheck,
+    /// Run it again until it passes, knowing that it leaves no data that makes it fail
+    Confirm,
 }

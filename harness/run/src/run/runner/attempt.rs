@@ -10,6 +10,7 @@ use super::nemesis_thread::NemesisThread;
 use super::session::TestCommand;
 use crate::case::TestCase;
 use crate::config::values::AttemptMode;
+use crate::verdict::recovery::CONFIRMED_AFTER;
 use checkers::service::exploration::{AttemptResult, NewEffects, Recovery};
 use checkers::service::test_command::CommandEnd;
 use nemesis::engine::ClusterStatus;
@@ -28,8 +29,8 @@ use tokio::time::sleep;
 const POLL: Duration = Duration::from_millis(10);
 /// The default of `--fault-length`, which exceeds the usual timeouts of a call.
 const HOLD: Duration = Duration::from_secs(15);
-/// Without `recover-within`, the command is repeated for so long.
-const SUSPECTED_AFTER: Duration = Duration::from_secs(5);
+/// After a restart of the service, the command is repeated for so long.
+const AFTER_RESTART: Duration = Duration::from_secs(5);
 const RERUN_PAUSE_MAX: Duration = Duration::from_secs(5);
 
 pub(super) struct Attempt<'a> {
@@ -82,7 +83,7 @@ impl Attempt<'_> {
         result.command_ms = length.as_millis() as u64;
         result.was_aborted = !matches!(end, CommandEnd::Succeeded);
         result.was_hit = (!is_baseline).then_some(was_hit);
-        result.recover_within_ms = checks.recover_within.map(|it| it.as_millis() as u64);
+        result.recover_within_ms = Some(self.recovery_deadline().as_millis() as u64);
         *calls = self.nemesis.take_calls().await;
         let failure =
             |how: &str| CommandEnd::NotRun(format!("without any fault, the command {how}"));
@@ -165,22 +166,31 @@ impl Attempt<'_> {
         true
     }
 
+    fn recovery_deadline(&self) -> Duration {
+        self.case.checks().recover_within.unwrap_or(CONFIRMED_AFTER)
+    }
+
+    /// The whole deadline is awaited at once, since another cluster may not get stuck again.
     async fn await_recovery(
         &self,
         command: &mut TestCommand<'_>,
         calls: &[Call],
     ) -> io::Result<Recovery> {
-        let deadline = self.case.checks().recover_within;
-        let recovery = self.rerun_for(command, deadline.unwrap_or(SUSPECTED_AFTER)).await?;
+        let recovery = self.rerun_for(command, self.recovery_deadline()).await?;
+        if recovery == Recovery::Passed {
+            return Ok(recovery);
+        } else if self.case.spec.attempt == Some(AttemptMode::Confirm) {
+            return Ok(Recovery::Stuck);
+        }
         // A node that calls no other is a store, which a restart might empty.
         let is_caller = |node: &NodeId| calls.iter().any(|it| it.caller == Endpoint::Node(*node));
         let callers = self.case.roster().victims().into_iter().filter(is_caller);
         let callers = Vec::from_iter(callers.map(|node| node.to_string())).join(" ");
-        if recovery != Recovery::KeptFailing || deadline.is_some() || callers.is_empty() {
+        if callers.is_empty() {
             return Ok(recovery);
         }
         self.take_steps(&format!("kill {callers}; heal")).await;
-        Ok(match self.rerun_for(command, SUSPECTED_AFTER).await? {
+        Ok(match self.rerun_for(command, AFTER_RESTART).await? {
             Recovery::KeptFailing => recovery,
             Recovery::Passed | Recovery::Stuck => Recovery::Stuck,
         })
@@ -195,7 +205,8 @@ impl Attempt<'_> {
         let began = Instant::now();
         loop {
             let is_last = began.elapsed() >= time;
-            let end = command.run(self.case.spec.op_timeout).await?;
+            // The machine may have become busier since the baseline, so each run gets longer.
+            let end = command.run(self.case.spec.op_timeout + began.elapsed().min(time)).await?;
             self.heal_all().await;
             match end {
                 CommandEnd::Succeeded => return Ok(Recovery::Passed),

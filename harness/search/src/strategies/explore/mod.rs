@@ -2,8 +2,8 @@
 //!
 //! The first round is a baseline, which records the calls of the test. The second has an attempt
 //! for each call and fault, on a fresh cluster. Later rounds repeat the attempts without a result,
-//! try the calls that only those have shown, and confirm with a longer wait that the service does
-//! not recover.
+//! try the calls that only those have shown, and confirm that data which makes the test fail was
+//! left by the service.
 
 mod steps;
 mod summary;
@@ -16,7 +16,6 @@ use crate::exit::Failure;
 use crate::run::executor::outcome::CaseOutcome;
 use crate::search::observation::Observation;
 use crate::search::symptom::Cause;
-use crate::verdict::recovery::CONFIRMED_AFTER;
 use checkers::reason::Reason;
 use checkers::service::calls::{Calls, NEVER_CONTACTED};
 use checkers::service::exploration::{AttemptResult, Recovery};
@@ -66,8 +65,8 @@ struct Attempt {
     step: String,
     call: String,
     caller: Caller,
-    /// How many distinct requests of its call the baseline had; zero if a later run added the step.
-    baseline_requests: usize,
+    /// How many distinct requests of its call the baseline had, unless a later run added the step.
+    baseline_requests: Option<usize>,
     was_aborted: bool,
     state: State,
     tries: u32,
@@ -86,7 +85,6 @@ enum State {
     /// A request of the baseline was not sent again, as if a cache had answered it.
     Vanished,
     Inconclusive(String),
-    Suspected(Recovery),
     /// The test keeps failing on stored data, which either it or the service may have left.
     LeftoverData,
 }
@@ -108,7 +106,6 @@ impl Strategy for Explorer {
             (knowledge.exploration.get_or_insert_default(), self.base.clone());
         let (checks, spec) = (draft.clone().resolve()?.checks(), &mut draft.spec);
         (spec.seed, spec.scenario) = (Some(seed.0), Some(BASELINE_STEP.to_owned()));
-        spec.checks.retain(|it| !matches!(it, CheckSetting::RecoverWithin(_)));
         if let Some(attempt) = exploration.attempts.iter_mut().find(|it| it.state == State::Waiting)
         {
             (attempt.state, attempt.tries) = (State::Running, attempt.tries + 1);
@@ -118,8 +115,7 @@ impl Strategy for Explorer {
             spec.op_timeout =
                 slowdown * Duration::from_millis(exploration.command_ms) + SLOWDOWN_MARGIN;
             if attempt.is_confirmation {
-                let deadline = checks.recover_within.unwrap_or(CONFIRMED_AFTER);
-                spec.checks.push(CheckSetting::RecoverWithin(deadline));
+                spec.attempt = Some(AttemptMode::Confirm);
             }
             if exploration.has_workers && checks.duplicates_within.is_none() {
                 // A job that the fault has hit may be retried long after the test has ended.
@@ -143,14 +139,25 @@ impl Strategy for Explorer {
                 exploration.plan(observed, &self.faults).err().map(|it| it.to_string());
             return;
         };
-        attempt.state = State::of(observed);
+        attempt.state = match State::of(observed) {
+            State::Failed => State::Failed,
+            // A second try that passes does not explain why the first one kept failing.
+            _ if attempt.is_confirmation => State::LeftoverData,
+            // Leftover data of the test does not excuse an invariant that could not be checked.
+            State::LeftoverData if observed.has_reason(Reason::CommandFailed) => {
+                attempt.is_confirmation = true;
+                State::Waiting
+            }
+            state => state,
+        };
         attempt.was_aborted = observed.attempt.as_ref().is_some_and(|it| it.was_aborted);
-        if attempt.state != State::Missed || attempt.baseline_requests == 0 {
+        let (State::Missed, Some(baseline_requests)) = (&attempt.state, attempt.baseline_requests)
+        else {
             return;
-        }
+        };
         let mut calls = observed.calls.iter().flat_map(|it| &it.calls);
         let call = calls.find(|it| steps::describe(it) == attempt.call);
-        if call.is_none_or(|it| it.distinct_requests < attempt.baseline_requests) {
+        if call.is_none_or(|it| it.distinct_requests < baseline_requests) {
             attempt.state = State::Vanished;
         }
         // This run had no fault, so it shows the variants that occurred instead.
@@ -169,11 +176,7 @@ impl State {
             (_, Some(Recovery::Stuck | Recovery::KeptFailing)) if was_hit == Some(false) => {
                 Self::Inconclusive("the command failed before the fault".to_owned())
             }
-            // Leftover data of the test does not excuse an invariant that could not be checked.
-            (_, Some(Recovery::KeptFailing)) if observed.has_reason(Reason::CommandFailed) => {
-                Self::Suspected(Recovery::Stuck)
-            }
-            (_, Some(recovery)) if recovery != Recovery::Passed => Self::Suspected(recovery),
+            (_, Some(Recovery::Stuck | Recovery::KeptFailing)) => Self::LeftoverData,
             (CaseOutcome::Unknown(why), _) => Self::Inconclusive(why.clone()),
             _ if was_hit == Some(false) => Self::Missed,
             (CaseOutcome::Vacuous(why), _) => Self::Inconclusive(why.clone()),
@@ -255,7 +258,7 @@ impl Exploration {
                 step,
                 call: name.clone(),
                 caller,
-                baseline_requests: if is_from_baseline { call.distinct_requests } else { 0 },
+                baseline_requests: is_from_baseline.then_some(call.distinct_requests),
                 was_aborted: false,
                 state: State::Waiting,
                 tries: 0,
@@ -289,10 +292,8 @@ impl Exploration {
         let own = || self.attempts.iter().filter(|it| it.caller == Caller::Test);
         let survived = own().filter(|it| it.was_aborted && it.state == State::Passed);
         let survived = BTreeSet::from_iter(survived.map(|it| &it.call));
-        let leaves_data = |it: &Attempt| {
-            matches!(it.state, State::Suspected(Recovery::KeptFailing) | State::LeftoverData)
-        };
-        !survived.is_empty() && own().all(|it| survived.contains(&it.call) && !leaves_data(it))
+        !survived.is_empty()
+            && own().all(|it| survived.contains(&it.call) && it.state != State::LeftoverData)
     }
 
     /// Returns how many attempts are due.
@@ -305,14 +306,7 @@ impl Exploration {
                 State::Vanished if may_be_timing && attempt.tries < VANISHED_TRIES_MAX => {
                     attempt.state = State::Waiting;
                 }
-                State::Suspected(Recovery::KeptFailing) | State::LeftoverData
-                    if !survives_aborts =>
-                {
-                    // Stored data has the same effect every time, unlike a peak of load.
-                    attempt.state =
-                        if attempt.tries > 1 { State::LeftoverData } else { State::Waiting };
-                }
-                State::Suspected(_) | State::LeftoverData if !attempt.is_confirmation => {
+                State::LeftoverData if survives_aborts && !attempt.is_confirmation => {
                     (attempt.state, attempt.is_confirmation) = (State::Waiting, true);
                 }
                 State::Missed | State::Vanished | State::Inconclusive(_) | State::Running

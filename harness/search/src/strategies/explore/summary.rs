@@ -26,7 +26,7 @@ const LINES_MAX: usize = 20;
 
 impl Exploration {
     fn unfinished(&self) -> Vec<&str> {
-        self.steps_in(|it| matches!(it, State::Waiting | State::Running | State::Suspected(_)))
+        self.steps_in(|it| matches!(it, State::Waiting | State::Running))
     }
 
     pub(crate) fn is_refused(&self) -> bool {
