@@ -1,5 +1,6 @@
 //! Power failures of hosts. A script stands in for the hardware: it ends every process of a host,
-//! and gives the next ones another boot id. `scripts/check-vms` tests real machines.
+//! undoes the agent's unsynced write, and changes the boot id.
+//! `scripts/check-vms` tests real machines.
 
 use super::{Staging, existing_service, namespace, within};
 use std::fs;
@@ -8,10 +9,10 @@ use std::process::Stdio;
 const MACHINE: &str = r#"action=$1 host=$2; shift 2
 case $action in
 on) [ ! -e broken ] && date +%s%N >"boot-$host" ;;
-off) rm "boot-$host"; pids=$(ip netns pids "PREFIX$host"); kill -STOP $pids; kill -9 $pids; : ;;
-shutdown) for pid in $(ip netns pids "PREFIX$host"); do
-        if grep -q shutdown /proc/$pid/task/*/comm; then kill $pid; fi
-    done; sleep 2; sh "$0" off "$host" ;;
+halt) rm "boot-$host"; pids=$(ip netns pids "PREFIX$host"); kill -STOP $pids; kill -9 $pids; : ;;
+off) sh "$0" halt "$host"
+    rm "synced-$host" || printf 0 | tee "cache-$host"/tribunal/runs/*/marker ;;
+shutdown) sh "$0" halt "$host"; rm -r "cache-$host"/tribunal/runs/* ;;
 enter) HOME=$PWD XDG_CACHE_HOME=$PWD/cache-$host exec ip netns exec "PREFIX$host" \
     sh -c 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"' "boot-$host" "$@" ;;
 esac"#;
@@ -55,6 +56,8 @@ impl Staging {
 fn a_run_continues_after_a_reboot_with_the_files_that_survived() {
     let Some(staging) = Staging::set_up() else { return };
     staging.prepare_power(&[], "power-off n1; heal; wait 2s; power-off all");
+    // As if the node had synced its disk just before the first power failure.
+    fs::write(staging.folder.path().join("synced-a"), "").expect("a file");
     staging.expect_ending(RAFT, 0, "2 observed, 2 healed");
     let loss = "off {host}; rm -r cache-{host}/tribunal/runs/*/n?/data/*";
     staging.prepare_power(&[("off {host}", loss)], "power-off all");
@@ -107,6 +110,7 @@ fn what_is_no_permitted_power_failure_does_not_pass() {
         (("1m", "1m"), "power-off n1 keeping nothing", 64, "real disks"),
         (("boot-", "max-down = 1\nboot-"), "power-off all", 2, "max-down"),
         (("sh machine.sh off", "false"), "power-off n1", 2, "`false a` failed"),
+        (("sh off", "sh halt"), "power-off n1", 2, "an unsynced write survived"),
         (("sh off", "sh shutdown"), "power-off n1", 2, "has shut it down"),
         (("sh machine.sh on ", "echo first >boot-"), "power-off n1", 2, "did not reboot"),
     ] {

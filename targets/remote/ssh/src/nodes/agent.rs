@@ -12,7 +12,7 @@ use super::running::RunningService;
 use super::words::{
     Answer, BEATS, Order, PATIENCE, Part, PodPart, Said, Service, Told, ear_of, say,
 };
-use super::{command, discovery, shutdown_marker, survey};
+use super::{command, discovery, survey, unsynced_marker};
 use crate::environment::{EnvironmentError, NodeEvent};
 use crate::environments::cluster::output::NewsDesk;
 use crate::environments::cluster::port_probe::reacts_to_close;
@@ -272,6 +272,20 @@ impl Agent {
         }
         Ok(Some(match order {
             Order::Now => Answer::Now(now_ns()),
+            Order::OverwriteMarker => {
+                unsynced_marker::overwrite_in(&state_of_runs()).map_err(|it| it.to_string())?;
+                Answer::Done
+            }
+            Order::ResetMarker => {
+                let directory = state_of_runs();
+                Answer::Confirmed(unsynced_marker::reset_in(&directory).map_err(|error| {
+                    format!(
+                        "`power-off` has shut it down instead of cutting its power, or {} is not \
+                         on a persistent disk ({error})",
+                        directory.display()
+                    )
+                })?)
+            }
             Order::Begin(part) => Answer::Begun(self.begin(*part)?),
             Order::Survey(service) => {
                 let service = self.restricted(*service)?;
@@ -411,6 +425,8 @@ impl Agent {
                 Ok(Answer::Done)
             }
             Order::Now
+            | Order::OverwriteMarker
+            | Order::ResetMarker
             | Order::Begin(_)
             | Order::Survey(_)
             | Order::Recover(_)
@@ -434,14 +450,8 @@ impl Agent {
         let here = part.nodes.get(usize::from(part.node.0)).copied();
         let here = here.ok_or("this node is not part of the run")?;
         let directory = state_of_runs();
-        if part.has_rebooted && !shutdown_marker::exists_in(&directory) {
-            return Err(format!(
-                "`power-off` has shut it down instead of cutting its power, or {} is not on a \
-                 persistent disk",
-                directory.display()
-            ));
-        } else if part.may_lose_power {
-            shutdown_marker::create_in(&directory)
+        if part.may_lose_power && !part.has_rebooted {
+            unsynced_marker::create_in(&directory)
                 .map_err(failed(directory.display().to_string()))?;
         }
         let folder = directory.join(part.node.to_string());

@@ -113,24 +113,31 @@ impl Line {
     }
 
     /// The host is off. Until [`Self::resume`], orders fail or are kept for its next agent.
-    pub(super) fn suspend(&self, log: &str) {
+    pub(super) fn suspend(&self) {
         self.close();
         let State { asked, power, .. } = &mut *self.lock();
         asked.clear();
         (power.is_cutting, power.is_off, power.connection) = (false, true, power.connection + 1);
-        power.earlier_log = match log.len().checked_sub(OUTPUT_BYTES_MAX) {
+    }
+
+    /// The log of the next boot is appended to this one.
+    pub(super) fn keep_earlier_log(&self, log: &str) {
+        self.lock().power.earlier_log = match log.len().checked_sub(OUTPUT_BYTES_MAX) {
             Some(excess) => format!("{}\n{}", log::LOG_GAP, &log[log.ceil_char_boundary(excess)..]),
             None => log.to_owned(),
         };
     }
 
-    /// Gives a new agent the host's part of the run, and the faults that are in force.
-    pub(super) fn resume(self: &Arc<Self>, wire: UnixStream, part: Part) -> Result<(), String> {
+    /// Connects a new agent. The host still counts as off.
+    pub(super) fn reconnect(self: &Arc<Self>, wire: UnixStream) -> std::io::Result<()> {
         *self.output() = wire;
         self.lock().heard = Instant::now();
-        self.start_threads().map_err(|error| error.to_string())?;
-        let begun = self.send(&self.output(), Order::Begin(part.into()))?;
-        begun.wait()?;
+        self.start_threads()
+    }
+
+    /// Gives that agent the host's part of the run, and the faults that are in force.
+    pub(super) fn resume(&self, part: Part) -> Result<(), String> {
+        self.tell_even_if_off(Order::Begin(part.into()))?.wait()?;
         // No newer order may overtake these.
         let output = self.output();
         let lasting = {
@@ -231,6 +238,10 @@ impl Line {
         let (asked, answer) = sync_channel(1);
         let _ = asked.send(Ok(Answer::Done));
         Ok(Answering { line: self, answer })
+    }
+
+    pub(super) fn tell_even_if_off(&self, order: Order) -> Result<Answering<'_>, String> {
+        self.send(&self.output(), order)
     }
 
     fn send(&self, output: &UnixStream, order: Order) -> Result<Answering<'_>, String> {
@@ -351,7 +362,7 @@ fn beat(line: &Weak<Line>, connection: u64) {
             line.close();
         }
         // The answer is the sign of life of the other side.
-        if line.tell(Order::Now).is_err() && line.lost().is_some() {
+        if line.tell_even_if_off(Order::Now).is_err() && line.lost().is_some() {
             return;
         }
     }

@@ -37,9 +37,9 @@ pub(crate) mod reboot;
 pub(crate) mod remote;
 mod running;
 pub(crate) mod selector;
-mod shutdown_marker;
 pub(crate) mod survey;
 mod units;
+mod unsynced_marker;
 pub(super) mod words;
 
 pub(crate) use line::Line;

@@ -41,6 +41,13 @@ pub enum PowerError {
     NotRebooted(String),
     #[error("its node ended before the host did, so `{0}` is a shutdown and no power failure")]
     ShutDown(String),
+    #[error(
+        "an unsynced write survived `{0}` twice, so that command syncs the disks or is too slow; \
+         cut the power from outside the host"
+    )]
+    LosesNothing(String),
+    #[error("the write that the power failure should lose has failed: {0}")]
+    NotMarked(String),
     #[error("it did not return within {timeout:?}; restore it with `{on}` (the last error: {why})")]
     NotReturned { timeout: Duration, on: String, why: String },
     #[error("after its reboot: {0}")]

@@ -21,20 +21,35 @@ pub(crate) struct HostPower {
     marker: PathBuf,
     boot_id: Mutex<String>,
     was_shut_down: AtomicBool,
+    has_lost_a_write: AtomicBool,
 }
 
 impl HostPower {
     /// Nothing unless the inventory grants it.
     pub(crate) fn of(host: &'static Host, marker: PathBuf) -> Option<Self> {
         let (switch, boot_id) = (host.settings.power.as_ref()?, host.boot_id.clone().into());
-        Some(Self { host, switch, marker, boot_id, was_shut_down: false.into() })
+        Some(Self {
+            host,
+            switch,
+            marker,
+            boot_id,
+            was_shut_down: false.into(),
+            has_lost_a_write: false.into(),
+        })
     }
 
     pub(super) fn cut(&self) -> Result<(), PowerError> {
-        let line = &self.host.line;
         // The end of the log is not synced, so the host will lose it.
-        let log = line.fetch_log();
+        let log = self.host.line.fetch_log();
         File::create(&self.marker)?.sync_all()?;
+        self.turn_off()?;
+        self.host.line.keep_earlier_log(&log);
+        Ok(())
+    }
+
+    fn turn_off(&self) -> Result<(), PowerError> {
+        let line = &self.host.line;
+        self.ask(Order::OverwriteMarker).map_err(PowerError::NotMarked)?;
         line.expect_power_failure(true);
         let result = self.switch.turn_off();
         // A command may return before it takes effect, or fail after it has.
@@ -44,7 +59,7 @@ impl HostPower {
             return result.and(Err(PowerError::StillOn(self.switch.off.clone())));
         }
         self.was_shut_down.store(line.take_stop().is_some(), Ordering::Relaxed);
-        line.suspend(&log);
+        line.suspend();
         Ok(())
     }
 
@@ -55,7 +70,12 @@ impl HostPower {
         }
     }
 
-    fn resume(&self, mut part: Part) -> Result<(), PowerError> {
+    fn ask(&self, order: Order) -> Result<Answer, String> {
+        self.host.line.tell_even_if_off(order)?.wait()
+    }
+
+    /// Returns whether a power failure of this host has ever lost an unsynced write.
+    fn turn_on(&self) -> Result<bool, PowerError> {
         let agent = self.switch.turn_on(|| restart_agent(self.host))?;
         let mut boot_id = self.boot_id.lock().unwrap_or_else(PoisonError::into_inner);
         if std::mem::replace(&mut *boot_id, agent.boot_id) == *boot_id {
@@ -63,10 +83,27 @@ impl HostPower {
         } else if self.was_shut_down.load(Ordering::Relaxed) {
             return Err(PowerError::ShutDown(self.switch.off.clone()));
         }
+        self.host
+            .line
+            .reconnect(agent.wire)
+            .map_err(|it| PowerError::NotResumed(it.to_string()))?;
+        let answer = self.ask(Order::ResetMarker).map_err(PowerError::NotResumed)?;
+        let was_lost = matches!(answer, Answer::Confirmed(true));
+        Ok(self.has_lost_a_write.fetch_or(was_lost, Ordering::Relaxed) || was_lost)
+    }
+
+    fn resume(&self, mut part: Part) -> Result<(), PowerError> {
+        if !self.turn_on()? {
+            // The node itself may have synced the whole disk, so the command is tried without it.
+            self.turn_off()?;
+            if !self.turn_on()? {
+                return Err(PowerError::LosesNothing(self.switch.off.clone()));
+            }
+        }
         part.has_rebooted = true;
         part.running.iter_mut().for_each(|service| service.has_rebooted = true);
         let line = &self.host.line;
-        let started = line.resume(agent.wire, part).and_then(|()| line.ask(Order::Start));
+        let started = line.resume(part).and_then(|()| line.ask(Order::Start));
         if let Answer::Process(ProcessSeen::Gone { how }) =
             started.map_err(PowerError::NotResumed)?
         {
@@ -80,7 +117,7 @@ impl HostPower {
 
 fn falls_silent(line: &Line, within: Duration) -> bool {
     let began = Instant::now();
-    while line.tell(Order::Now).is_ok_and(|it| it.arrives_within(SILENCE)) {
+    while line.tell_even_if_off(Order::Now).is_ok_and(|it| it.arrives_within(SILENCE)) {
         if began.elapsed() >= within {
             return false;
         }

@@ -67,6 +67,10 @@ pub(super) enum Order {
     Wipe,
     /// Makes the files of a node that the run has started durable.
     Sync,
+    /// Makes a write that the next power failure should lose.
+    OverwriteMarker,
+    /// Confirms after a reboot that it was lost, and prepares for another.
+    ResetMarker,
     Pause,
     Resume,
     SetClock {
