@@ -250,6 +250,16 @@ fn up_forwards_ports_through_faults_and_leaves_nothing_behind() {
 }
 
 #[test]
+fn ctrl_c_is_the_regular_end_of_up() {
+    let Some(cluster) = cluster() else { return };
+    let (mut up, _) = start_up(cluster.0.path());
+    let _open_input = up.stdin.take();
+    kill(Pid::from_raw(up.id().cast_signed()), Signal::SIGINT).unwrap();
+    let output = up.wait_with_output().unwrap();
+    assert!(output.status.success(), "{}", said(&output));
+}
+
+#[test]
 fn a_published_port_is_on_localhost_and_is_named_if_it_is_busy() {
     let Some(cluster) = cluster() else { return };
     let busy = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

@@ -27,6 +27,8 @@ pub struct Interrupts {
     count: Arc<AtomicU32>,
     stop: watch::Sender<bool>,
     breach: Arc<OnceLock<String>>,
+    /// While it has a receiver, a signal goes there and interrupts nothing.
+    expected: watch::Sender<()>,
 }
 
 impl Interrupts {
@@ -57,9 +59,8 @@ impl Interrupts {
 
     /// `left` is said when the user gives up.
     fn listen_beside(left: &str) -> std::io::Result<Self> {
-        let count = Arc::new(AtomicU32::new(0));
-        let stop = watch::Sender::new(false);
-        let sender = stop.clone();
+        let (count, stop, breach, expected) = Default::default();
+        let interrupts = Self { count, stop, breach, expected };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
         let signals = {
             let _inside = runtime.enter();
@@ -73,11 +74,16 @@ impl Interrupts {
             }
         };
         sigprocmask(SigmaskHow::SIG_UNBLOCK, Some(&heard()), None)?;
-        let (seen, left) = (Arc::clone(&count), left.to_owned());
+        let (shared, left) = (interrupts.clone(), left.to_owned());
         std::thread::Builder::new()
             .name("signals".into())
-            .spawn(move || runtime.block_on(watch_signals(signals, &seen, &sender, &left)))?;
-        Ok(Self { count, stop, breach: Arc::default() })
+            .spawn(move || runtime.block_on(watch_signals(signals, &shared, &left)))?;
+        Ok(interrupts)
+    }
+
+    /// Waits for a signal that is the regular end of a phase, and so no interruption.
+    pub(super) async fn expect_signal(&self) {
+        let _ = self.expected.subscribe().changed().await;
     }
 
     /// Ends the run as Ctrl-C does, because a guard rail is breached.
@@ -144,12 +150,7 @@ impl Signals {
     }
 }
 
-async fn watch_signals(
-    mut signals: Signals,
-    seen: &AtomicU32,
-    stop: &watch::Sender<bool>,
-    left: &str,
-) {
+async fn watch_signals(mut signals: Signals, interrupts: &Interrupts, left: &str) {
     let mut last: Option<Instant> = None;
     loop {
         signals.next().await;
@@ -158,8 +159,12 @@ async fn watch_signals(
             continue;
         }
         last = Some(Instant::now());
-        let before = seen.fetch_add(1, Ordering::Relaxed);
-        stop.send_replace(true);
+        if interrupts.expected.send(()).is_ok() {
+            tell("\ntribunal: healing and checking the cluster; press Ctrl-C again to stop sooner");
+            continue;
+        }
+        let before = interrupts.count.fetch_add(1, Ordering::Relaxed);
+        interrupts.stop.send_replace(true);
         match before {
             0 => tell("\ntribunal: stopping: healing, saving and checking the history so far"),
             1 => tell("\ntribunal: healing and saving; the history will not be checked"),

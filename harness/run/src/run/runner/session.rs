@@ -8,7 +8,9 @@ use super::test_turns::TestTurns;
 use crate::backends::Site;
 use crate::case::TestCase;
 use crate::control::supervisor::Supervisor;
-use crate::control::{CommandOrder, Connection, Node, Reply, Request, Socket, StepError};
+use crate::control::{
+    CommandOrder, Connection, Node, Reply, Request, Socket, StepError, UP_COMMAND,
+};
 use crate::store::RunDir;
 use crate::terminal::screen::harmless_sentence;
 use checkers::service::test_command::{CommandEnd, NamedTest, TestRun};
@@ -105,6 +107,9 @@ impl Session<'_> {
         let end = tokio::select! {
             biased;
             _ = stop.wait_for(|stop| *stop) => CommandEnd::Interrupted,
+            () = interrupts.expect_signal(), if self.case.spec.command == UP_COMMAND => {
+                CommandEnd::Succeeded
+            }
             Err(error) = server.run(&mut supervisor) => not_run(error),
             end = server.follow_supervisor(connection, drive) => end.unwrap_or_else(not_run),
             () = sleep(time) => CommandEnd::Failed(timed_out),
