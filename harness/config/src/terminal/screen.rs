@@ -96,7 +96,15 @@ pub fn opening_with(facts: &RunFacts, folder: &str, claim: &str, is_imposed: boo
         ("target", format!("{}{bug}{claim}", facts.target)),
         ("workload", format!("{}{clients}", facts.workload)),
         ("faults", faults),
-        ("where", format!("{} nodes, {}", facts.nodes, facts.environment)),
+        (
+            "where",
+            format!(
+                "{} node{}, {}",
+                facts.nodes,
+                if facts.nodes == 1 { "" } else { "s" },
+                facts.environment
+            ),
+        ),
         ("for", format!("{limit}{} s", facts.main_phase_ms as f64 / 1e3)),
         ("run", folder.to_owned()),
     ];
