@@ -498,14 +498,19 @@ mod tests {
 
     #[test]
     fn a_late_exit_is_excused_only_if_the_worker_has_ignored_requests_since_the_fault() {
-        use crate::service::{Record, supervision::ACTIVITY_BEFORE_EXIT};
-        // In seconds: the start of the process and its calls, and the last request of a client.
-        for (activity, request, expected) in [
-            (&[0, 15, 89][..], 25, "valid"),
-            (&[0, 15, 25], 25, "unknown"),
-            (&[0, 15, 45], 60, "unknown"),
-            (&[0, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30], 60, "invalid"),
-            (&[22, 23], 60, "invalid"),
+        use crate::service::{Record, supervision::ACTIVITY_NOTE};
+        let (busy, starting) = (Vec::from_iter(110..120), Vec::from_iter(92..102));
+        // In seconds: the start of the process and its calls, and the requests of clients. Then the
+        // calls of the next process, under one request per second.
+        for (activity, requests, control, expected) in [
+            (&[0, 15, 89][..], 25..28, &busy[..], "valid"),
+            (&[0, 15, 89], 25..28, &[92, 110], "unknown"),
+            (&[0, 15, 89], 25..28, &starting, "unknown"),
+            (&[0, 15, 89], 25..26, &busy, "unknown"),
+            (&[0, 15, 27], 25..28, &busy, "unknown"),
+            (&[0, 15, 45], 60..70, &busy, "unknown"),
+            (&[0, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30], 60..70, &busy, "invalid"),
+            (&[22, 23], 60..70, &busy, "invalid"),
         ] {
             let (mut run, node) = (Builder::default(), "worker".to_owned());
             let supervised =
@@ -516,13 +521,20 @@ mod tests {
                 run.at_ms(ms);
                 run.fault(1, step);
             }
-            run.at_ms(request * 1000);
-            run.ok("api", "write", 0, "1", "1");
-            run.at_ms(90_000);
-            let ages_ms = Vec::from_iter(activity.iter().map(|second| (90 - second) * 1000));
-            let place = format!("{ACTIVITY_BEFORE_EXIT}{ages_ms:?}");
-            run.note(&Note::Reached { node: node.clone(), place });
-            run.note(&Note::Died { node, how: "exit code 1".to_owned() });
+            let live =
+                |run: &mut Builder, requests: std::ops::Range<u64>, times: &[u64], end: u64| {
+                    for second in requests {
+                        run.at_ms(second * 1000);
+                        run.ok("api", "write", 0, "1", "1");
+                    }
+                    run.at_ms(end * 1000);
+                    let ages_ms = Vec::from_iter(times.iter().map(|second| (end - second) * 1000));
+                    let place = format!("{ACTIVITY_NOTE}{ages_ms:?}");
+                    run.note(&Note::Reached { node: node.clone(), place });
+                };
+            live(&mut run, requests, activity, 90);
+            run.note(&Note::Died { node: node.clone(), how: "exit code 1".to_owned() });
+            live(&mut run, 91..120, &[&[91], control].concat(), 120);
             assert_eq!(check("db", &run.history, &[]).verdict.word(), expected, "{activity:?}");
         }
     }

@@ -333,14 +333,20 @@ fn expect_of_worker(script: &str, result: (i32, &str)) {
     shop.write("work.sh", script);
     add_tables(&shop, "[roles.worker]\nstart = 'sh work.sh'\nclients = false\nafter = 'db'");
     let steps = "wait 1s; drop a reply from api to clients; wait 2s; heal; kill db; wait 1s; heal";
-    expect(&shop, "--check duplicates-within=35s", &format!("{steps}; wait 2s"), result);
+    expect(&shop, "--check duplicates-within=35s", &format!("{steps}; wait 4s"), result);
 }
 
 const UNTIL_FAULT: &str = "redis-cli -h db blpop jobs 0";
 
 #[test]
 fn a_late_exit_is_excused_if_the_worker_was_blocked_since_the_fault() {
-    expect_of_worker(&format!("{UNTIL_FAULT}; sleep 20; exit 1"), (0, "exits of supervised nodes"));
+    let work = "while redis-cli -h db llen jobs; do sleep 0.2; done";
+    expect_of_worker(&format!("{work}; sleep 25; exit 1"), (0, "exits of supervised nodes"));
+}
+
+#[test]
+fn a_late_exit_is_unknown_if_the_workload_has_no_work_for_the_worker() {
+    expect_of_worker(&format!("{UNTIL_FAULT}; sleep 20; exit 1"), (2, "may have recovered"));
 }
 
 #[test]

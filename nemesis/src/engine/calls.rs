@@ -3,7 +3,7 @@
 use super::{Engine, Happened};
 use crate::scenario::Roster;
 use targets::connections::{Call, ConnectionEffect, ConnectionFault, OBSERVER_ID, Replies};
-use targets::environment::{ACTIVITY_BEFORE_EXIT, Environment};
+use targets::environment::{ACTIVITY_NOTE, Environment};
 use targets::links::{Endpoint, NodeId};
 
 #[derive(Debug, Default)]
@@ -52,7 +52,15 @@ impl<E: Environment> Engine<E> {
         let _ = self.environment.begin_connection_fault(observer_of(node), &observer);
     }
 
-    pub(super) fn report_activity_before_exit(&mut self, node: NodeId) {
+    /// Notes when each supervised node has last made calls.
+    #[doc(hidden)]
+    pub fn report_activity_of_workers(&mut self) {
+        for node in self.roster.supervised.clone() {
+            self.report_activity(node);
+        }
+    }
+
+    pub(super) fn report_activity(&mut self, node: NodeId) {
         // A node that has never called another cannot have been waiting for one.
         let sent = |to| self.environment.link_traffic(Endpoint::Node(node), Endpoint::Node(to));
         if self.roster.counts_calls
@@ -62,7 +70,7 @@ impl<E: Environment> Engine<E> {
         {
             self.observe_activity(node);
             let uptime_ms = self.now_ms - self.started_ms[usize::from(node.0)];
-            let place = format!("{ACTIVITY_BEFORE_EXIT}{uptime_ms} {:?}", seen.call_ages_ms);
+            let place = format!("{ACTIVITY_NOTE}{uptime_ms} {:?}", seen.call_ages_ms);
             self.report(Happened::Reached { node, place });
         }
     }

@@ -596,7 +596,7 @@ impl<E: Environment> Engine<E> {
                     if let Some(why) = how.strip_prefix(targets::environment::CONTACT_LOST) {
                         self.lose_contact(node, why);
                     }
-                    self.report_activity_before_exit(node);
+                    self.report_activity(node);
                     self.died(node, state);
                     Happened::Died { node, how }
                 }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 pub use checkers::history::fault_action::{FaultAction, FaultKind};
 pub use checkers::reason::Reason;
 #[doc(hidden)]
-pub use checkers::service::supervision::{ACTIVITY_BEFORE_EXIT, EXITS_WITHIN_S};
+pub use checkers::service::supervision::{ACTIVITY_NOTE, EXITS_WITHIN_S};
 
 /// The place that a node is said to have reached when something else than the run has started it.
 pub const SUPERVISOR_RESTART: &str = checkers::still_answering::SUPERVISOR_RESTART;

@@ -4,18 +4,24 @@ use super::Record;
 use super::listing::numbers_in;
 use crate::history::fault_action::FaultAction;
 use crate::history::notes::{FaultStep, NOTE_DELAY_NS, Note};
-use crate::history::{Event, EventType, History};
+use crate::history::{EventType, History};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
 
 /// A node gets this long after a fault to notice it and shut down. Seconds without a call do not
 /// count, because it may be waiting for a timeout.
 pub const EXITS_WITHIN_S: u64 = 10;
 const EXITS_WITHIN_NS: u64 = EXITS_WITHIN_S * 1_000_000_000;
 
-/// Begins a `reached` note before an exit. The uptime of the process follows, and then how long ago
-/// it last made calls, with one number for each of up to [`EXITS_WITHIN_S`] seconds.
-pub const ACTIVITY_BEFORE_EXIT: &str = "milliseconds since the start and the last calls: ";
+/// The length of the load that shows how a healthy process behaves. It includes its start.
+pub const CONTROL_LOAD: Duration = Duration::from_secs(3 * EXITS_WITHIN_S);
+
+/// Begins a `reached` note before an exit, and after a resumed load. The uptime of the process
+/// follows, and then how long ago it made calls since the last such note, with one number for each
+/// of up to [`EXITS_WITHIN_S`] seconds.
+pub const ACTIVITY_NOTE: &str = "milliseconds since the start and the last calls: ";
 
 /// The nodes that rely on a supervisor: they may exit while a fault hinders them.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -53,18 +59,11 @@ impl Supervised {
     /// By the index of the death. A signal is a crash under any supervisor.
     pub fn exits(history: &History) -> BTreeMap<usize, Exit> {
         let Some((_, supervised)) = Self::all_in(history).last() else { return BTreeMap::new() };
-        let (faults, mut activities) = (FaultSpan::all_in(history), BTreeMap::new());
+        let (faults, activities) = (FaultSpan::all_in(history), Activity::by_node(history));
+        let healed_ns = faults.iter().map(|it| it.time_ns.end - EXITS_WITHIN_NS).max();
         let exit_at = |index: usize| {
             let event = &history.events()[index];
-            let (node, how) = match Note::from_event(history, event)? {
-                Note::Died { node, how } => (node, how),
-                Note::Reached { node, place } => {
-                    activities.insert(node, place.strip_prefix(ACTIVITY_BEFORE_EXIT)?.to_owned());
-                    return None;
-                }
-                _ => return None,
-            };
-            let activity = activities.remove(&node);
+            let Note::Died { node, how } = Note::from_event(history, event)? else { return None };
             (supervised.nodes.contains(&node) && is_voluntary_exit(&how)).then_some(())?;
             let hinders = |fault: &FaultSpan| match supervised.dependencies.get(&node) {
                 Some(others) => others.iter().chain([&node]).any(|it| fault.may_affect(it)),
@@ -74,7 +73,12 @@ impl Supervised {
             let end_ns = earlier.filter(|it| hinders(it)).map(|it| it.time_ns.end).max()?;
             let exit = match event.time_ns < end_ns {
                 true => Exit { is_ambiguous: false, recurs_after_ns: 0 },
-                false => judge_late_exit(&history.events()[..=index], &activity?, end_ns)?,
+                false => {
+                    let all = activities.get(&node)?;
+                    let last = all.iter().find(|it| it.death == Some(index))?;
+                    let control = all.iter().filter_map(|it| it.busy_period(healed_ns?));
+                    judge_late_exit(history, last, control, end_ns)?
+                }
             };
             Some((index, exit))
         };
@@ -82,25 +86,82 @@ impl Supervised {
     }
 }
 
-/// The last event is an exit after `end_ns`, the end of a [`FaultSpan`]. Nothing if it is a crash.
-fn judge_late_exit(events: &[Event], activity: &str, end_ns: u64) -> Option<Exit> {
-    let (exit_ns, healed_ns) = (events.last()?.time_ns, end_ns - EXITS_WITHIN_NS);
-    let time_ns = |ms: i64| exit_ns.saturating_sub(ms.unsigned_abs().saturating_mul(1_000_000));
-    let times_ns = Vec::from_iter(numbers_in(activity).map(time_ns));
-    let started_ns = *times_ns.first()?;
-    let active_s = times_ns.iter().filter(|ns| **ns >= healed_ns).count() as u64;
-    (started_ns < healed_ns && active_s < EXITS_WITHIN_S).then_some(())?;
+/// What a process has done until an [`ACTIVITY_NOTE`].
+struct Activity {
+    life_ns: Range<u64>,
+    /// In ascending order.
+    calls_ns: Vec<u64>,
+    /// The index of the event, if the note came before its exit.
+    death: Option<usize>,
+}
+
+impl Activity {
+    fn by_node(history: &History) -> BTreeMap<String, Vec<Self>> {
+        let mut nodes = BTreeMap::<_, Vec<Self>>::new();
+        for index in history.notes().iter().map(|index| *index as usize) {
+            let event = &history.events()[index];
+            match Note::from_event(history, event) {
+                Some(Note::Reached { node, place }) if place.starts_with(ACTIVITY_NOTE) => {
+                    let ages_ns =
+                        numbers_in(&place).map(|ms| ms.unsigned_abs().saturating_mul(1_000_000));
+                    let mut times_ns = ages_ns.map(|ns| event.time_ns.saturating_sub(ns));
+                    let life_ns = times_ns.next().unwrap_or_default()..event.time_ns;
+                    let all = nodes.entry(node).or_default();
+                    let earlier = all.last().into_iter().flat_map(|it| it.calls_ns.iter().copied());
+                    let calls_ns =
+                        earlier.chain(times_ns).filter(|ns| *ns >= life_ns.start).collect();
+                    all.push(Self { life_ns, calls_ns, death: None });
+                }
+                Some(Note::Died { node, .. }) => {
+                    if let Some(last) = nodes.get_mut(&node).and_then(|all| all.last_mut()) {
+                        last.death.get_or_insert(index);
+                    }
+                }
+                _ => {}
+            }
+        }
+        nodes
+    }
+
+    /// The last period with calls in [`EXITS_WITHIN_S`] different seconds, unless a fault or the
+    /// start of the process may have caused them.
+    fn busy_period(&self, healed_ns: u64) -> Option<Range<u64>> {
+        let first_ns = *self.calls_ns.iter().nth_back(EXITS_WITHIN_S as usize - 1)?;
+        let is_undisturbed =
+            first_ns.saturating_sub(EXITS_WITHIN_NS) > healed_ns.max(self.life_ns.start);
+        is_undisturbed.then_some(first_ns..self.life_ns.end)
+    }
+}
+
+/// Judges an exit after `end_ns`, the end of a [`FaultSpan`]. Nothing if it is a crash.
+///
+/// A blocked worker is silent, but so is one for which the workload has no work. The busy periods
+/// of a healthy process of the same node tell them apart.
+fn judge_late_exit(
+    history: &History,
+    Activity { life_ns, calls_ns, .. }: &Activity,
+    mut busy_periods: impl Iterator<Item = Range<u64>>,
+    end_ns: u64,
+) -> Option<Exit> {
+    let healed_ns = end_ns - EXITS_WITHIN_NS;
+    let active_s = calls_ns.iter().filter(|ns| **ns >= healed_ns).count() as u64;
+    (life_ns.start < healed_ns && active_s < EXITS_WITHIN_S).then_some(())?;
     // The very last calls may belong to its shutdown.
-    let (earlier, last): (Vec<u64>, _) =
-        times_ns.iter().partition(|ns| *ns + EXITS_WITHIN_NS < exit_ns);
-    let (silent_from_ns, until_ns) =
-        (earlier.into_iter().max()?, last.into_iter().fold(exit_ns, u64::min));
-    // An idle worker is silent too, so only requests that it has ignored show that it was blocked.
-    let silence_ns = silent_from_ns + NOTE_DELAY_NS..until_ns.saturating_sub(NOTE_DELAY_NS);
-    let has_ignored_work =
-        events.iter().any(|it| it.kind == EventType::Ok && silence_ns.contains(&it.time_ns));
-    let is_ambiguous = silent_from_ns >= end_ns || !has_ignored_work;
-    Some(Exit { is_ambiguous, recurs_after_ns: exit_ns - started_ns })
+    let (earlier, last) =
+        calls_ns.split_at(calls_ns.partition_point(|ns| ns + EXITS_WITHIN_NS < life_ns.end));
+    let silence = *earlier.last().unwrap_or(&life_ns.start)..*last.first().unwrap_or(&life_ns.end);
+    let requests_in = |period: Range<u64>| {
+        let successes = history.events().iter().filter(|it| it.kind == EventType::Ok);
+        successes.filter(|it| period.contains(&it.time_ns)).count() as u64
+    };
+    let ignored =
+        requests_in(silence.start + NOTE_DELAY_NS..silence.end.saturating_sub(NOTE_DELAY_NS));
+    let was_blocked = silence.start < end_ns
+        && busy_periods.any(|busy| {
+            busy.end - busy.start < silence.end.saturating_sub(silence.start)
+                && requests_in(busy) / EXITS_WITHIN_S < ignored
+        });
+    Some(Exit { is_ambiguous: !was_blocked, recurs_after_ns: life_ns.end - life_ns.start })
 }
 
 /// Shells and container engines report a death by signal N as the exit code 128 + N.
@@ -111,7 +172,7 @@ fn is_voluntary_exit(how: &str) -> bool {
 
 /// When a fault may make a program exit: while it holds, and for a while after that.
 struct FaultSpan {
-    time_ns: std::ops::Range<u64>,
+    time_ns: Range<u64>,
     /// Empty if it may affect any node.
     targets: Vec<String>,
 }

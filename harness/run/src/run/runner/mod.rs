@@ -307,6 +307,7 @@ async fn run_final_queries<C: Client>(
             Some(RedeliveryTrigger::RestartWorkers) => nemesis.replace_workers(),
             Some(RedeliveryTrigger::Load(length)) if scheduler.resume_main(length) => {
                 driver.run(scheduler, observe).await;
+                nemesis.report_activity_of_workers();
                 queries.update_submissions(driver.history());
             }
             _ => {}

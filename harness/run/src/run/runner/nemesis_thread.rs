@@ -49,6 +49,7 @@ enum Order {
     Steps(Scenario, oneshot::Sender<(Result<(), String>, ClusterStatus)>),
     Evaluations(oneshot::Sender<Records>),
     ReplaceWorkers,
+    ReportActivity,
     Calls(oneshot::Sender<Option<Vec<Call>>>),
 }
 
@@ -168,6 +169,11 @@ impl NemesisThread {
         let _ = self.orders.send(Order::ReplaceWorkers);
     }
 
+    /// See [`Engine::report_activity_of_workers`].
+    pub(super) fn report_activity_of_workers(&self) {
+        let _ = self.orders.send(Order::ReportActivity);
+    }
+
     /// Undoes every fault; true if nothing of them can be left behind.
     pub async fn heal(&self) -> bool {
         self.ask(Order::Heal).await.unwrap_or(false)
@@ -256,6 +262,7 @@ fn follow<E: Environment>(
                 let _ = answer.send(engine.take_calls());
             }
             Ok(Order::ReplaceWorkers) => engine.replace_workers(),
+            Ok(Order::ReportActivity) => engine.report_activity_of_workers(),
             Err(mpsc::TryRecvError::Empty) => {}
             Err(mpsc::TryRecvError::Disconnected) => return engine.into_environment(),
         }

@@ -439,6 +439,9 @@ impl Stage<'_> {
                 }
                 Some(RedeliveryTrigger::Load(length)) if self.scheduler.resume_main(length) => {
                     self.operate(None);
+                    self.poll();
+                    self.engine.report_activity_of_workers();
+                    self.poll();
                     queries.update_submissions(self.recorder.history());
                 }
                 _ => {}

@@ -253,7 +253,7 @@ pub(super) fn of_history(
     let what = "nodes that exited by themselves or were lost";
     let supervised = checkers::service::supervision::Supervised::exits(history).len();
     found.note(Reason::NodeDied, count(what, deaths - supervised));
-    let what = "exits of supervised nodes during faults, each followed by a restart";
+    let what = "exits of supervised nodes during or after faults, each followed by a restart";
     found.note(Reason::SupervisorRestart, count(what, supervised));
     let listing = Listing::all_in(history).last();
     let what = "values that stayed in the broker until the workers were restarted";
