@@ -323,7 +323,7 @@ impl Interceptor {
         let request = connection.request.take_if(|_| match is_from_server {
             true => !is_control,
             // Kafka's clients do not wait for a reply before they send the next request.
-            false => BinaryRequest::parse(segment.payload).is_some(),
+            false => BinaryRequest::parse(segment.payload).is_some_and(|it| !it.is_handshake()),
         });
         let earlier_bytes = connection.request.as_ref().map_or(0, Vec::len);
         if !is_from_server {

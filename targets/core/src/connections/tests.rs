@@ -132,3 +132,25 @@ fn a_named_fault_counts_repetitions_once() {
         assert_eq!(hit, expected, "{effect:?} {name}");
     }
 }
+
+#[test]
+fn a_handshake_in_a_pipeline_does_not_hide_a_request_or_its_reply() {
+    let metadata: &[u8] = b"\0\0\0\x0b\0\x03\0\x02\0\0\0\x01\0\x01a";
+    let produce: &[u8] = b"\0\0\0\x0b\0\0\0\x02\0\0\0\x02\0\x01a";
+    let [caller, server] = [40_000, 9092].map(|it| SocketAddrV4::new(Ipv4Addr::LOCALHOST, it));
+    for requests in [[metadata, produce], [produce, metadata]] {
+        let mut fault = ConnectionFault::new(ConnectionEffect::DropReply, Replies::Nth(1));
+        (fault.links, fault.named) = (vec![(SERVER, Endpoint::Clients)], Some("Produce".into()));
+        let mut interceptor = Interceptor::default();
+        interceptor.begin(1, fault);
+        let mut send = |link, from, to, payload| {
+            let (opens, finishes, resets, sequence) = Default::default();
+            let segment = TcpSegment { from, to, opens, finishes, resets, sequence, payload };
+            interceptor.inspect(link, segment, 0)
+        };
+        for request in requests {
+            send((Endpoint::Clients, SERVER), caller, server, request);
+        }
+        assert_eq!(send((SERVER, Endpoint::Clients), server, caller, b"ok"), Decision::Reset);
+    }
+}
