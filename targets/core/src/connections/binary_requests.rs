@@ -46,8 +46,9 @@ const COMMAND_BYTES_MAX: usize = 32;
 
 pub(super) struct BinaryRequest<'a> {
     pub(super) name: &'a str,
-    /// The parts whose words identify it. Nothing if all its bytes count.
-    pub(super) texts: Option<Vec<&'a [u8]>>,
+    texts: Option<Vec<&'a [u8]>>,
+    /// BSON is read only on demand, because most callers need just the name.
+    bson: Vec<&'a [u8]>,
 }
 
 impl<'a> BinaryRequest<'a> {
@@ -64,6 +65,15 @@ impl<'a> BinaryRequest<'a> {
         HANDSHAKES.contains(&self.name)
     }
 
+    /// The parts whose words identify it. Nothing if all its bytes count.
+    pub(super) fn into_texts(self) -> Option<Vec<&'a [u8]>> {
+        let mut texts = self.texts?;
+        for mut documents in self.bson {
+            while take_document(&mut documents, &mut texts).is_some() {}
+        }
+        Some(texts)
+    }
+
     fn parse_kafka(data: &'a [u8]) -> Option<Self> {
         // The length, the API key and its version, the correlation id, and the client's name.
         let [0, _, _, _, 0, key, 0, 0..32, _, _, _, _, 0, length @ 1..=255, rest @ ..] = data
@@ -73,7 +83,7 @@ impl<'a> BinaryRequest<'a> {
         let (client, _) = rest.split_at_checked(usize::from(*length))?;
         client.iter().all(|it| it.is_ascii_graphic() || *it == b' ').then_some(())?;
         let (_, name) = KAFKA_APIS.iter().find(|(known, _)| known == key)?;
-        Some(Self { name, texts: KAFKA_POLLS.contains(name).then(|| vec![rest]) })
+        Some(Self { name, texts: KAFKA_POLLS.contains(name).then(|| vec![rest]), bson: Vec::new() })
     }
 
     fn parse_mongodb(data: &'a [u8]) -> Option<Self> {
@@ -84,11 +94,11 @@ impl<'a> BinaryRequest<'a> {
             [0, 0, 0, 0, 0xd4, 7, 0, 0, ..]
                 if data.windows(8).any(|it| it.eq_ignore_ascii_case(b"ismaster")) =>
             {
-                return Some(Self { name: "hello", texts: None });
+                return Some(Self { name: "hello", texts: None, bson: Vec::new() });
             }
             _ => return None,
         };
-        let (mut name, mut texts) = (None, Vec::new());
+        let (mut name, mut texts, mut bson) = (None, Vec::new(), Vec::new());
         while let [kind, rest @ ..] = sections
             && let Some(length) = read_length(rest)
         {
@@ -100,12 +110,16 @@ impl<'a> BinaryRequest<'a> {
                 documents = documents.get(4..)?;
                 texts.extend(take_string(&mut documents));
             }
-            while take_document(&mut documents, &mut texts).is_some() {}
+            bson.push(documents);
         }
         let is_command = |it: &&[u8]| {
             (1..=COMMAND_BYTES_MAX).contains(&it.len()) && it.iter().all(u8::is_ascii_alphabetic)
         };
-        Some(Self { name: str::from_utf8(name.filter(is_command)?).ok()?, texts: Some(texts) })
+        Some(Self {
+            name: str::from_utf8(name.filter(is_command)?).ok()?,
+            texts: Some(texts),
+            bson,
+        })
     }
 }
 

@@ -30,30 +30,33 @@ pub(super) struct Fingerprints {
 
 impl Fingerprints {
     pub(super) fn begin_request(&mut self, name: &str, data: &[u8]) {
-        let texts = BinaryRequest::parse(data).map(|it| it.texts);
-        let words = match &texts {
-            Some(Some(texts)) => texts.iter().flat_map(|it| words(it)).collect(),
-            _ => words(data),
-        };
+        if let Some(texts) = BinaryRequest::parse(data).map(BinaryRequest::into_texts) {
+            let is_unreadable = texts.is_none();
+            let content = match texts {
+                Some(texts) => hash((name, Vec::from_iter(texts.into_iter().flat_map(words)))),
+                None => hash(data),
+            };
+            *self =
+                Self { request: content, content, has_prepared_statement: false, is_unreadable };
+            return;
+        }
+        let words = words(data);
         // Some drivers prepare a statement anew, under another number, for each execution.
-        let statement =
-            executed_statement(data).filter(|_| texts.is_none() && !self.has_prepared_statement);
+        let statement = executed_statement(data).filter(|_| !self.has_prepared_statement);
         let is_binary = || {
             data.iter().any(|it| it.is_ascii_control() && !it.is_ascii_whitespace())
                 || str::from_utf8(data).is_err_and(|it| it.error_len().is_some())
         };
-        self.is_unreadable = texts == Some(None)
-            || name == UNNAMED && (words.is_empty() || is_binary() && !has_statement_text(data));
+        self.is_unreadable =
+            name == UNNAMED && (words.is_empty() || is_binary() && !has_statement_text(data));
         let content = match self.is_unreadable {
             true => hash(data),
             false => hash((name, &words, statement, (name == UNNAMED).then_some(data.len()))),
         };
         // A lone word, such as COMMIT, also gets its meaning from the request before it.
-        let continues = self.has_prepared_statement
-            || words.len() == 1 && statement.is_none() && texts.is_none();
+        let continues = self.has_prepared_statement || words.len() == 1 && statement.is_none();
         self.request = hash((content, continues.then_some(self.content)));
-        (self.content, self.has_prepared_statement) =
-            (content, texts.is_none() && only_prepares_statement(data));
+        (self.content, self.has_prepared_statement) = (content, only_prepares_statement(data));
     }
 
     /// The number of values distinguishes an empty poll from one that returns a job.
