@@ -11,7 +11,7 @@ use crate::search::known::KnownFinding;
 use crate::search::known_file::{FindingFile, write_rate};
 use crate::search::runner::Runner;
 use crate::search::verify::{Answer, Verification, Verifier};
-use crate::store::artifacts::find_below_current_directory;
+use crate::store::artifacts::find_all_below_current_directory;
 use crate::terminal::output::{say, say_json, tell};
 use crate::terminal::progress::Progress;
 use crate::terminal::screen::{harmless, harmless_sentence};
@@ -72,12 +72,24 @@ fn locate(given: &Path) -> Result<PathBuf, Failure> {
         return Ok(given.to_owned());
     }
     let file = given.with_extension("toml");
-    find_below_current_directory(&file).ok_or_else(|| {
+    let mut found = find_all_below_current_directory(&file);
+    let newest = found.pop().ok_or_else(|| {
         Failure::Usage(format!(
             "there is no {} below this directory\nunpack the hunt's results here, or give the path of the finding's file",
             shell::path(&file)
         ))
-    })
+    })?;
+    let contents = std::fs::read(&newest).ok();
+    found.retain(|other| std::fs::read(other).ok() != contents);
+    if !found.is_empty() {
+        let others = String::from_iter(found.iter().map(|it| format!("\n  {}", shell::path(it))));
+        tell(&format!(
+            "WARNING: different files have this name. Using the newest, {}. To verify another, \
+             give its path:{others}",
+            shell::path(&newest)
+        ));
+    }
+    Ok(newest)
 }
 
 /// Validates all entries before anything starts.
@@ -150,6 +162,8 @@ fn run_tasks(flags: &VerifyFlags, tasks: &[Task]) -> Result<Ending, Failure> {
                 .err());
     if flags.json {
         say_json(&document);
+    } else if tasks.len() > 1 {
+        say(&conclusion(&results, tasks.len()));
     }
     ending = ending.merge(match results.iter().map(|it| it.answer).max() {
         Some(Answer::StillOccurs) => Ending::Invalid,
@@ -162,6 +176,20 @@ fn run_tasks(flags: &VerifyFlags, tasks: &[Task]) -> Result<Ending, Failure> {
         failure => failure.iter().for_each(|it| tell(&format!("tribunal: {it}"))),
     }
     Ok(ending)
+}
+
+/// One line for all entries. Those that did not run are undecided.
+fn conclusion(results: &[Verification], total: usize) -> String {
+    let count = |answer| results.iter().filter(|it| it.answer == answer).count();
+    let (failed, passed) = (count(Answer::StillOccurs), count(Answer::Fixed));
+    let open = total - failed - passed;
+    let answer = match (failed, open) {
+        (0, 0) => Answer::Fixed,
+        (0, _) => Answer::Undecided,
+        _ => Answer::StillOccurs,
+    };
+    let counts = format!("{failed} failed, {passed} passed, and {open} had no answer");
+    format!("\noverall: {} (of {total} scenarios, {counts})", answer.words())
 }
 
 fn run_task(
@@ -182,6 +210,7 @@ fn run_task(
         announce(harmless_sentence(&format!("running {}", shell::command(&case.spec.command))));
     }
     let (mut progress, began) = (Progress::new(flags.progress), Instant::now());
+    progress.phase("waiting for the first run", 0);
     let verifier = Verifier {
         runner,
         is_further_case: task.is_further_case,

@@ -117,7 +117,7 @@ fn a_finding_is_not_fixed_if_a_further_case_fails_or_a_fault_has_no_effect() {
     let (fault, impossible) = ("isolate the leader for 3s", "kill n1 for 2s; pause n1 for 1s");
     for (text, code, phrase) in [
         (entry("", fault, 10) + &entry("", fault, 0), 0, "runs of this further case passed"),
-        (entry("", fault, 10) + &entry("--bug stale-read", fault, 0), 1, "still occurs"),
+        (entry("", fault, 10) + &entry("--bug stale-read", fault, 0), 1, "overall: still occurs"),
         (entry("", impossible, 10), 2, "runs had no result"),
     ] {
         fs::write(directory.path().join("a.toml"), text).unwrap();
