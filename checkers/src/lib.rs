@@ -13,6 +13,8 @@
 pub mod audit;
 pub mod consistency;
 pub mod elections;
+#[doc(hidden)]
+pub mod fault_names;
 pub mod final_state;
 pub mod invariants;
 pub mod liveness;

@@ -47,11 +47,13 @@ pub fn check(
     };
     let served = periods.iter().filter(has_success).count();
     let outage = periods.iter().find_map(|period| judge_period(history, period, nodes, expected));
+    let noun = if served == 1 { "period" } else { "periods" };
+    let label = format!("{noun} in which the majority served while a minority was away");
     let judgement = Judgement {
         checker: CHECKER.to_owned(),
         claim: format!("a connected majority of {target} serves"),
         verdict: outage.unwrap_or(Verdict::Valid),
-        figures: vec![("periods served without a minority".to_owned(), served.to_string())],
+        figures: vec![(label, served.to_string())],
     };
     judgement
         .with_reason(expected.reason())

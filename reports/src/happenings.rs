@@ -72,7 +72,7 @@ impl Fault {
     fn new(note: &FaultNote, time_ns: u64) -> Self {
         Self {
             id: note.id,
-            name: text::bounded(&note.fault, 60),
+            name: text::bounded(checkers::fault_names::display_name(&note.fault), 60),
             asked: String::new(),
             observed: String::new(),
             seen: String::new(),

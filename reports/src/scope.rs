@@ -71,8 +71,9 @@ impl Scope {
         self.tested.extend(listed("Faults that took effect", counted));
         let missing = STANDARD_KINDS.iter().filter(|kind| !kinds.contains_key(kind));
         self.untested.extend(listed("Kinds of faults", missing.map(|it| plural(*it).to_owned())));
-        let is_missing = |name: &&String| !observed().any(|it| it.fault.name == **name);
-        let selected = facts.faults.iter().filter(is_missing).map(|it| text::bounded(it, 60));
+        let is_missing = |name: &&str| !observed().any(|it| it.fault.name == *name);
+        let selected = facts.faults.iter().map(|name| checkers::fault_names::display_name(name));
+        let selected = selected.filter(is_missing).map(|it| text::bounded(it, 60));
         self.untested.extend(listed("Selected faults that never took effect", selected.take(60)));
         if observed().any(|it| it.effects.has_unrecorded_steps) || kinds.is_empty() {
             return;

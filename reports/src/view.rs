@@ -346,14 +346,24 @@ fn judged(judgement: &Judgement) -> Judged {
         .filter(|it| it.0 != checkers::verdict::VIOLATED_FIGURE)
         .take(FIGURES_MAX);
     Judged {
-        checker: text::plain(&judgement.checker),
+        checker: reworded(&judgement.checker),
         claim: text::plain(&judgement.claim),
         word: judgement.word(),
         why,
         figures: figures
-            .map(|(label, figure)| Fact::new(&text::plain(label), text::plain(figure)))
+            .map(|(label, figure)| Fact::new(&reworded(label), text::plain(figure)))
             .collect(),
     }
+}
+
+/// Stored names of checks and figures that do not explain themselves.
+fn reworded(name: &str) -> String {
+    text::plain(match name {
+        "vacuity" => "enough was tested (vacuity)",
+        "decided by" => "keys checked by each algorithm",
+        "(not enforced)" => "turned off, so this does not affect the verdict",
+        _ => name,
+    })
 }
 
 fn commands(facts: &RunFacts) -> Vec<Fact> {

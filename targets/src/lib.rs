@@ -20,6 +20,8 @@ pub use self::core::{
     kv_client, links, node, node_names, persistence, protocol, remote_client, secrets, seed,
     service, sys, tap, user_input, vec_map,
 };
+#[doc(hidden)]
+pub use checkers::fault_names;
 use targets_core as core;
 #[doc(inline)]
 pub use targets_systems::{catalogue, machine, parts, system, systems};

@@ -96,7 +96,9 @@ impl FinalState {
         let parts = times.iter().filter_map(|(node, times)| {
             let (from, to) = (seconds(*times.iter().min()?), seconds(*times.iter().max()?));
             let name = quoted(&self.nodes[*node].name, NAME_CHARS_MAX);
-            Some(format!("{} acknowledged by {name} between {from} and {to}", times.len()))
+            let when =
+                if from == to { format!("at {from}") } else { format!("between {from} and {to}") };
+            Some(format!("{} acknowledged by {name} {when}", times.len()))
         });
         parts.collect::<Vec<_>>().join(", ")
     }

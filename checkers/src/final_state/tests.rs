@@ -116,8 +116,8 @@ fn a_write_is_only_lost_if_it_is_still_missing_at_the_deadline() {
     };
     assert_eq!(
         evidence.sentence(),
-        "1 of 2 acknowledged writes are missing from the final reads: 1 acknowledged by n1 between \
-         0.000 s and 0.000 s"
+        "1 of 2 acknowledged writes are missing from the final reads: 1 acknowledged by n1 at \
+         0.000 s"
     );
     run.ok("n1", "read", 0, "null", "[2,1]");
     assert_eq!(verdicts(&run, DataModel::Set), ["valid", "valid"]);

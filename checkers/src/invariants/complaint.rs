@@ -105,8 +105,9 @@ impl<'a> Complaints<'a> {
         let mut sentence = sample.sentence.clone();
         let total: u64 = self.kinds.iter().map(|kind| kind.count).sum();
         if total > 1 {
-            let kinds = self.kinds.iter().map(|kind| format!("{} {}", kind.count, kind.name));
-            sentence.push_str(&format!(" ({} in all)", kinds.collect::<Vec<_>>().join(", ")));
+            let kinds =
+                self.kinds.iter().map(|kind| format!("{} of type {}", kind.count, kind.name));
+            sentence.push_str(&format!(" (violations: {})", kinds.collect::<Vec<_>>().join(", ")));
         }
         let mut ops = sample.ops.clone();
         ops.shared_sort_by_key(|op| op.invoke_index());

@@ -7,6 +7,7 @@ use crate::terminal::screen::{self, listing, say};
 use crate::terminal::shell;
 use checkers::reason::Reason;
 use harness_run::run::trial::warnings::add_ignored_settings;
+use nemesis::registry::display_name;
 use targets::links::NodeId;
 
 pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
@@ -32,7 +33,8 @@ pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
     let scenarios = case.initial_scenarios()?;
     let (seed, seconds) = (case.seed.0, case.spec.time.as_secs_f64());
     say(&format!("\nfaults for seed {seed}, over {seconds} s:"));
-    for planned in &plan {
+    for mut planned in plan.iter().cloned() {
+        planned.fault = display_name(&planned.fault).to_owned();
         say(&format!("  {planned}"));
     }
     for scenario in &scenarios {

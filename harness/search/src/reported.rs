@@ -1,5 +1,7 @@
 //! A finding as users see it: one for each signature, with a title, a state and a file.
 
+mod step_comments;
+
 use super::finding::{Finding, is_set_aside};
 use super::finding_record::{Sighting, State};
 use super::journal::Journal;
@@ -120,10 +122,8 @@ impl Finding {
         let in_words = |step: &str| {
             Some(format!("{}: {}", step.split_once(" as {")?.0, step.split_once("}  # ")?.1))
         };
-        self.scenario
-            .iter()
-            .map(|it| harmless_sentence(&in_words(it).unwrap_or_else(|| it.clone())))
-            .collect()
+        let steps = self.scenario.iter().map(|it| in_words(it).unwrap_or_else(|| it.clone()));
+        step_comments::with_comments(steps.map(|it| harmless_sentence(&it)))
     }
 }
 
@@ -254,8 +254,13 @@ impl Journal {
             // Its file must not replace that of the accepted finding.
             found.id.clone_from(&found.entries[0].name);
             let name = harmless(&known.entry.name);
+            let causes = Vec::from_iter(known.entry.causes().iter().map(Cause::describe));
+            let accepted = match causes.is_empty() {
+                true => "without faults".to_owned(),
+                false => harmless_sentence(&format!("after {}", causes.join(" and "))),
+            };
             found.remarks.push(format!(
-                "The known finding {name} has this signature, but other or weaker faults."
+                "The known finding {name} has the same symptom, but is accepted only {accepted}."
             ));
         }
         if let Some(record) = self.earlier.iter().flatten().find(|it| it.id == found.id) {

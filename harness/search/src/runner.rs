@@ -56,7 +56,7 @@ impl Phase {
 
     pub(super) fn words(self) -> &'static str {
         match self {
-            Self::Calibration => "calibration",
+            Self::Calibration => "measuring the system",
             Self::Search => "search",
             Self::CrashStates => "crash states",
             Self::Repetitions => "repetitions",

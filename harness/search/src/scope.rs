@@ -52,12 +52,12 @@ impl Scope {
     ) -> Vec<(String, Vec<String>)> {
         let Scope { workloads, checks, decided, additions } = self;
         let class =
-            |name: &str| registry::class_of(name.split('@').next().unwrap_or(name)).to_owned();
+            |name: &str| class_label(registry::class_of(name.split('@').next().unwrap_or(name)));
         let injected = BTreeSet::from_iter(tally.faults.keys().map(|it| class(it)));
         let allowed =
             BTreeSet::from_iter(profile.iter().flat_map(|it| &it.faults).map(|it| class(it)));
         let others =
-            registry::all().iter().filter(|it| !it.is_script).map(|it| it.class.to_owned());
+            registry::all().iter().filter(|it| !it.is_script).map(|it| class_label(it.class));
         let others = &BTreeSet::from_iter(others) - &(&allowed | &injected);
         let lists = |lists: [(&str, &BTreeSet<String>); 3]| {
             let lists = lists.into_iter().filter(|it| !it.1.is_empty());
@@ -86,6 +86,16 @@ impl Scope {
             .map(|it| (it.0.to_owned(), it.1))
             .collect()
     }
+}
+
+/// The current name of a class of faults, explained if it does not read as a fault.
+fn class_label(class: &str) -> String {
+    match class {
+        "clients" => "clients (cut off from nodes)",
+        "hold" => "hold (a stall at an event)",
+        _ => registry::display_name(class),
+    }
+    .to_owned()
 }
 
 fn additions(case: &TestCase) -> Vec<String> {

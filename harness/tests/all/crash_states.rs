@@ -230,7 +230,7 @@ fn a_hunt_without_hints_explains_its_finding_and_keeps_the_image() {
         "{page}"
     );
     let run = hunt.join(finding["run"].as_str().unwrap());
-    assert!(fs::read_to_string(run.join("report.html")).unwrap().contains("weakest assumption"));
+    assert!(fs::read_to_string(run.join("report.html")).unwrap().contains("this can happen if"));
     let image = fs::read(run.join("crash-images/n1/table")).unwrap();
     assert!(image.chunks(8192).any(|slot| slot[..4096] != slot[4096..]));
 }

@@ -30,6 +30,7 @@ use crate::fault::{self, Fault, Need};
 use std::sync::OnceLock;
 use targets::environment::Capabilities;
 use targets::events::FileDamage;
+use targets::fault_names;
 use targets::links::NodeId;
 use targets::seed::Stream;
 
@@ -255,13 +256,13 @@ pub fn add(own: &[FaultType]) {
 
 /// The name that histories and JSON have for a fault or a group, given any of its names.
 pub fn stored_name(name: &str) -> &str {
-    let mut aliases = planned::RENAMED.iter().chain(planned::ALIASES);
+    let mut aliases = fault_names::RENAMED.iter().chain(planned::ALIASES);
     aliases.find(|(alias, _)| *alias == name).map_or(name, |(_, stored)| stored)
 }
 
 /// The name that lists and the manual have for a stored name.
 pub fn display_name(name: &str) -> &str {
-    planned::RENAMED.iter().find(|(_, stored)| *stored == name).map_or(name, |(shown, _)| shown)
+    fault_names::display_name(name)
 }
 
 /// The fault with this name or alias.
@@ -278,7 +279,7 @@ pub fn members(name: &str) -> impl Iterator<Item = &'static FaultType> {
 
 /// Every name and alias of a fault or a group.
 pub fn names<'a>() -> impl Iterator<Item = &'a str> {
-    let aliases = planned::RENAMED.iter().chain(planned::ALIASES).map(|(alias, _)| *alias);
+    let aliases = fault_names::RENAMED.iter().chain(planned::ALIASES).map(|(alias, _)| *alias);
     let groups = catalogue::GROUPS.iter().map(|group| group.name);
     all().iter().map(|fault| fault.name).chain(groups).chain(aliases)
 }

@@ -4,26 +4,6 @@ use super::{FaultType, Hunted, Mechanism};
 use crate::catalogue::{Class, Entry, Kind, Who};
 use crate::fault::MemberPlay;
 
-/// Descriptive names, each with the name that is stored. Seeds and replays depend on the latter.
-pub(super) const RENAMED: &[(&str, &str)] = &[
-    ("hold-packets", "jam"),
-    ("hold-packets-node", "jam-node"),
-    ("hold-packets-leader", "jam-leader"),
-    ("low-bandwidth", "narrow"),
-    ("low-bandwidth-node", "narrow-node"),
-    ("low-bandwidth-leader", "narrow-leader"),
-    ("drop-responses", "answers"),
-    ("drop-responses-node", "answers-node"),
-    ("drop-responses-leader", "answers-leader"),
-    ("drop-responses-all", "answers-all"),
-    ("delayed-cut", "countdown"),
-    ("delayed-cut-node", "countdown-node"),
-    ("delayed-cut-leader", "countdown-leader"),
-    ("slow-cpu", "pace"),
-    ("slow-cpu-node", "sluggish-node"),
-    ("slow-cpu-leader", "sluggish-leader"),
-];
-
 /// Other accepted names of groups.
 pub(super) const ALIASES: &[(&str, &str)] =
     &[("sluggish", "pace"), ("isolate", "partition"), ("cut", "partition"), ("power-off", "power")];

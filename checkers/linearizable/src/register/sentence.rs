@@ -38,7 +38,7 @@ impl Words<'_> {
         shown
     }
 
-    /// `write 3`, `cas 3 -> 4`, and a read with its arrow: `read -> 5` or `read 5`.
+    /// `write 3`, `cas 3 -> 4`, and `read -> 5` or `read of value 5`.
     pub(super) fn text(&self, op: &KeyOp, arrow: &str) -> String {
         match op.effect {
             Effect::Read(value) => format!("read{arrow}{}", self.value(value)),
@@ -56,9 +56,9 @@ impl Words<'_> {
         node.map(|node| self.history.text(node).to_owned())
     }
 
-    /// `read 1 on n4`.
+    /// `read of value 1 on n4`.
     fn op(&self, piece: &Piece) -> String {
-        let text = self.text(&piece.whole, " ");
+        let text = self.text(&piece.whole, " of value ");
         match self.node(&piece.whole) {
             Some(node) => format!("{text} on {node}"),
             None => text,
@@ -311,7 +311,7 @@ fn clusters(words: &Words<'_>, case: &Case) -> Option<String> {
 }
 
 fn began_after(words: &Words<'_>, late: &Piece, seen: &Piece) -> String {
-    let seen_text = words.text(&seen.whole, " ");
+    let seen_text = words.text(&seen.whole, " of value ");
     let at = words.node(&seen.whole).map_or_else(String::new, |node| format!(" (on {node})"));
     format!(
         "{} began at {}, after {seen_text} had completed at {}{at}",

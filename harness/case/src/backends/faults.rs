@@ -2,6 +2,7 @@
 
 use super::{Backend, all_backends};
 use nemesis::fault::Need;
+use nemesis::registry::display_name;
 use nemesis::registry::{FaultType, Feature};
 use targets::environment::Capabilities;
 use targets::environments::cluster::Deployment;
@@ -62,6 +63,7 @@ pub fn missing_feature(deployment: &dyn Deployment, fault: &FaultType) -> Option
 
 /// The warning about faults that were left out.
 pub fn not_injected(reason: &str, names: &[&str]) -> String {
+    let names = Vec::from_iter(names.iter().map(|name| display_name(name)));
     format!("{reason}\nnot injected for that reason: {}", names.join(", "))
 }
 

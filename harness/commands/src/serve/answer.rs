@@ -4,6 +4,7 @@
 //! its folder is text.
 
 use crate::store::RunDir;
+use nemesis::registry::display_name;
 use reports::stored::{StoredRow, store_page};
 use std::fs::{self, File};
 use std::io::{Cursor, Read};
@@ -115,7 +116,8 @@ fn row(run: &RunDir) -> StoredRow {
                 run: run_name,
                 verdict: record.verdict.unwrap_or_else(|| "unfinished".to_owned()),
                 what: format!("{}{bug}: {}", record.facts.target, record.facts.workload),
-                faults: record.facts.faults.join(", "),
+                faults: Vec::from_iter(record.facts.faults.iter().map(|it| display_name(it)))
+                    .join(", "),
                 started_at: record.facts.started_at,
                 has_report,
             }

@@ -5,6 +5,7 @@
 pub use crate::terminal::output::say;
 
 use crate::terminal::inert;
+use checkers::fault_names::display_name;
 use checkers::history::History;
 use checkers::history::notes::{FaultStep, Note};
 use checkers::reason::Reason;
@@ -84,7 +85,8 @@ pub fn opening(facts: &RunFacts, folder: &str, claim: &str) -> String {
 pub fn opening_with(facts: &RunFacts, folder: &str, claim: &str, is_imposed: bool) -> String {
     let mut text = String::new();
     let bug = facts.bug.as_ref().map_or(String::new(), |bug| format!(", planted bug {bug}"));
-    let faults = if facts.faults.is_empty() { "none".into() } else { facts.faults.join(", ") };
+    let faults = Vec::from_iter(facts.faults.iter().map(|name| display_name(name)));
+    let faults = if faults.is_empty() { "none".into() } else { faults.join(", ") };
     let claims = if is_imposed { "is checked as" } else { "claims" };
     // Without clients, a command decides when the run ends.
     let (claim, clients, limit) = match facts.clients {
@@ -216,6 +218,9 @@ fn closing_with(
             continue;
         }
         let why = match &judgement.verdict {
+            Verdict::Valid if judgement.checker == "vacuity" => {
+                format!("the run tested enough for a verdict: {}", figures(judgement))
+            }
             Verdict::Valid => {
                 judgement.why_skipped().map_or_else(|| figures(judgement), harmless_sentence)
             }

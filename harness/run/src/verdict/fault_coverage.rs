@@ -17,6 +17,7 @@ use checkers::service::calls::{Calls, NEVER_CONTACTED};
 use checkers::service::{Attempt, Record};
 use nemesis::catalogue::{self, Class, Entry};
 use nemesis::plan::PlannedFault;
+use nemesis::registry::display_name;
 use std::collections::{BTreeMap, BTreeSet};
 use targets::external::clients::PROGRAM_HAS_EXITED;
 
@@ -141,7 +142,8 @@ impl Cause {
 
     /// The sentence about these kinds of faults, with the next step.
     fn explain(&self, kinds: &[String]) -> String {
-        let mut names = kinds[..kinds.len().min(KINDS_MAX)].join(", ");
+        let shown = kinds.iter().take(KINDS_MAX).map(|kind| display_name(kind));
+        let mut names = Vec::from_iter(shown).join(", ");
         if kinds.len() > KINDS_MAX {
             names += &format!(" and {} more", kinds.len() - KINDS_MAX);
         }
@@ -338,7 +340,9 @@ fn kinds(requested: &[String], injections: BTreeMap<u32, Injection>) -> BTreeMap
             effective.extend(entry.map(|entry| entry.class.name()));
         }
         let (label, is_optional) = match (origin, entry) {
-            (Origin::Scenario, _) => (format!("fault {id} ({})", harmless(&name)), false),
+            (Origin::Scenario, _) => {
+                (format!("fault {id} ({})", harmless(display_name(&name))), false)
+            }
             // Random damage has one victim, which earlier damage may have stopped for good.
             (Origin::Schedule(step), _) => {
                 (step, matches!(cause, Some(Cause::LeftOut(Reason::DamagedNodeDown, _))))

@@ -170,7 +170,7 @@ fn explain(title: &str, report: &CrashReport, run: &RunDir, image: &str) -> Vec<
         _ => format!("{title}, keeping {survivors} of these unsynced updates:"),
     }];
     lines.extend_from_slice(updates);
-    lines.push(format!("  weakest assumption: {assumption} (--disk-model {model})"));
+    lines.push(format!("  this can happen if {assumption} (--disk-model {model})"));
     if !image.is_empty() && run.file(IMAGES).join(image).exists() {
         lines.push(format!("  its data: {IMAGES}/{image} in the run's directory"));
     }

@@ -21,6 +21,7 @@ use checkers::verdict::Verdict;
 use nemesis::catalogue::{Entry, fault};
 use nemesis::fault::Need;
 use nemesis::plan::{longest_mean_ms, main_phase_for_ms};
+use nemesis::registry::display_name;
 use reports::Warnings;
 use std::collections::{BTreeMap, BTreeSet};
 use targets::environment::SUPERVISOR_RESTART;
@@ -184,7 +185,10 @@ pub(super) fn of_history(
         match Note::from_event(history, event) {
             Some(Note::Fault(note)) if note.was_left_out() => {
                 let reason = note.reason().unwrap_or(Reason::NotInjected);
-                left_out.entry((reason, note.text)).or_default().push(note.fault);
+                left_out
+                    .entry((reason, note.text))
+                    .or_default()
+                    .push(display_name(&note.fault).to_owned());
             }
             Some(Note::Fault(note)) if note.reason() == Some(Reason::KeptAnswering) => {
                 answering.insert(crate::terminal::screen::harmless(&note.text));
@@ -192,7 +196,9 @@ pub(super) fn of_history(
             Some(Note::Fault(note)) if note.reason() == Some(Reason::EffectUnverified) => {
                 unverified.insert(crate::terminal::screen::harmless(&note.text));
             }
-            Some(Note::Fault(note)) if note.missed_leader() => missed.push(note.fault),
+            Some(Note::Fault(note)) if note.missed_leader() => {
+                missed.push(display_name(&note.fault).to_owned());
+            }
             Some(Note::Fault(note)) if note.step == FaultStep::Installed => {
                 installed_ns.insert(note.id, event.time_ns);
             }
@@ -239,7 +245,7 @@ pub(super) fn of_history(
     found.note(Reason::DamagedNodeDown, stopped.map(excuse));
     found.note(Reason::FaultEndedLate, latest.map(|(_, text)| text));
     let count = |what: &str, count: usize| (count > 0).then(|| format!("{what}: {count}"));
-    let what = "random faults that were retargeted or replaced";
+    let what = "random faults that could not run as planned, and got other nodes or another kind";
     found.note(Reason::FaultsReplaced, count(what, replaced));
     let what = "nodes that a supervisor restarted, which ends a kill";
     found.note(Reason::SupervisorRestart, count(what, restarts));
@@ -270,19 +276,20 @@ fn tally(what: &str, faults: &[String]) -> Option<String> {
 /// How late a fault has ended, with a sentence about it.
 fn overrun(healed: &FaultNote) -> Option<(u64, String)> {
     let (late_ms, cause) = (healed.seen["late_ms"].as_u64()?, healed.seen["waited_for"].as_str()?);
-    let (id, name, late) = (healed.id, &healed.fault, seconds(late_ms));
-    let text = format!("fault {id} ({name}) ended up to {late} late, after a wait for {cause}");
+    let (id, name, late) = (healed.id, display_name(&healed.fault), seconds(late_ms));
+    let slow = if cause == "its undo" { "healing it" } else { cause };
+    let text = format!("fault {id} ({name}) ended up to {late} late, because {slow} was slow");
     Some((late_ms, text))
 }
 
 /// The planned faults that the run ended before.
 fn dropped_faults(case: &TestCase, begun: &BTreeSet<u32>) -> Option<String> {
     let dropped = || case.plan.iter().filter(|planned| !begun.contains(&planned.id));
-    let names: BTreeSet<&str> = dropped().map(|planned| planned.fault.as_str()).collect();
+    let names: BTreeSet<&str> = dropped().map(|planned| display_name(&planned.fault)).collect();
     (!names.is_empty()).then(|| {
         format!(
-            "{} of {} planned faults were not injected, because the cluster needed a slower pace: \
-             {}",
+            "{} of {} planned faults were never requested, because waiting for the cluster between \
+             faults used up --time: {}",
             dropped().count(),
             case.plan.len(),
             Vec::from_iter(names).join(", ")
@@ -297,7 +304,7 @@ fn cut_short(case: &TestCase, lasted_ms: &BTreeMap<u32, u64>) -> Option<String> 
     let short = case.plan.iter().filter_map(|planned| {
         let wanted_ms = requested_ms.min(planned.stop_ms - planned.start_ms);
         let lasted_ms = *lasted_ms.get(&planned.id)?;
-        (lasted_ms < wanted_ms / 2).then_some((lasted_ms, &planned.fault))
+        (lasted_ms < wanted_ms / 2).then_some((lasted_ms, display_name(&planned.fault)))
     });
     let (count, (shortest_ms, name)) = (short.clone().count(), short.min()?);
     Some(format!(
