@@ -129,6 +129,7 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
     match Invocation::parse_words(words) {
         Ok(invocation) => {
             invocation.color.choose();
+            invocation.preferences.choose();
             commands::dispatch(invocation.command, invocation.environment)
         }
         Err(error) => {

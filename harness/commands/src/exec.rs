@@ -99,7 +99,6 @@ fn load(
         faults: Some(vec!["none".to_owned()]),
         time: Some(time_limit),
         settle: Some(SETTLE),
-        progress: Some(Progress::None),
         ..PartialSpec::default()
     };
     let of_file = PartialSpec::select(of_file.complete(), |name| names.contains(&name));

@@ -45,6 +45,7 @@ pub use run::run_with;
 use crate::backends::Selection;
 use crate::cli::invocation::{self, Action, SchemaFile};
 use crate::exit::{Ending, Failure, conclude};
+use crate::terminal::activity::Activity;
 use crate::terminal::screen::say;
 use harness_check::{self as check, stored};
 use std::process::ExitCode;
@@ -53,6 +54,8 @@ use targets::environments;
 /// Does what was asked and says how it ended.
 pub fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
     let or_default = || environment.clone().unwrap_or_else(Selection::local);
+    let _activity =
+        activity_of(&command).map(|text| Activity::begin(terminal::Progress::Auto, text));
     match command {
         Action::Run(flags) => run::run(*flags),
         Action::Scenario { run, store } => conclude(scenario::scenario(&run, &store.store)),
@@ -122,6 +125,19 @@ pub fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
         }
         Action::Agent(args) => conclude(heal::agent(&args)),
     }
+}
+
+/// What a command does that can take long, and reports no progress of its own.
+fn activity_of(command: &Action) -> Option<&'static str> {
+    Some(match command {
+        Action::Check { .. } | Action::Show(_) => "reading and checking",
+        Action::Report(_) => "writing the report",
+        Action::Compare(_) => "comparing the runs",
+        Action::Merge { .. } => "merging the results",
+        Action::Inventory(_) => "inspecting the hosts",
+        Action::Heal { .. } => "looking for leftover faults",
+        _ => return None,
+    })
 }
 
 /// Prints one JSON document.

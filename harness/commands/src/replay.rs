@@ -13,6 +13,7 @@ use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure, conclude};
 use crate::search::strategies::swarm;
 use crate::store::{RunDir, RunRecord};
+use crate::terminal::activity::Activity;
 use crate::terminal::output::tell;
 use crate::terminal::screen::{self, say};
 use checkers::history::notes::is_same_fault_step;
@@ -110,6 +111,9 @@ fn replay_simulated(
 ) -> Result<Ending, Failure> {
     let interrupts = Interrupts::for_command()?;
     let (case, store) = (&original.case, &args.store.store);
+    // A halted run may wait for the user's debugger.
+    let _activity =
+        halt.is_none().then(|| Activity::begin(crate::terminal::Progress::Auto, "replaying"));
     let (kept, has_halted) =
         keep_until(case, store, &original.origin, (args.trace, halt), Some(&interrupts))?;
     let StoredTrial { run, record, simulated, sentence, report, failures, ending } = &kept;

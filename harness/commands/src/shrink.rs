@@ -39,6 +39,7 @@ pub(super) fn shrink(args: &ShrinkArgs, has_budget: bool) -> Result<Ending, Fail
     let interrupts = Interrupts::for_command()?;
     let cancelled = || interrupts.interrupted();
     let (mut progress, began) = (Progress::new(args.progress), Instant::now());
+    progress.phase("reproducing the failure", 0);
     let mut show = |now: &Standing| progress.line(began.elapsed().as_nanos() as u64, || live(now));
     say(&format!("shrinking {}\n", run.name()));
     if !case.runs_in_memory() || !record.facts.simulated {

@@ -21,6 +21,7 @@ mod kubernetes;
 mod laws;
 mod locks;
 mod namesake;
+mod output;
 mod pairs;
 mod reference;
 mod replicas;

@@ -81,7 +81,7 @@ fn follow(page: &'static str, steps: &[Step]) -> TempDir {
     for variable in ["GITHUB_ACTIONS", "GITHUB_STEP_SUMMARY", "TRIBUNAL_STORE"] {
         shell.env_remove(variable);
     }
-    let output = shell.output().unwrap();
+    let output = crate::support::output_defaults::as_for_users(&mut shell).output().unwrap();
     let transcript = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{transcript}");
     for (printed, (start, _, expected)) in transcript.split(SEPARATOR).zip(steps) {

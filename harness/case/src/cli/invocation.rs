@@ -17,7 +17,9 @@ use crate::cli::{
 };
 use crate::config::values::duration;
 use crate::config::{PartialSpec, jepsen_values};
+use crate::terminal::Progress;
 use crate::terminal::colour::Color;
+use crate::terminal::preferences::{PROGRESS_VARIABLE, Preferences, VERBOSE_VARIABLE};
 use clap::parser::ValueSource;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use std::ffi::OsString;
@@ -45,6 +47,8 @@ pub struct Invocation {
     /// The value of `--on`, or its default; nothing if the command has neither.
     #[arg(skip)]
     pub environment: Option<Selection>,
+    #[arg(skip)]
+    pub preferences: Preferences,
 }
 
 /// What `tribunal` can do.
@@ -286,6 +290,10 @@ impl Invocation {
         let (_, flags) = matches.subcommand().expect("a command is required");
         let on = flags.try_get_raw("on").ok().flatten().and_then(Iterator::last);
         parsed.environment = on.and_then(|on| on.to_str()?.parse().ok());
+        parsed.preferences = Preferences {
+            is_verbose: matches!(flags.try_get_one("verbose"), Ok(Some(&true))),
+            progress: preferred_progress()?,
+        };
         if let Action::Shrink { has_budget, .. } = &mut parsed.command {
             *has_budget = flags.value_source("budget") == Some(ValueSource::CommandLine);
         }
@@ -297,6 +305,34 @@ impl Invocation {
     }
 }
 
+fn preferred_progress() -> Result<Option<Progress>, clap::Error> {
+    let value = std::env::var_os(PROGRESS_VARIABLE).filter(|value| !value.is_empty());
+    value.map(|value| Progress::from_str(&value.to_string_lossy(), true)).transpose().map_err(
+        |_| {
+            let message = format!("{PROGRESS_VARIABLE} must be auto, plain or none\n");
+            clap::Error::raw(clap::error::ErrorKind::InvalidValue, message)
+        },
+    )
+}
+
+/// The flag is not global, because `check` has it as an alias of `--explain`.
+fn with_verbose_flag(command: clap::Command) -> clap::Command {
+    if !["run", "exec", "up", "replay"].contains(&command.get_name()) {
+        return command;
+    }
+    command.arg(
+        clap::Arg::new("verbose")
+            .long("verbose")
+            .short('v')
+            .env(VERBOSE_VARIABLE)
+            .hide_env_values(true)
+            .action(clap::ArgAction::SetTrue)
+            .value_parser(clap::builder::FalseyValueParser::new())
+            .help_heading("Output")
+            .help("Print the tables of operations and checks, and all notes, for a valid run too"),
+    )
+}
+
 /// The whole command line, in which `--on` takes every backend.
 pub fn parser() -> clap::Command {
     super::overview::with_grouped_commands(Invocation::command())
@@ -304,6 +340,7 @@ pub fn parser() -> clap::Command {
         .mut_subcommand("exec", super::exec::adjust_flags)
         .mut_subcommand("up", super::exec::adjust_flags_of_up)
         .mut_subcommand("hunt", super::hunt::with_flags_of_run)
+        .mut_subcommands(with_verbose_flag)
         .mut_subcommands(super::overview::with_short_help)
 }
 

@@ -15,6 +15,7 @@ use crate::config::system_file::{self, SystemUnderTest};
 use crate::exit::{Ending, Failure, conclude};
 use crate::store::RunDir;
 use crate::store::log_excerpts::log_end;
+use crate::terminal::activity::Activity;
 use crate::terminal::screen::say;
 use harness_run::run::cluster::{self, Cluster};
 use harness_run::run::cluster_steps::ClusterSteps;
@@ -54,6 +55,7 @@ pub(super) fn try_system(
     };
     if tried.spec.environment.is_simulated() {
         tried.run.remove_if_unused();
+        let _activity = Activity::begin(tried.spec.spec.progress, "comparing two simulated runs");
         return conclude(determinism::compare_two_runs(tried.spec.system, seed));
     }
     if seed.is_some() {
@@ -61,6 +63,7 @@ pub(super) fn try_system(
         return conclude(Err(Failure::Usage("--seed applies only with --on sim".to_owned())));
     }
     tried.spec.launch(&tried.run, |site| {
+        let _activity = Activity::begin(tried.spec.spec.progress, "waiting for the nodes");
         let ending = talk(&tried, site);
         // Nothing of it is worth keeping but what was said.
         tried.run.remove_if_unused();

@@ -4,6 +4,7 @@ use super::checks::CheckSetting;
 use super::spec::{CaseSpec, DEFAULT_STORE, PartialSpec};
 use super::values::{AttemptMode, service_names};
 use crate::exit::Failure;
+use crate::terminal::preferences;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, ValueEnum};
@@ -127,14 +128,19 @@ impl PartialSpec {
 impl CaseSpec {
     /// The arguments with which another process of this program runs exactly this case.
     pub fn child_arguments(&self) -> Result<Vec<String>, Failure> {
+        // A controller in a container does not inherit the variables of the preferences.
+        let settings = Self { progress: preferences::progress(self.progress), ..self.clone() };
         let json =
-            serde_json::to_string(self).map_err(|error| Failure::Usage(error.to_string()))?;
+            serde_json::to_string(&settings).map_err(|error| Failure::Usage(error.to_string()))?;
         let color = match anstream::ColorChoice::global() {
             anstream::ColorChoice::Auto => "auto",
             anstream::ColorChoice::Never => "never",
             _ => "always",
         };
-        Ok(vec!["run".to_owned(), format!("--color={color}"), format!("--case={json}")])
+        let mut words =
+            vec!["run".to_owned(), format!("--color={color}"), format!("--case={json}")];
+        words.extend(preferences::is_verbose().then(|| "--verbose".to_owned()));
+        Ok(words)
     }
 
     /// The flags of the settings that are named in `always` or differ from their defaults.

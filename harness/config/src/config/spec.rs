@@ -74,7 +74,7 @@ settings! {
     #[arg(long, value_name = "FILE", value_hint = clap::ValueHint::FilePath)]
     #[arg(help_heading = "Cluster")]
     compose: Option<PathBuf>,
-    /// Environment of the nodes
+    /// Environment of the nodes; remote ones take an argument, as in ssh:INVENTORY or k8s:FILE
     #[arg(long, default_value = "local")]
     #[arg(help_heading = "Cluster", value_name = "ENVIRONMENT")]
     on: String,

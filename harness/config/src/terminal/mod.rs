@@ -1,8 +1,12 @@
 //! What the program prints, and how untrusted text is kept from controlling a terminal.
 
+#[doc(hidden)]
+pub mod activity;
 pub mod colour;
 pub mod inert;
 pub mod output;
+#[doc(hidden)]
+pub mod preferences;
 pub mod progress;
 #[doc(hidden)]
 pub mod remedies;
@@ -17,7 +21,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Progress {
-    /// A live status line on a terminal, nothing when piped
+    /// A live status line on a terminal; in a log, a line after each long silence
     Auto,
     /// One line per phase and every ten seconds
     Plain,

@@ -3,7 +3,7 @@
 //! Whoever reads may have seen enough (`| head`), the terminal may be closed, the disk may be full.
 //! `println!` and `eprintln!` panic then, so nothing in this crate uses them.
 
-use crate::terminal::{colour, inert};
+use crate::terminal::{activity, colour, inert};
 use std::io::{ErrorKind, Write};
 use std::sync::OnceLock;
 
@@ -26,8 +26,10 @@ pub fn say_json(document: &serde_json::Value) {
 /// The same for this program's own CI commands and for shell scripts, which must stay as they are.
 #[doc(hidden)]
 pub fn say_verbatim(text: &str) {
-    let mut out = anstream::stdout().lock();
-    let printed = writeln!(out, "{text}").and_then(|()| out.flush());
+    let printed = activity::make_room(|| {
+        let mut out = anstream::stdout().lock();
+        writeln!(out, "{text}").and_then(|()| out.flush())
+    });
     if let Err(error) = printed
         && error.kind() != ErrorKind::BrokenPipe
     {
@@ -44,5 +46,5 @@ pub fn lost() -> Option<&'static str> {
 pub fn tell(text: &str) {
     // An error may quote a placeholder after it was filled in.
     let text = inert::output(&targets::secrets::mask(text));
-    let _ = writeln!(anstream::stderr().lock(), "{text}");
+    let _ = activity::make_room(|| writeln!(anstream::stderr().lock(), "{text}"));
 }

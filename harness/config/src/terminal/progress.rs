@@ -1,16 +1,15 @@
-//! Progress on standard error: a live line on a terminal, a line now and then when asked for,
-//! nothing when piped.
+//! The progress of a run or a search, as the text of an activity on standard error.
 
-use crate::terminal;
+use crate::terminal::activity::{Activity, lock};
 use crate::terminal::output::tell;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use std::io::IsTerminal;
+use crate::terminal::{self, preferences};
+use std::sync::Mutex;
 use std::time::Duration;
 
-/// The live line changes at most this often.
-const LIVE_EVERY_NS: u64 = 100_000_000;
-/// A plain line comes this often.
-const PLAIN_EVERY_NS: u64 = 10_000_000_000;
+/// The text changes at most this often.
+const UPDATE_EVERY_NS: u64 = 100_000_000;
+/// The rate of operations is a mean over this time.
+const RATE_WINDOW_NS: u64 = 1_000_000_000;
 
 /// Completions so far, for the progress line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,55 +25,40 @@ pub struct CompletionCounts {
 /// Shows how far a run is.
 #[derive(Debug)]
 pub struct Progress {
-    kind: Kind,
+    kind: terminal::Progress,
+    /// From the first text until `finish`.
+    activity: Mutex<Option<Activity>>,
     phase: &'static str,
     shown_ns: u64,
     shown_ok: u64,
 }
 
-#[derive(Debug)]
-enum Kind {
-    Live(ProgressBar),
-    Plain,
-    Silent,
-}
-
 impl Progress {
     /// Progress of the kind that was asked for.
     pub fn new(asked: terminal::Progress) -> Self {
-        let kind = match asked {
-            terminal::Progress::Auto if std::io::stderr().is_terminal() => {
-                let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
-                let style = ProgressStyle::with_template("{spinner} {msg}");
-                bar.set_style(style.expect("the template is well-formed"));
-                Kind::Live(bar)
-            }
-            terminal::Progress::Plain => Kind::Plain,
-            terminal::Progress::Auto | terminal::Progress::None => Kind::Silent,
-        };
-        Self { kind, phase: "", shown_ns: 0, shown_ok: 0 }
+        let kind = preferences::progress(asked);
+        Self { kind, activity: Mutex::default(), phase: "", shown_ns: 0, shown_ok: 0 }
     }
 
     /// A part of the run begins.
     pub fn phase(&mut self, phase: &'static str, now_ns: u64) {
         self.phase = phase;
-        match &self.kind {
-            Kind::Live(bar) => bar.set_message(phase),
-            Kind::Plain => tell(&format!("{:7.1} s  {phase}", now_ns as f64 / 1e9)),
-            Kind::Silent => {}
+        if self.kind == terminal::Progress::Plain {
+            tell(&format!("{:7.1} s  {phase}", now_ns as f64 / 1e9));
         }
+        self.show(phase.to_owned());
     }
 
     /// Operations go on.
     pub fn tick(&mut self, now_ns: u64, length: Option<Duration>, counts: CompletionCounts) {
-        let Some(elapsed_ns) = self.due(now_ns) else { return };
+        let Some(elapsed_ns) = self.due(now_ns, RATE_WINDOW_NS) else { return };
         let rate = (counts.ok - self.shown_ok) as f64 / (elapsed_ns as f64 / 1e9);
         self.shown_ok = counts.ok;
         let of = length.map_or(String::new(), |length| format!(" of {:.0}", length.as_secs_f64()));
         self.show(format!(
-            "{:6.1}{of} s  {}  {rate:.0} ok/s  ok {}  fail {}  info {}",
-            now_ns as f64 / 1e9,
+            "{}, at {:.0}{of} s: {} ok ({rate:.0}/s), {} failed, {} unknown",
             self.phase,
+            now_ns as f64 / 1e9,
             counts.ok,
             counts.fail,
             counts.info
@@ -83,20 +67,16 @@ impl Progress {
 
     /// Something else than a run goes on, for so long now.
     pub fn line(&mut self, now_ns: u64, line: impl FnOnce() -> String) {
-        if self.due(now_ns).is_some() {
+        if self.due(now_ns, UPDATE_EVERY_NS).is_some() {
             self.show(line());
         }
     }
 
     /// Whether something should be shown again: the time since it was last.
-    fn due(&mut self, now_ns: u64) -> Option<u64> {
-        let every_ns = match self.kind {
-            Kind::Live(_) => LIVE_EVERY_NS,
-            Kind::Plain => PLAIN_EVERY_NS,
-            Kind::Silent => return None,
-        };
-        let elapsed_ns = now_ns.saturating_sub(self.shown_ns);
-        if elapsed_ns < every_ns {
+    fn due(&mut self, now_ns: u64, every_ns: u64) -> Option<u64> {
+        // The clock starts again when a simulated run goes on to its crash states.
+        let elapsed_ns = now_ns.abs_diff(self.shown_ns);
+        if self.kind == terminal::Progress::None || elapsed_ns < every_ns {
             return None;
         }
         self.shown_ns = now_ns;
@@ -104,29 +84,13 @@ impl Progress {
     }
 
     fn show(&self, line: String) {
-        match &self.kind {
-            Kind::Live(bar) => {
-                bar.set_message(line);
-                bar.tick();
-            }
-            Kind::Plain => tell(&line),
-            Kind::Silent => {}
-        }
-    }
-
-    /// Prints something without the live line in between.
-    #[doc(hidden)]
-    pub fn suspend(&self, print: impl FnOnce()) {
-        match &self.kind {
-            Kind::Live(bar) => bar.suspend(print),
-            Kind::Plain | Kind::Silent => print(),
+        if self.kind != terminal::Progress::None {
+            lock(&self.activity).get_or_insert_with(|| Activity::begin(self.kind, "")).update(line);
         }
     }
 
     /// The run is over; the live line goes away.
     pub fn finish(&self) {
-        if let Kind::Live(bar) = &self.kind {
-            bar.finish_and_clear();
-        }
+        *lock(&self.activity) = None;
     }
 }

@@ -147,6 +147,9 @@ pub fn disk_faults(plan: &[PlannedFault], names: &[String]) -> Vec<DiskFault> {
     faults
 }
 
+/// The figure that holds the finding of a check that is turned off.
+pub(crate) const NOT_ENFORCED: &str = "(not enforced)";
+
 /// Keeps the finding as a figure, and lets the row pass.
 fn relax(judgement: &mut Judgement) {
     let finding = match std::mem::replace(&mut judgement.verdict, Verdict::Valid) {
@@ -154,5 +157,5 @@ fn relax(judgement: &mut Judgement) {
         Verdict::Unknown { why } => why,
         Verdict::Invalid { evidence } => evidence.sentence().to_owned(),
     };
-    judgement.figures = vec![("(not enforced)".to_owned(), finding)];
+    judgement.figures = vec![(NOT_ENFORCED.to_owned(), finding)];
 }

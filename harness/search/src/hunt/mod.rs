@@ -95,7 +95,7 @@ impl Hunt<'_> {
             let (mut saved, mut exchanged) = (Instant::now(), Instant::now());
             loop {
                 match lines.recv_timeout(POLL) {
-                    Ok(Some(line)) => progress.suspend(|| announce(&line)),
+                    Ok(Some(line)) => announce(&line),
                     Err(RecvTimeoutError::Timeout) if !thread.is_finished() => {}
                     _ => return,
                 }

@@ -40,7 +40,9 @@ impl Live {
 
     /// Prints something without the line in between.
     pub fn aside(&self, print: impl FnOnce()) {
-        self.progress.suspend(print);
+        // The next update draws the line again.
+        self.progress.finish();
+        print();
     }
 
     /// The hunt is over; the line goes away.

@@ -5,6 +5,7 @@ pub(crate) mod fault_table;
 #[cfg(target_arch = "x86_64")]
 pub(crate) mod feature_table;
 pub(crate) mod machine;
+pub(crate) mod output_defaults;
 pub(crate) mod reference_pages;
 
 use std::path::Path;

@@ -8,6 +8,7 @@ use crate::exit::Ending;
 use crate::run::shortcuts::Shortcuts;
 use crate::store::RunDir;
 use crate::terminal::Progress;
+use crate::terminal::preferences::{PROGRESS_VARIABLE, VERBOSE_VARIABLE};
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
@@ -85,6 +86,8 @@ fn await_logged(
     };
     let (stdout, stderr) =
         open().map_err(|error| ExecutionError::Log { path: log.clone(), error })?;
+    // A log is read afterwards, for its details.
+    command.env(VERBOSE_VARIABLE, "1").env(PROGRESS_VARIABLE, "none");
     command.stdin(Stdio::null()).stdout(stdout).stderr(stderr);
     await_ending(command, Some(&log), stop)
 }

@@ -138,6 +138,7 @@ impl<C: Client> RealRun<'_, C> {
             driver.run(&mut scheduler, observe).await;
             scheduler.begin_main();
         }
+        progress.phase("baseline", clock.now_ns());
         driver.call_roll(RollCaller::baseline(case, clock.now_ns()), &mut scheduler).await;
         case.supervised(&Default::default())
             .iter()
@@ -147,6 +148,8 @@ impl<C: Client> RealRun<'_, C> {
         nemesis.start();
         let main_ns = clock.now_ns();
         if let Some(session) = self.session {
+            // The terminal belongs to the user's command.
+            progress.finish();
             let (queries, mut records) = (self.queries.as_ref(), None::<AttemptRecords>);
             let attempt = Attempt { case, nemesis, queries, first: &first_queries, clock };
             let served =
@@ -218,6 +221,7 @@ impl<C: Client> RealRun<'_, C> {
             driver.recorder.stop_only_at_crash();
             scheduler.set_stopped(driver.is_over() || interrupts.interrupted());
         }
+        progress.phase("recovery", clock.now_ns());
         let roll_call = RollCaller::after_heal(case, driver.history(), clock.now_ns());
         let wait = RecoveryWait::after_heal(case, driver.history());
         let observe = |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
