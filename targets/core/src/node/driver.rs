@@ -14,6 +14,7 @@
 //! heartbeat; messages before timers, so that a node that was paused hears its leader before it
 //! stands for election.
 
+use super::event_log::EventLog;
 use super::incoming::{self, Callers, Inboxes};
 use super::live::{self, Begun, Exits, Given, Steps};
 use super::peers::Peers;
@@ -52,25 +53,41 @@ pub async fn drive<P: Protocol>(
     protocol_config: P::Config,
     wiring: Wiring,
 ) -> Result<(), NodeError> {
+    drive_with_log::<P>(config, protocol_config, wiring, EventLog::discarded()).await
+}
+
+pub(super) async fn drive_with_log<P: Protocol>(
+    config: NodeConfig,
+    protocol_config: P::Config,
+    wiring: Wiring,
+    log: EventLog,
+) -> Result<(), NodeError> {
     let (me, directory) = (config.me, config.data_dir.clone());
     let begin = |probe| live::begin::<P>(me, protocol_config, &directory, probe);
-    serve(config, Box::new(begin), wiring).await
+    serve(config, Box::new(begin), wiring, log).await
 }
 
 type Begin<'a> = Box<dyn FnOnce(Option<DiskProbe>) -> Result<Begun<'a>, WalError> + 'a>;
 
-async fn serve(config: NodeConfig, begin: Begin<'_>, wiring: Wiring) -> Result<(), NodeError> {
+async fn serve(
+    config: NodeConfig,
+    begin: Begin<'_>,
+    wiring: Wiring,
+    log: EventLog,
+) -> Result<(), NodeError> {
     // Tasks of the set end with it: a killed node leaves no connection and no listener behind.
-    LocalSet::new().run_until(serve_in_set(config, begin, wiring)).await
+    LocalSet::new().run_until(serve_in_set(config, begin, wiring, log)).await
 }
 
 async fn serve_in_set(
     config: NodeConfig,
     begin: Begin<'_>,
     wiring: Wiring,
+    log: EventLog,
 ) -> Result<(), NodeError> {
     let NodeConfig { me, nodes, data_dir, seed, .. } = config;
-    let Begun { wal, boot, torn_bytes, reads_wall_clock, node } = begin(wiring.disk_probe)?;
+    let Begun { wal, boot, recovered_records, torn_bytes, reads_wall_clock, node } =
+        begin(wiring.disk_probe)?;
     if torn_bytes > 0 {
         eprintln!(
             "{me}: truncated a torn tail of {torn_bytes} bytes from the log in {}",
@@ -86,6 +103,8 @@ async fn serve_in_set(
     let inboxes = Rc::new(Inboxes { messages: message_inbox, requests: request_inbox });
     tokio::task::spawn_local(incoming::accept(listener, Rc::clone(&callers), inboxes));
     let mut reporter = Reporter::new(wiring.status);
+    reporter.log = log;
+    reporter.log.started(boot, recovered_records);
     reporter.serving(boot);
     let driver = Driver {
         node,
@@ -228,10 +247,12 @@ impl Driver<'_> {
         let Self { node, peers, callers, reporter, .. } = self;
         node.let_out_at_once(&mut Exits { peers, callers, reporter, now_ns: time_ns });
         node.writes().include_held(now_ns);
+        let bytes = node.writes().batch.bytes();
         if !node.writes().batch.is_empty() {
             self.commit().await?;
         }
         if behind {
+            self.reporter.log.wrote_snapshot(bytes);
             self.write_unsynced()?;
         }
         let time_ns = self.now_ns();

@@ -56,6 +56,7 @@ pub(super) trait Steps {
 pub(super) struct Begun<'a> {
     pub(super) wal: Wal,
     pub(super) boot: u64,
+    pub(super) recovered_records: usize,
     /// The length of the torn tail that was cut off the log.
     pub(super) torn_bytes: u64,
     pub(super) reads_wall_clock: bool,
@@ -71,6 +72,7 @@ pub(super) fn begin<'a, P: Protocol + 'a>(
 ) -> Result<Begun<'a>, WalError> {
     let (wal, recovery) = Wal::open::<P::Record>(directory, probe)?;
     let Recovery { records, next_sequence, boot, torn_bytes } = recovery;
+    let recovered_records = records.len();
     let reads_wall_clock = P::reads_wall_clock(&config);
     let node = Box::new(Live::<P> {
         protocol: P::recover(me, config, records),
@@ -78,7 +80,7 @@ pub(super) fn begin<'a, P: Protocol + 'a>(
         turn: Turn::new(next_sequence),
         effects: Vec::new(),
     });
-    Ok(Begun { wal, boot, torn_bytes, reads_wall_clock, node })
+    Ok(Begun { wal, boot, recovered_records, torn_bytes, reads_wall_clock, node })
 }
 
 struct Live<P: Protocol> {

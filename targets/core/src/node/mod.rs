@@ -23,6 +23,7 @@
 
 pub mod call;
 mod driver;
+mod event_log;
 mod in_process;
 mod incoming;
 mod live;
@@ -196,9 +197,10 @@ pub fn run<P: Protocol>(config: NodeConfig, protocol_config: P::Config) -> Resul
     // Nobody stops a node in good order here: its process is killed.
     let (_never, stop) = oneshot::channel();
     let wiring = Wiring { status, disk_probe: None, stop };
+    let log = event_log::EventLog::standard_error();
     // In a box, so that the runtime is built once for all protocols.
     let life: Pin<Box<dyn Future<Output = _>>> =
-        Box::pin(drive::<P>(config, protocol_config, wiring));
+        Box::pin(driver::drive_with_log::<P>(config, protocol_config, wiring, log));
     runtime()?.block_on(life)
 }
 

@@ -12,6 +12,7 @@
 //!
 //! A node whose standard output is gone has no controller any more, and exits.
 
+use super::event_log::EventLog;
 use crate::environment::NodeEvent;
 use crate::protocol::Note;
 use crate::threads;
@@ -70,9 +71,10 @@ pub fn parse_status(line: &str) -> Option<NodeEvent> {
     }
 }
 
-/// Tells what is worth telling, and no more than that. Pure but for its sink.
+/// Tells what is worth telling, and no more than that. Pure but for its sink and its log.
 pub(super) struct Reporter {
     sink: StatusSink,
+    pub(super) log: EventLog,
     places: BTreeSet<Cow<'static, str>>,
     second: u64,
     notes_in_second: u32,
@@ -81,7 +83,8 @@ pub(super) struct Reporter {
 
 impl Reporter {
     pub(super) fn new(sink: StatusSink) -> Self {
-        Self { sink, places: BTreeSet::new(), second: 0, notes_in_second: 0, dropped: 0 }
+        let log = EventLog::discarded();
+        Self { sink, log, places: BTreeSet::new(), second: 0, notes_in_second: 0, dropped: 0 }
     }
 
     pub(super) fn serving(&mut self, boot: u64) {
@@ -105,6 +108,7 @@ impl Reporter {
         if self.notes_in_second > NOTES_PER_SECOND_MAX {
             self.dropped += 1;
         } else {
+            self.log.note(&note);
             self.tell(Status::Note(note));
         }
     }
