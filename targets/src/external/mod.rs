@@ -15,6 +15,7 @@
 //!   membership    leaving and joining                node_counts   `nodes` as a list
 //!   effects       the table `[effects]`              queries       listings and invariants
 //!   assertions    what the Antithesis SDKs report from nodes and test commands
+//!   versions      asks the nodes for their versions
 //!   maelstrom     nodes that speak Maelstrom's protocol; workload: what these serve
 //! ```
 //!
@@ -40,6 +41,7 @@ mod start;
 mod steps;
 mod supervisor;
 pub mod user_workload;
+mod versions;
 
 pub use conditions::{is_operational_error, names_failed_assertion};
 pub use effects::Effects;

@@ -37,14 +37,17 @@ pub struct ClusterSteps {
     /// Run once after the final reads.
     #[serde(deserialize_with = "steps")]
     pub teardown: Vec<Step>,
+    /// Print a node's version, for reports.
+    #[serde(deserialize_with = "steps", skip_serializing_if = "Vec::is_empty")]
+    pub version: Vec<Step>,
 }
 
 impl ClusterSteps {
     pub(super) fn is_empty(&self) -> bool {
-        self.prepare.is_empty() && self.all().next().is_none()
+        self.prepare.is_empty() && self.version.is_empty() && self.all().next().is_none()
     }
 
-    /// The steps that need running nodes.
+    /// The steps that need running nodes, except `version`, which a run can do without.
     pub(super) fn all(&self) -> impl Iterator<Item = &Step> {
         let invariants = self.verify.iter().chain(self.assert.values().flatten());
         self.setup.iter().chain(&self.ready).chain(&self.teardown).chain(invariants)

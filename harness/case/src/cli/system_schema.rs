@@ -142,6 +142,7 @@ impl Types {
             ("setup", &steps, "Run once, when every node is ready"),
             ("ready", &steps, "Retried until they succeed"),
             ("teardown", &steps, "Run once, after the final reads"),
+            ("version", &steps, "Print the version of a node, for reports"),
             ("verify", &steps, "Invariants that must hold once the faults are healed"),
             ("assert", &named(&steps), "Invariants for the step assert, by name"),
         ])

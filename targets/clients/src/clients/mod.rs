@@ -196,6 +196,12 @@ pub trait ClientDriver: Debug + Sync {
         false
     }
 
+    /// Whether its clients answer the operation [`VERSION`].
+    #[doc(hidden)]
+    fn finds_version(&self) -> bool {
+        false
+    }
+
     /// Whether its clients may create something once, such as tables, that they need from then on.
     fn creates_schema(&self) -> bool {
         self.starts_processes()
@@ -232,6 +238,10 @@ pub fn status_of(address: &str, patience: std::time::Duration) -> Result<u16, St
 /// The function with which a client is asked whether its node leads. The result is nil if it does
 /// not. Otherwise it is a rank, such as a term: of several nodes that say so, the highest leads.
 pub const LEADER: &str = "tribunal-leader";
+
+/// The function that asks a server for its version. The result is a JSON string.
+#[doc(hidden)]
+pub const VERSION: &str = "tribunal-version";
 
 static ADDED: OnceLock<&'static [&'static dyn ClientDriver]> = OnceLock::new();
 

@@ -4,7 +4,7 @@
 
 use super::tls::Tls;
 use super::transport::{Transport, connect, secure};
-use super::{Connection, LEADER, REMOVE};
+use super::{Connection, LEADER, REMOVE, VERSION};
 use crate::address_book::AddressBook;
 use crate::client::{AnyClient, Client};
 use crate::external::answer::unreadable;
@@ -63,13 +63,16 @@ pub(super) trait Dialect: Debug + Send + Sync + 'static {
         None
     }
 
-    /// Whether [`Self::rank`] needs a new connection without a session.
+    /// Whether [`Self::rank`] and [`Self::version`] need a new connection without a session.
     fn ranks_without_session(&self) -> bool {
         false
     }
 
     /// The answer to [`LEADER`].
     fn rank(&self, wire: &mut Wire) -> impl Future<Output = Result<Option<i64>, NoReply>> + Send;
+
+    /// The answer to [`VERSION`].
+    fn version(&self, wire: &mut Wire) -> impl Future<Output = Result<String, NoReply>> + Send;
 
     /// Carries out [`REMOVE`].
     fn remove(
@@ -146,6 +149,10 @@ impl<D: Dialect> Client for WireClient<D> {
                 |it| Outcome::Ok(it.map_or(Datum::Nil, Datum::Int)),
             );
         }
+        if op.f == VERSION {
+            let version = timeout_at(deadline, self.version(node, deadline)).await;
+            return version_outcome(version.unwrap_or(Err("timeout".to_owned())));
+        }
         if op.f == REMOVE {
             let removed = timeout_at(deadline, self.remove(node, op.key, deadline)).await;
             let removed = removed.unwrap_or(Err("timeout".to_owned()));
@@ -168,7 +175,26 @@ impl<D: Dialect> Client for WireClient<D> {
     }
 }
 
+/// The outcome of [`VERSION`].
+pub(super) fn version_outcome(version: Result<String, String>) -> Outcome {
+    match version {
+        Ok(text) => Outcome::Ok(Datum::Json(Box::new(text.into()))),
+        Err(why) => Outcome::Fail(why.into()),
+    }
+}
+
 impl<D: Dialect> WireClient<D> {
+    async fn version(&mut self, me: usize, deadline: Instant) -> Result<String, String> {
+        let plan = Arc::clone(&self.plan);
+        let mut wire: Wire = if plan.dialect.ranks_without_session() {
+            let stream = connect(plan.dialect.address(me, &plan.book.all())?, deadline).await?;
+            BufReader::new(Box::new(stream))
+        } else {
+            self.open(me, deadline).await?.0
+        };
+        plan.dialect.version(&mut wire).await.map_err(|error| error.to_string())
+    }
+
     async fn rank(&mut self, me: usize, deadline: Instant) -> Result<Option<i64>, String> {
         let plan = Arc::clone(&self.plan);
         if plan.dialect.ranks_without_session() {

@@ -111,6 +111,10 @@ impl ClientDriver for Driver {
         true
     }
 
+    fn finds_version(&self) -> bool {
+        true
+    }
+
     fn finds_leader(&self, _: &ClientConfig) -> bool {
         true
     }
@@ -349,6 +353,14 @@ impl ZooKeeper {
     }
 }
 
+/// `srvr` is the one four-letter command that servers allow by default.
+async fn server_status(wire: &mut Wire) -> Result<String> {
+    wire.get_mut().write_all(b"srvr").await?;
+    let mut answer = Vec::new();
+    wire.take(4096).read_to_end(&mut answer).await?;
+    Ok(String::from_utf8_lossy(&answer).into_owned())
+}
+
 impl Dialect for ZooKeeper {
     type Process = Zxid;
     type Session = Zxid;
@@ -371,13 +383,16 @@ impl Dialect for ZooKeeper {
         true
     }
 
-    /// `srvr` is the one four-letter command that servers allow by default. The epoch is the upper
-    /// half of a zxid.
+    async fn version(&self, wire: &mut Wire) -> Result<String> {
+        let text = server_status(wire).await?;
+        let version = text.lines().find_map(|line| line.strip_prefix("Zookeeper version: "));
+        let missing = || NoReply::Indefinite("srvr reports no version".to_owned());
+        Ok(format!("ZooKeeper {}", version.ok_or_else(missing)?))
+    }
+
+    /// The epoch is the upper half of a zxid.
     async fn rank(&self, wire: &mut Wire) -> Result<Option<i64>> {
-        wire.get_mut().write_all(b"srvr").await?;
-        let mut answer = Vec::new();
-        wire.take(4096).read_to_end(&mut answer).await?;
-        let text = String::from_utf8_lossy(&answer);
+        let text = server_status(wire).await?;
         let field = |name: &str| text.lines().find_map(|line| line.strip_prefix(name));
         let zxid = field("Zxid: 0x").and_then(|zxid| i64::from_str_radix(zxid, 16).ok());
         Ok(matches!(field("Mode: "), Some("leader" | "standalone"))

@@ -38,7 +38,7 @@ pub use log::{LOG_GAP, stamped_log, without_stamp};
 pub use log_watch::LogWatch;
 #[doc(hidden)]
 pub use shell::{NodeCommand, NodeShell};
-pub use spec::{ClusterError, ClusterSpec, NODES_MAX, NodeFile, NodeSpec};
+pub use spec::{ClusterError, ClusterSpec, NODES_MAX, NodeFile, NodeLocation, NodeSpec};
 
 use crate::address_book::AddressBook;
 use crate::connections::{ConnectionFault, Hits, InterceptionState};
@@ -91,6 +91,12 @@ pub trait Deployment: std::fmt::Debug + Send + Sync {
     /// The images of the nodes with their ids, for reports. `named` are those of the system file.
     fn describe_images(&self, named: Vec<String>) -> Vec<String> {
         named
+    }
+
+    /// Where each node runs; empty if all are on the controller's machine.
+    #[doc(hidden)]
+    fn locate_nodes(&self) -> Vec<NodeLocation> {
+        Vec::new()
     }
 
     /// Whether waits until an absolute time follow a node's clock faults.

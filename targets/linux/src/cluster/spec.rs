@@ -53,6 +53,17 @@ pub struct NodeSpec {
     pub ready_port: u16,
 }
 
+/// What an environment knows of where a node runs, for reports.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct NodeLocation {
+    pub host: String,
+    /// Its image, if the environment has chosen that.
+    pub image: Option<String>,
+    /// The selector of its processes, if they ran before the test.
+    pub service: Option<String>,
+}
+
 impl ClusterSpec {
     /// A cluster whose program takes no arguments and prints the status lines of bundled nodes.
     pub fn new(

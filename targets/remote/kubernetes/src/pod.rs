@@ -1,6 +1,7 @@
 //! A pod as the API describes it, and a watch that keeps the pods of a selector current.
 
 use super::kubectl::{Kubectl, KubernetesError, Process};
+use crate::environments::cluster::NodeLocation;
 use crate::threads;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -151,6 +152,17 @@ impl Pod {
             id: text(&status["containerID"]).rsplit('/').next()?.to_owned(),
             restarts: status["restartCount"].as_u64()?,
         })
+    }
+
+    /// The pod with its Kubernetes node, and the image that a container really runs.
+    pub(super) fn location(&self, container: &str) -> NodeLocation {
+        let status = self.status(container);
+        let digest = text(&status["imageID"]).rsplit(['@', '/']).next().unwrap_or_default();
+        NodeLocation {
+            host: format!("pod {} ({})", self.name(), text(&self.0["spec"]["nodeName"])),
+            image: status["image"].as_str().map(|name| format!("{name} ({digest:.19})")),
+            service: None,
+        }
     }
 
     /// How a container last ended.

@@ -16,7 +16,7 @@ use super::shared::{PodNetwork, PodNode, Shared, State, lock};
 use crate::environment::Capabilities;
 use crate::environments::cluster::process::Place;
 use crate::environments::cluster::{
-    ClusterError, ClusterSpec, Deployment, NODE_PORT, Parts, RealCluster,
+    ClusterError, ClusterSpec, Deployment, NODE_PORT, NodeLocation, Parts, RealCluster,
 };
 use crate::environments::ssh::{AgentNetwork, Grants};
 use crate::links::{LinkMatrix, NodeId};
@@ -386,6 +386,15 @@ impl Deployment for Workload {
             children: None,
             capabilities: self.capabilities(),
         }))
+    }
+
+    fn locate_nodes(&self) -> Vec<NodeLocation> {
+        let locate = |node: &Arc<PodNode>| {
+            let SelectedPod { name, container, .. } = &node.selected;
+            let gone = || NodeLocation { host: format!("pod {name}"), ..NodeLocation::default() };
+            node.watch.get(name).map_or_else(gone, |pod| pod.location(container))
+        };
+        self.shared.nodes.iter().map(locate).collect()
     }
 
     fn outlives_run(&self) -> bool {

@@ -6,7 +6,9 @@ use super::{Host, Hosts, NO_POWER, PowerSwitch};
 use crate::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
 use crate::environments::cluster::network::Network;
 use crate::environments::cluster::process::{NO_PACE, Place};
-use crate::environments::cluster::{ClusterError, ClusterSpec, Deployment, Parts, RealCluster};
+use crate::environments::cluster::{
+    ClusterError, ClusterSpec, Deployment, NodeLocation, Parts, RealCluster,
+};
 use crate::links::{Endpoint, LinkMatrix, NodeId};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -83,6 +85,18 @@ impl Deployment for &'static Hosts {
             children: None,
             capabilities: self.capabilities(),
         }))
+    }
+
+    fn locate_nodes(&self) -> Vec<NodeLocation> {
+        let locate = |host: &Host| NodeLocation {
+            host: format!("{} ({})", host.name, host.address),
+            image: None,
+            service: self
+                .running
+                .as_ref()
+                .map(|it| host.settings.service.as_ref().unwrap_or(it).process.clone()),
+        };
+        self.hosts.iter().map(locate).collect()
     }
 
     fn outlives_run(&self) -> bool {

@@ -157,6 +157,7 @@ impl SystemFile {
         self.cluster
             .all()
             .cloned()
+            .chain(self.cluster.version.iter().filter(|it| it.request.is_some()).cloned())
             .chain(self.leader.iter().filter_map(LeaderProbe::step))
             .chain(self.effects.iter().map(Effects::step))
             .chain(self.effects.iter().flat_map(|it| it.pending.clone()))

@@ -51,7 +51,7 @@ impl<'a> Validation<'a> {
                 return Err("[cluster] prepare runs before {file:PATH} is written".into());
             }
         }
-        cluster.all().try_for_each(|step| self.check_step(step))?;
+        cluster.all().chain(&cluster.version).try_for_each(|step| self.check_step(step))?;
         cluster.assert.keys().try_for_each(|name| check_name("[cluster.assert]", name))?;
         self.check_effects()?;
         let mut invariants = cluster.assert.values().flatten().chain(&cluster.verify);

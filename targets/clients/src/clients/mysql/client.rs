@@ -3,7 +3,8 @@
 use super::super::address::NodeUrl;
 use super::super::sql::transaction::Variety;
 use super::super::tls::Tls;
-use super::super::{ConfigError, Connection, LEADER};
+use super::super::wire::version_outcome;
+use super::super::{ConfigError, Connection, LEADER, VERSION};
 use super::PORT;
 use super::errors::SqlError;
 use super::session::Session;
@@ -106,7 +107,8 @@ struct MysqlClient {
 impl Client for MysqlClient {
     async fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
         let (node, deadline) = (usize::from(node.0), Instant::now() + self.options.op_timeout);
-        let mut session = match timeout_at(deadline, self.connected(node, op.f != LEADER)).await {
+        let needs_tables = ![LEADER, VERSION].contains(&op.f);
+        let mut session = match timeout_at(deadline, self.connected(node, needs_tables)).await {
             Ok(Ok(session)) => session,
             Ok(Err(why)) => return Outcome::Fail(why.into()),
             Err(_) => return Outcome::Fail("login timed out".into()),
@@ -118,6 +120,11 @@ impl Client for MysqlClient {
             };
             self.sessions[node] = Some(session);
             return Outcome::Ok(Datum::Nil);
+        }
+        if op.f == VERSION {
+            let version = timeout_at(deadline, session.version()).await;
+            let version = version.unwrap_or(Err(SqlError::Timeout));
+            return version_outcome(version.map_err(|error| error.to_string()));
         }
         if op.f == LEADER {
             let Ok(Ok(is_primary)) = timeout_at(deadline, session.is_primary()).await else {

@@ -114,6 +114,10 @@ impl Session {
         Ok(is_primary(&read_only, &threads))
     }
 
+    pub(super) async fn version(&mut self) -> Result<String, SqlError> {
+        parse(&self.query("SELECT version()").await?, |rows| rows.first()?.first()?.clone())
+    }
+
     /// Whether the last operation has come as far as its commit.
     pub(super) fn may_have_committed(&self) -> bool {
         self.has_sent_commit

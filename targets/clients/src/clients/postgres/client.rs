@@ -7,7 +7,8 @@
 use super::super::sql::transaction::Variety;
 use super::super::tls::Tls;
 use super::super::transport::connect;
-use super::super::{ConfigError, Connection, LEADER};
+use super::super::wire::version_outcome;
+use super::super::{ConfigError, Connection, LEADER, VERSION};
 use super::address::{Address, SslMode};
 use super::errors::Refusal;
 use super::schema::NO_TABLE;
@@ -74,6 +75,9 @@ struct PostgresClient {
 
 impl Client for PostgresClient {
     async fn invoke(&mut self, node: NodeId, op: &Op) -> Outcome {
+        if op.f == VERSION {
+            return version_outcome(self.version(node).await);
+        }
         if op.f == LEADER {
             return self.rank(node).await.map_or_else(|why| Outcome::Fail(why.into()), Outcome::Ok);
         }
@@ -158,6 +162,13 @@ impl PostgresClient {
         let timeline = timeline.map_err(|refusal| refusal.text().to_owned())?;
         self.sessions[usize::from(node.0)] = Some(session);
         Ok(timeline.map_or(Datum::Nil, Datum::Int))
+    }
+
+    async fn version(&mut self, node: NodeId) -> Result<String, String> {
+        let deadline = Instant::now() + self.options.op_timeout;
+        let session = self.connected(node, deadline, false).await?;
+        let version = timeout_at(deadline, session.version()).await.map_err(|_| "timeout")?;
+        version.map_err(|refusal| refusal.text().to_owned())
     }
 
     /// The session on a node, opened if need be. Whatever goes wrong here, nothing was asked yet.

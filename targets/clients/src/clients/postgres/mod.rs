@@ -87,6 +87,10 @@ impl ClientDriver for Driver {
         true
     }
 
+    fn finds_version(&self) -> bool {
+        true
+    }
+
     fn finds_leader(&self, _: &ClientConfig) -> bool {
         true
     }

@@ -54,6 +54,11 @@ impl Rows {
         self.read(|_| (!matches!(value, Value::List(_))).then_some(value))
     }
 
+    /// The first column of the first row.
+    pub(super) fn text(&self) -> Result<String, Refusal> {
+        self.read(|rows| rows.first()?.first()?.clone())
+    }
+
     /// The one column of the one row.
     pub(super) fn integer(&self) -> Result<i64, Refusal> {
         self.read(|rows| match rows {

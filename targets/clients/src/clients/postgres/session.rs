@@ -130,6 +130,12 @@ impl Session {
         Ok(Some(self.query(query).await?.integer()?).filter(|timeline| *timeline >= 0))
     }
 
+    /// The product and its version, without the platform and the compiler.
+    pub(super) async fn version(&self) -> Result<String, Refusal> {
+        self.ration.renew();
+        self.query("SELECT split_part(version(), ' on ', 1)").await?.text()
+    }
+
     /// Ends a transaction that has failed.
     pub(super) async fn roll_back(&self) -> Result<(), Refusal> {
         Ok(self.client.batch_execute("ROLLBACK").await?)

@@ -94,6 +94,10 @@ impl ClientDriver for Driver {
         true
     }
 
+    fn finds_version(&self) -> bool {
+        true
+    }
+
     fn finds_leader(&self, _: &ClientConfig) -> bool {
         true
     }
@@ -190,6 +194,17 @@ impl Dialect for Redis {
             })
         };
         (0..nodes.len()).find(is_it)
+    }
+
+    async fn version(&self, wire: &mut Wire) -> Result<String, NoReply> {
+        let command = ["INFO", "server"].map(String::from).to_vec();
+        let Some(Answer::Text(info)) = exchange(wire, &[command]).await?.pop() else {
+            return Err(NoReply::Indefinite("INFO was refused".to_owned()));
+        };
+        // A fork reports its own version beside that of the Redis that it is compatible with.
+        let fields = info.lines().filter_map(|line| line.split_once("_version:"));
+        let fields = fields.filter(|(name, _)| *name != "gcc");
+        Ok(Vec::from_iter(fields.map(|(name, version)| format!("{name} {version}"))).join(", "))
     }
 
     async fn rank(&self, wire: &mut Wire) -> Result<Option<i64>, NoReply> {
