@@ -6,6 +6,9 @@
 pub struct RunContext {
     /// The names of all nodes, including those that no client uses.
     pub nodes: Vec<String>,
+    /// Their hosts, programs and versions.
+    #[doc(hidden)]
+    pub tested_nodes: Vec<crate::tested::TestedNode>,
     /// What a key is called in the system under test, with `{key}` for its number.
     pub key_pattern: Option<String>,
     /// The number that the history's key 0 has in the system under test.

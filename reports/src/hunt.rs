@@ -1,8 +1,15 @@
 //! The page of a hunt: its findings, and what it has and has not tried.
 
 use crate::ReportError;
+use crate::focus::is_note;
+use crate::lanes::Counterexample;
 use crate::suite::STYLE;
+use crate::tested::TestedNode;
 use askama::Template;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use checkers::verdict::{Evidence, Judgement, Verdict};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The size of the chart's plot, in the units of its view box.
 const WIDTH: u64 = 600;
@@ -45,6 +52,40 @@ pub struct HuntPage {
     pub faults: Vec<(String, u64)>,
     /// Why cases had no result.
     pub reasons: Vec<ReasonRow>,
+    /// The hosts, programs and versions.
+    #[doc(hidden)]
+    pub tested_nodes: Vec<TestedNode>,
+    /// The results of each check.
+    #[doc(hidden)]
+    pub checks: BTreeMap<String, CheckCounts>,
+}
+
+/// The number of cases with each result of one check.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct CheckCounts {
+    passed: u64,
+    violated: u64,
+    undecided: u64,
+}
+
+impl CheckCounts {
+    /// A check that was skipped or relaxed has not passed.
+    pub fn count(&mut self, judgement: &Judgement) {
+        let is_relaxed = judgement.figures.iter().any(|it| it.0 == "(not enforced)");
+        match judgement.word() {
+            "invalid" => self.violated += 1,
+            "valid" if !is_relaxed => self.passed += 1,
+            _ => self.undecided += 1,
+        }
+    }
+
+    /// Adds those of another shard.
+    pub fn merge(&mut self, other: Self) {
+        self.passed = self.passed.saturating_add(other.passed);
+        self.violated = self.violated.saturating_add(other.violated);
+        self.undecided = self.undecided.saturating_add(other.undecided);
+    }
 }
 
 /// Why cases had no result.
@@ -91,6 +132,9 @@ pub struct FindingRow {
     pub report: String,
     /// The same for the cases that are counted with it, and may be a different bug.
     pub similar_reports: Vec<String>,
+    counterexample: Option<Counterexample>,
+    /// The SVG of a transactional anomaly, in base64.
+    anomaly: Option<String>,
 }
 
 /// An event.
@@ -112,9 +156,34 @@ pub struct EventRow {
 }
 
 impl FindingRow {
-    fn heading(&self) -> &str {
+    /// Adds a picture of its evidence, given the judgements of its run.
+    #[doc(hidden)]
+    pub fn draw_evidence(&mut self, judgements: &[Judgement]) {
+        let judgement = judgements.iter().find(|it| it.checker == self.check);
+        let Some(Verdict::Invalid { evidence }) = judgement.map(|it| &it.verdict) else { return };
+        match &**evidence {
+            Evidence::Order(order) if !order.ops.iter().all(is_note) => {
+                self.counterexample = Some(Counterexample::of(order));
+            }
+            Evidence::Anomalies(all) => {
+                let own = all.found.iter().position(|it| self.sentence.contains(&it.sentence));
+                let svg = crate::ladder(all, own.unwrap_or(0)).ok().flatten();
+                self.anomaly = svg.map(|svg| BASE64_STANDARD.encode(svg));
+            }
+            _ => {}
+        }
+    }
+
+    pub(crate) fn heading(&self) -> &str {
         if self.title.is_empty() { &self.check } else { &self.title }
     }
+}
+
+/// Names the run as commands do: `Report of raft-register/20261121T043000.123Z`.
+fn report_label(path: &str) -> String {
+    let run = path.trim_end_matches("/report.html");
+    let start = run.rmatch_indices('/').nth(1).map_or(0, |(at, _)| at + 1);
+    format!("Report of {}", &run[start..])
 }
 
 impl HuntPage {

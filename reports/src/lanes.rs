@@ -174,7 +174,7 @@ impl Counterexample {
             lanes,
             bars: bars.collect(),
             width,
-            window: format!("{} to {}", text::moment(start_ns), text::moment(end_ns)),
+            window: window(start_ns, end_ns),
             op_count: evidence.ops.len(),
             omitted: evidence.ops.len() - ops.len() + evidence.steps.len() - steps.len(),
             steps,
@@ -205,6 +205,12 @@ impl OtherOrder {
         }
         order
     }
+}
+
+fn window(start_ns: u64, end_ns: u64) -> String {
+    let is_brief = text::moment(start_ns) == text::moment(end_ns);
+    let moment = if is_brief { text::fine_moment } else { text::moment };
+    format!("{} to {}", moment(start_ns), moment(end_ns))
 }
 
 /// A label longer than this is cut in the picture; the table has it in full.

@@ -48,9 +48,12 @@ mod leases;
 mod logs;
 mod losses;
 mod moments;
+#[doc(hidden)]
+pub mod navigation;
 mod operations;
 mod page;
 mod payload;
+mod prose;
 mod recovery;
 mod scene;
 mod scope;
@@ -61,6 +64,8 @@ mod silence;
 pub mod stored;
 mod story;
 pub mod suite;
+#[doc(hidden)]
+pub mod tested;
 mod text;
 mod timeline;
 mod trail;

@@ -52,6 +52,7 @@ pub(crate) fn summarise(history: &History, lost: &[usize], cluster: &Cluster<'_>
         let (first, last) = (text::moment(first_ns), text::moment(last_ns));
         let (writes, when) = match count {
             1 => ("write", format!("at {first}")),
+            _ if first == last => ("writes", format!("at {first}")),
             _ => ("writes", format!("between {first} and {last}")),
         };
         let (count, why) = (text::count(count), describe(cluster, name, circumstance, first_ns));

@@ -13,6 +13,7 @@ use crate::findings::Drawing;
 use crate::happenings::Happenings;
 use crate::operations::Operations;
 use crate::selection::Selection;
+use crate::tested::TestedNode;
 use crate::view::View;
 use crate::{Limits, ReportError, RunContext, RunFacts, payload, text};
 use askama::Template;
@@ -25,6 +26,7 @@ use sha2::{Digest as _, Sha256};
 /// The style that every report contains. See [`STYLESHEET_NAME`].
 pub const STYLE: &str = concat!(
     include_str!("../assets/base.css"),
+    include_str!("../assets/shared.css"),
     include_str!("../assets/figures.css"),
     include_str!("../assets/ladder.css"),
     include_str!("../assets/timeline.css"),
@@ -61,6 +63,7 @@ const BANNER_BYTES: usize = 400;
 #[template(path = "page.html")]
 struct Page<'a> {
     view: &'a View,
+    nodes: &'a [TestedNode],
     style: &'a str,
     script: &'a str,
     style_hash: String,
@@ -70,9 +73,18 @@ struct Page<'a> {
 }
 
 impl<'a> Page<'a> {
-    fn new(view: &'a View, payload: &'a str, left_out: &'a str) -> Self {
+    fn new(view: &'a View, nodes: &'a [TestedNode], payload: &'a str, left_out: &'a str) -> Self {
         let (style_hash, script_hash) = (source_hash(STYLE), source_hash(SCRIPT));
-        Self { view, style: STYLE, script: SCRIPT, style_hash, script_hash, payload, left_out }
+        Self {
+            view,
+            nodes,
+            style: STYLE,
+            script: SCRIPT,
+            style_hash,
+            script_hash,
+            payload,
+            left_out,
+        }
     }
 }
 
@@ -104,7 +116,9 @@ pub(crate) fn render(
     let operations = Operations::of(history, facts.clients);
     let happenings = Happenings::of(history);
     let view = View::of(facts, &operations, &happenings, judgements, trace, context);
-    let bare = Page::new(&view, "", "").render()?.len() + BANNER_BYTES;
+    let reserved = if view.is_in_run_directory { crate::navigation::RESERVED_BYTES } else { 0 };
+    let bare =
+        Page::new(&view, &context.tested_nodes, "", "").render()?.len() + BANNER_BYTES + reserved;
     let Some(payload_bytes_max) = limits.bytes_max.checked_sub(bare) else {
         return Err(ReportError::TooLarge { bytes: bare, bytes_max: limits.bytes_max });
     };
@@ -112,7 +126,7 @@ pub(crate) fn render(
         Selection::of(&operations, &happenings, &view.evidence_rows, &view.findings.windows());
     let packed = pack(&operations, &view, &selection, facts, payload_bytes_max);
     let left_out = left_out_words(packed.kept, operations.rows.len(), limits.bytes_max);
-    let html = Page::new(&view, &packed.payload, &left_out).render()?;
+    let html = Page::new(&view, &context.tested_nodes, &packed.payload, &left_out).render()?;
     assert!(html.len() <= limits.bytes_max, "the payload was cut to what the page leaves free");
     Ok(html)
 }

@@ -38,12 +38,14 @@ impl Scope {
         }
         for judgement in judgements.iter().take(CHECKS_MAX) {
             let (check, claim) = (text::plain(&judgement.checker), text::plain(&judgement.claim));
+            let check = if check == "vacuity" { "test coverage".to_owned() } else { check };
             let relaxed = judgement.figures.iter().find(|(label, _)| label == NOT_ENFORCED);
             match (&judgement.verdict, relaxed) {
                 (_, Some((_, finding))) => {
-                    scope
-                        .untested
-                        .push(format!("{check} (not enforced): {}", text::plain(finding)));
+                    scope.untested.push(format!(
+                        "{check} (does not affect the verdict): {}",
+                        text::plain(finding)
+                    ));
                 }
                 (_, None) if let Some(why) = judgement.why_skipped() => {
                     scope.untested.push(format!("{check} (skipped): {}", text::plain(why)));

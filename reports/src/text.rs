@@ -167,6 +167,11 @@ pub(crate) fn fine_moment(ns: u64) -> String {
     format!("{}.{:06} s", ns / 1_000_000_000, ns / 1_000 % 1_000_000)
 }
 
+/// `2026-12-18 05:44:36 UTC`, from RFC 3339.
+pub(crate) fn date(timestamp: &str) -> String {
+    bounded(timestamp, 40).replacen('T', " ", 1).replacen('Z', " UTC", 1)
+}
+
 /// A number with its digits in groups of three.
 pub(crate) fn count(number: u64) -> String {
     let digits = number.to_string();

@@ -57,6 +57,7 @@ pub(super) fn merge(
     for (folder, part) in &parts {
         for test in &part.facts.tests {
             let warnings = part.warnings.get(&test.number).cloned().unwrap_or_default();
+            let details = part.details.get(&test.number).cloned();
             let mut test = test.clone();
             let old = format!("runs/{:04}", test.number);
             if !taken.insert(test.number) {
@@ -71,6 +72,7 @@ pub(super) fn merge(
             let report = test.report.as_deref().and_then(|report| report.strip_prefix(&old));
             test.report = report.map(|report| format!("{new}{report}"));
             merged.warnings.insert(test.number, warnings);
+            merged.details.extend(details.map(|it| (test.number, it)));
             merged.facts.tests.push(test);
         }
     }

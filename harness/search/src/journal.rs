@@ -9,6 +9,7 @@ use super::finding_record::{FindingRecord, join_records};
 use super::known::Listed;
 use super::migrate;
 use super::observation::Observation;
+use super::page_facts::PageFacts;
 use super::runner::Phase;
 use super::scope::Scope;
 use super::strategies::Knowledge;
@@ -105,6 +106,8 @@ pub struct Journal {
     pub origin: BTreeMap<String, String>,
     #[serde(default)]
     pub(super) scope: Scope,
+    #[serde(default)]
+    pub(super) page_facts: PageFacts,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) code_coverage: Option<CodeCoverage>,
 }
@@ -143,6 +146,7 @@ impl Journal {
             earlier: None,
             origin: BTreeMap::new(),
             scope: Scope::default(),
+            page_facts: PageFacts::default(),
             code_coverage: None,
         }
     }
@@ -212,6 +216,7 @@ impl Journal {
             listed.passes += usize::from(listed.entry.has_passed_in(observed));
         }
         self.scope.add(observed);
+        self.page_facts.add(observed);
         self.knowledge.rows.count_case(observed);
         self.origin.extend(observed.build.clone().map(|it| (origin::BUILD.to_owned(), it)));
         let known = self.tally.reasons.clone();
@@ -268,6 +273,7 @@ impl Journal {
     pub(crate) fn merge_counts(&mut self, other: Self) {
         self.tally.merge(other.tally);
         self.scope.merge(other.scope);
+        self.page_facts.merge(other.page_facts);
         self.origin.extend(other.origin);
         self.started_ms = self.started_ms.max(other.started_ms);
         if let Some(theirs) = other.earlier {

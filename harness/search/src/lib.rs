@@ -39,6 +39,8 @@ pub mod matrix_coverage;
 pub mod merge;
 pub mod migrate;
 pub mod observation;
+mod page_facts;
+mod pages;
 mod plural;
 pub mod pool;
 pub mod profile;

@@ -500,7 +500,6 @@ impl Journal {
         (page.events, page.reasons, page.cases) =
             (self.event_rows(), self.reasons(), self.knowledge.coverage.cases);
         page.warnings.clone_from(&self.warnings);
-        page.faults = self.tally.faults.clone().into_iter().collect();
         let report_of = |run: &String| format!("{run}/report.html");
         for listed in &self.known {
             let runs = self.occurrence(listed).into_iter().flat_map(Finding::runs);
@@ -522,9 +521,6 @@ impl Journal {
         // An exploration has no `--corpus` for the page to suggest.
         page.has_earlier_hunts |= self.knowledge.exploration.is_some();
         page.origin.extend((self.started_ms > 0).then(|| format!("Started {}", self.sighting())));
-        let origin = self.origin.iter().filter(|it| it.0 != crate::store::origin::COMMIT);
-        page.origin
-            .extend(origin.map(|(name, text)| harmless_sentence(&format!("{name}: {text}"))));
         let findings = self.reported();
         page.supports_known = self.subject.build.is_none();
         if page.supports_known {
@@ -540,6 +536,7 @@ impl Journal {
             finding.write(directory)?;
             page.findings.push(finding.into_row(directory));
         }
+        self.complete_page(&mut page, directory);
         let html = page.render_html().map_err(|error| Failure::Internal(error.to_string()))?;
         write_whole(&directory.join(PAGE), html.as_bytes())
     }

@@ -8,6 +8,7 @@
 //!     history.jsonl   every event, written while the run goes on
 //!     verdict.json    every judgement
 //!     report.html     the page for people
+//!     tested.json     hosts, programs and versions; counts of operations and faults
 //!     faults.jsonl    the ledger of faults and their undoing
 //!     nodes/n1/       a node's configuration and log
 //! ```
@@ -28,7 +29,11 @@ pub mod history_file;
 #[doc(hidden)]
 pub mod log_excerpts;
 pub mod origin;
+#[doc(hidden)]
+pub mod page_links;
 pub mod scripted;
+#[doc(hidden)]
+pub mod tested;
 
 // What the modules of this crate import through `crate::`.
 use crate as store;

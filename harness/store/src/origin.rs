@@ -22,9 +22,13 @@ pub fn known() -> Vec<(String, String)> {
         let text = text.or_else(|| (*name == COMMIT).then(checked_out_commit)?)?;
         Some(((*name).to_owned(), text))
     });
-    let host = fs::read_to_string("/proc/sys/kernel/hostname").ok();
-    let host = host.map(|host| ("host".to_owned(), host.trim().to_owned()));
+    let host = host_name().map(|host| ("host".to_owned(), host));
     of_server.chain(host).filter(|(_, text)| !text.is_empty()).collect()
+}
+
+#[doc(hidden)]
+pub fn host_name() -> Option<String> {
+    Some(fs::read_to_string("/proc/sys/kernel/hostname").ok()?.trim().to_owned())
 }
 
 /// The commit of the repository around the current directory. It reads Git's files, because the

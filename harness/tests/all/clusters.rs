@@ -40,6 +40,7 @@ fn isolating_the_master_of_a_sentinel_cluster_loses_writes() {
     assert!(text.contains("acknowledged by redis-") && !text.contains("changes: 0"), "{text}");
     assert!(read(redis.0.path(), "nodes/sentinel-1/stderr.log").contains("+switch-master"));
     assert!(read(redis.0.path(), "commands.log").contains("== redis-2: redis-cli"));
+    assert!(read(redis.0.path(), "tested.json").contains("\"version\": \"redis "));
 }
 
 #[test]
@@ -67,10 +68,44 @@ fn each_way_to_find_the_leader_kills_the_one_that_etcd_logs() {
         let victim = &kill["text"].as_str().unwrap()[..2];
         let log = read(etcd.0.path(), &format!("nodes/{victim}/stderr.log"));
         let first_life = log.split("etcd Version").nth(1).unwrap();
+        let version = first_life.split_whitespace().nth(1).unwrap();
+        assert!(read(etcd.0.path(), "report.html").contains(&format!("<bdi>etcd {version}</bdi>")));
         let state = first_life
             .lines()
             .rfind(|line| line.contains(" became ") && line.contains(" at term "));
         assert!(state.unwrap().contains("became leader"), "{leader}\n{kill}\n{first_life}");
+    }
+}
+
+#[test]
+fn a_declared_version_is_masked_and_its_failure_does_not_fail_the_run() {
+    if !require_etcd() {
+        return;
+    }
+    let etcd = Descriptions::of("etcd");
+    let steps =
+        "version = [{ on = 'n1', run = 'echo v7 {env:PASSWORD}' }, { on = 'n2', run = 'false' }]";
+    etcd.edit("kv.toml", "[client]", &format!("[cluster]\n{steps}\n[client]"));
+    etcd.expect(0, "kv.toml", "--faults none --time 2s --rate 100 --settle 100ms");
+    let page = read(etcd.0.path(), "report.html");
+    for version in ["<bdi>v7 ", "<bdi>version unknown: exit code 1", "<bdi>etcd 3."] {
+        assert!(page.contains(version), "{version}");
+    }
+    assert!(!(page + &read(etcd.0.path(), "tested.json")).contains("sesame"));
+}
+
+#[test]
+fn bundled_nodes_log_their_elections_recoveries_and_snapshots() {
+    let directory = tempfile::tempdir().unwrap();
+    let scenario = "wait 2s; kill all; heal; wait 2s; end";
+    let flags = "run raft --nodes 3 --time 5m --rate 100 --set snapshot-every=10 --scenario";
+    let (code, text) =
+        tribunal(directory.path(), &Vec::from_iter(flags.split(' ').chain([scenario])));
+    assert_eq!(code, 0, "{text}");
+    let page = read(directory.path(), "report.html");
+    for line in ["became the leader in term", "recovered from disk: start 2", "with a snapshot of"]
+    {
+        assert!(page.contains(line), "{line}");
     }
 }
 

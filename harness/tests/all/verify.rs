@@ -87,7 +87,7 @@ fn every_command_of_a_report_works_in_a_fresh_checkout_with_a_moved_artifact() {
     expect(runner.path(), &format!("{replay} --store out/replay"), 1, "identical");
     let page = fs::read_to_string(runner.path().join("out/sim/hunts/four-bugs-real-1/index.html"))
         .unwrap();
-    assert!(page.contains("Started 20") && page.contains("build under test: four_bugs.py ("));
+    assert!(page.contains("Started 20") && page.contains(", four_bugs.py ("));
 
     let checkout = tempfile::tempdir().unwrap();
     plant(checkout.path(), "no-sync");

@@ -10,12 +10,15 @@
 //! All texts are data, and may come from a system on trial: each file escapes them in its own way.
 
 mod annotations;
+mod details;
 mod page;
 mod results;
 mod summary;
 mod trend;
 
 pub use annotations::annotations;
+#[doc(hidden)]
+pub use details::{TestDetails, TestFinding};
 pub use page::{STYLE, index, junit};
 pub use results::{SharedWarning, SuiteResults};
 pub use summary::markdown;
@@ -168,9 +171,15 @@ impl SuiteFacts {
 }
 
 impl TestFacts {
+    /// The directory of its runs, relative to the suite's.
+    #[doc(hidden)]
+    pub fn directory(&self) -> String {
+        format!("runs/{:04}", self.number)
+    }
+
     /// The output of a run that ended without a verdict, relative to the suite's directory.
     fn error_log(&self) -> Option<String> {
-        (self.outcome == Outcome::Error).then(|| format!("runs/{:04}/log.txt", self.number))
+        (self.outcome == Outcome::Error).then(|| format!("{}/log.txt", self.directory()))
     }
 
     pub(crate) fn time(&self) -> String {

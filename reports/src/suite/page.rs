@@ -1,27 +1,90 @@
 //! What is made of templates: the page, and the list of tests for CI servers.
 
 use super::trend::Trend;
-use super::{Outcome, SuiteFacts, SuiteResults, TestFacts};
+use super::{Outcome, SuiteFacts, SuiteResults, TestDetails, TestFacts};
 use crate::ReportError;
+use crate::tested::{TestedNode, origin_label};
 use crate::text::without_controls;
 use askama::Template;
 
 /// The file `index.css`. Servers that show artefacts may forbid styles inside pages.
-pub const STYLE: &str = include_str!("../../assets/suite.css");
+pub const STYLE: &str =
+    concat!(include_str!("../../assets/suite.css"), include_str!("../../assets/shared.css"));
 
 #[derive(Template)]
 #[template(path = "suite.html")]
 struct Page<'a> {
     results: &'a SuiteResults,
     suite: &'a SuiteFacts,
-    tests: Vec<&'a TestFacts>,
+    rows: Vec<Row<'a>>,
+    nodes: Vec<TestedNode>,
+    /// The number of results that are kept from earlier suites.
+    kept: usize,
     trend: Option<Trend>,
 }
 
-impl Page<'_> {
-    /// How this test ended before, oldest first; nothing for a suite that did not have it.
-    fn before(&self, test: &TestFacts) -> Vec<Option<Outcome>> {
-        self.suite.earlier.iter().map(|earlier| earlier.tests.get(&test.name).copied()).collect()
+struct Row<'a> {
+    test: &'a TestFacts,
+    details: TestDetails,
+    link: Option<String>,
+    warnings: Vec<&'a str>,
+    notes: Vec<&'a str>,
+    /// How the test ended before this result, oldest first.
+    earlier: Vec<(&'a str, Outcome)>,
+}
+
+impl<'a> Page<'a> {
+    fn new(results: &'a SuiteResults) -> Self {
+        let suite = &results.facts;
+        let outcomes = Vec::from_iter(results.new_results().map(|test| test.outcome));
+        let tested = results.details.values().flat_map(|it| &it.tested);
+        Self {
+            results,
+            suite,
+            rows: suite.worst_first().into_iter().map(|test| Row::new(results, test)).collect(),
+            nodes: tested.flat_map(|it| it.nodes.clone()).collect(),
+            kept: suite.tests.len() - outcomes.len(),
+            trend: Trend::of(suite, outcomes),
+        }
+    }
+
+    fn origin(&self) -> impl Iterator<Item = (&str, &String)> {
+        let facts = self.suite.origin.iter();
+        facts.filter_map(|(name, text)| Some((origin_label(name, &self.nodes)?, text)))
+    }
+}
+
+impl<'a> Row<'a> {
+    fn new(results: &'a SuiteResults, test: &'a TestFacts) -> Self {
+        let details = results.details.get(&test.number).cloned().unwrap_or_default();
+        let suites = results.facts.earlier.iter();
+        let mut earlier = Vec::from_iter(
+            suites.filter_map(|it| Some((it.started_at.as_str(), *it.tests.get(&test.name)?))),
+        );
+        // The last of them is the kept result itself.
+        earlier.pop_if(|_| details.is_kept);
+        let [warnings, notes] = ["warning", "note"].map(|label| {
+            results.labelled(test).into_iter().filter(|it| it.0 == label).map(|it| it.1).collect()
+        });
+        let link =
+            test.report.clone().or_else(|| test.error_log()).filter(|_| !details.lacks_files);
+        Self { test, details, link, warnings, notes, earlier }
+    }
+
+    /// Findings explain a verdict, but neither an error nor a failure by `--deny-warnings`.
+    fn needs_explanation(&self) -> bool {
+        let has_passed = self.test.outcome == Outcome::Passed;
+        match self.details.findings.is_empty() {
+            true => !has_passed || self.test.detail().is_some(),
+            false => !has_passed && self.test.mismatch().is_none(),
+        }
+    }
+
+    fn finding_class(&self) -> &'static str {
+        match self.test.outcome {
+            Outcome::Failed | Outcome::Error => "detail finding",
+            _ => "detail finding expected",
+        }
     }
 }
 
@@ -38,10 +101,7 @@ impl SuiteResults {
     /// # Errors
     /// When a template fails: a mistake in this crate.
     pub fn index(&self) -> Result<String, ReportError> {
-        let suite = &self.facts;
-        let page =
-            Page { results: self, suite, tests: suite.worst_first(), trend: Trend::of(suite) };
-        Ok(without_controls(&page.render()?))
+        Ok(without_controls(&Page::new(self).render()?))
     }
 
     /// The file `junit.xml`.

@@ -1,11 +1,11 @@
 //! A suite together with the warnings of its tests: what every output is made from.
 
-use super::{Outcome, SuiteFacts, TestFacts};
+use super::{Outcome, SuiteFacts, TestDetails, TestFacts};
 use crate::Warnings;
 use checkers::sorting::SharedSort;
 use serde::Deserialize;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A suite that has ended. It succeeds [`SuiteFacts`], which cannot grow.
 #[derive(Clone, Debug)]
@@ -15,6 +15,9 @@ pub struct SuiteResults {
     pub facts: SuiteFacts,
     /// The warnings of each test, by [`TestFacts::number`].
     pub warnings: BTreeMap<usize, Warnings>,
+    /// The details of each test, by the same number.
+    #[doc(hidden)]
+    pub details: BTreeMap<usize, TestDetails>,
 }
 
 /// One warning or note, with all tests that have it.
@@ -34,7 +37,7 @@ const TESTS_NAMED_MAX: usize = 5;
 
 impl From<SuiteFacts> for SuiteResults {
     fn from(facts: SuiteFacts) -> Self {
-        Self { facts, warnings: BTreeMap::new() }
+        Self { facts, warnings: BTreeMap::new(), details: BTreeMap::new() }
     }
 }
 
@@ -48,6 +51,9 @@ impl SuiteResults {
         let tests = document["tests"].as_array().into_iter().flatten();
         for (test, stored) in results.facts.tests.iter().zip(tests) {
             results.warnings.insert(test.number, Warnings::deserialize(stored)?);
+            let mut details = TestDetails::deserialize(stored)?;
+            details.started_at.get_or_insert_with(|| results.facts.started_at.clone());
+            results.details.insert(test.number, details);
         }
         Ok(results)
     }
@@ -59,13 +65,40 @@ impl SuiteResults {
     pub fn to_json(&self) -> Result<Value, serde_json::Error> {
         let mut document = serde_json::to_value(&self.facts)?;
         for (at, test) in self.facts.tests.iter().enumerate() {
-            if let Value::Object(fields) = serde_json::to_value(self.warnings.get(&test.number))? {
-                for (name, texts) in fields {
-                    document["tests"][at][name] = texts;
+            let warnings = serde_json::to_value(self.warnings.get(&test.number))?;
+            for part in [warnings, serde_json::to_value(self.details.get(&test.number))?] {
+                let Value::Object(fields) = part else { continue };
+                for (name, value) in fields {
+                    document["tests"][at][name] = value;
                 }
             }
         }
         Ok(document)
+    }
+
+    /// As [`SuiteFacts::remember`], but a result counts only for the suite that produced it.
+    #[doc(hidden)]
+    pub fn remember(&mut self, mut last: Self) {
+        let earlier = BTreeSet::from_iter(last.facts.tests.iter().map(|it| last.identity(it)));
+        for test in &self.facts.tests {
+            let is_kept = earlier.contains(&self.identity(test));
+            self.details.entry(test.number).or_default().is_kept = is_kept;
+        }
+        last.facts.tests = last.new_results().cloned().collect();
+        self.facts.remember(last.facts);
+    }
+
+    /// What tells one execution of a test from another.
+    fn identity(&self, test: &TestFacts) -> (String, Option<String>, String) {
+        let started_at = self.details.get(&test.number).and_then(|it| it.started_at.clone());
+        (test.name.clone(), started_at, format!("{:.9}", test.seconds))
+    }
+
+    /// The tests whose results are not kept from an earlier suite.
+    pub(super) fn new_results(&self) -> impl Iterator<Item = &TestFacts> {
+        let is_kept =
+            |test: &TestFacts| self.details.get(&test.number).is_some_and(|it| it.is_kept);
+        self.facts.tests.iter().filter(move |test| !is_kept(test))
     }
 
     /// The warnings and notes of a test, each with its label.

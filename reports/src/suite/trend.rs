@@ -77,12 +77,11 @@ pub(super) struct Trend {
 }
 
 impl Trend {
-    /// Nothing if there is nothing to compare with.
-    pub(super) fn of(suite: &SuiteFacts) -> Option<Self> {
+    /// Nothing if there is nothing to compare with. `now` has the outcomes that are new.
+    pub(super) fn of(suite: &SuiteFacts, now: Vec<Outcome>) -> Option<Self> {
         if suite.earlier.is_empty() {
             return None;
         }
-        let now: Vec<Outcome> = suite.tests.iter().map(|test| test.outcome).collect();
         let earlier = suite.earlier.iter().map(|earlier| {
             let outcomes = earlier.tests.values().copied().collect::<Vec<_>>();
             (&earlier.started_at, earlier.commit.as_deref(), outcomes)

@@ -46,8 +46,9 @@ fn is_of_a_run(report: &str) -> bool {
 
 /// Writes the artefacts, and tells a CI server that wants to be told.
 pub(crate) fn write(folder: &Path, mut results: SuiteResults) -> Result<(), Failure> {
+    super::details::complete(&mut results, folder);
     if let Ok(last) = read(folder) {
-        results.facts.remember(last.facts);
+        results.remember(last);
     }
     let internal = |error: &dyn std::fmt::Display| Failure::Internal(error.to_string());
     let summary = results.markdown();
@@ -60,6 +61,9 @@ pub(crate) fn write(folder: &Path, mut results: SuiteResults) -> Result<(), Fail
         ("results.json", format!("{document:#}")),
     ] {
         write_whole(&folder.join(name), text.as_bytes())?;
+    }
+    for test in &results.facts.tests {
+        crate::store::page_links::link_to_suite(&folder.join(test.directory()), folder);
     }
     if let Some(page) = std::env::var_os("GITHUB_STEP_SUMMARY") {
         // A page that cannot be written is no reason to lose the result.

@@ -9,6 +9,7 @@
 
 pub(super) mod artefacts;
 mod attempt;
+mod details;
 mod github;
 mod hunt;
 mod selection;
@@ -81,6 +82,12 @@ pub(super) fn suite(args: &SuiteArgs, deny_warnings: bool) -> Result<Ending, Fai
     };
     let mut results = SuiteResults::from(facts);
     results.warnings = warnings;
+    if args.rerun_failed
+        && let Ok(last) = artefacts::read(&args.out)
+    {
+        results.details = last.details;
+        results.details.retain(|number, _| tests.iter().all(|test| test.number != *number));
+    }
     if deny_warnings {
         // Also the tests that are kept from the last suite.
         results.deny_warnings();

@@ -12,6 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use targets::address_book::AddressBook;
+use targets::client::AnyClient;
 use targets::environments::cluster::RealCluster;
 use targets::external::{LeaderWatch, Operator, StepError, SystemFile};
 use targets::inspection::{CommandResult, Query, StartQuery};
@@ -93,13 +94,27 @@ impl ClusterSteps {
         if !self.file.finds_leader() {
             return Ok(());
         }
+        self.leader.probe(&self.operator, &|| self.new_client(case, run)).map_err(Failure::SetUp)
+    }
+
+    /// A client that reaches the nodes past any load balancer.
+    fn new_client(&self, case: &TestCase, run: &RunDir) -> Result<AnyClient, String> {
         let (addresses, log) = (self.book.all().into(), run.file("clients.log"));
         let (interface, options) = (case.client_interface(), ClientOptions::default());
         let seat = ClientSeat { interface, addresses: &addresses, options, log: &log, tap: None };
-        let client = || {
-            case.target.system.followers(&seat, &self.book, 1)?.pop().ok_or("no client".to_owned())
-        };
-        self.leader.probe(&self.operator, &client).map_err(Failure::SetUp)
+        case.target.system.followers(&seat, &self.book, 1)?.pop().ok_or("no client".to_owned())
+    }
+
+    /// [`Operator::version_of`] each node.
+    pub(crate) fn versions(
+        &self,
+        case: &TestCase,
+        run: &RunDir,
+        interrupted: &dyn Fn() -> bool,
+    ) -> Vec<Option<Result<String, String>>> {
+        let ask =
+            |node| self.operator.version_of(node, &|| self.new_client(case, run), interrupted);
+        (0..case.spec.nodes).map(NodeId).take_while(|_| !interrupted()).map(ask).collect()
     }
 
     /// Waits for a leader, if there is a way to find one.

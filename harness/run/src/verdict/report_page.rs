@@ -71,9 +71,14 @@ impl Page<'_> {
             ..record.facts.clone()
         };
         let limits = Limits::default();
-        let page =
+        let mut page =
             reports::html_with_context(&facts, history, judgements, trace, &context, &limits)
                 .map_err(|error| Failure::Internal(format!("cannot render the report: {error}")))?;
+        if context.is_in_run_directory
+            && let Ok(old) = std::fs::read_to_string(path)
+        {
+            page = reports::navigation::with_parents_of(&page, &old);
+        }
         store::write_whole(path, page.as_bytes())?;
         if context.is_in_run_directory {
             run.write(reports::STYLESHEET_NAME, reports::STYLE.as_bytes())?;
@@ -83,6 +88,7 @@ impl Page<'_> {
 
     fn context(&self) -> RunContext {
         let mut context = RunContext::default();
+        context.tested_nodes = store::tested::read(self.run).unwrap_or_default().nodes;
         let spec = self.run.record_and_case().ok().and_then(|(_, spec)| spec);
         // This also registers the secrets that are masked in the excerpts.
         if let Ok(case) = TestCase::of_stored(self.record, spec) {

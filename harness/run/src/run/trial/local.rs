@@ -156,6 +156,7 @@ pub(super) fn take_place(
             greeting::greet(case, &addresses, &log)?;
         }
         steps.iter().try_for_each(|steps| steps.await_leader(&interrupted).map(drop))?;
+        steps.iter().for_each(|it| super::tested::record_versions(case, run, it, &interrupted));
         let (clock, origin_unix_us) = (RunClock::start(), jiff::Timestamp::now().as_microsecond());
         let first_key = if deployment.outlives_run() { *FIRST_KEY } else { 0 };
         // Without it, the report only lacks the times of log lines.

@@ -12,12 +12,12 @@
 //! failed or a disk that filled up is said beside the verdict and never instead of it.
 
 mod assertions;
-mod build_under_test;
 pub mod events;
 mod late_notes;
 mod local;
 pub mod programs;
 pub mod simulated;
+mod tested;
 mod user_checker;
 mod victim_probes;
 pub mod warnings;
@@ -347,7 +347,7 @@ fn facts(
         .cloned()
         .chain(own.into_iter().filter(|it| !case.is_exec() || it.0 == checks::FACT));
     let options = options
-        .chain(build_under_test::describe(case, site).map(|it| (crate::store::origin::BUILD, it)));
+        .chain(tested::record_nodes(case, site, run).map(|it| (crate::store::origin::BUILD, it)));
     let options =
         options.map(|(name, value)| (name.to_owned(), value)).chain(crate::store::origin::known());
     RunFacts {
@@ -423,6 +423,7 @@ fn store(
     let mut failures = Vec::new();
     failures.extend(record.facts.history_damage.clone().map(Failure::ControlLost));
     failures.extend(run.write_judgements(verdict, judgements).err());
+    tested::record_activity(run, &recorded.history, judged.stats.ok());
     let shortcuts = Shortcuts::of_this_process();
     let is_deferred = shortcuts.is_verdict_only
         || shortcuts.defers_report && matches!(ending, Ending::Valid | Ending::Unknown);

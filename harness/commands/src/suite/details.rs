@@ -1,0 +1,62 @@
+//! What the page of a suite shows of each test, read from the files that the test has stored.
+
+use crate::search::journal::Journal;
+use crate::search::verify::{Answer, Verification};
+use crate::store::{RunDir, tested};
+use crate::verify::{DIRECTORY, RESULTS};
+use reports::suite::{SuiteResults, TestDetails, TestFacts, TestFinding};
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// Gives details to the tests that have none yet, and drops links to files that are missing.
+pub(super) fn complete(results: &mut SuiteResults, directory: &Path) {
+    for test in &results.facts.tests {
+        let store = directory.join(test.directory());
+        let details = results.details.entry(test.number).or_insert_with(|| {
+            let stored = of_verification(test, &store).or_else(|| of_report(test, directory));
+            stored.unwrap_or_default()
+        });
+        details.started_at.get_or_insert_with(|| results.facts.started_at.clone());
+        details.lacks_files = !store.is_dir();
+        for finding in &mut details.findings {
+            let report = finding.report.take();
+            finding.report = report.and_then(|it| existing_below(&store, &store.join(it)));
+        }
+    }
+}
+
+fn existing_below(directory: &Path, file: &Path) -> Option<String> {
+    let (directory, file) = (directory.canonicalize().ok()?, file.canonicalize().ok()?);
+    Some(file.strip_prefix(directory).ok()?.display().to_string())
+}
+
+fn of_report(test: &TestFacts, suite: &Path) -> Option<TestDetails> {
+    let directory = suite.join(Path::new(test.report.as_ref()?).parent()?);
+    let run = RunDir::at(directory.clone());
+    if let Ok(record) = run.record() {
+        let (started_at, tested) = (Some(record.facts.started_at), tested::read(&run));
+        return Some(TestDetails { started_at, tested, ..TestDetails::default() });
+    }
+    let mut details = Journal::read(&directory).ok()?.suite_details(&directory);
+    let store = suite.join(test.directory());
+    for finding in &mut details.findings {
+        let report = finding.report.take();
+        finding.report = report.and_then(|it| existing_below(&store, &directory.join(it)));
+    }
+    Some(details)
+}
+
+/// A verification is never retried, so it is the first in its store.
+fn of_verification(test: &TestFacts, store: &Path) -> Option<TestDetails> {
+    let json = std::fs::read(store.join(format!("{DIRECTORY}1")).join(RESULTS)).ok()?;
+    let document: BTreeMap<String, Vec<Verification>> = serde_json::from_slice(&json).ok()?;
+    let open = document.into_values().flatten().filter(|it| it.answer != Answer::Fixed);
+    let findings = open.map(|it| TestFinding {
+        title: it.title,
+        state: it.answer.words().to_owned(),
+        sentence: it.why,
+        command: test.repeat_command.clone(),
+        report: it.report.and_then(|report| existing_below(store, report.as_ref())),
+    });
+    Some(TestDetails { findings: findings.collect(), ..TestDetails::default() })
+}
