@@ -15,6 +15,33 @@ fn command(line: &str) -> Command {
     command
 }
 
+fn simulate(flags: &str, code: i32) -> String {
+    let directory = tempfile::tempdir().unwrap();
+    let line = format!("run raft --on sim --seed 1 --time 20s --rate 50 --progress none {flags}");
+    let output = command(&line).current_dir(&directory).output().unwrap();
+    assert_eq!(output.status.code(), Some(code), "{}", said(&output));
+    said(&output)
+}
+
+#[test]
+fn a_valid_run_is_summarized_with_the_current_names_of_its_faults() {
+    let text = simulate("--faults jam", 0);
+    for part in ["hold-packets-node", "took effect: hold-packets (", "\nVALID: ", "report.html"] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    assert!(text.lines().count() <= 20 && !text.contains("jam"), "{text}");
+    assert!(simulate("--faults jam --verbose", 0).contains("│ linearizable"));
+}
+
+#[test]
+fn the_summary_keeps_warnings_and_a_failed_run_keeps_its_tables() {
+    let flags = "--faults none --fault-length 1s --check durability=false";
+    let text = simulate(flags, 0);
+    assert!(text.contains("WARNING: --fault-length has no effect"), "{text}");
+    assert!(text.contains("ignored  durability, which is turned off"), "{text}");
+    assert!(simulate(&format!("{flags} --deny-warnings"), 2).contains("│ linearizable"));
+}
+
 #[test]
 fn a_blocked_command_shows_progress_in_a_pipe() {
     let mut check = command("check - --model register");

@@ -19,6 +19,7 @@ use crate::case::CaseDraft;
 use crate::cli::SuiteArgs;
 use crate::exit::{Ending, Failure};
 use crate::store::origin;
+use crate::terminal::activity::Activity;
 use crate::terminal::colour::{Tone, paint};
 use crate::terminal::screen::{harmless, harmless_sentence, say};
 use crate::terminal::shell;
@@ -173,6 +174,8 @@ impl Suite<'_> {
         let store = self.args.out.join(&folder);
         // What an earlier suite left in this place is not what this test does.
         let _ = fs::remove_dir_all(&store);
+        let running = format!("running {}", harmless(&test.name));
+        let _activity = Activity::begin(crate::terminal::Progress::Auto, &running);
         let mut retried = Vec::new();
         let attempt = loop {
             let cancelled = || self.interrupts.interrupted();

@@ -19,6 +19,7 @@ use crate::run::runner::{RealRun, Recorded, disks};
 use crate::run::test_data::FIRST_KEY;
 use crate::run::{code_coverage, greeting};
 use crate::store::RunDir;
+use crate::terminal::activity::Activity;
 use crate::terminal::progress::Progress;
 use crate::verdict::log_search::LogSearch;
 use crate::verdict::report_page::StoredContext;
@@ -50,6 +51,7 @@ pub(super) fn take_place(
     of_setup: &reports::Warnings,
     interrupts: &Interrupts,
 ) -> Result<(Recorded, reports::Warnings), Failure> {
+    let starting = Activity::begin(case.spec.progress, "starting the cluster");
     let guard = site.guard.as_deref();
     let history = super::create_history(run)?;
     let ledger = Ledger::open(&run.file("faults.jsonl"))
@@ -157,12 +159,14 @@ pub(super) fn take_place(
         }
         steps.iter().try_for_each(|steps| steps.await_leader(&interrupted).map(drop))?;
         steps.iter().for_each(|it| super::tested::record_versions(case, run, it, &interrupted));
+        drop(starting);
         let (clock, origin_unix_us) = (RunClock::start(), jiff::Timestamp::now().as_microsecond());
         let first_key = if deployment.outlives_run() { *FIRST_KEY } else { 0 };
         // Without it, the report only lacks the times of log lines.
         let _ = StoredContext { origin_unix_us, first_key }.write(run);
         Ok((conductor.conduct_on(clock)?, clock))
     });
+    let stopping = Activity::begin(case.spec.progress, "collecting logs and cleaning up");
     drop(health);
     let mut environment: Option<Box<dyn Environment>> = nemesis.join();
     let mut warnings = reports::Warnings::default();
@@ -228,6 +232,7 @@ pub(super) fn take_place(
         let notes: Vec<Note> = doubts.refutations.into_iter().map(Note::Fault).collect();
         late_notes::append(run, &mut recorded, &notes, Note::to_event);
     }
+    stopping.update("checking the history".to_owned());
     super::user_checker::record(case, run, &mut recorded, &|| interrupts.impatient());
     let left = ledger::replay(&run.file("faults.jsonl"), Mode::Check);
     recorded.healed &= left.is_ok_and(|replay| !replay.leaves_faults());

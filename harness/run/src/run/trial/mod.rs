@@ -17,6 +17,7 @@ mod late_notes;
 mod local;
 pub mod programs;
 pub mod simulated;
+mod summary;
 mod tested;
 mod user_checker;
 mod victim_probes;
@@ -30,9 +31,10 @@ use crate::run::runner::Recorded;
 use crate::run::runner::interrupt::Interrupts;
 use crate::run::shortcuts::Shortcuts;
 use crate::store::{FORMAT, RunDir, RunRecord};
+use crate::terminal::activity::Activity;
 use crate::terminal::progress::Progress;
 use crate::terminal::screen::{self, say};
-use crate::terminal::shell;
+use crate::terminal::{preferences, shell};
 use crate::verdict::describe;
 use crate::verdict::judge::{self, HistoryVerdict, Spend};
 use crate::verdict::report_page::Page;
@@ -164,7 +166,10 @@ impl Trial<'_> {
             ))
         })?;
         if !case.spec.json {
-            let facts = RunFacts { environment_warning: None, ..record.facts.clone() };
+            let mut facts = RunFacts { environment_warning: None, ..record.facts.clone() };
+            if !preferences::is_verbose() {
+                facts.faults = summary::abridge_faults(&facts.faults);
+            }
             let opening = RunRecord { facts, ..record.clone() }.opening(run);
             say(&(opening + &screen::warnings(&warnings)));
         }
@@ -172,7 +177,9 @@ impl Trial<'_> {
         let mut programs = None;
         let (mut recorded, of_cluster) = match &self.site.nodes {
             Nodes::Real { deployment, tag } => {
+                let inspecting = Activity::begin(case.spec.progress, "inspecting the cluster");
                 guard.iter().try_for_each(|guard| guard.begin(run))?;
+                drop(inspecting);
                 let recorded = local::take_place(
                     self.case,
                     run,
@@ -206,6 +213,7 @@ impl Trial<'_> {
             say(&format!("saved; check it with: {}", record.facts.check_command));
             return Ok(Ending::Interrupted);
         }
+        let activity = Activity::begin(case.spec.progress, "checking the history");
         let cancelled = || interrupts.impatient();
         let (judged, coverage) = judge::judge_recorded(
             Some(case),
@@ -231,6 +239,7 @@ impl Trial<'_> {
             let stop = || interrupts.interrupted();
             let (history, window) =
                 (&recorded.history, simulated::window(&judged, &recorded.history));
+            activity.update("repeating the run to confirm the violation".to_owned());
             let (said, seen) = programs::confirm(self.case, (history, programs), window, &stop);
             later.append(said);
             trace = seen;
@@ -238,6 +247,7 @@ impl Trial<'_> {
         let mut failure =
             interrupts.breach().map(|why| format!("the run was stopped early: {why}"));
         if let Some(guard) = guard {
+            activity.update("cleaning up the cluster".to_owned());
             let is_valid = judged.verdict == checkers::verdict::Verdict::Valid && failure.is_none();
             let removal = |addresses| {
                 crate::run::test_data::remove_if(
@@ -260,9 +270,14 @@ impl Trial<'_> {
         // A breach is no wish of the user's, so a suite must not take the run for skipped.
         recorded.interrupted &= interrupts.breach().is_none();
         later.warn(Reason::StoppedEarly, interrupts.breach().and(failure.clone()));
-        if !case.spec.json && !later.is_empty() {
-            say(screen::warnings(&later).trim_start());
+        let is_brief =
+            judged.verdict == checkers::verdict::Verdict::Valid && !preferences::is_verbose();
+        let shown =
+            if is_brief { summary::without_scheduling_notes(&later) } else { later.clone() };
+        if !case.spec.json && !shown.is_empty() {
+            say(screen::warnings(&shown).trim_start());
         }
+        activity.update("writing the report".to_owned());
         add_warnings(&mut record.facts, &later, self.site);
         warnings.append(later);
         let is_denied = case.spec.deny_warnings && !warnings.warnings.is_empty();
@@ -455,7 +470,7 @@ fn conclude(
     let Stored { ending, report, mut failures } =
         store(run, record, recorded, judged, trace, failure.is_some());
     failures.extend(warnings::write(run, warnings).err());
-    let mut next = vec![("report", report), ("check", record.facts.check_command.clone())];
+    let mut next = vec![("report", report.clone()), ("check", record.facts.check_command.clone())];
     if let Some(Violation { index, .. }) = &recorded.violation {
         next.push(("stopped", format!("at the first violation (event {index})")));
     }
@@ -479,6 +494,8 @@ fn conclude(
         document["codes"] =
             serde_json::json!(warnings)["codes"].as_array().cloned().unwrap_or_default().into();
         crate::terminal::output::say_json(&document);
+    } else if ending == Ending::Valid && failures.is_empty() && !preferences::is_verbose() {
+        say(&summary::of_valid_run(judged, &recorded.history, &report));
     } else {
         say(&screen::closing_of_run(verdict, judgements, stats, &recorded.history, &next));
     }
