@@ -45,25 +45,13 @@ pub(super) fn manifest(name: &str, image: &str, capability: Option<&str>) -> Val
     })
 }
 
-fn selector() -> String {
+pub(super) fn selector() -> String {
     format!("{}={}", LABEL.0, LABEL.1)
 }
 
 /// Only for whoever holds the Lease.
-fn delete_pods(kubectl: &Kubectl) -> Result<(), KubernetesError> {
+pub(super) fn delete_pods(kubectl: &Kubectl) -> Result<(), KubernetesError> {
     kubectl.run(&["delete", "pods", &format!("--selector={}", selector())], "").map(drop)
-}
-
-/// Removes the pods and the Lease that a killed run has left.
-///
-/// # Errors
-/// Another run is using the namespace, or the cluster refuses.
-pub fn remove_leftovers(kubectl: &Kubectl, holder: &str) -> Result<(), KubernetesError> {
-    let _lease = Lease::acquire(kubectl, holder)?;
-    match kubectl.list(&["pods", &format!("--selector={}", selector())])?.is_empty() {
-        true => Ok(()),
-        false => delete_pods(kubectl),
-    }
 }
 
 /// The ways to one pod: for its agent, and for clients.

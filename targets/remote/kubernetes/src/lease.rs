@@ -25,10 +25,21 @@ pub(super) struct Lease {
 
 impl Lease {
     pub(super) fn acquire(kubectl: &Kubectl, holder: &str) -> Result<Self, KubernetesError> {
+        Self::acquire_with(kubectl, holder, &json!({}), None)
+    }
+
+    /// The same with annotations. `expired` is a result of [`await_expiry`], which is taken over
+    /// without another wait.
+    pub(super) fn acquire_with(
+        kubectl: &Kubectl,
+        holder: &str,
+        annotations: &Value,
+        expired: Option<Value>,
+    ) -> Result<Self, KubernetesError> {
         let mut wanted = json!({
             "apiVersion": format!("{GROUP}/v1"),
             "kind": "Lease",
-            "metadata": { "name": "tribunal" },
+            "metadata": { "name": "tribunal", "annotations": annotations },
             "spec": {
                 "holderIdentity": holder,
                 "leaseDurationSeconds": EXPIRES_AFTER.as_secs(),
@@ -38,7 +49,9 @@ impl Lease {
         });
         let object = match kubectl.send("create", &kubectl.path(GROUP, "leases"), &wanted) {
             Err(KubernetesError::Conflict(_)) => {
-                wanted["metadata"] = await_expiry(kubectl)?["metadata"].take();
+                let mut expired = expired.map_or_else(|| await_expiry(kubectl), Ok)?;
+                wanted["metadata"] = expired["metadata"].take();
+                wanted["metadata"]["annotations"] = annotations.clone();
                 wanted["spec"]["renewTime"] = now();
                 kubectl.send("replace", &kubectl.path(GROUP, NAME), &wanted)?
             }
@@ -65,6 +78,11 @@ impl Lease {
     /// Why the cluster is out of the run's control, if it is.
     pub(super) fn lost(&self) -> Option<&str> {
         self.lost.get().map(String::as_str)
+    }
+
+    /// Stops renewing it, and leaves it in the namespace.
+    pub(super) fn let_expire(&self) {
+        *self.object.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
     pub(super) fn release(&self) -> Result<(), KubernetesError> {
@@ -114,7 +132,7 @@ fn renew(kubectl: &Kubectl, object: &Mutex<Option<Value>>) -> Result<(), Kuberne
 
 /// Gives the Lease once it has not been renewed for its duration. The holder's clock may be wrong,
 /// so only a renewal that is long past is taken at its word.
-fn await_expiry(kubectl: &Kubectl) -> Result<Value, KubernetesError> {
+pub(super) fn await_expiry(kubectl: &Kubectl) -> Result<Value, KubernetesError> {
     let read = || kubectl.json(&["get", "--raw", &kubectl.path(GROUP, NAME)], "");
     let (first, began) = (read()?, Instant::now());
     let renewed = first["spec"]["renewTime"].as_str().and_then(|it| it.parse().ok());

@@ -11,6 +11,7 @@
 //!   selector   the pods that `runs` names    container  the container that faults hit
 //!   replicas   Ready and wanted pods         deletion   eviction, or else plain deletion
 //!   probes     restarts by the kubelet       logs       a container's output, with its gaps
+//!   leftovers  what a killed run has left
 //! ```
 //!
 //! The agents are those of SSH hosts, with the same lease: every fault ends when they do.
@@ -24,6 +25,7 @@ mod deletion;
 mod follower;
 mod kubectl;
 mod lease;
+mod leftovers;
 mod logs;
 mod node;
 mod pod;
@@ -46,9 +48,12 @@ use targets_ssh as ssh;
 pub use access::{Access, OPT_IN_LABEL, Right, role};
 pub use admission::check_admission;
 pub use agents::{AGENT_FLAG, serve};
-pub use bundled::{BundledPods, remove_leftovers};
+pub use bundled::BundledPods;
 pub use deletion::Deletion;
 pub use kubectl::{IN_CLUSTER, Kubectl, KubernetesError};
+#[doc(hidden)]
+pub use leftovers::Leftovers;
+pub use leftovers::remove_leftovers;
 pub use selector::{PodSelector, SelectedPod, SelectionOptions};
 pub use workload::{Workload, WorkloadSpec};
 

@@ -82,7 +82,9 @@ impl Workload {
         let access = Access::review(kubectl)?;
         access.require(&[Right::Run])?;
         kubectl.require_opt_in()?;
-        let lease = Lease::acquire(kubectl, &spec.holder)?;
+        let selectors = spec.pods.iter().map(|(pod, _)| pod.labels.as_str());
+        let annotations = super::leftovers::ready_pods_annotation(kubectl, selectors.collect())?;
+        let lease = Lease::acquire_with(kubectl, &spec.holder, &annotations, None)?;
         let mut watches = BTreeMap::new();
         for (pod, _) in &spec.pods {
             if !watches.contains_key(&pod.labels) {
@@ -180,6 +182,12 @@ impl Workload {
             Some(format!("{}: {}", node.id, state.lost.clone().or_else(down)?))
         });
         problems.collect()
+    }
+
+    /// Makes [`Self::release`] leave the Lease, which tells `heal` what has to become Ready.
+    #[doc(hidden)]
+    pub fn leave_lease(&self) {
+        self.shared.lease.let_expire();
     }
 
     /// Ends the agents, and lets another run have the namespace.

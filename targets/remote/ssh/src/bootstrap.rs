@@ -5,12 +5,10 @@ use super::client::Known;
 use super::command_transport::CommandTransport;
 use super::nodes::power::BOOT_ID;
 use super::program::Program;
+use super::progress::Upload;
 use super::session::{LoginError, SessionTransport};
 use super::transport::{Transport, Tunnel};
-use super::{
-    Host, HostSettings, KEEPS_FILES, POLICY_FLAG, ReachError, Ready, RestartedAgent, Wanted,
-    greeting,
-};
+use super::{Host, HostSettings, POLICY_FLAG, ReachError, Ready, RestartedAgent, Wanted, greeting};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::net::UnixStream;
@@ -72,7 +70,7 @@ fn start_agent(
         let installed = settings.agent.as_ref().map(|(agent, _)| quote(agent));
         let look = LOOK.replace("HASH", &program.hash).replace("BOOT_ID", BOOT_ID);
         let look = look.replace("PROGRAM", &installed.unwrap_or(format!("$d/{}", program.hash)));
-        let look = run(&*transport, &look, &[])?;
+        let look = run(&wanted.name, &*transport, &look, &[])?;
         let mut lines = look.lines();
         Ok(std::array::from_fn(|_| lines.next().unwrap_or_default().to_owned()))
     };
@@ -103,17 +101,21 @@ fn start_agent(
         }
         None => {
             if there != "there" {
-                run(&*transport, &COPY.replace("HASH", &program.hash), program.packed())
-                    .map_err(|error| format!("cannot copy this binary to the host: {error}"))?;
+                run(
+                    &wanted.name,
+                    &*transport,
+                    &COPY.replace("HASH", &program.hash),
+                    program.packed(),
+                )
+                .map_err(|error| format!("cannot copy this binary to the host: {error}"))?;
             }
-            let prefix = earlier.map(|_| format!("env {KEEPS_FILES}=1 ")).unwrap_or_default();
             let flags = if wanted.grants.links { " --links" } else { "" };
-            format!("{prefix}{} host{flags}", quote(&path))
+            format!("{} host{flags}", quote(&path))
         }
     };
     // A hash cannot show that both ends speak the same protocol.
     if let Some((_, version)) = settings.other_binary.as_ref().filter(|_| is_foreign) {
-        let printed = run(&*transport, &format!("{} --version", quote(&path)), &[])?;
+        let printed = run(&wanted.name, &*transport, &format!("{} --version", quote(&path)), &[])?;
         if !printed.split_whitespace().any(|it| it == version) {
             let printed = printed.trim();
             return Err(format!("`other-binary` is {printed:.80}, but this is {version}").into());
@@ -155,7 +157,8 @@ fn choose_transport(
     settings: &HostSettings,
 ) -> Result<(Box<dyn Transport>, bool), String> {
     if let Some(words) = &settings.transport {
-        return Ok((Box::new(CommandTransport::new(words, name)), true));
+        let directory = settings.transport_directory.clone();
+        return Ok((Box::new(CommandTransport::new(words, name, directory)), true));
     }
     let known = Known::with_options(name, &settings.ssh_options)?;
     let is_direct = known.known.jump.is_none() && known.known.command.is_none();
@@ -167,7 +170,7 @@ fn choose_transport(
         Ok(session) => Ok((Box::new(session), is_direct)),
         Err(LoginError::Final(why)) => Err(why),
         // Certificates, hardware keys and newer algorithms show only in a failed attempt.
-        Err(LoginError::Unsupported(why)) => match run(&*ssh(), "true", &[]) {
+        Err(LoginError::Unsupported(why)) => match run(name, &*ssh(), "true", &[]) {
             Ok(_) => Ok((ssh(), is_direct)),
             Err(_) => Err(why),
         },
@@ -189,9 +192,16 @@ fn tunnel_listener(port: u16) -> io::Result<TcpListener> {
 }
 
 /// Runs a script, and gives what it printed.
-fn run(transport: &dyn Transport, script: &str, input: &[u8]) -> Result<String, String> {
+fn run(
+    host: &str,
+    transport: &dyn Transport,
+    script: &str,
+    input: &[u8],
+) -> Result<String, String> {
     let script = format!("echo {BEGUN}; echo {BEGUN} >&2; {script} && echo {SUCCEEDED}");
-    let (said, complaint) = transport.run(&script, input).map_err(|error| error.to_string())?;
+    let input = Upload::new(input);
+    let printed = input.report_during(host, || transport.run(&script, &input));
+    let (said, complaint) = printed.map_err(|error| error.to_string())?;
     let (said, complaint) = (after_greeting(&said), after_greeting(&complaint));
     match said.strip_suffix(SUCCEEDED) {
         Some(said) => Ok(said.to_owned()),

@@ -2,13 +2,14 @@
 //! such as `docker exec -i HOST`.
 
 use super::control_socket::ControlSocket;
+use super::progress::Upload;
 use super::transport::{Transport, Tunnel};
 use crate::threads;
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// So much is read of what a script prints.
@@ -30,23 +31,28 @@ const SSH_OPTIONS: [&str; 9] = [
 
 pub(super) struct CommandTransport {
     words: Vec<String>,
+    directory: Option<PathBuf>,
 }
 
 impl CommandTransport {
     /// `{host}` in the words stands for the host's name.
-    pub(super) fn new(words: &[String], name: &str) -> Self {
-        Self { words: words.iter().map(|word| word.replace("{host}", name)).collect() }
+    pub(super) fn new(words: &[String], name: &str, directory: Option<PathBuf>) -> Self {
+        Self { words: words.iter().map(|word| word.replace("{host}", name)).collect(), directory }
     }
 
     pub(super) fn ssh(name: &str, options: &[String]) -> Self {
         let ours = ["ssh"].into_iter().chain(SSH_OPTIONS);
         let words = ours.chain(options.iter().map(String::as_str)).chain(["--", name]);
-        Self { words: words.map(str::to_owned).collect() }
+        Self { words: words.map(str::to_owned).collect(), directory: None }
     }
 
     fn command(&self, options: &[String], script: &str) -> io::Result<Command> {
         let (program, arguments) = self.words.split_first().ok_or(io::ErrorKind::InvalidInput)?;
         let mut command = Command::new(program);
+        if let Some(directory) = &self.directory {
+            // Without it, a relative path must not select a file of the current directory.
+            command.current_dir(if directory.is_dir() { directory } else { Path::new("/") });
+        }
         // Ctrl-C must not reach it: the run still has to heal.
         command.args(options).args(arguments).args(["sh", "-c"]).process_group(0);
         // ssh hands its arguments to the user's shell as one text.
@@ -63,7 +69,7 @@ impl CommandTransport {
 }
 
 impl Transport for CommandTransport {
-    fn run(&self, script: &str, input: &[u8]) -> io::Result<(String, String)> {
+    fn run(&self, script: &str, mut input: &Upload<'_>) -> io::Result<(String, String)> {
         let mut command = self.command(&[], script)?;
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().map_err(|error| self.cannot_start(&error))?;
@@ -71,7 +77,7 @@ impl Transport for CommandTransport {
             (child.stdin.take(), child.stdout.take(), child.stderr.take());
         let printed = std::thread::scope(|scope| {
             // A script that ends early says why on standard error.
-            scope.spawn(move || stdin.map(|mut stdin| stdin.write_all(input)));
+            scope.spawn(move || stdin.map(|mut stdin| io::copy(&mut input, &mut stdin)));
             let complaint = scope.spawn(move || read_text(stderr));
             (read_text(stdout), complaint.join().unwrap_or_default())
         });

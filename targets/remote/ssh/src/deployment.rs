@@ -73,7 +73,7 @@ impl Deployment for &'static Hosts {
             let part = self.part(id, file, spec.seed);
             let hosts: &'static Hosts = self;
             let marker = PowerSwitch::marker(&spec.run_dir, id);
-            let power = HostPower::of(&hosts.hosts[usize::from(id.0)], marker);
+            let power = HostPower::of(&hosts.hosts[usize::from(id.0)], &hosts.hosts, marker);
             Box::new(Remote::new(line, part, power)) as Box<dyn Place>
         };
         Ok(RealCluster::assemble(Parts {

@@ -22,6 +22,8 @@ mod nodes;
 #[cfg(feature = "ssh")]
 mod program;
 #[cfg(feature = "ssh")]
+mod progress;
+#[cfg(feature = "ssh")]
 mod pump;
 #[cfg(feature = "ssh")]
 mod session;
@@ -48,6 +50,8 @@ pub use nodes::policy::Policy;
 #[doc(hidden)]
 pub use nodes::power::{NO_POWER, PowerError, PowerSwitch};
 pub use nodes::selector::check as check_service;
+#[doc(hidden)]
+pub use nodes::words::Leftovers;
 pub use nodes::words::Survey;
 #[doc(hidden)]
 pub use nodes::{Network as AgentNetwork, pod::PodAgent};
@@ -191,9 +195,6 @@ impl Ready {
         Some([end(client, client_port)?, end(server, server_port)?])
     }
 }
-
-/// Tells an agent that the files of the last run on its host are still needed.
-const KEEPS_FILES: &str = "TRIBUNAL_KEEP_RUN_FILES";
 
 /// The agent that continues a run after a reboot.
 #[cfg_attr(not(feature = "ssh"), allow(dead_code))]

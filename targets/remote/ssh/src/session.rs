@@ -2,11 +2,13 @@
 //! logs in with a key.
 
 use super::client::Known;
+use super::progress::Upload;
 use super::pump::Pump;
 use super::transport::{Transport, Tunnel};
 use base64::Engine as _;
+use socket2::{SockRef, TcpKeepalive};
 use ssh2::{CheckResult, ExtendedData, KnownHostFileKind, MethodType, Session};
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
@@ -16,6 +18,11 @@ use std::time::Duration;
 
 /// How long a host may take for the next step.
 const STEP_MAX: Duration = Duration::from_secs(20);
+
+/// How long a script may neither read nor print, as while a busy host unpacks and hashes this
+/// program. Keepalives detect a dead host sooner.
+const SCRIPT_SILENCE_MAX: Duration = Duration::from_secs(300);
+const KEEPALIVE_EVERY: Duration = Duration::from_secs(5);
 
 pub(super) enum LoginError {
     /// `ssh` would fail too.
@@ -65,10 +72,17 @@ impl SessionTransport {
 }
 
 impl Transport for SessionTransport {
-    fn run(&self, script: &str, input: &[u8]) -> io::Result<(String, String)> {
+    fn run(&self, script: &str, input: &Upload<'_>) -> io::Result<(String, String)> {
+        self.session.set_timeout(SCRIPT_SILENCE_MAX.as_millis() as u32);
         let mut channel = self.exec(script)?;
+        // Large writes keep several packets in flight.
+        let mut input = io::BufReader::with_capacity(256 << 10, input);
         // A script that ends before its input does says why on standard error.
-        let _ = channel.write_all(input);
+        if let Err(error) = io::copy(&mut input, &mut channel)
+            && error.kind() == io::ErrorKind::TimedOut
+        {
+            return Err(error);
+        }
         channel.send_eof()?;
         let (mut said, mut complaint) = (String::new(), String::new());
         channel.read_to_string(&mut said)?;
@@ -81,6 +95,7 @@ impl Transport for SessionTransport {
         let (mut agent, (wire, far)) = (self.exec(script)?, UnixStream::pair()?);
         // A channel does not end while something that the login has printed is unread.
         agent.handle_extended_data(ExtendedData::Ignore)?;
+        self.session.set_timeout(STEP_MAX.as_millis() as u32);
         Pump::start(self.session, self.socket, agent, far, tunnel)?;
         Ok(wire)
     }
@@ -93,6 +108,9 @@ fn connect(known: &Known, session: &mut Session) -> Result<OwnedFd, String> {
         let address = addresses.next().ok_or_else(|| format!("{} has no address", known.host))?;
         let stream = TcpStream::connect_timeout(&address, STEP_MAX / 2).map_err(refused)?;
         stream.set_nodelay(true).map_err(refused)?;
+        let keepalive =
+            TcpKeepalive::new().with_time(KEEPALIVE_EVERY).with_interval(KEEPALIVE_EVERY);
+        SockRef::from(&stream).set_tcp_keepalive(&keepalive).map_err(refused)?;
         let socket = stream.try_clone().map_err(refused)?;
         session.set_tcp_stream(stream);
         return Ok(socket.into());

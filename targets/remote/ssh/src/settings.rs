@@ -17,6 +17,10 @@ pub const POLICY_FLAG: &str = "--agent-with-policy";
 pub struct HostSettings {
     /// A command that runs its further arguments on the host, in place of SSH.
     pub transport: Option<Vec<String>>,
+    /// Where that command runs, if not in the current directory.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub transport_directory: Option<std::path::PathBuf>,
     /// Options of `ssh`, beside those of the user's configuration.
     pub ssh_options: Vec<String>,
     /// The installed agent and its policy, in place of a copy of this program.

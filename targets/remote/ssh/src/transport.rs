@@ -1,5 +1,6 @@
 //! What the ways to reach a host have in common.
 
+use super::progress::Upload;
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::net::UnixStream;
@@ -7,7 +8,7 @@ use std::os::unix::net::UnixStream;
 /// A way to run `sh` on a host.
 pub(super) trait Transport {
     /// Runs a script with this input, and gives its standard output and standard error.
-    fn run(&self, script: &str, input: &[u8]) -> io::Result<(String, String)>;
+    fn run(&self, script: &str, input: &Upload<'_>) -> io::Result<(String, String)>;
 
     /// Runs a script whose input and output are the socket that it gives.
     fn start(self: Box<Self>, script: &str, tunnel: Option<Tunnel>) -> io::Result<UnixStream>;

@@ -8,6 +8,7 @@ use super::log_file::FollowedFile;
 use super::logs::NodeLog;
 use super::policy::Policy;
 use super::probes::{Probes, now_ns};
+use super::records::Records;
 use super::running::RunningService;
 use super::words::{
     Answer, BEATS, Order, PATIENCE, Part, PodPart, Said, Service, Told, ear_of, say,
@@ -33,6 +34,7 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr as LocalAddress, UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// Longer than any order may take.
@@ -45,6 +47,11 @@ const LOOK_EVERY_MS: u16 = 4;
 const LOCK: &[u8] = b"tribunal host";
 const CONTAINER_LOCK: &[u8] = b"tribunal container";
 const LOCK_WITHIN: Duration = Duration::from_secs(2);
+
+/// A run waits for this holder of the lock, so that `heal` cannot fail the next test of a suite.
+const HEALER: &str = "tribunal heal";
+const HEALED_WITHIN: Duration = Duration::from_secs(60);
+static IS_HEALING: AtomicBool = AtomicBool::new(false);
 
 /// The environment variable that marks processes of a run, as `tribunal heal` looks for it.
 const RUN_TAG: &str = "TRIBUNAL_RUN";
@@ -82,10 +89,6 @@ pub fn is_agent_running(of_container: bool) -> bool {
 fn serve_within(lock_name: &[u8], with_links: bool, policy: Option<Policy>) -> Result<(), String> {
     let connection = std::env::var("SSH_CONNECTION").ok();
     let _lock = lock(lock_name, connection.as_deref())?;
-    // What an agent has left that was killed, or whose host went down.
-    if std::env::var_os(hosts::KEEPS_FILES).is_none() {
-        remove_state_of_runs();
-    }
     let (helper, lacks_links) = match with_links.then(Helper::start) {
         None => {
             (None, policy.as_ref().map(|_| "the host's policy does not allow \"links\"".to_owned()))
@@ -161,7 +164,9 @@ fn lock(name: &[u8], connection: Option<&str>) -> Result<UnixListener, String> {
     let address = LocalAddress::from_abstract_name(name).map_err(refuse)?;
     // The agent of the run before ends a moment after its controller.
     let began = Instant::now();
-    while UnixStream::connect_addr(&address).is_ok() && began.elapsed() < LOCK_WITHIN {
+    let patience = |holder: &str| if holder == HEALER { HEALED_WITHIN } else { LOCK_WITHIN };
+    while lock_holder(&address).is_some_and(|holder| began.elapsed() < patience(&holder)) {
+        say(&Said::Here);
         std::thread::sleep(Duration::from_millis(50));
     }
     match UnixListener::bind_addr(&address) {
@@ -174,20 +179,30 @@ fn lock(name: &[u8], connection: Option<&str>) -> Result<UnixListener, String> {
             threads::spawn("claim", move || {
                 for caller in ear.incoming().flatten() {
                     let ago = since.elapsed().unwrap_or_default().as_secs();
-                    let _ = (&caller).write_all(format!("{text}, for {ago} s").as_bytes());
+                    let holder = match IS_HEALING.load(Ordering::Relaxed) {
+                        true => HEALER.to_owned(),
+                        false => format!("{text}, for {ago} s"),
+                    };
+                    let _ = (&caller).write_all(holder.as_bytes());
                 }
             });
             Ok(listener)
         }
         Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
-            let mut who = String::new();
-            let asked = UnixStream::connect_addr(&address);
-            let _ = asked.and_then(|stream| stream.take(1000).read_to_string(&mut who));
+            let who = lock_holder(&address).unwrap_or_default();
             say(&hosts::Refusal::InUse);
             Err(format!("{}: started by {who}", crate::environments::ssh::HOST_IN_USE))
         }
         Err(error) => Err(refuse(error)),
     }
+}
+
+fn lock_holder(address: &LocalAddress) -> Option<String> {
+    let (stream, mut holder) = (UnixStream::connect_addr(address).ok()?, String::new());
+    // An agent that does not respond still holds the lock.
+    let _ = stream.set_read_timeout(Some(LOCK_WITHIN));
+    let _ = stream.take(1000).read_to_string(&mut holder);
+    Some(holder)
 }
 
 /// Lines as they come, without waiting for long.
@@ -295,7 +310,22 @@ impl Agent {
                 })?)
             }
             Order::Recover(service) => {
-                survey::recover(&self.restricted(*service)?, &record())?;
+                survey::recover(&self.restricted(*service)?, &records())?;
+                Answer::Done
+            }
+            Order::ListLeftovers => {
+                IS_HEALING.store(true, Ordering::Relaxed);
+                Answer::Leftovers(records().leftovers()?)
+            }
+            Order::RemoveFilesOfRuns => {
+                remove_state_of_runs();
+                if records().pending()?.is_none() {
+                    records().forget_reboot();
+                }
+                Answer::Done
+            }
+            Order::RecordPeerPower { peer, is_off } => {
+                records().set_peer_power(peer, is_off)?;
                 Answer::Done
             }
             Order::Run { words, environment, timeout } => {
@@ -430,6 +460,9 @@ impl Agent {
             | Order::Begin(_)
             | Order::Survey(_)
             | Order::Recover(_)
+            | Order::ListLeftovers
+            | Order::RemoveFilesOfRuns
+            | Order::RecordPeerPower { .. }
             | Order::CheckPort(_, PortCheck::Unresponsive)
             | Order::Run { .. } => {
                 unreachable!("they need no seat, or answer later")
@@ -450,6 +483,11 @@ impl Agent {
         let here = part.nodes.get(usize::from(part.node.0)).copied();
         let here = here.ok_or("this node is not part of the run")?;
         let directory = state_of_runs();
+        if !part.has_rebooted {
+            // What an agent has left that was killed, or whose host went down.
+            remove_state_of_runs();
+            records().forget_peers();
+        }
         if part.may_lose_power && !part.has_rebooted {
             unsynced_marker::create_in(&directory)
                 .map_err(failed(directory.display().to_string()))?;
@@ -462,7 +500,10 @@ impl Agent {
             };
             (Occupant::Container(Box::new(container)), NodeLog::Unknown)
         } else if let Some(service) = &part.running {
-            let running = RunningService::new(part.node, service.clone(), record())?;
+            let running = RunningService::new(part.node, service.clone(), records())?;
+            if part.may_lose_power {
+                records().expect_reboot(service)?;
+            }
             let log = NodeLog::of_service(service, running.pids());
             (Occupant::Service(Box::new(running)), log)
         } else {
@@ -580,8 +621,8 @@ fn state_of_runs() -> PathBuf {
 }
 
 /// Where the faults of a service are recorded until they are undone.
-fn record() -> PathBuf {
-    cache().join("pending").join(host_name())
+fn records() -> Records {
+    Records(cache().join("pending").join(host_name()))
 }
 
 fn host_name() -> String {

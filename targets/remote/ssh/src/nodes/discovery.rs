@@ -237,6 +237,12 @@ pub(super) fn is_alive(pid: i32) -> bool {
     state_of(pid).is_some_and(|state| state != 'Z')
 }
 
+/// Whether a service accepts connections, or has no port to show it.
+pub(super) fn accepts(address: SocketAddr) -> bool {
+    let timeout = std::time::Duration::from_millis(200);
+    address.port() == 0 || std::net::TcpStream::connect_timeout(&address, timeout).is_ok()
+}
+
 #[cfg(test)]
 mod tests {
     use super::{DiscoveryError, processes, socket};

@@ -10,7 +10,8 @@
 //! whoever has bent it is there to set it right.
 
 use super::command::{self, run_script, sudo};
-use super::discovery::{is_alive, state_of};
+use super::discovery::{accepts, is_alive, state_of};
+use super::records::{Pending, Records};
 use super::selector::Selector;
 use super::units;
 use super::words::{say, write_line};
@@ -21,10 +22,8 @@ use nix::errno::Errno;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, BufReader};
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -32,27 +31,12 @@ use std::time::{Duration, Instant};
 const TRIES: u32 = 3;
 
 const STOPS_WITHIN: Duration = Duration::from_secs(30);
+const STARTS_WITHIN: Duration = Duration::from_secs(3);
 const COMMAND_WITHIN: Duration = Duration::from_secs(60);
-
-/// What has to be undone.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Pending {
-    /// The value of `runs`.
-    pub(super) service: String,
-    pub(super) is_paused: bool,
-    pub(super) is_stopped: bool,
-    /// The processes that were told to end.
-    pub(super) stopping: Vec<i32>,
-    /// The systemd units that stop with the service.
-    #[serde(default)]
-    pub(super) dependents: BTreeSet<String>,
-    /// The undo of each fault that is a command.
-    pub(super) commands: BTreeMap<String, Vec<String>>,
-}
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum KeeperOrder {
-    Expect { running: Running, pending: Pending, record: PathBuf },
+    Expect { pending: Box<Pending>, records: Records },
     SetClock { pid: i32, clock: Clock },
     ClockAhead { pid: i32 },
 }
@@ -98,13 +82,6 @@ impl Drop for Keeper {
 }
 
 impl Pending {
-    pub(super) fn is_empty(&self) -> bool {
-        !self.is_paused
-            && !self.is_stopped
-            && self.commands.is_empty()
-            && self.dependents.is_empty()
-    }
-
     /// Undoes it all, and keeps what could not be.
     pub(super) fn undo(&mut self, running: &Running) -> Result<(), String> {
         let selector = Selector::parse(&running.process)?;
@@ -116,11 +93,16 @@ impl Pending {
         self.stopping.clear();
         match selector.processes() {
             Ok(pids) if self.is_paused => signal(&pids, Signal::SIGCONT)?,
-            Err(error) if self.is_stopped && error.is_down() => restart(&selector, running)?,
+            Err(error) if self.is_stopped && error.is_down() => {
+                restart(&selector, running)?;
+                self.await_start(&selector);
+            }
             Err(error) if !error.is_down() => return Err(error.to_string()),
             _ => {}
         }
-        (self.is_paused, self.is_stopped) = (false, false);
+        self.is_paused = false;
+        // `restart` may succeed although the service does not start.
+        self.is_stopped = self.is_stopped && selector.processes().is_err();
         while let Some((fault, words)) = self.commands.first_key_value() {
             if let Some((program, arguments)) = words.split_first() {
                 let (result, _) =
@@ -134,22 +116,12 @@ impl Pending {
         Ok(())
     }
 
-    /// Keeps it for the next agent. A host without room for that still has its keeper.
-    pub(super) fn record(&self, path: &std::path::Path) {
-        let write = || {
-            use std::os::unix::fs::OpenOptionsExt;
-            std::fs::create_dir_all(path.parent().unwrap_or(path))?;
-            let mut options = std::fs::File::options();
-            write_line(
-                options.write(true).create(true).truncate(true).mode(0o600).open(path)?,
-                self,
-            )
-        };
-        let remove = || {
-            std::fs::remove_file(path)
-                .and_then(|()| std::fs::remove_dir(path.parent().unwrap_or(path)))
-        };
-        let _ = if self.is_empty() { remove() } else { write() };
+    fn await_start(&self, selector: &Selector) {
+        let is_up = || self.address.is_none_or(accepts) && selector.processes().is_ok();
+        let began = Instant::now();
+        while !is_up() && began.elapsed() < STARTS_WITHIN {
+            std::thread::sleep(Duration::from_millis(50));
+        }
     }
 }
 
@@ -187,9 +159,10 @@ pub fn serve() {
     let (clocks, mut skewed, mut expected) = (NodeClocks::default(), None, None);
     for line in io::stdin().lock().lines().map_while(Result::ok) {
         let answer: KeeperAnswer = match serde_json::from_slice(line.as_bytes()) {
-            Ok(KeeperOrder::Expect { running, pending, record }) => {
-                pending.record(&record);
-                expected = Some((running, pending, record));
+            Ok(KeeperOrder::Expect { pending, records }) => {
+                // A full disk must not prevent an undo. The agent has recorded each new fault.
+                let _ = records.store(&pending);
+                expected = Some((pending, records));
                 Ok(None)
             }
             Ok(KeeperOrder::SetClock { pid, clock }) => {
@@ -208,15 +181,14 @@ pub fn serve() {
     }
     // Nobody is left who could be told of a failure; the record says it to the next agent.
     let _ = clocks.set(Which::Wall, &Clock::default(), skewed);
-    if let Some((running, mut pending, record)) =
-        expected.filter(|(_, pending, _)| !pending.is_empty())
-    {
+    if let Some((mut pending, records)) = expected.filter(|(pending, _)| !pending.is_empty()) {
+        let running = pending.running();
         for _ in 0..TRIES {
             if pending.undo(&running).is_ok() {
                 break;
             }
             std::thread::sleep(Duration::from_millis(500));
         }
-        pending.record(&record);
+        let _ = records.store(&pending);
     }
 }

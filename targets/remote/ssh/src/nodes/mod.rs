@@ -34,6 +34,7 @@ pub(crate) mod policy;
 pub(crate) mod power;
 mod probes;
 pub(crate) mod reboot;
+mod records;
 pub(crate) mod remote;
 mod running;
 pub(crate) mod selector;

@@ -14,7 +14,6 @@ pub const NO_POWER: &str = "nodes write to their host's real disk, and Tribunal 
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Differs after every boot, and is the same for all containers of a kernel.
-#[cfg(feature = "ssh")]
 pub(crate) const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

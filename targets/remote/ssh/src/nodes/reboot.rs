@@ -17,6 +17,8 @@ const SILENCE: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub(crate) struct HostPower {
     host: &'static Host,
+    /// All hosts of the run.
+    hosts: &'static [Host],
     switch: &'static PowerSwitch,
     marker: PathBuf,
     boot_id: Mutex<String>,
@@ -26,10 +28,11 @@ pub(crate) struct HostPower {
 
 impl HostPower {
     /// Nothing unless the inventory grants it.
-    pub(crate) fn of(host: &'static Host, marker: PathBuf) -> Option<Self> {
+    pub(crate) fn of(host: &'static Host, hosts: &'static [Host], marker: PathBuf) -> Option<Self> {
         let (switch, boot_id) = (host.settings.power.as_ref()?, host.boot_id.clone().into());
         Some(Self {
             host,
+            hosts,
             switch,
             marker,
             boot_id,
@@ -39,12 +42,24 @@ impl HostPower {
     }
 
     pub(super) fn cut(&self) -> Result<(), PowerError> {
+        self.record_on_peers(true);
         // The end of the log is not synced, so the host will lose it.
         let log = self.host.line.fetch_log();
         File::create(&self.marker)?.sync_all()?;
         self.turn_off()?;
         self.host.line.keep_earlier_log(&log);
         Ok(())
+    }
+
+    /// A host without power cannot tell `heal` who has cut it. Its peers may be losing theirs, so
+    /// none is required to confirm.
+    fn record_on_peers(&self, is_off: bool) {
+        let order = Order::RecordPeerPower { peer: self.host.name.clone(), is_off };
+        let peers = self.hosts.iter().filter(|it| it.name != self.host.name);
+        let deadline = Instant::now() + SILENCE;
+        for answer in Vec::from_iter(peers.flat_map(|peer| peer.line.tell(order.clone()))) {
+            answer.arrives_within(deadline.saturating_duration_since(Instant::now()));
+        }
     }
 
     fn turn_off(&self) -> Result<(), PowerError> {
@@ -109,6 +124,7 @@ impl HostPower {
         {
             line.hear(NodeEvent::Died { how });
         }
+        self.record_on_peers(false);
         // If it stays, the end of the run merely checks the host once more.
         let _ = fs::remove_file(&self.marker);
         Ok(())

@@ -1,8 +1,9 @@
 //! A service of a host that runs already. It was neither installed nor set up by us, and it runs on
 //! when the run is over. The [keeper](super::keeper) hears of each fault before it begins.
 
-use super::discovery::{is_alive, state_of};
-use super::keeper::{self, Keeper, KeeperOrder, Pending};
+use super::discovery::{accepts, is_alive, state_of};
+use super::keeper::{self, Keeper, KeeperOrder};
+use super::records::{Pending, Records};
 use super::selector::Selector;
 use super::units;
 use super::words::Service;
@@ -16,8 +17,6 @@ use crate::threads;
 use checkers::crashes::RESTART_FAILED;
 use nix::sys::signal::Signal;
 use std::cell::RefCell;
-use std::net::{SocketAddr, TcpStream};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -40,7 +39,7 @@ pub(super) struct RunningService {
     /// What is asked of all clocks, and of the wall clock alone.
     clocks: [Clock; 2],
     pending: Pending,
-    record: PathBuf,
+    records: Records,
     /// Its processes, as they were last seen; none while it is down.
     pids: Vec<i32>,
     searched: Instant,
@@ -48,28 +47,29 @@ pub(super) struct RunningService {
 }
 
 impl RunningService {
-    pub(super) fn new(id: NodeId, service: Service, record: PathBuf) -> Result<Self, String> {
+    pub(super) fn new(id: NodeId, service: Service, records: Records) -> Result<Self, String> {
         let selector = Selector::parse(&service.running.process)?;
         // A service that is down now was not stopped by this run, and is not started by it.
         let pids = match selector.processes() {
             Err(error) if service.has_rebooted && error.is_down() => Vec::new(),
             found => found.map_err(|error| error.to_string())?,
         };
+        let pending = Pending { is_stopped: service.has_rebooted, ..Pending::of(&service) };
+        match service.has_rebooted {
+            true => records.store(&pending)?,
+            false => records.require_healed(&service)?,
+        }
         let keeper = Keeper::start(false)
             .map_err(|error| format!("cannot start the service's undo helper: {error}"))?;
         Ok(Self {
             id,
-            pending: Pending {
-                service: service.running.process.clone(),
-                is_stopped: service.has_rebooted,
-                ..Pending::default()
-            },
+            pending,
             service,
             selector,
             keeper: Some(keeper),
             clock_keeper: RefCell::new(None),
             clocks: Default::default(),
-            record,
+            records,
             pids,
             searched: Instant::now(),
             generation: 0,
@@ -85,22 +85,31 @@ impl RunningService {
         fault: String,
         undo: Vec<String>,
     ) -> Result<(), EnvironmentError> {
-        self.expect(|pending| match undo.is_empty() {
-            true => drop(pending.commands.remove(&fault)),
-            false => drop(pending.commands.insert(fault, undo)),
-        })
+        match undo.is_empty() {
+            true => self.expect(|pending| drop(pending.commands.remove(&fault))),
+            false => self.record_fault(|pending| drop(pending.commands.insert(fault, undo))),
+        }
     }
 
     fn failed(&self, what: &str, reason: &str) -> EnvironmentError {
         EnvironmentError::Failed { what: format!("{what} {}", self.id), reason: reason.to_owned() }
     }
 
+    /// Precedes a fault. One that cannot be recorded is refused, because `heal` would miss it.
+    fn record_fault(&mut self, add: impl FnOnce(&mut Pending)) -> Result<(), EnvironmentError> {
+        let mut with_fault = self.pending.clone();
+        add(&mut with_fault);
+        self.records
+            .store(&with_fault)
+            .map_err(|error| self.failed("touch", &error.to_string()))?;
+        self.expect(|pending| *pending = with_fault)
+    }
+
     /// Changes what has to be done if the agent ends now.
     fn expect(&mut self, change: impl FnOnce(&mut Pending)) -> Result<(), EnvironmentError> {
         change(&mut self.pending);
-        let (running, pending, record) =
-            (self.service.running.clone(), self.pending.clone(), self.record.clone());
-        let order = KeeperOrder::Expect { running, pending, record };
+        let (pending, records) = (self.pending.clone().into(), self.records.clone());
+        let order = KeeperOrder::Expect { pending, records };
         let answer =
             self.keeper.as_mut().map_or(Err("the run is over".to_owned()), |it| it.ask(&order));
         answer.map(drop).map_err(|why| self.failed("touch", &why))
@@ -123,8 +132,10 @@ impl RunningService {
         let pids = self.pids.clone();
         let dependents = units::dependents(&self.selector, &pids)
             .map_err(|error| self.failed(what, &error.to_string()))?;
-        self.pending.dependents.extend(dependents);
-        self.expect(|pending| (pending.is_stopped, pending.stopping) = (true, pids))?;
+        self.record_fault(|pending| {
+            pending.dependents.extend(dependents);
+            (pending.is_stopped, pending.stopping) = (true, pids);
+        })?;
         let sent = self.signal(what, signal);
         if sent.is_err() && self.pids.iter().all(|pid| is_alive(*pid)) {
             self.expect(|pending| (pending.is_stopped, pending.stopping) = (false, Vec::new()))?;
@@ -184,11 +195,6 @@ impl RunningService {
     }
 }
 
-/// Whether a service accepts connections, or has no port to show it.
-pub(super) fn accepts(address: SocketAddr) -> bool {
-    address.port() == 0 || TcpStream::connect_timeout(&address, LOOK_EVERY * 10).is_ok()
-}
-
 impl Place for RunningService {
     fn generation(&self) -> u64 {
         self.generation
@@ -226,7 +232,7 @@ impl Place for RunningService {
 
     fn pause(&mut self) -> Result<ProcessSeen, EnvironmentError> {
         let pid = self.discover("pause")?;
-        self.expect(|pending| pending.is_paused = true)?;
+        self.record_fault(|pending| pending.is_paused = true)?;
         self.signal("pause", Signal::SIGSTOP)?;
         self.wait("pause", || {
             self.pids.iter().all(|pid| !is_alive(*pid) || state_of(*pid) == Some('T'))
@@ -290,5 +296,6 @@ impl Place for RunningService {
     fn let_go(&mut self) {
         // The end of their input lets the keepers do what is left to be done.
         drop((self.clock_keeper.take(), self.keeper.take()));
+        self.records.forget_reboot();
     }
 }

@@ -1,12 +1,10 @@
 //! A look at a service that changes nothing, and the recovery of one that an earlier run has left.
 
-use super::discovery::{self, describe, state_of};
-use super::keeper::Pending;
-use super::running::accepts;
+use super::discovery::{self, accepts, describe, state_of};
+use super::records::{Pending, Records};
 use super::selector::Selector;
 use super::words::{Answer, Order, Service, Survey};
 use crate::environments::ssh::{Host, Running};
-use std::path::Path;
 
 /// So many processes and connections are listed.
 const PROCESSES_MAX: usize = 8;
@@ -84,17 +82,14 @@ pub(super) fn survey(
 }
 
 /// Undoes what the record holds for this service.
-pub(super) fn recover(service: &Service, record: &Path) -> Result<(), String> {
-    let read =
-        std::fs::read(record).ok().and_then(|text| serde_json::from_slice::<Pending>(&text).ok());
-    let name = service.running.process.clone();
-    let read = read.filter(|it| it.service == name);
-    let of_reboot = service.has_rebooted.then(|| Pending { service: name, ..Pending::default() });
-    let Some(mut pending) = read.or(of_reboot) else { return Ok(()) };
+pub(super) fn recover(service: &Service, records: &Records) -> Result<(), String> {
+    let recorded = records.pending()?.filter(|it| it.service == service.running.process);
+    let of_reboot = service.has_rebooted.then(|| Pending::of(service));
+    let Some(mut pending) = recorded.or(of_reboot) else { return Ok(()) };
     pending.is_stopped |= service.has_rebooted;
     // The ids may be other processes' by now.
     pending.stopping.clear();
     let undone = pending.undo(&service.running);
-    pending.record(record);
-    undone
+    let stored = records.store(&pending).map(|()| records.forget_reboot());
+    undone.and(stored.map_err(String::from))
 }

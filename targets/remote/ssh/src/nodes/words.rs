@@ -48,6 +48,13 @@ pub(super) enum Order {
     Survey(Box<Service>),
     /// Undoes what an earlier agent has recorded and could not undo.
     Recover(Box<Service>),
+    ListLeftovers,
+    RemoveFilesOfRuns,
+    /// The run is about to cut the power of another host, or has restored it.
+    RecordPeerPower {
+        peer: String,
+        is_off: bool,
+    },
     Start,
     Kill,
     Terminate,
@@ -111,6 +118,7 @@ impl Order {
             Self::SetLinks { .. } => "links".to_owned(),
             Self::SetClock { is_wall, .. } => format!("clock {is_wall}"),
             Self::Promise { fault, .. } => format!("undo {fault}"),
+            Self::RecordPeerPower { peer, .. } => format!("power of {peer}"),
             Self::Upgrade => "version".to_owned(),
             Self::MarkRejoined => "membership".to_owned(),
             _ => return None,
@@ -266,6 +274,7 @@ pub(super) enum Answer {
     /// The node's data directory.
     Begun(String),
     Survey(Survey),
+    Leftovers(Leftovers),
     /// Why a command failed, if it did, and what it printed.
     Ran(Result<(), String>, String),
     /// To whom probes were sent, by position.
@@ -298,6 +307,20 @@ pub struct Survey {
     pub dependents: BTreeSet<String>,
     /// Where its log would come from.
     pub logs: Option<String>,
+}
+
+/// What earlier runs have recorded on a host and have not undone.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Leftovers {
+    /// The directory of the records on the host.
+    pub directory: String,
+    /// The service with faults.
+    pub service: Option<Running>,
+    /// Where it accepts connections.
+    pub address: Option<SocketAddr>,
+    pub faults: Vec<String>,
+    pub powered_off_peers: BTreeSet<String>,
 }
 
 /// What one link has handled.
