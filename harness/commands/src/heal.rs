@@ -1,32 +1,80 @@
 //! `tribunal heal` and `tribunal agent`: undoing what a run that is gone may have left behind.
 //!
-//! `heal` replays the ledgers of stored runs and then looks for left-over processes by their tag,
-//! which finds them even when the ledger is lost. `agent` is the watchdog that does the same for
-//! one ledger as soon as its controller is silent.
+//! `heal` recovers stored and registered runs and then looks for left-over processes by their tag,
+//! which finds them even when the ledger is lost. With `--on`, it asks that environment instead.
+//! `agent` is the watchdog that replays one ledger as soon as its controller is silent.
 
-use crate::backends::all_backends;
+use crate::backends::{Selection, all_backends, registry};
 use crate::cli::{AgentArgs, HealArgs};
 use crate::exit::{Ending, Failure};
 use crate::store::RunDir;
 use crate::terminal::output::tell;
-use crate::terminal::screen::{harmless, listing, say};
+use crate::terminal::screen::{harmless, harmless_sentence, listing, say};
+use crate::terminal::shell;
 use nemesis::agent::{self, Ended};
 use nemesis::ledger::{self, Mode, Outcome, Replay};
 use nemesis::sweep::{self, Owner, Swept};
 
 /// Undoes, or only says, what is left over.
-pub(super) fn heal(args: &HealArgs) -> Result<Ending, Failure> {
+pub(super) fn heal(args: &HealArgs, environment: Option<&Selection>) -> Result<Ending, Failure> {
     let mode = if args.check { Mode::Check } else { Mode::Undo };
-    let runs = match &args.run {
-        Some(name) => vec![RunDir::find(&args.store.store, name)?],
-        None => RunDir::all(&args.store.store),
+    let remaining = match environment {
+        Some(environment) => heal_environment(environment, mode)?,
+        None => heal_runs(args, mode)?,
     };
-    let mut rows = Vec::new();
-    let mut remaining = false;
+    Ok(if remaining { Ending::FaultsRemain } else { Ending::Valid })
+}
+
+/// Returns whether faults may remain.
+fn heal_environment(environment: &Selection, mode: Mode) -> Result<bool, Failure> {
+    let findings = environment.backend.heal(environment.argument(), mode)?;
+    say(&format!("looked at {}:", harmless(&environment.to_string())));
+    for (place, Ok(state) | Err(state)) in &findings {
+        say(&format!("  {}: {}", harmless(place), harmless_sentence(state)));
+    }
+    let remaining = findings.iter().any(|(_, state)| state.is_err());
+    say(if remaining { "faults may remain" } else { "nothing is left over" });
+    Ok(remaining)
+}
+
+/// Prints where it looks. Returns the runs, oldest first, and whether some may be missing.
+fn find_runs(args: &HealArgs) -> Result<(Vec<RunDir>, bool), Failure> {
+    let store = &args.store.store;
+    if let Some(name) = &args.run {
+        let run = RunDir::find(store, name)?;
+        say(&format!("looking at the run {}", shell::path(run.path())));
+        return Ok((vec![run], false));
+    }
+    let mut runs = registry::runs_below(&store.canonicalize().unwrap_or_else(|_| store.clone()));
+    say(&format!("looking at the runs below {}: {} found", shell::path(store), runs.len()));
+    let registered = registry::registered_runs();
+    let count = registered.as_ref().map(|runs| format!("{} found", runs.len()));
+    let count = count.unwrap_or_else(ToString::to_string);
+    say(&match registry::directory() {
+        Ok(path) => format!("looking at the runs registered in {}: {count}", shell::path(&path)),
+        Err(error) => format!("there is no registry of runs: {error}"),
+    });
+    let is_incomplete = registered.is_err();
+    runs.extend(registered.unwrap_or_default());
+    runs.sort_by_cached_key(|run| (run.time(), run.path().to_owned()));
+    runs.dedup();
+    Ok((runs, is_incomplete))
+}
+
+/// Returns whether faults may remain.
+fn heal_runs(args: &HealArgs, mode: Mode) -> Result<bool, Failure> {
+    let (runs, mut remaining) = find_runs(args)?;
+    let (mut rows, mut has_asked_hosts) = (Vec::new(), false);
     for run in runs {
+        if registry::is_active(&run) {
+            rows.push([run.name(), "the run".into(), "skipped: it is still active".into()]);
+            continue;
+        }
         for (host, state) in all_backends().flat_map(|backend| backend.recover(&run, mode)) {
             remaining |= state.is_err();
-            rows.push([run.name(), harmless(&host), harmless(&state.unwrap_or_else(|why| why))]);
+            has_asked_hosts = true;
+            let (Ok(state) | Err(state)) = state;
+            rows.push([run.name(), harmless(&host), harmless_sentence(&state)]);
         }
         let path = run.file("faults.jsonl");
         if !path.exists() {
@@ -43,6 +91,10 @@ pub(super) fn heal(args: &HealArgs) -> Result<Ending, Failure> {
             }
         }
     }
+    say(match mode {
+        Mode::Undo => "looking at the processes and containers of this machine",
+        Mode::Check => "looking at the processes of this machine",
+    });
     let tagged = sweep::sweep(mode)
         .map_err(|error| Failure::SetUp(format!("processes cannot be listed: {error}")))?;
     for process in tagged {
@@ -67,12 +119,15 @@ pub(super) fn heal(args: &HealArgs) -> Result<Ending, Failure> {
         let fate = left.removed.map_or_else(|why| harmless(&why), |()| "removed".into());
         rows.push([harmless(&left.run), left.what.to_owned(), fate]);
     }
-    if rows.is_empty() {
-        say("nothing is left over");
-    } else {
+    if !rows.is_empty() {
         say(&listing(["run", "what", "state"], &rows));
+    } else if !remaining {
+        say("nothing is left over in these places");
     }
-    Ok(if remaining { Ending::FaultsRemain } else { Ending::Valid })
+    if !has_asked_hosts {
+        say("no remote host was asked; to ask them: tribunal heal --on ssh:INVENTORY, or k8s:...");
+    }
+    Ok(remaining)
 }
 
 fn rows_of(run: &str, replay: &Replay) -> Vec<[String; 3]> {

@@ -86,7 +86,7 @@ pub fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
         Action::Show(args) => conclude(show::show(&args)),
         Action::Doctor(args) => conclude(doctor::doctor(&args, &or_default())),
         Action::Inventory(args) => conclude(inventory::inventory(&args)),
-        Action::Heal(args) => conclude(heal::heal(&args)),
+        Action::Heal { args, .. } => conclude(heal::heal(&args, environment.as_ref())),
         Action::Schema { of: SchemaFile::Suite } => {
             conclude(print_json(&harness_case::suite::schema()))
         }

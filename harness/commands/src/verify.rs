@@ -44,6 +44,8 @@ pub(super) fn verify(flags: &VerifyFlags) -> ExitCode {
     let has_files = files.is_ok();
     let result = files.and_then(|files| run_tasks(flags, &tasks(flags, &files)?));
     let of_bisection = match &result {
+        // The next commits would be tested on a damaged cluster.
+        _ if crate::exit::may_faults_remain() => Some(BISECT_ABORT),
         Ok(Ending::Valid | Ending::Invalid) => None,
         // A commit may have a system file that does not fit, or a system that does not start.
         Ok(Ending::Unknown) | Err(Failure::SetUp(_) | Failure::Usage(_)) if has_files => {

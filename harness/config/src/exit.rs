@@ -14,8 +14,15 @@
 //! | 70 | internal error |
 
 use crate::terminal::output::{self, tell};
+use crate::terminal::shell;
 use checkers::verdict::Verdict;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The stores of this command's runs that may have left faults. It is global, so that no command
+/// can lose exit code 12 while it turns the results of many runs into its own.
+static UNHEALED_STORES: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
 /// How a command ended when it did its work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,6 +119,25 @@ impl Failure {
     }
 }
 
+/// Makes this process exit with code 12, unless it finds a violation.
+#[doc(hidden)]
+pub fn note_remaining_faults(store: &Path) {
+    let mut stores = unhealed_stores();
+    if !stores.iter().any(|known| known == store) {
+        stores.push(store.to_owned());
+    }
+}
+
+/// Whether any run of this process may have left faults.
+#[doc(hidden)]
+pub fn may_faults_remain() -> bool {
+    !unhealed_stores().is_empty()
+}
+
+fn unhealed_stores() -> MutexGuard<'static, Vec<PathBuf>> {
+    UNHEALED_STORES.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 /// Prints the error, if there is one, and gives the exit code. An output that is not complete is an
 /// error too, unless there is something worse to say: a program that reads it would take what is
 /// there for everything.
@@ -122,18 +148,34 @@ pub fn conclude(result: Result<Ending, Failure>) -> ExitCode {
         }
         (result, _) => result,
     };
-    match result {
-        Ok(ending) => ExitCode::from(ending.code()),
-        Err(failure) => {
-            tell(&format!("tribunal: {failure}"));
-            ExitCode::from(failure.code())
-        }
+    if let Err(failure) = &result {
+        tell(&format!("tribunal: {failure}"));
+    }
+    for store in unhealed_stores().iter() {
+        tell(&format!("faults may remain; run: tribunal heal{}", shell::store(store)));
+    }
+    ExitCode::from(exit_code(&result, may_faults_remain()))
+}
+
+fn exit_code(result: &Result<Ending, Failure>, may_faults_remain: bool) -> u8 {
+    match (result, may_faults_remain) {
+        (Ok(ending), true) => ending.merge(Ending::FaultsRemain).code(),
+        (Err(_), true) => Ending::FaultsRemain.code(),
+        (Ok(ending), false) => ending.code(),
+        (Err(failure), false) => failure.code(),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Ending;
+    use super::{Ending, Failure, exit_code};
+
+    #[test]
+    fn remaining_faults_replace_every_exit_code_but_that_of_a_violation() {
+        let results = [Ok(Ending::Valid), Err(Failure::SetUp(String::new())), Ok(Ending::Invalid)];
+        assert_eq!(results.each_ref().map(|it| exit_code(it, false)), [0, 10, 1]);
+        assert_eq!(results.each_ref().map(|it| exit_code(it, true)), [12, 12, 1]);
+    }
 
     #[test]
     fn a_violation_dominates_whatever_else_went_wrong() {

@@ -313,8 +313,14 @@ impl<'a> Runner<'a> {
         self.share_nodes();
         let path = crate::terminal::shell::path(run.path());
         match crate::run::trial::warnings::read(run).find(Reason::StoppedEarly) {
-            _ if ending == Ending::FaultsRemain => {
-                self.halt(ending, format!("faults may remain; run: tribunal heal {path}"));
+            _ if ending == Ending::FaultsRemain || crate::backends::registry::is_unhealed(run) => {
+                crate::exit::note_remaining_faults(
+                    run.path().ancestors().nth(2).unwrap_or(run.path()),
+                );
+                self.halt(
+                    Ending::FaultsRemain,
+                    format!("faults may remain; run: tribunal heal {path}"),
+                );
             }
             Some(why) => {
                 self.halt(Ending::Unknown, format!("{}; see {path}", harmless_sentence(why)));

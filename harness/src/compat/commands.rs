@@ -43,7 +43,7 @@ pub fn execute(command: Command) -> ExitCode {
         Command::Show(args) => Action::Show(args),
         Command::Doctor(args) => Action::Doctor(args),
         Command::Inventory(args) => Action::Inventory(args),
-        Command::Heal(args) => Action::Heal(args),
+        Command::Heal(args) => Action::Heal { args, on: None },
         Command::Member(args) => Action::Member(args),
         Command::Agent(args) => Action::Agent(args),
         Command::Manual { folder } => Action::Manual { folder },

@@ -3,6 +3,7 @@
 
 mod existing_service;
 mod guard_rails;
+mod heal;
 mod logins;
 mod power;
 mod secrets;
@@ -142,6 +143,7 @@ impl Staging {
         command.args(["netns", "exec", &namespace(CONTROLLER), env!("CARGO_BIN_EXE_tribunal")]);
         let path = std::env::var("PATH").unwrap_or_default();
         command.env("PATH", format!("{}:{path}", self.folder.path().join("bin").display()));
+        command.env("XDG_STATE_HOME", self.folder.path().join("state"));
         command.args(arguments).current_dir(self.folder.path()).stdin(Stdio::null());
         command
     }

@@ -20,6 +20,8 @@ fn without_kubectl(system: &str, arguments: &str) -> (Option<i32>, String) {
     fs::write(directory.path().join("tribunal.toml"), system).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
     command.args(arguments.split(' ')).current_dir(&directory).env("PATH", directory.path());
+    let state = tempfile::tempdir().unwrap();
+    command.env("XDG_STATE_HOME", state.path());
     let output = command.env_remove("TRIBUNAL_STORE").output().unwrap();
     (output.status.code(), said(&output))
 }

@@ -20,13 +20,25 @@ const DELETE_TWO: &[&str] = &["--time=2m", "--scenario=wait 2s; delete db-0; del
 
 /// Requires this exit code and this text in the output, and gives the output on one line.
 fn expect(features: &str, system: &str, arguments: &[&str], code: i32, part: &str) -> String {
+    let run = ["run", "--rate=40", "--settle=100ms"];
+    expect_of_command(features, system, &[&run, arguments].concat(), code, part)
+}
+
+fn expect_of_command(
+    features: &str,
+    system: &str,
+    arguments: &[&str],
+    code: i32,
+    part: &str,
+) -> String {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("tribunal.toml"), system).unwrap();
     let output = Command::new("python3")
         .args([concat!(env!("CARGO_MANIFEST_DIR"), "/tests/own/kubernetes.py"), features])
-        .args([env!("CARGO_BIN_EXE_tribunal"), "run", "--on=k8s:in-cluster/mock", "--rate=40"])
-        .arg("--settle=100ms")
+        .arg(env!("CARGO_BIN_EXE_tribunal"))
         .args(arguments)
+        .arg("--on=k8s:in-cluster/mock")
+        .env("XDG_STATE_HOME", directory.path())
         .current_dir(&directory)
         .env_remove("TRIBUNAL_STORE")
         .output()
@@ -42,6 +54,7 @@ fn a_pod_is_evicted_only_when_the_last_replacement_is_ready() {
     for (features, system) in [("", SYSTEM), ("daemonset", &by_labels)] {
         let text = expect(features, system, DELETE_TWO, 0, "emptyDir data in /data");
         assert_eq!(text.matches("mock: evicted, leaving 2 Ready").count(), 2, "{text}");
+        assert!(text.contains(r#"'tribunal/ready-pods': '{"app=db":3}'"#), "{text}");
     }
 }
 
@@ -58,6 +71,20 @@ fn a_pod_that_is_unready_by_itself_uses_up_the_limit() {
 fn a_step_cannot_damage_the_data_of_existing_pods() {
     for step in ["--scenario=wipe db-0", "--scenario=corrupt-node", "--faults=corrupt@db-0"] {
         expect("", SYSTEM, &[step], 64, "the data of existing pods");
+    }
+}
+
+#[test]
+fn heal_removes_an_expired_lease_only_when_its_pods_are_ready_again() {
+    for (features, arguments, code, part) in [
+        ("", &["heal"][..], 0, "has no Lease and no pods of a run"),
+        ("left-lease", &["heal", "--check"], 12, "still has the Lease of ann"),
+        ("left-lease,degraded", &["heal", "--check"], 12, "only 3 of 4 pods with app=db"),
+        ("left-lease,renewed", &["heal"], 12, "another run is using the namespace"),
+        ("left-lease", &["heal"], 0, "removed the Lease of ann"),
+    ] {
+        let text = expect_of_command(features, SYSTEM, arguments, code, part);
+        assert_eq!(text.contains("mock: released"), part.starts_with("removed"), "{text}");
     }
 }
 

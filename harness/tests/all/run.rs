@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 fn tribunal(folder: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
     command.args(arguments).current_dir(folder).stdin(Stdio::null());
+    command.env("XDG_STATE_HOME", folder.join("state"));
     command
 }
 

@@ -111,12 +111,16 @@ def update_lease(verb: str, body: Json) -> object:
         version = lease.get("metadata", {}).get("resourceVersion", "")
         if body["metadata"].get("resourceVersion", "") != version:
             return "Error from server (Conflict): the object has been modified"
-        lease.update(body, metadata={"resourceVersion": version + "1"})
+        lease.update(body, metadata=body["metadata"] | {"resourceVersion": version + "1"})
         if version == "1" and "lost-reply" in FEATURES:
             return "Error from server: request timed out"
         if version == "11":
             print("mock: the Lease was renewed again", file=sys.stderr)
-    return lease
+    elif verb == "delete":
+        print("mock: released the Lease", lease["metadata"], file=sys.stderr)
+    elif "renewed" in FEATURES:
+        lease["spec"]["renewTime"] = f"2999-01-01T00:00:00.{next(serial):06}Z"
+    return lease or "Error from server (NotFound): no such Lease"
 
 
 def read(resource: str) -> object:
@@ -175,6 +179,8 @@ def respond(words: list[str], body: Json) -> Iterator[object]:
     elif words[0] == "create":
         for review in body["items"]:
             yield not ("old-role" in FEATURES and "eviction" in json.dumps(review))
+    elif any("tribunal/created-for" in word for word in words):
+        yield {"items": []}
     else:
         yield read(words[3])
 
@@ -212,6 +218,10 @@ api = ThreadingTCPServer(("127.0.0.1", 0), ApiServer)
 api.daemon_threads = True
 for number in range(3):
     set_ready(add_pod(f"db-{number}"), True)
+if "left-lease" in FEATURES:
+    were_ready = json.dumps({"app=db": 4 if "degraded" in FEATURES else 3})
+    lease["metadata"] = {"resourceVersion": "7", "annotations": {"tribunal/ready-pods": were_ready}}
+    lease["spec"] = {"holderIdentity": "ann", "renewTime": "2020-01-01T00:00:00Z"}
 for listener in (store, api):
     threading.Thread(target=listener.serve_forever, daemon=True).start()
 system, kubectl = Path("tribunal.toml"), Path("kubectl")

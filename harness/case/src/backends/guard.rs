@@ -11,6 +11,7 @@ use std::time::Duration;
 
 /// How long the health check may still fail after the last fault is healed.
 const HEALTHY_AGAIN_WITHIN: Duration = Duration::from_secs(30);
+const HEALTHY_AFTER_HEAL_WITHIN: Duration = Duration::from_secs(10);
 
 /// What was looked at, and its state: an error if it is not known to be healthy.
 pub(crate) type Finding = (String, Result<String, String>);
@@ -57,6 +58,12 @@ impl dyn Guard {
 pub(super) fn require_healthy(check: Option<&HealthCheck>) -> Result<(), Failure> {
     let health = check.into_iter().try_for_each(|check| check.pass_within(Duration::ZERO));
     health.map_err(|error| Failure::SetUp(format!("before the run, {error}")))
+}
+
+/// The result of the health check after `heal`.
+pub(super) fn health_finding(check: &HealthCheck) -> Finding {
+    let passed = check.pass_within(HEALTHY_AFTER_HEAL_WITHIN).map(|()| "passed".to_owned());
+    ("abort-unless".to_owned(), passed.map_err(|error| error.to_string()))
 }
 
 /// Why the environment is unhealthy after a run, if it is.

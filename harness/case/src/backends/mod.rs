@@ -11,6 +11,8 @@ mod health;
 mod kubernetes;
 mod local;
 pub mod on;
+#[doc(hidden)]
+pub mod registry;
 mod selection;
 pub mod signals;
 mod sim;
@@ -202,6 +204,24 @@ pub trait Backend: Sync {
     /// `tribunal heal`: the same for what one stored run has recorded.
     fn recover(&self, _run: &RunDir, _mode: Mode) -> Vec<guard::Finding> {
         Vec::new()
+    }
+
+    /// The file that [`Backend::recover`] reads, which a run removes once it has healed its nodes.
+    fn recovery_file(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// `tribunal heal --on`: the same for what the environment itself has recorded.
+    fn heal(&self, _argument: Option<&str>, _mode: Mode) -> Result<Vec<guard::Finding>, Failure> {
+        Err(Failure::Usage(format!(
+            "runs on {} are healed without --on: tribunal heal",
+            self.name()
+        )))
+    }
+
+    /// The main form of its argument, for `-h`.
+    fn argument_name(&self) -> Option<&'static str> {
+        None
     }
 }
 

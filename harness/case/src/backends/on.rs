@@ -45,6 +45,7 @@ impl On {
 
 /// Lets the command's `--on` take every backend, whether its field is an [`On`] or a string.
 pub(crate) fn with_all_backends(command: clap::Command) -> clap::Command {
+    let command = command.mut_args(with_argument_forms);
     command.mut_args(|flag| match flag.get_id() == "on" {
         true if flag.get_possible_values().is_empty() => {
             flag.value_parser(EnvironmentParser.map(|it| it.to_string()))
@@ -52,6 +53,18 @@ pub(crate) fn with_all_backends(command: clap::Command) -> clap::Command {
         true => flag.value_parser(EnvironmentParser.map(|it| On::closest_to(&it))),
         false => flag,
     })
+}
+
+/// `-h` lists only the names of the backends, without the descriptions that show their arguments.
+fn with_argument_forms(flag: Arg) -> Arg {
+    let Some(help) = flag.get_help().filter(|_| flag.get_id() == "on").cloned() else {
+        return flag;
+    };
+    let forms =
+        all_backends().filter_map(|it| Some(format!("{}:{}", it.name(), it.argument_name()?)));
+    let short_help = format!("{help} (remote: {})", Vec::from_iter(forms).join(", "));
+    let long_help = flag.get_long_help().cloned().unwrap_or(help);
+    flag.help(short_help).long_help(long_help)
 }
 
 #[derive(Clone, Copy, Debug)]

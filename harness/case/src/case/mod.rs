@@ -23,7 +23,7 @@ pub use draft::CaseDraft;
 pub use merge::settings_of;
 pub use resolve::{bug, last_value, random_seed, stands_for, workload};
 
-use crate::backends::{Launch, Preparation, Selection, Site};
+use crate::backends::{Launch, Preparation, Selection, Site, registry};
 use crate::config::CaseSpec;
 use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure, conclude};
@@ -141,6 +141,7 @@ impl TestCase {
         body: impl FnOnce(&Site) -> Result<Ending, Failure>,
     ) -> ExitCode {
         self.install_node_names();
+        let _active = registry::mark_active(run);
         let launch = Launch {
             argument: self.environment.argument(),
             system: self.system,
@@ -159,11 +160,17 @@ impl TestCase {
             }
             Err(failure) => (Err(failure), None),
         };
-        if ending.is_err() {
+        // This precedes `finish`, which may end the process.
+        if ending.is_err() && !registry::is_unhealed(run) {
             run.remove_if_unused();
         }
         if let Some(finish) = finish {
             finish();
+        }
+        if registry::is_unhealed(run) {
+            crate::exit::note_remaining_faults(&self.spec.store);
+        } else if ending.is_err() {
+            run.remove_if_unused();
         }
         conclude(ending)
     }

@@ -156,7 +156,20 @@ pub enum Action {
     /// Check whether SSH hosts are ready for a run
     Inventory(InventoryArgs),
     /// Clean up faults and processes left behind by a crashed run
-    Heal(HealArgs),
+    Heal {
+        #[command(flatten)]
+        args: HealArgs,
+        /// Ask these hosts or this namespace what is left, which needs no stored run
+        ///
+        /// For example ssh:INVENTORY.toml or k8s:CONTEXT/NAMESPACE
+        #[arg(
+            long,
+            value_name = "ENVIRONMENT",
+            conflicts_with = "run",
+            hide_possible_values = true
+        )]
+        on: Option<String>,
+    },
     /// Print the JSON Schema of a configuration file, for editors
     Schema {
         /// The kind of file
@@ -351,10 +364,12 @@ mod tests {
     #[test]
     fn every_command_with_an_environment_takes_an_argument_after_it() {
         parser().debug_assert();
-        for command in ["run raft", "try", "replay latest", "doctor", "matrix"] {
+        for command in ["run raft", "try", "replay latest", "doctor", "matrix", "heal"] {
             let words = format!("tribunal {command} --on ssh:a,b");
             let environment = Invocation::parse_words(words.split(' ')).unwrap().environment;
             assert_eq!(environment.unwrap().to_string(), "ssh:a,b", "{command}");
+            let help = Invocation::parse_words(words.split(' ').chain(["-h"])).unwrap_err();
+            assert!(help.to_string().contains("ssh:INVENTORY"), "{help}");
         }
     }
 

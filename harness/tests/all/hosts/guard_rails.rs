@@ -18,19 +18,19 @@ impl Staging {
         fs::write(self.folder.path().join(file), text).unwrap();
     }
 
-    fn read(&self, file: &str) -> String {
+    pub(super) fn read(&self, file: &str) -> String {
         fs::read_to_string(self.folder.path().join(file)).unwrap_or_default()
     }
 
     /// Starts a run in the background, whose output goes to `output`.
-    fn spawn(&self, words: &str) -> Child {
+    pub(super) fn spawn(&self, words: &str) -> Child {
         let output = fs::File::create(self.folder.path().join("output")).unwrap();
         let mut command = self.tribunal(&words.split(' ').collect::<Vec<_>>());
         command.stdout(output.try_clone().unwrap()).stderr(output).spawn().unwrap()
     }
 
     /// The processes of a host whose command line has this text, each with whether it is stopped.
-    fn find(host: &str, text: &str) -> Vec<(Pid, bool)> {
+    pub(super) fn find(host: &str, text: &str) -> Vec<(Pid, bool)> {
         let pids =
             String::from_utf8(run(&["ip", "netns", "pids", &namespace(host)]).stdout).unwrap();
         let matching = |pid: &str| {

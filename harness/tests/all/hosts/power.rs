@@ -46,7 +46,7 @@ impl Staging {
         }
     }
 
-    fn expect_ending(&self, words: &str, expected: i32, part: &str) {
+    pub(super) fn expect_ending(&self, words: &str, expected: i32, part: &str) {
         let (code, text) = self.said(words);
         assert!(code == Some(expected) && text.contains(part), "{code:?}: {text}");
     }
@@ -99,6 +99,23 @@ fn heal_restores_the_power_and_the_service_after_the_controller_was_killed() {
     run.kill().and_then(|()| run.wait()).expect("it ends");
     staging.expect_ending("heal --check", 12, "is OFF");
     staging.expect_ending("heal", 0, "redis-server is up");
+}
+
+#[test]
+fn heal_with_only_the_inventory_powers_on_only_a_host_that_a_run_has_turned_off() {
+    let Some(staging) = super::heal::two_services() else { return };
+    let path = staging.folder.path();
+    staging.prepare_power(&[(", 'c'", ""), ("host.c", "#")], "power-off n1; wait 4m");
+    let mut run = staging.spawn(&(RAFT.replace("raft", "redis.toml") + " --claim eventual"));
+    let is_off = || staging.read("store/latest/history.jsonl").contains("installed");
+    assert!(within(120, is_off), "{}", staging.read("output"));
+    run.kill().and_then(|()| run.wait()).expect("it ends");
+    staging.delete(&["store", "state"]);
+    staging.expect_ending("heal --on ssh:hosts.toml", 0, "a: powered on");
+    assert_eq!(existing_service::redis_cli("a", "ping"), "PONG");
+    fs::remove_file(path.join("boot-a")).expect("it is on");
+    staging.expect_ending("heal --on ssh:hosts.toml", 12, "a: cannot be reached");
+    assert!(!path.join("boot-a").exists());
 }
 
 #[test]

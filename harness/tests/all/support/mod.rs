@@ -24,6 +24,8 @@ pub(crate) fn words(line: &str) -> Vec<&str> {
 pub(crate) fn tribunal(folder: &Path, arguments: &[&str]) -> (i32, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
     command.args(arguments).current_dir(folder).stdin(Stdio::null());
+    // `heal` must not find the runs of other tests, or those of the developer.
+    command.env("XDG_STATE_HOME", folder.join("state"));
     let output = command.output().expect("the program starts");
     let (out, error) = (&output.stdout, &output.stderr);
     let text = format!("{}\n{}", String::from_utf8_lossy(out), String::from_utf8_lossy(error));

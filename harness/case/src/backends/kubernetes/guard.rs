@@ -2,20 +2,30 @@
 
 use super::cluster_file::ClusterFile;
 use super::holder;
-use crate::backends::guard::{Finding, Guard, unhealthy_after_run};
+use crate::backends::guard::{Finding, Guard, health_finding, unhealthy_after_run};
 use crate::backends::health::HealthCheck;
+use crate::backends::registry;
 use crate::exit::Failure;
 use crate::store::RunDir;
+use crate::terminal::output::tell;
 use crate::terminal::screen::harmless_sentence;
 use nemesis::catalogue::{Class, Entry};
 use nemesis::ledger::Mode;
 use nemesis::scenario::Roster;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use targets::environments::kubernetes::{BundledPods, Kubectl, Workload, remove_leftovers};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+use targets::environments::kubernetes::{
+    BundledPods, Kubectl, KubernetesError, Leftovers, Workload,
+};
 
 /// In a run's directory for as long as the namespace may hold its Lease or its pods.
-const FILE: &str = "namespace.json";
+pub(super) const FILE: &str = "namespace.json";
+
+/// How long `heal` waits for Kubernetes to restart pods.
+const READY_WITHIN: Duration = Duration::from_secs(60);
+const LOOK_EVERY: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(super) enum Pods {
@@ -27,42 +37,75 @@ pub(super) enum Pods {
 pub(super) struct NamespaceGuard {
     pub(super) file: ClusterFile,
     pub(super) pods: Pods,
+    /// Whether the run has ended with pods that its faults left down.
+    pub(super) is_degraded: AtomicBool,
 }
 
 /// Writes down the namespace, before anything is created there.
 pub(super) fn remember(run: &RunDir, kubectl: &Kubectl) -> Result<(), Failure> {
-    run.write(FILE, &serde_json::to_vec(kubectl).expect("two strings can be serialized"))
+    registry::register(
+        run,
+        FILE,
+        &serde_json::to_vec(kubectl).expect("two strings can be serialized"),
+    )
 }
 
 pub(super) fn forget(run: &RunDir) {
-    // If it stays, the next `heal` looks once more.
-    let _ = std::fs::remove_file(run.file(FILE));
+    registry::unregister(run, FILE);
 }
 
-/// Faults end with their agents, so only the Lease and the pods of a bundled system can be left.
 pub(super) fn recover(run: &RunDir, mode: Mode) -> Option<Finding> {
     let kubectl: Kubectl = match serde_json::from_slice(&std::fs::read(run.file(FILE)).ok()?) {
         Ok(kubectl) => kubectl,
         Err(error) => return Some((FILE.to_owned(), Err(error.to_string()))),
     };
-    let state = match mode {
-        Mode::Undo => remove_leftovers(&kubectl, &holder()).map_err(|error| error.reason()),
-        Mode::Check => Err("may still have the run's Lease or pods".to_owned()),
-    };
-    let state = state.inspect(|()| forget(run)).map(|()| "nothing left over".to_owned());
+    let state = heal_namespace(&kubectl, mode).map_err(|error| error.reason());
+    if mode == Mode::Undo && state.is_ok() {
+        forget(run);
+    }
     Some((kubectl.to_string(), state))
+}
+
+pub(super) fn heal_cluster(file: &ClusterFile, mode: Mode) -> Vec<Finding> {
+    // A misspelled namespace has no leftovers either.
+    let state = file.kubectl.require_opt_in().and_then(|()| heal_namespace(&file.kubectl, mode));
+    let namespace = (file.kubectl.to_string(), state.map_err(|error| error.reason()));
+    [namespace].into_iter().chain(file.health.as_ref().map(health_finding)).collect()
+}
+
+fn heal_namespace(kubectl: &Kubectl, mode: Mode) -> Result<String, KubernetesError> {
+    tell(&harmless_sentence(&format!("checking whether a run still uses {kubectl}")));
+    let (leftovers, began) = (Leftovers::find(kubectl)?, Instant::now());
+    while let Some(state) = leftovers.degraded_workload()? {
+        if mode == Mode::Check || began.elapsed() > READY_WITHIN {
+            let hint = "if that is intended, delete the Lease `tribunal`";
+            return Err(KubernetesError::Other(format!("{state}; {hint}")));
+        }
+        tell(&format!("waiting: {}", harmless_sentence(&state)));
+        std::thread::sleep(LOOK_EVERY);
+    }
+    match (leftovers.describe().join(" and "), mode) {
+        (found, _) if found.is_empty() => Ok("has no Lease and no pods of a run".to_owned()),
+        (found, Mode::Check) => Err(KubernetesError::Other(format!("still has {found}"))),
+        (found, Mode::Undo) => leftovers.remove(&holder()).map(|()| format!("removed {found}")),
+    }
 }
 
 impl NamespaceGuard {
     /// Leaves the namespace as it was.
     pub(super) fn leave(&self, run: &RunDir) {
+        let degraded = self.workload().filter(|_| self.is_degraded.load(Ordering::Relaxed));
+        if let Some(workload) = degraded {
+            workload.leave_lease();
+        }
         let left = match &self.pods {
             Pods::Existing(workload) => workload.release(),
             Pods::Bundled(pods) => pods.remove(),
         };
         match left {
+            Ok(()) if degraded.is_some() => {}
             Ok(()) => forget(run),
-            Err(error) => crate::terminal::output::tell(&format!(
+            Err(error) => tell(&format!(
                 "tribunal: cannot clean up {}: {}\nto try again: tribunal heal",
                 self.file.kubectl,
                 harmless_sentence(&error.reason())
@@ -123,6 +166,7 @@ impl Guard for NamespaceGuard {
         let problems = self.workload().map(Workload::problems).unwrap_or_default();
         // Whatever a fault does in a pod ends with its agent.
         *is_healed |= problems.is_empty();
+        self.is_degraded.store(!*is_healed, Ordering::Relaxed);
         let problems = problems.iter().map(|problem| harmless_sentence(problem));
         problems.chain(unhealthy_after_run(self.health_check())).collect()
     }

@@ -67,13 +67,15 @@ impl Backend for Kubernetes {
         let pods = match launch.system.configuration {
             Some(config) => attach(&file, config, launch).map(|it| Pods::Existing(it.into())),
             None => deploy(&file, launch.spec.nodes).map(Pods::Bundled),
-        }?;
+        };
+        let pods = pods.inspect_err(|_| guard::forget(launch.run))?;
         let (deployment, warning): (Arc<dyn Deployment>, _) = match &pods {
             Pods::Existing(workload) => (workload.clone(), workload.warnings().join("\n")),
             Pods::Bundled(pods) => (Arc::new(pods.hosts()), String::new()),
         };
         let name = format!("k8s ({} pods in {})", launch.spec.nodes, file.kubectl);
-        let (guard, run) = (Arc::new(NamespaceGuard { file, pods }), launch.run.clone());
+        let guard = Arc::new(NamespaceGuard { file, pods, is_degraded: false.into() });
+        let run = launch.run.clone();
         let site = Box::new(Site {
             warning: Some(warning).filter(|it| !it.is_empty()),
             guard: Some(guard.clone()),
@@ -133,6 +135,18 @@ impl Backend for Kubernetes {
         system: SystemUnderTest,
     ) -> Result<Option<String>, Failure> {
         preview(&ClusterFile::find(argument)?, system).map(Some)
+    }
+
+    fn recovery_file(&self) -> Option<&'static str> {
+        Some(guard::FILE)
+    }
+
+    fn heal(&self, argument: Option<&str>, mode: Mode) -> Result<Vec<Finding>, Failure> {
+        Ok(guard::heal_cluster(&ClusterFile::find(argument)?, mode))
+    }
+
+    fn argument_name(&self) -> Option<&'static str> {
+        Some("CONTEXT/NAMESPACE")
     }
 
     fn recover(&self, run: &RunDir, mode: Mode) -> Vec<Finding> {

@@ -1,8 +1,10 @@
 //! The guard rails of a run on hosts that others use: what is checked before, during and after it.
 
+use super::healing::Caller;
 use super::recovery::{self, Visited, VisitedHost};
 use crate::backends::guard::{Guard, unhealthy_after_run};
 use crate::backends::health::HealthCheck;
+use crate::backends::registry;
 use crate::exit::Failure;
 use crate::store::RunDir;
 use crate::terminal::screen::harmless_sentence;
@@ -52,7 +54,11 @@ impl Guard for HostGuard {
             hosts: self.hosts.hosts.iter().map(VisitedHost::of).collect(),
             health: self.health.clone(),
         };
-        run.write(recovery::FILE, &serde_json::to_vec_pretty(&visited).unwrap_or_default())
+        registry::register(
+            run,
+            recovery::FILE,
+            &serde_json::to_vec_pretty(&visited).unwrap_or_default(),
+        )
     }
 
     fn health_check(&self) -> Option<&HealthCheck> {
@@ -83,7 +89,7 @@ impl Guard for HostGuard {
             return unhealthy_after_run(self.health.as_ref()).into_iter().collect();
         }
         self.hosts.hosts.iter().for_each(Host::disconnect);
-        let findings = recovery::recover(run, Mode::Undo).into_iter();
+        let findings = recovery::recover(run, Mode::Undo, Caller::Run).into_iter();
         let found: Vec<String> = findings
             .filter_map(|(host, state)| {
                 Some(harmless_sentence(&format!("{host}: {}", state.err()?)))

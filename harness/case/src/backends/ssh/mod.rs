@@ -3,6 +3,7 @@
 mod ansible;
 mod connect;
 mod guard;
+mod healing;
 pub mod inventory;
 mod preview;
 mod recovery;
@@ -70,8 +71,20 @@ impl Backend for Ssh {
         super::rebase_file(argument, directory)
     }
 
+    fn recovery_file(&self) -> Option<&'static str> {
+        Some(recovery::FILE)
+    }
+
+    fn heal(&self, argument: Option<&str>, mode: Mode) -> Result<Vec<Finding>, Failure> {
+        Ok(recovery::heal_inventory(Inventory::find(argument.unwrap_or_default())?, mode))
+    }
+
+    fn argument_name(&self) -> Option<&'static str> {
+        Some("INVENTORY")
+    }
+
     fn recover(&self, run: &RunDir, mode: Mode) -> Vec<Finding> {
-        recovery::recover(run, mode)
+        recovery::recover(run, mode, healing::Caller::Heal)
     }
 
     fn flags(&self) -> &'static [&'static str] {

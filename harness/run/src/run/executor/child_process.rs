@@ -2,14 +2,16 @@
 
 use super::outcome::{TriedCase, outcome};
 use super::{Cost, Execution, ExecutionError, Output};
+use crate::backends::registry;
 use crate::case::TestCase;
 use crate::config::CaseSpec;
-use crate::exit::Ending;
+use crate::exit::{Ending, note_remaining_faults};
 use crate::run::shortcuts::Shortcuts;
 use crate::store::RunDir;
 use crate::terminal::Progress;
 use crate::terminal::preferences::{PROGRESS_VARIABLE, VERBOSE_VARIABLE};
 use nix::errno::Errno;
+use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
@@ -19,6 +21,7 @@ use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
+use targets::environments::linux::sys::between_fork_and_exec;
 
 /// How often the caller is asked whether a run should end.
 const POLL: Duration = Duration::from_millis(100);
@@ -33,11 +36,42 @@ pub fn execute(
     output: Output<'_>,
     stop: &dyn Fn() -> bool,
 ) -> Result<Execution, ExecutionError> {
-    match output {
-        Output::Logged { store, log } => run_logged(case, store, log, &Shortcuts::default(), stop),
-        Output::Searched { store, log, shortcuts } => run_logged(case, store, log, shortcuts, stop),
+    let store = match output {
+        Output::Logged { store, .. } | Output::Searched { store, .. } => store,
+        Output::Terminal => &case.spec.store,
+    };
+    let is_search = matches!(output, Output::Searched { .. });
+    pass_on_remaining_faults(store, is_search, || match output {
+        Output::Logged { log, .. } => run_logged(case, store, log, &Shortcuts::default(), stop),
+        Output::Searched { log, shortcuts, .. } => run_logged(case, store, log, shortcuts, stop),
         Output::Terminal => await_ending(command(case, &case.spec)?, None, stop),
+    })
+}
+
+/// Gives this process exit code 12 if a child may have left faults. Its store also shows that
+/// after a violation or a signal, which hide the code.
+fn pass_on_remaining_faults(
+    store: &Path,
+    is_search: bool,
+    child: impl FnOnce() -> Result<Execution, ExecutionError>,
+) -> Result<Execution, ExecutionError> {
+    let unhealed = || registry::runs_below(store).into_iter().filter(registry::is_unhealed);
+    let before = Vec::from_iter(unhealed());
+    let result = child();
+    // A search judges failed undos itself: they do no harm in a cluster that is then removed.
+    let is_reported = result.as_ref().is_ok_and(|it| {
+        it.ending == Ending::FaultsRemain
+            && !(is_search && it.run.as_ref().is_some_and(has_failed_undo))
+    });
+    if is_reported || unhealed().any(|run| !before.contains(&run) && !registry::is_active(&run)) {
+        note_remaining_faults(store);
     }
+    result
+}
+
+/// If the removal of the cluster has failed instead, the run has recorded another exit code.
+fn has_failed_undo(run: &RunDir) -> bool {
+    run.record().is_ok_and(|it| it.exit_code == Some(Ending::FaultsRemain.code()))
 }
 
 fn run_logged(
@@ -69,7 +103,9 @@ pub fn execute_words(
 ) -> Result<Execution, ExecutionError> {
     let mut command = Command::new(std::env::current_exe().map_err(ExecutionError::Spawn)?);
     command.args(words);
-    await_logged(command, store, log, stop)
+    // A hunt must not go on injecting faults after its suite was killed.
+    between_fork_and_exec(&mut command, || Ok(set_pdeathsig(Signal::SIGTERM)?));
+    pass_on_remaining_faults(store, false, || await_logged(command, store, log, stop))
 }
 
 fn await_logged(
