@@ -11,6 +11,7 @@ use crate::config::CaseSpec;
 use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
 use crate::store::RunDir;
+use crate::terminal::activity::Activity;
 use crate::terminal::output::tell;
 use crate::terminal::screen::harmless_sentence;
 use cluster_file::{Allowed, ClusterFile};
@@ -55,6 +56,7 @@ impl Backend for Kubernetes {
     }
 
     fn prepare(&self, launch: &Launch<'_>) -> Result<Preparation, Failure> {
+        let _activity = Activity::begin(launch.spec.progress, "preparing the pods");
         let file = ClusterFile::find(launch.argument)?;
         require_healthy(file.health.as_ref())?;
         guard::remember(launch.run, &file.kubectl)?;

@@ -14,6 +14,7 @@ use crate::config::CaseSpec;
 use crate::config::system_file::SystemUnderTest;
 use crate::exit::{Ending, Failure};
 use crate::store::RunDir;
+use crate::terminal::activity::Activity;
 use crate::terminal::screen::{harmless, harmless_sentence, listing, say};
 use connect::{connect, reach};
 use inventory::Inventory;
@@ -46,6 +47,7 @@ impl Backend for Ssh {
     }
 
     fn prepare(&self, launch: &Launch<'_>) -> Result<Preparation, Failure> {
+        let _activity = Activity::begin(launch.spec.progress, "preparing the hosts");
         connect(launch).map(Preparation::from)
     }
 
