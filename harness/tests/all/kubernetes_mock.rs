@@ -54,7 +54,8 @@ fn a_pod_is_evicted_only_when_the_last_replacement_is_ready() {
     for (features, system) in [("", SYSTEM), ("daemonset", &by_labels)] {
         let text = expect(features, system, DELETE_TWO, 0, "emptyDir data in /data");
         assert_eq!(text.matches("mock: evicted, leaving 2 Ready").count(), 2, "{text}");
-        assert!(text.contains(r#"'tribunal/ready-pods': '{"app=db":3}'"#), "{text}");
+        let kind = if features.is_empty() { "StatefulSet" } else { "DaemonSet" };
+        assert!(text.contains(&format!(r#"ready-pods': '{{"{kind}/db":3}}'"#)), "{text}");
     }
 }
 
@@ -79,7 +80,7 @@ fn heal_removes_an_expired_lease_only_when_its_pods_are_ready_again() {
     for (features, arguments, code, part) in [
         ("", &["heal"][..], 0, "has no Lease and no pods of a run"),
         ("left-lease", &["heal", "--check"], 12, "still has the Lease of ann"),
-        ("left-lease,degraded", &["heal", "--check"], 12, "only 3 of 4 pods with app=db"),
+        ("left-lease,degraded", &["heal", "--check"], 12, "only 3 of 4 pods of StatefulSet/db"),
         ("left-lease,renewed", &["heal"], 12, "another run is using the namespace"),
         ("left-lease", &["heal"], 0, "removed the Lease of ann"),
     ] {

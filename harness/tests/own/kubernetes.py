@@ -219,7 +219,7 @@ api.daemon_threads = True
 for number in range(3):
     set_ready(add_pod(f"db-{number}"), True)
 if "left-lease" in FEATURES:
-    were_ready = json.dumps({"app=db": 4 if "degraded" in FEATURES else 3})
+    were_ready = json.dumps({"StatefulSet/db": 4 if "degraded" in FEATURES else 3})
     lease["metadata"] = {"resourceVersion": "7", "annotations": {"tribunal/ready-pods": were_ready}}
     lease["spec"] = {"holderIdentity": "ann", "renewTime": "2020-01-01T00:00:00Z"}
 for listener in (store, api):

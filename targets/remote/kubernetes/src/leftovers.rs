@@ -8,9 +8,9 @@ use super::kubectl::{Kubectl, KubernetesError};
 use super::lease::{Lease, await_expiry};
 use super::pod::{Pod, text};
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-/// The annotation with the number of Ready pods for each label selector, as JSON.
+/// The annotation with the number of Ready pods for each workload, as JSON.
 const READY_PODS: &str = "tribunal/ready-pods";
 
 #[derive(Debug)]
@@ -47,10 +47,11 @@ impl<'a> Leftovers<'a> {
             serde_json::from_str(recorded).map_err(|error| {
                 KubernetesError::Other(format!("{READY_PODS} of the Lease: {error}"))
             })?;
-        for (selector, before) in recorded {
-            let now = count_ready(self.kubectl, &selector)?;
+        let pods = list_pods(self.kubectl, "")?;
+        for (workload, before) in recorded {
+            let now = count_ready(&pods, &workload);
             if now < before {
-                return Ok(Some(format!("only {now} of {before} pods with {selector} are Ready")));
+                return Ok(Some(format!("only {now} of {before} pods of {workload} are Ready")));
             }
         }
         Ok(None)
@@ -79,19 +80,26 @@ pub fn remove_leftovers(kubectl: &Kubectl, holder: &str) -> Result<(), Kubernete
 
 pub(super) fn ready_pods_annotation(
     kubectl: &Kubectl,
-    selectors: BTreeSet<&str>,
+    names: &[&str],
 ) -> Result<Value, KubernetesError> {
-    let mut counts = json!({});
-    for selector in selectors {
-        counts[selector] = count_ready(kubectl, selector)?.into();
+    let (pods, mut counts) = (list_pods(kubectl, "")?, json!({}));
+    for workload in pods.iter().filter(|pod| names.contains(&pod.name())).map(workload_of) {
+        counts[workload.as_str()] = count_ready(&pods, &workload).into();
     }
     Ok(json!({ READY_PODS: counts.to_string() }))
 }
 
-fn count_ready(kubectl: &Kubectl, selector: &str) -> Result<usize, KubernetesError> {
-    Ok(list_pods(kubectl, selector)?.into_iter().map(Pod).filter(Pod::is_ready).count())
+/// A replacement has the same controller, but may have another name and other labels.
+fn workload_of(pod: &Pod) -> String {
+    let (kind, name) = pod.controller().unwrap_or(("Pod", pod.name()));
+    format!("{kind}/{name}")
 }
 
-fn list_pods(kubectl: &Kubectl, selector: &str) -> Result<Vec<Value>, KubernetesError> {
-    kubectl.list(&["pods", &format!("--selector={selector}")])
+fn count_ready(pods: &[Pod], workload: &str) -> usize {
+    pods.iter().filter(|pod| pod.is_ready() && workload_of(pod) == workload).count()
+}
+
+fn list_pods(kubectl: &Kubectl, selector: &str) -> Result<Vec<Pod>, KubernetesError> {
+    let pods = kubectl.list(&["pods", &format!("--selector={selector}")])?;
+    Ok(pods.into_iter().map(Pod).collect())
 }

@@ -82,8 +82,8 @@ impl Workload {
         let access = Access::review(kubectl)?;
         access.require(&[Right::Run])?;
         kubectl.require_opt_in()?;
-        let selectors = spec.pods.iter().map(|(pod, _)| pod.labels.as_str());
-        let annotations = super::leftovers::ready_pods_annotation(kubectl, selectors.collect())?;
+        let selected = Vec::from_iter(spec.pods.iter().map(|(pod, _)| pod.name.as_str()));
+        let annotations = super::leftovers::ready_pods_annotation(kubectl, &selected)?;
         let lease = Lease::acquire_with(kubectl, &spec.holder, &annotations, None)?;
         let mut watches = BTreeMap::new();
         for (pod, _) in &spec.pods {
