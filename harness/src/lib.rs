@@ -78,6 +78,13 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         output::tell(&format!("tribunal: the service cannot start: {}", gate::pass(arguments)));
         return ExitCode::FAILURE;
     }
+    if let [_, flag, sources] = &words[..]
+        && flag == targets::environments::docker::copies::FLAG
+    {
+        let served = targets::environments::docker::copies::serve(&sources.to_string_lossy());
+        let served = served.map_err(|error| exit::Failure::SetUp(error.to_string()));
+        return exit::conclude(served.map(|()| exit::Ending::Valid));
+    }
     if let [_, flag, policy] = &words[..]
         && flag == targets::environments::ssh::POLICY_FLAG
     {

@@ -53,6 +53,7 @@ pub fn schema() -> Value {
         ("leader", &types.leader(), "How to find the leader, unless the client can detect it"),
         ("faults", &named(&types.fault()), "Custom faults, defined as commands"),
         ("membership", &types.membership(), "How a node leaves the cluster and joins it again"),
+        ("mounts", &types.mounts(), "The storage of a Compose project that a run starts"),
         ("client", &types.client(), "How clients connect to the system"),
         ("workload", &types.workload(), "Custom operations and checker"),
         ("effects", &types.effects(), "How to list the submitted values that took effect"),
@@ -188,6 +189,10 @@ impl Types {
         ])
     }
 
+    fn mounts(&self) -> Value {
+        table(&[("shared", &self.texts, "The bind mounts and volumes that runs may change")])
+    }
+
     fn membership(&self) -> Value {
         let Self { text, command, switch, .. } = self;
         table(&[
@@ -301,6 +306,7 @@ mod tests {
             ("[leader]", "/properties/leader"),
             ("[faults.a]", "/properties/faults/additionalProperties"),
             ("[membership]", "/properties/membership"),
+            ("[mounts]", "/properties/mounts"),
             ("[client]", "/properties/client"),
             ("[client.read]", "/properties/client/properties/read"),
             ("[workload]", "/properties/workload"),

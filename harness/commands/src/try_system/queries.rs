@@ -19,7 +19,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 pub(super) fn first_value(case: &TestCase, deployment: &dyn Deployment) -> Option<i64> {
     let usual = submissions::first_value(&case.settings(), case.seed).ok()?;
     submissions::are_used_by(case.workload)
-        .then(|| if deployment.outlives_run() { *FIRST_KEY } else { usual })
+        .then(|| if deployment.may_hold_earlier_data() { *FIRST_KEY } else { usual })
 }
 
 pub(super) fn try_queries(

@@ -154,14 +154,14 @@ fn node_specs(case: &TestCase) -> Vec<NodeSpec> {
     topology.nodes().iter().zip(config.ready_ports(&topology)).map(spec).collect()
 }
 
-/// Clients who find nothing that a former run has left. Only services that were there before, and
-/// outlive a run, can hold such a thing.
+/// Clients who find nothing that a former run has left. Only storage that was there before the run
+/// can hold such a thing.
 pub fn on_fresh_keys(
     clients: Vec<AnyClient>,
     interface: Interface,
     deployment: &dyn Deployment,
 ) -> Vec<AnyClient> {
-    if !deployment.outlives_run() {
+    if !deployment.may_hold_earlier_data() {
         return clients;
     }
     let first = *crate::run::test_data::FIRST_KEY;

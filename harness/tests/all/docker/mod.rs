@@ -5,6 +5,7 @@ mod assertions;
 mod exec;
 mod leftovers;
 mod logs;
+mod mounts;
 mod own;
 mod preparation;
 mod projects;

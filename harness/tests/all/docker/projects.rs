@@ -114,6 +114,9 @@ fn ctrl_c_removes_a_started_project_and_heal_does_after_kill_9() {
     }
     let (image, directory) = (Image::make("project"), tempfile::tempdir().unwrap());
     describe(directory.path(), &image, SERVER);
+    // A writable mount adds the volume with its copy.
+    let compose = directory.path().join("compose.yml");
+    fs::write(&compose, fs::read_to_string(&compose).unwrap().replace(":ro'", "'")).unwrap();
     for signal in [Signal::SIGINT, Signal::SIGKILL] {
         let log = directory.path().join(signal.as_str());
         let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
@@ -151,16 +154,21 @@ fn the_cases_of_a_hunt_share_a_project_but_no_files() {
         return;
     }
     let (image, directory) = (Image::make("kept"), tempfile::tempdir().unwrap());
-    // Each start records its container, and what it has found in the volume and the image.
+    // Each start records its container, and what it has found in a volume, a copy and the image.
     let record = "import os, socket\n\
-        found = [os.path.exists(it) and open(it).read() for it in ('/data/mark', '/mark')]\n\
+        marks = ('/data/mark', '/copy/mark', '/mark')\n\
+        found = [os.path.exists(it) and open(it).read() for it in marks]\n\
         print(socket.gethostname(), *found, file=open('/out/starts', 'a'), flush=True)\n\
-        for it in ('/data/mark', '/mark'): open(it, 'w').write(socket.gethostname())\n";
+        for it in marks: open(it, 'w').write(socket.gethostname())\n";
     describe(directory.path(), &image, &format!("{record}{SERVER}"));
     let compose = directory.path().join("compose.yml");
-    let text =
-        fs::read_to_string(&compose).unwrap().replace("'data:", "'.:/out', /unnamed, 'data:");
+    let text = fs::read_to_string(&compose)
+        .unwrap()
+        .replace("'data:", "'.:/out', './copy:/copy', /unnamed, 'data:");
     fs::write(&compose, text).unwrap();
+    let system = directory.path().join("tribunal.toml");
+    fs::write(&system, fs::read_to_string(&system).unwrap() + "\n[mounts]\nshared = ['.']\n")
+        .unwrap();
     let mut hunt = Command::new(env!("CARGO_BIN_EXE_tribunal"));
     hunt.args(["hunt", "--seeds=1", "--threads=1", "--faults=kill", "--strategy=guided"]);
     let log = fs::File::create(directory.path().join("log")).unwrap();

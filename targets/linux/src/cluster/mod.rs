@@ -109,6 +109,18 @@ pub trait Deployment: std::fmt::Debug + Send + Sync {
         false
     }
 
+    /// Whether the nodes have storage that this run did not create, so that it may not be empty.
+    #[doc(hidden)]
+    fn may_hold_earlier_data(&self) -> bool {
+        self.outlives_run()
+    }
+
+    /// Whether another run at the same time would write to the same storage.
+    #[doc(hidden)]
+    fn shares_storage(&self) -> bool {
+        self.outlives_run()
+    }
+
     /// Whether commands can run on nodes, and nodes can be stopped gracefully.
     fn runs_commands(&self) -> bool {
         false

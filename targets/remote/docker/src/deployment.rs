@@ -4,6 +4,7 @@ use super::Prepared;
 use super::bridge::{Bridge, Joined};
 use super::compose::{self, Services};
 use super::container::{Container, PROJECT_OUTLIVES_RUN};
+use super::copies::{EARLIER_DATA_LABEL, SHARED_STORAGE_LABEL};
 use super::engine::{Engine, EngineError};
 use super::project::{self, Volume};
 use super::recipe::Recipe;
@@ -21,7 +22,7 @@ use crate::links::{Endpoint, LinkMatrix, NodeId};
 use crate::threads::at_once;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::OwnedFd;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// Every node is a container in the network namespace of its sandbox.
@@ -184,10 +185,25 @@ impl Deployment for &'static Services {
         !self.is_temporary()
     }
 
+    fn may_hold_earlier_data(&self) -> bool {
+        self.outlives_run() || may_have_label(self, EARLIER_DATA_LABEL)
+    }
+
+    fn shares_storage(&self) -> bool {
+        self.outlives_run() || may_have_label(self, SHARED_STORAGE_LABEL)
+    }
+
     fn announces_leader(&self) -> bool {
         // They elected one long ago.
         false
     }
+}
+
+/// The engine is asked once, so that all parts of the controller's run get the same answer.
+fn may_have_label(services: &Services, label: &str) -> bool {
+    static NODE: OnceLock<Option<serde_json::Value>> = OnceLock::new();
+    let node = NODE.get_or_init(|| Engine::find().ok()?.inspect(services.nodes.first()?).ok());
+    node.as_ref().is_none_or(|node| node["Config"]["Labels"][label].is_string())
 }
 
 /// The volumes of each node, if the project was started for the run.

@@ -19,8 +19,8 @@
 //! `engine` talks to the engine's socket, `image` makes the image of this program, `compose` finds
 //! services, `commands` runs programs in them, `logs` keeps their output, `outer` is what happens
 //! outside, `tidy` takes it away again. `context` chooses the engine, `host_paths` translates paths
-//! if the outer process is in a container, `project` and `gate` are for Compose projects that a run
-//! starts, and `shell` runs the commands of a system's file.
+//! if the outer process is in a container, `project`, `copies` and `gate` are for Compose projects
+//! that a run starts, and `shell` runs the commands of a system's file.
 
 #[doc(hidden)]
 pub mod bridge;
@@ -28,6 +28,8 @@ pub mod commands;
 pub mod compose;
 pub(crate) mod container;
 mod context;
+#[doc(hidden)]
+pub mod copies;
 mod deployment;
 pub mod doctor;
 pub mod engine;

@@ -64,6 +64,16 @@ pub struct SystemFile {
     /// The values that a hunt may give to each `{vary:NAME}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub vary: BTreeMap<String, Vec<Value>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) mounts: Option<Mounts>,
+}
+
+/// The storage of a Compose project that a run starts.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Mounts {
+    #[serde(default)]
+    shared: Vec<String>,
 }
 
 impl SystemFile {
@@ -82,6 +92,7 @@ impl SystemFile {
             test: BTreeMap::new(),
             checks: BTreeMap::new(),
             vary: BTreeMap::new(),
+            mounts: None,
         }
     }
 
@@ -107,6 +118,12 @@ impl SystemFile {
     #[doc(hidden)]
     pub fn is_service(&self) -> bool {
         self.effects.is_some() || self.roles.values().any(|role| role.mock)
+    }
+
+    /// The bind mounts and volumes of its Compose project that get no private copy.
+    #[doc(hidden)]
+    pub fn shared_mounts(&self) -> &[String] {
+        self.mounts.as_ref().map_or(&[], |mounts| &mounts.shared)
     }
 
     /// Whether a run can know the leader.

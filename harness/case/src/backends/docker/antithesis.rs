@@ -11,6 +11,7 @@
 
 pub use super::project::Project;
 
+use super::storage::SharedMounts;
 use crate::config::{CaseSpec, system_file};
 use crate::exit::Failure;
 use crate::terminal::output::tell;
@@ -133,11 +134,13 @@ impl Project {
             ));
         }
         // The engine has to be able to mount the store in any case.
-        Self::start_unless_running(&file(Path::new(&spec.target))?, &spec.store, &[], false)
+        let file = file(Path::new(&spec.target))?;
+        Self::start_unless_running(&file, &spec.store, &[], false, &SharedMounts::default())
     }
 
     /// Starts the project of this folder, unless it runs already.
     pub fn start(given: &Path) -> Result<Option<Self>, Failure> {
-        Self::start_unless_running(&file(given)?, &std::env::temp_dir(), &[], false)
+        let (file, scratch) = (file(given)?, std::env::temp_dir());
+        Self::start_unless_running(&file, &scratch, &[], false, &SharedMounts::default())
     }
 }

@@ -24,6 +24,12 @@ pub(super) enum ProjectError {
          remove `name` and `external` from the volume, or start the project yourself"
     )]
     ForeignVolume(String),
+    #[error(
+        "the project writes to the volume {0}, whose `driver_opts` name storage that cannot be \
+         copied\nremove them; to let runs change that storage, list the volume in `shared` under \
+         [mounts] in the system file"
+    )]
+    BackedVolume(String),
 }
 
 impl ProjectError {
@@ -113,6 +119,36 @@ pub(super) fn bridge_networks(config: &Yaml, service: &Yaml) -> BTreeSet<String>
         is_bridge.then(|| network["name"].as_str().unwrap_or(name).to_owned())
     };
     names.iter().filter_map(engine_name).collect()
+}
+
+/// Whether one of these services, or one that they depend on, can write to a volume.
+pub(super) fn writes_to(config: &Yaml, services: &[String], volume: &str) -> bool {
+    let (mut pending, mut seen) = (services.to_vec(), BTreeSet::new());
+    while let Some(name) = pending.pop() {
+        let service = &config["services"][name.as_str()];
+        let mounts = service["volumes"].as_vec().into_iter().flatten();
+        if mounts.filter_map(writable_source).any(|source| source == volume) {
+            return true;
+        }
+        if seen.insert(name) {
+            pending.extend(keys(&service["depends_on"]));
+        }
+    }
+    false
+}
+
+/// The target of a mount as a service spells it in an unresolved file, such as `/data/`.
+pub(super) fn spelled_target<'a>(service: &'a Yaml, target: &Path) -> Option<&'a str> {
+    let of_mount = |mount: &'a Yaml| {
+        let fields = mount.as_str().into_iter().flat_map(|short| short.split(':').skip(1));
+        fields.chain(mount["target"].as_str()).find(|it| Path::new(it) == target)
+    };
+    match (service["volumes"].as_vec(), &service["<<"]) {
+        (Some(mounts), _) => mounts.iter().find_map(of_mount),
+        (None, Yaml::Array(merged)) => merged.iter().find_map(|it| spelled_target(it, target)),
+        (None, merged @ Yaml::Hash(_)) => spelled_target(merged, target),
+        (None, _) => None,
+    }
 }
 
 /// Compose 1 prints a mount as `SOURCE:TARGET:OPTIONS`, later versions as a table.

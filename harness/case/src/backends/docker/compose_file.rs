@@ -1,13 +1,12 @@
 //! Reads a Compose file through `compose config`, which resolves its variables, merges, `extends`,
 //! includes and override file. Nothing is created.
 
-use super::compose_config::{bridge_networks, is_enabled, keys};
-use super::project;
+use super::compose_config::{bridge_networks, is_enabled, keys, service_of};
 use crate::exit::Failure;
 use crate::terminal::screen::harmless_sentence;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
-use std::process::Stdio;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 use targets::user_input::read_settings_file;
 use yaml_rust2::parser::{Event, Parser};
@@ -42,7 +41,7 @@ pub struct ComposeService {
     pub depends_on: Vec<String>,
     pub networks: BTreeSet<String>,
     pub environment: BTreeMap<String, String>,
-    /// Its command and its health check.
+    /// Its entry point, its command and its health check.
     pub commands: String,
     pub is_restarted: bool,
 }
@@ -51,10 +50,10 @@ pub struct ComposeService {
 #[doc(hidden)]
 pub fn services(file: &Path) -> Result<Vec<ComposeService>, Failure> {
     check_file(file)?;
-    let program = project::program().ok_or_else(|| {
+    let program = program().ok_or_else(|| {
         Failure::SetUp(format!("reading {} needs Compose: install docker-compose", file.display()))
     })?;
-    let (config, profiles) = (read_config(&program, file)?, project::active_profiles(file));
+    let (config, profiles) = (read_config(&program, file, &[])?, active_profiles(file));
     let names = keys(&config["services"]);
     let definition = |name: &str| &config["services"][name];
     let jobs = BTreeSet::from_iter(names.iter().flat_map(|name| {
@@ -83,8 +82,17 @@ pub fn services(file: &Path) -> Result<Vec<ComposeService>, Failure> {
             depends_on: keys(&service["depends_on"]),
             networks: bridge_networks(&config, service),
             environment: variables.map(|(name, value)| (text_of(name), text_of(value))).collect(),
-            commands: [&service["command"], &service["healthcheck"]["test"]].map(text_of).join(" "),
-            is_restarted: service["restart"].as_str().is_some_and(|it| it != "no"),
+            commands: [
+                &service["entrypoint"],
+                &service["command"],
+                &service["healthcheck"]["test"],
+            ]
+            .map(text_of)
+            .join(" "),
+            is_restarted: match &service["deploy"]["restart_policy"] {
+                policy @ Yaml::Hash(_) => policy["condition"].as_str() != Some("none"),
+                _ => service["restart"].as_str().is_some_and(|it| it != "no"),
+            },
         }
     };
     let running =
@@ -101,12 +109,13 @@ fn text_of(value: &Yaml) -> String {
     }
 }
 
-/// Of `8080`, `"127.0.0.1:80:8080/tcp"` or `{ target: 8080 }`.
+/// Of `8080`, `"127.0.0.1:80:8080/tcp"` or `{ target: 8080 }`; the first one of a range.
 fn container_port(entry: &Yaml) -> Option<u16> {
     match entry {
         Yaml::Hash(_) if entry["protocol"].as_str() == Some("udp") => None,
         Yaml::Hash(_) => container_port(&entry["target"]),
-        _ => text_of(entry).rsplit(':').next()?.trim_end_matches("/tcp").parse().ok(),
+        _ if text_of(entry).ends_with("/udp") => None,
+        _ => text_of(entry).rsplit(':').next()?.split(['-', '/']).next()?.parse().ok(),
     }
 }
 
@@ -149,8 +158,22 @@ fn check_size(text: &str) -> Result<(), SizeError> {
     }
 }
 
-/// The file as Compose resolves it, with the services of all profiles.
-pub(super) fn read_config(program: &[&str], file: &Path) -> Result<Yaml, Failure> {
+/// The file and its override file as they are written, if this parser can read them.
+pub(super) fn unresolved(file: &Path) -> Vec<Yaml> {
+    let read = |file: &Path| {
+        let text = read_settings_file(file).ok().filter(|it| check_size(it).is_ok())?;
+        YamlLoader::load_from_str(text.trim_start_matches('\u{feff}')).ok()?.pop()
+    };
+    override_of(file).as_deref().into_iter().chain([file]).filter_map(read).collect()
+}
+
+/// The file as Compose resolves it. Inactive profiles may need files that are missing, so they are
+/// resolved only to find one of the `nodes`.
+pub(super) fn read_config(
+    program: &[&str],
+    file: &Path,
+    nodes: &[String],
+) -> Result<Yaml, Failure> {
     let invalid = |why: &dyn std::fmt::Display| {
         let why = harmless_sentence(&why.to_string().trim().replace('\n', " "));
         Failure::SetUp(format!("{}: `{} config` failed: {why}", file.display(), program.join(" ")))
@@ -158,7 +181,7 @@ pub(super) fn read_config(program: &[&str], file: &Path) -> Result<Yaml, Failure
     let run = |arguments: &[&str]| {
         let mut command = tokio::process::Command::new(program[0]);
         command.args(&program[1..]).args(["-p", "tribunal-dry-run", "-f"]).arg(file);
-        if let Some(overrides) = project::override_of(file) {
+        if let Some(overrides) = override_of(file) {
             command.arg("-f").arg(overrides);
         }
         command.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
@@ -176,17 +199,61 @@ pub(super) fn read_config(program: &[&str], file: &Path) -> Result<Yaml, Failure
         let errors = stderr.lines().filter(|line| !line.contains("variable is not set"));
         Err(invalid(&Vec::from_iter(errors).join(" ")))
     };
+    let resolve = |profiles: &[&str]| {
+        let flags = profiles.iter().flat_map(|profile| ["--profile", profile]);
+        let text = run(&flags.chain(["config"]).collect::<Vec<_>>())?;
+        check_size(&text).map_err(|error| invalid(&error))?;
+        let documents = YamlLoader::load_from_str(&text).map_err(|error| invalid(&error));
+        let config = documents?.pop().ok_or_else(|| invalid(&"it printed nothing"))?;
+        match keys(&config["services"]).len() > SERVICES_MAX {
+            true => Err(Failure::Usage(format!("{}: {}", file.display(), SizeError::Services))),
+            false => Ok(config),
+        }
+    };
+    let has_nodes = |config: &Yaml| {
+        let services = keys(&config["services"]);
+        nodes.iter().all(|node| service_of(node, &services).is_ok())
+    };
+    let config = resolve(&[])?;
+    if has_nodes(&config) {
+        return Ok(config);
+    }
     // Only later versions have profiles.
     let profiles = run(&["config", "--profiles"]).unwrap_or_default();
-    let flags = profiles.split_whitespace().flat_map(|profile| ["--profile", profile]);
-    let text = run(&flags.chain(["config"]).collect::<Vec<_>>())?;
-    check_size(&text).map_err(|error| invalid(&error))?;
-    let documents = YamlLoader::load_from_str(&text).map_err(|error| invalid(&error));
-    let config = documents?.pop().ok_or_else(|| invalid(&"it printed nothing"))?;
-    match keys(&config["services"]).len() > SERVICES_MAX {
-        true => Err(Failure::Usage(format!("{}: {}", file.display(), SizeError::Services))),
-        false => Ok(config),
-    }
+    let mut profiles = Vec::from_iter(profiles.split_whitespace());
+    resolve(&profiles).or_else(|error| {
+        profiles.retain(|profile| resolve(&[profile]).is_ok());
+        resolve(&profiles).ok().filter(has_nodes).ok_or(error)
+    })
+}
+
+/// `COMPOSE_PROFILES`, from the environment or the project's `.env`.
+pub(super) fn active_profiles(file: &Path) -> String {
+    std::env::var("COMPOSE_PROFILES").unwrap_or_else(|_| {
+        let file = std::fs::read_to_string(file.with_file_name(".env")).unwrap_or_default();
+        let mut lines = file.lines().rev().map(|line| line.trim_start_matches("export "));
+        let value = lines.find_map(|line| line.strip_prefix("COMPOSE_PROFILES="));
+        value.unwrap_or_default().trim_matches(['"', '\'', ' ']).to_owned()
+    })
+}
+
+/// The file that Compose would add to one with a default name, if it were not given `-f`.
+pub(super) fn override_of(file: &Path) -> Option<PathBuf> {
+    let stem =
+        file.file_stem()?.to_str().filter(|it| ["compose", "docker-compose"].contains(it))?;
+    let candidates = ["yml", "yaml"].map(|it| file.with_file_name(format!("{stem}.override.{it}")));
+    candidates.into_iter().find(|candidate| candidate.is_file())
+}
+
+/// How Compose is called here: as a part of Docker's program, or by itself.
+pub(super) fn program() -> Option<Vec<&'static str>> {
+    let ways = [vec!["docker", "compose"], vec!["docker-compose"]];
+    ways.into_iter().find(|words| {
+        let mut command = Command::new(words[0]);
+        command.args(&words[1..]).arg("version");
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        command.status().is_ok_and(|status| status.success())
+    })
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 //! Each project has a slot, which is a file that one run at a time locks. Projects carry the tag of
 //! the search, so `tribunal heal` or the next run removes those of a search that was killed.
 
-use super::overlay::ContainerLayout;
+use super::overlay::{BackedVolume, ContainerLayout};
 use crate::terminal::output::tell;
 use nemesis::sweep;
 use serde::{Deserialize, Serialize};
@@ -58,6 +58,11 @@ impl Drop for KeptProjects {
     }
 }
 
+/// The directory with the slots and the runs of the search that this run belongs to.
+pub(super) fn runs_of_search() -> Option<PathBuf> {
+    Path::new(&std::env::var_os(DIRECTORY_VARIABLE)?).parent().map(Path::to_owned)
+}
+
 /// The contents of a slot.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct KeptProject {
@@ -78,6 +83,7 @@ pub(super) struct ProjectLayout {
     /// The services to start.
     pub(super) services: Vec<String>,
     pub(super) containers: Vec<ContainerLayout>,
+    pub(super) volumes: Vec<BackedVolume>,
 }
 
 fn read(slot: &Path, owner: &str) -> Option<KeptProject> {

@@ -5,11 +5,13 @@ pub mod antithesis;
 mod compose_config;
 pub mod compose_file;
 pub(super) mod kept_projects;
+mod mount_plan;
 mod overlay;
 mod owner;
 mod preview;
 mod project;
 mod requirements;
+mod storage;
 
 use super::{Backend, Launch, LeftOver, Preparation, Site};
 use crate::config::CaseSpec;
@@ -211,7 +213,9 @@ fn outside(launch: &Launch<'_>) -> ExitCode {
         let engine = Engine::find().map_err(|error| set_up(&error))?;
         sweep_left_overs(&engine);
         if let CaseSpec { compose: Some(file), services: names, .. } = spec {
-            _project = Project::start_unless_running(file, &spec.store, names, *needs_disks)?;
+            let shared = storage::SharedMounts::of(*system);
+            _project =
+                Project::start_unless_running(file, &spec.store, names, *needs_disks, &shared)?;
             let found = compose::find(&engine, file, names).map_err(|error| no_services(&error));
             let mut services = found?;
             services.port = system.port();

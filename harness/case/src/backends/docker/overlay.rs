@@ -1,22 +1,27 @@
 //! A second Compose file for a project that a run starts. It gives every service a directory for
-//! its assertions, and nodes whose disks can fail a gate.
+//! its assertions and the copies of its bind mounts, and nodes whose disks can fail a gate.
 
+use super::compose_config::spelled_target;
+use super::mount_plan::{Bind, MountPlan};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::fs::{self, DirBuilder, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use targets::environments::docker::copies::{below, original_on_host};
 use targets::environments::docker::project::Volume;
 use targets::environments::docker::{HostPaths, compose, gate};
 use targets::external::assertions::{MOUNT_POINT, variables};
+use yaml_rust2::Yaml;
 
 /// What the overlay needs to know about a container that Compose has created without it.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ContainerLayout {
     pub(super) service: String,
-    /// Its bind mounts, each with its source, its target, and whether it is writable.
-    binds: Vec<(PathBuf, String, bool)>,
+    pub(super) binds: Vec<Bind>,
+    /// The targets of all its mounts.
+    targets: Vec<PathBuf>,
     command: Vec<String>,
     /// Where it has volumes that can fail.
     disks: Vec<String>,
@@ -27,13 +32,17 @@ impl ContainerLayout {
     pub(super) fn of(container: &Value) -> Self {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let mounts = container["Mounts"].as_array().into_iter().flatten();
+        let targets = mounts.clone().map(|it| text(&it["Destination"]).into()).collect();
         let binds = mounts.filter(|it| it["Type"] == "bind" && it["Destination"] != MOUNT_POINT);
         let arguments = container["Args"].as_array().into_iter().flatten();
         Self {
             service: text(&container["Config"]["Labels"][compose::SERVICE]),
-            binds: Vec::from_iter(binds.map(|it| {
-                (text(&it["Source"]).into(), text(&it["Destination"]), it["RW"] == true)
+            binds: Vec::from_iter(binds.map(|it| Bind {
+                source: real_path(Path::new(&text(&it["Source"]))),
+                target: text(&it["Destination"]).into(),
+                is_writable: it["RW"] == true,
             })),
+            targets,
             command: [&container["Path"]].into_iter().chain(arguments).map(text).collect(),
             disks: Vec::new(),
         }
@@ -44,18 +53,36 @@ impl ContainerLayout {
     }
 }
 
+/// A volume whose `driver_opts` lead to storage that exists without it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct BackedVolume {
+    pub(super) name: String,
+    /// The directory that it binds, and its mount options. Other storage cannot be copied.
+    pub(super) bind: Option<(PathBuf, String)>,
+    pub(super) is_writable: bool,
+}
+
+/// Resolves symbolic links as far as the path exists and may be read.
+pub(super) fn real_path(path: &Path) -> PathBuf {
+    let resolve = |it: &Path| Some(below(&it.canonicalize().ok()?, path.strip_prefix(it).ok()?));
+    path.ancestors().find_map(resolve).unwrap_or_else(|| path.to_owned())
+}
+
 /// The file and the directories. Dropped, it removes them.
 #[derive(Debug)]
 pub(super) struct Overlay {
     root: PathBuf,
     /// Compose 1 merges only files of the same version.
     version: String,
+    /// The user's files. Compose 1 replaces a mount only if its target is spelled as it is there.
+    originals: Vec<Yaml>,
     services: Map<String, Value>,
+    volumes: Map<String, Value>,
 }
 
 impl Overlay {
     /// Creates an empty one below `parent`, for the Compose file `base`.
-    pub(super) fn create(parent: &Path, base: &Path) -> io::Result<Self> {
+    pub(super) fn create(parent: &Path, base: &Path, originals: Vec<Yaml>) -> io::Result<Self> {
         let base = fs::read_to_string(base)?;
         let version = base.lines().find(|line| line.starts_with("version:")).unwrap_or_default();
         fs::create_dir_all(parent)?;
@@ -63,7 +90,13 @@ impl Overlay {
         let name = format!(".assertions-{}-{now}", std::process::id());
         let root = fs::canonicalize(parent)?.join(name);
         DirBuilder::new().mode(0o700).create(&root)?;
-        Ok(Self { root, version: version.to_owned(), services: Map::new() })
+        Ok(Self {
+            root,
+            version: version.to_owned(),
+            originals,
+            services: Map::new(),
+            volumes: Map::new(),
+        })
     }
 
     /// Its file, once it has something to say.
@@ -91,18 +124,38 @@ impl Overlay {
         self.write()
     }
 
-    /// If this program runs in a container, the engine knows the files that a service mounts under
-    /// other paths than Compose does.
-    pub(super) fn translate_mounts(&mut self, container: &ContainerLayout) {
-        for (source, target, is_writable) in &container.binds {
-            if source.exists() && HostPaths::current().container().is_some() {
-                self.mount(
-                    &container.service,
-                    source,
-                    target,
-                    if *is_writable { "rw" } else { "ro" },
-                );
+    /// Replaces the sources that have a copy. If this program runs in a container, the engine knows
+    /// the others under other paths than Compose does.
+    pub(super) fn redirect_binds(&mut self, container: &ContainerLayout, plan: &MountPlan) {
+        let ContainerLayout { service, binds, targets, .. } = container;
+        let nested = Vec::from_iter(binds.iter().flat_map(|it| plan.nested_in(it, targets)));
+        for bind in binds.iter().chain(&nested) {
+            let mut definitions = self.originals.iter().map(|it| &it["services"][service.as_str()]);
+            let target = definitions.find_map(|it| spelled_target(it, &bind.target));
+            let target = target.map_or_else(|| bind.target.display().to_string(), str::to_owned);
+            let access = if bind.is_writable { "rw" } else { "ro" };
+            let original = original_on_host(&bind.source);
+            if let Some(copy) = plan.copy_of(&bind.source) {
+                self.mount_of_host(service, &copy, &target, &format!("{access},z"));
+            } else if original != bind.source || nested.contains(bind) {
+                self.mount_of_host(service, &original, &target, access);
             }
+        }
+    }
+
+    /// Gives a volume another type, device and mount options, and a name of this project.
+    pub(super) fn replace_volume(&mut self, project: &str, volume: &str, mount: [&str; 3]) {
+        let [kind, device, options] = mount.map(escape);
+        let definition = json!({
+            "name": format!("{project}_{volume}"),
+            "driver_opts": { "type": kind, "device": device, "o": options },
+        });
+        self.volumes.insert(volume.to_owned(), definition);
+    }
+
+    pub(super) fn label_services(&mut self, label: &str) {
+        for service in self.services.values_mut() {
+            service["labels"][label] = "true".into();
         }
     }
 
@@ -124,7 +177,8 @@ impl Overlay {
     }
 
     pub(super) fn write(&self) -> io::Result<()> {
-        let text = format!("{}\nservices: {}\n", self.version, json!(self.services));
+        let (services, volumes) = (json!(self.services), json!(self.volumes));
+        let text = format!("{}\nservices: {services}\nvolumes: {volumes}\n", self.version);
         self.file().map_or(Ok(()), |file| fs::write(file, text))
     }
 
@@ -136,7 +190,10 @@ impl Overlay {
     }
 
     fn mount(&mut self, service: &str, source: &Path, target: &str, options: &str) {
-        let source = HostPaths::current().on_host(source);
+        self.mount_of_host(service, &HostPaths::current().on_host(source), target, options);
+    }
+
+    fn mount_of_host(&mut self, service: &str, source: &Path, target: &str, options: &str) {
         let volume = Value::from(escape(&format!("{}:{target}:{options}", source.display())));
         let volumes = self.services.get_mut(service).and_then(|it| it["volumes"].as_array_mut());
         // A service may have several containers.

@@ -1,6 +1,6 @@
 //! `run --dry-run` of a Compose project. Nothing is created.
 
-use super::compose_file::{check_file, read_config};
+use super::compose_file::{check_file, program, read_config};
 use super::{compose_config, no_services, project};
 use crate::exit::Failure;
 use crate::terminal::screen::harmless;
@@ -38,8 +38,8 @@ pub(super) fn of_project(
         Err(error) => return Err(no_services(&error)),
     };
     check_file(file)?;
-    match project::program() {
-        Some(program) => compose_config::check(&read_config(&program, file)?, nodes)
+    match program() {
+        Some(program) => compose_config::check(&read_config(&program, file, nodes)?, nodes)
             .map_err(|it| it.in_file(file))?,
         None if has_engine => return Err(project::not_installed(file)),
         None => warnings.warn(

@@ -2,16 +2,19 @@
 //! volumes and can be removed with them.
 //!
 //! ```text
-//!   create the containers --> look at them --> extend the overlay --> up --> health checks
+//!   create the containers --> look at them --> copy mounts --> overlay --> up --> health checks
 //! ```
 //!
-//! The Compose file is never parsed: what the engine says of the containers is what counts. The
-//! runs of a search skip the first two steps if they get a [kept project](super::kept_projects).
+//! What the engine says of the containers counts, not what the Compose file says. The runs of a
+//! search skip the first two steps if they get a [kept project](super::kept_projects).
 
-use super::compose_config::{ProjectError, is_enabled, service_of};
+use super::compose_config::{ProjectError, is_enabled, keys, service_of};
+use super::compose_file::{active_profiles, override_of, program, read_config, unresolved};
 use super::kept_projects::{KeptProject, ProjectLayout, Slot};
+use super::mount_plan::MountPlan;
 use super::overlay::{ContainerLayout, Overlay};
 use super::owner;
+use super::storage::{self, SharedMounts};
 use crate::exit::Failure;
 use crate::store::log_excerpts::log_end;
 use crate::terminal::output::tell;
@@ -25,7 +28,6 @@ use std::time::{Duration, Instant};
 use targets::environments::docker::compose::{self, ComposeError};
 use targets::environments::docker::engine::Engine;
 use targets::environments::docker::project;
-use yaml_rust2::YamlLoader;
 
 /// How long health checks may take until they have said something.
 const HEALTHY_WITHIN: Duration = Duration::from_secs(120);
@@ -67,6 +69,7 @@ impl Project {
         scratch: &Path,
         nodes: &[String],
         has_disks: bool,
+        shared: &SharedMounts,
     ) -> Result<Option<Self>, Failure> {
         let engine = Engine::find().map_err(failed)?;
         match compose::running(&engine, file) {
@@ -77,7 +80,7 @@ impl Project {
             }
             Err(error) => return Err(failed(error)),
         }
-        let overlay = Overlay::create(scratch, file).map_err(failed)?;
+        let overlay = Overlay::create(scratch, file, unresolved(file)).map_err(failed)?;
         let (slot, kept) = Slot::claim().map_err(failed)?.unzip();
         let mut kept = match kept.flatten() {
             Some(kept) => kept,
@@ -93,12 +96,18 @@ impl Project {
             // The previous run may have been killed.
             project::remove_state(&project.engine, &project.name).map_err(failed)?;
         }
-        let fingerprint = fingerprint(&project.file, nodes, has_disks);
-        let layout = match kept.layout.take().filter(|it| it.fingerprint == fingerprint) {
-            Some(layout) => layout,
-            None => project.inspect(nodes, has_disks, fingerprint)?,
+        let fingerprint = fingerprint(&project.file, nodes, has_disks, shared);
+        let (layout, is_new) = match kept.layout.take().filter(|it| it.fingerprint == fingerprint) {
+            Some(layout) => (layout, false),
+            None => (project.inspect(nodes, has_disks, shared, fingerprint)?, true),
         };
-        project.start_services(&layout)?;
+        let mut plan = storage::plan(&layout, shared, scratch);
+        storage::copy(&project.engine, &project.name, &mut plan)?;
+        project.write_overlay(&layout, &plan)?;
+        if is_new && !plan.sources.is_empty() {
+            project.confirm_copies(&layout, &plan)?;
+        }
+        project.up(&["--detach"], &layout.services)?;
         project.await_health()?;
         kept.layout = Some(layout);
         project.slot.iter().try_for_each(|slot| slot.store(&kept)).map_err(failed)?;
@@ -110,23 +119,18 @@ impl Project {
         &mut self,
         nodes: &[String],
         has_disks: bool,
+        shared: &SharedMounts,
         fingerprint: u64,
     ) -> Result<ProjectLayout, Failure> {
         let mut wanted = self.list(&["config", "--services"])?;
-        let mut all = wanted.clone();
-        // Only later versions have profiles.
-        if let Ok(profiles) = self.list(&["config", "--profiles"])
-            && !profiles.is_empty()
+        let program = Vec::from_iter(self.compose.iter().map(String::as_str));
+        let config = read_config(&program, &self.file, nodes)?;
+        let (all, active) = (keys(&config["services"]), active_profiles(&self.file));
+        let is_active = |service: &String| is_enabled(&config, service, &active);
+        // Compose 1 lists the services of inactive profiles too.
+        if !wanted.iter().all(is_active) && self.compose(&["version", "--short"])?.starts_with("1.")
         {
-            // Compose 1 lists the services of inactive profiles too.
-            if self.compose(&["version", "--short"])?.starts_with("1.") {
-                let config =
-                    YamlLoader::load_from_str(&self.compose(&["config"])?).map_err(failed)?;
-                let active = active_profiles(&self.file);
-                wanted.retain(|service| config.iter().all(|it| is_enabled(it, service, &active)));
-            }
-            let flags = profiles.iter().flat_map(|profile| ["--profile", profile]);
-            all = self.list(&flags.chain(["config", "--services"]).collect::<Vec<_>>())?;
+            wanted.retain(is_active);
         }
         let of_nodes = nodes.iter().map(|node| service_of(node, &all).cloned());
         let of_nodes =
@@ -134,6 +138,12 @@ impl Project {
         wanted.extend(of_nodes.iter().cloned());
         wanted.sort();
         wanted.dedup();
+        let volumes = storage::backed_volumes(&config, &wanted, shared)
+            .map_err(|it| it.in_file(&self.file))?;
+        // Merely creating a container fills an empty volume with the files of its image.
+        for volume in volumes.iter().filter(|it| it.bind.is_some()) {
+            self.overlay.replace_volume(&self.name, &volume.name, ["tmpfs", "tmpfs", "rw"]);
+        }
         self.overlay.add_services(&wanted).map_err(failed)?;
         self.create(&wanted)?;
         let created = project::containers(&self.engine, &self.name).map_err(failed)?;
@@ -145,20 +155,41 @@ impl Project {
             }
             layout
         });
-        let containers = containers.collect();
+        let containers = Vec::from_iter(containers);
+        // Compose has added the dependencies that are in inactive profiles.
+        wanted.extend(containers.iter().map(|it| it.service.clone()));
+        wanted.sort();
+        wanted.dedup();
         // If Compose replaced them, their anonymous volumes would outlive the project.
         project::remove_state(&self.engine, &self.name).map_err(failed)?;
-        Ok(ProjectLayout { fingerprint, services: wanted, containers })
+        Ok(ProjectLayout { fingerprint, services: wanted, containers, volumes })
     }
 
-    fn start_services(&mut self, layout: &ProjectLayout) -> Result<(), Failure> {
+    fn write_overlay(&mut self, layout: &ProjectLayout, plan: &MountPlan) -> Result<(), Failure> {
         self.overlay.add_services(&layout.services).map_err(failed)?;
+        storage::redirect(&mut self.overlay, &self.name, layout, plan);
         for container in &layout.containers {
-            self.overlay.translate_mounts(container);
             self.overlay.add_gate(container).map_err(failed)?;
         }
-        self.overlay.write().map_err(failed)?;
-        self.up(&["--detach"], &layout.services)
+        self.overlay.write().map_err(failed)
+    }
+
+    /// Versions of Compose merge files differently, so mounts are checked before a service runs.
+    fn confirm_copies(&self, layout: &ProjectLayout, plan: &MountPlan) -> Result<(), Failure> {
+        self.create(&layout.services)?;
+        let created = project::containers(&self.engine, &self.name).map_err(failed)?;
+        let binds = Vec::from_iter(created.iter().flat_map(|it| ContainerLayout::of(it).binds));
+        let mut originals = layout.containers.iter().flat_map(|it| &it.binds);
+        match originals
+            .find(|it| it.is_writable && plan.copy_of(&it.source).is_some() && binds.contains(it))
+        {
+            Some(bind) => Err(failed(format!(
+                "Compose did not replace the bind mount {} with its copy\n{}",
+                shell::path(&bind.source),
+                storage::REMEDY
+            ))),
+            None => Ok(()),
+        }
     }
 
     fn create(&self, services: &[String]) -> Result<(), Failure> {
@@ -273,16 +304,6 @@ impl Drop for Project {
     }
 }
 
-/// `COMPOSE_PROFILES`, from the environment or the project's `.env`.
-pub(super) fn active_profiles(file: &Path) -> String {
-    std::env::var("COMPOSE_PROFILES").unwrap_or_else(|_| {
-        let file = std::fs::read_to_string(file.with_file_name(".env")).unwrap_or_default();
-        let mut lines = file.lines().rev().map(|line| line.trim_start_matches("export "));
-        let value = lines.find_map(|line| line.strip_prefix("COMPOSE_PROFILES="));
-        value.unwrap_or_default().trim_matches(['"', '\'', ' ']).to_owned()
-    })
-}
-
 /// A new project, which belongs to the search of this slot, or else to this process.
 fn register(engine: &Engine, file: &Path, slot: Option<&Slot>) -> Result<KeptProject, Failure> {
     let compose = program().ok_or_else(|| not_installed(file))?;
@@ -293,10 +314,11 @@ fn register(engine: &Engine, file: &Path, slot: Option<&Slot>) -> Result<KeptPro
 }
 
 /// A project whose files were edited during a search is inspected again.
-fn fingerprint(file: &Path, nodes: &[String], has_disks: bool) -> u64 {
+fn fingerprint(file: &Path, nodes: &[String], has_disks: bool, shared: &SharedMounts) -> u64 {
     let files = [file.to_owned(), file.with_file_name(".env")].into_iter().chain(override_of(file));
     let mut hasher = DefaultHasher::new();
     (Vec::from_iter(files.map(|it| std::fs::read(it).ok())), nodes, has_disks).hash(&mut hasher);
+    shared.hash(&mut hasher);
     hasher.finish()
 }
 
@@ -306,23 +328,4 @@ fn pause() -> Result<(), Failure> {
         true => Err(failed("interrupted while the Compose project was starting")),
         false => Ok(()),
     }
-}
-
-/// The file that Compose would add to one with a default name, if it were not given `-f`.
-pub(super) fn override_of(file: &Path) -> Option<PathBuf> {
-    let stem =
-        file.file_stem()?.to_str().filter(|it| ["compose", "docker-compose"].contains(it))?;
-    let candidates = ["yml", "yaml"].map(|it| file.with_file_name(format!("{stem}.override.{it}")));
-    candidates.into_iter().find(|candidate| candidate.is_file())
-}
-
-/// How Compose is called here: as a part of Docker's program, or by itself.
-pub(super) fn program() -> Option<Vec<&'static str>> {
-    let ways = [vec!["docker", "compose"], vec!["docker-compose"]];
-    ways.into_iter().find(|words| {
-        let mut command = Command::new(words[0]);
-        command.args(&words[1..]).arg("version");
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        command.status().is_ok_and(|status| status.success())
-    })
 }

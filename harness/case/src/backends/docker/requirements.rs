@@ -1,6 +1,6 @@
 //! What a run needs of Docker, for `tribunal doctor --suite`.
 
-use super::project;
+use super::compose_file;
 use crate::config::CaseSpec;
 use crate::config::system_file::SystemUnderTest;
 use crate::terminal::shell;
@@ -38,7 +38,7 @@ pub(super) fn requirements(
         let state = match compose::running(&engine, file) {
             Ok(running) if !running.is_empty() => Ok("running".to_owned()),
             _ if !file.is_file() => Err("no such file".to_owned()),
-            _ => project::program()
+            _ => compose_file::program()
                 .map(|words| format!("{} starts it for each test", words.join(" ")))
                 .ok_or_else(|| "it is not running, and Compose is not installed".to_owned()),
         };

@@ -62,7 +62,9 @@ impl EventsFile {
             setup_warnings: setup.warnings.clone(),
             is_existing_service: outlives_run,
             // Nodes without links of their own share the ports of their machine.
-            is_exclusive: outlives_run || site.guard.is_some() || site.capabilities.links.is_err(),
+            is_exclusive: deployment.is_some_and(|it| it.shares_storage())
+                || site.guard.is_some()
+                || site.capabilities.links.is_err(),
         }
     }
 

@@ -149,6 +149,7 @@ pub(super) fn take_place(
         progress: Progress::new(case.spec.progress),
         queries: steps.as_ref().map(ClusterSteps::queries),
         is_fresh_cluster: !deployment.outlives_run(),
+        may_hold_earlier_data: deployment.may_hold_earlier_data(),
         session,
     };
     let aborted = interrupts.clone();
@@ -161,7 +162,7 @@ pub(super) fn take_place(
         steps.iter().for_each(|it| super::tested::record_versions(case, run, it, &interrupted));
         drop(starting);
         let (clock, origin_unix_us) = (RunClock::start(), jiff::Timestamp::now().as_microsecond());
-        let first_key = if deployment.outlives_run() { *FIRST_KEY } else { 0 };
+        let first_key = if deployment.may_hold_earlier_data() { *FIRST_KEY } else { 0 };
         // Without it, the report only lacks the times of log lines.
         let _ = StoredContext { origin_unix_us, first_key }.write(run);
         Ok((conductor.conduct_on(clock)?, clock))

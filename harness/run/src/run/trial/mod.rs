@@ -51,7 +51,7 @@ use targets::external::assertions::Assertions;
 /// Runs a test in this process, without the faults that the site does not support.
 pub fn run_test(case: &TestCase, run: &RunDir, site: &Site) -> Result<Ending, Failure> {
     let mut case = case.clone();
-    if matches!(&site.nodes, Nodes::Real { deployment, .. } if deployment.outlives_run()) {
+    if matches!(&site.nodes, Nodes::Real { deployment, .. } if deployment.may_hold_earlier_data()) {
         super::test_data::use_fresh_values(&mut case);
     }
     if case.origin.is_some() {
