@@ -1,8 +1,8 @@
 //! `tribunal init`: writes the description of somebody's own system, from flags or from answers.
 
-use super::{init_compose, init_service};
+use super::{init_compose, init_registers, init_service};
+use crate::cli::InitArgs;
 use crate::cli::invocation::InitFlags;
-use crate::cli::{Asked, InitArgs};
 use crate::exit::{Ending, Failure};
 use crate::terminal::screen::say;
 use crate::terminal::shell;
@@ -18,6 +18,10 @@ pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure
     if args.output.exists() {
         return Err(taken());
     }
+    let is_built_in = flags.client.and_then(init_compose::usual_port).is_some();
+    if flags.service && is_built_in {
+        return Err(Failure::Usage("--service needs --client http or --client program".to_owned()));
+    }
     let is_service = || {
         Ok::<_, Failure>(
             flags.service
@@ -28,8 +32,8 @@ pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure
     };
     let text = match &flags.compose {
         Some(compose) => init_compose::system_file(args, flags, compose)?,
-        None if is_service()? => init_service::of_processes(args),
-        None => database_file(args)?,
+        None if !is_built_in && is_service()? => init_service::of_processes(args),
+        None => database_file(args, flags)?,
     };
     let read = toml::from_str::<SystemFile>(&text).map_err(|error| error.to_string());
     let checked =
@@ -46,25 +50,23 @@ pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure
     Ok(Ending::Valid)
 }
 
-fn database_file(args: &InitArgs) -> Result<String, Failure> {
+fn database_file(args: &InitArgs, flags: &InitFlags) -> Result<String, Failure> {
     let name = answered("System name?", args.name.as_deref(), "mykv")?;
     let start = answered(
         "Command that starts a node? Placeholders: {id}, {ip}, {data}, {peers:{ip}:8080}",
         args.start.as_deref(),
         "./mykv --id={id} --listen={ip}:8080 --peers={peers:{ip}:8080} --data={data}",
     )?;
-    let port = answered("Client port?", args.port.as_deref(), "8080")?;
+    let usual_port = flags.client.and_then(init_compose::usual_port).unwrap_or(8080).to_string();
+    let port = answered("Client port?", args.port.as_deref(), &usual_port)?;
     let nodes = answered("Number of nodes?", args.nodes.as_deref(), "3")?;
-    let client = match args.client {
-        Asked::Http => HTTP,
-        Asked::Program => PROGRAM,
-    };
+    let client = flags.client.and_then(|it| init_compose::usual_client_table(it, &port));
+    let client = client.unwrap_or_else(|| init_registers::client_tables(args.client, &port));
     let quoted = |text: &str| toml::Value::from(text).to_string();
     Ok(format!(
-        "[system]\nname  = {}\nnodes = {nodes}\nstart = {}\n\n{}\n{TEST}",
+        "[system]\nname  = {}\nnodes = {nodes}\nstart = {}\n\n{client}\n{TEST}",
         quoted(&name),
         quoted(&start),
-        client.replace("8080", &port)
     ))
 }
 
@@ -83,29 +85,6 @@ fn answered(question: &str, given: Option<&str>, default: &str) -> Result<String
     let line = line.trim();
     Ok(if line.is_empty() { default.to_owned() } else { line.to_owned() })
 }
-
-const HTTP: &str = r#"[client]
-http    = "http://{ip}:8080"
-timeout = "1s"
-
-# Responses under ok mean the operation took effect; those under fail mean it never will.
-# Any other response, or a timeout, is indeterminate (info).
-[client.read]
-send = "GET /kv/{key}"
-ok   = { 200 = "{body}", 404 = "nil" }
-
-[client.write]
-send = "PUT /kv/{key}"
-body = "{value}"
-ok   = [200, 201, 204]
-"#;
-
-const PROGRAM: &str = r#"[client]
-# One JSON line each: request {"id":7,"f":"write","key":3,"value":12}, reply {"id":7,"type":"ok"}.
-program   = ["python3", "client.py", "{ip}:8080"]
-functions = ["read", "write"]
-timeout   = "1s"
-"#;
 
 const TEST: &str = r#"# For a consensus system: a connected majority has to serve while the other nodes are away.
 # [checks]

@@ -13,6 +13,7 @@ mod heal;
 mod hunt;
 mod init;
 mod init_compose;
+mod init_registers;
 mod init_service;
 mod inventory;
 mod list;

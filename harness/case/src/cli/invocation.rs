@@ -5,6 +5,7 @@ use super::exec::{DoFlags, ExecFlags, UpFlags};
 use super::explain::ExplainFlags;
 use super::functions::FunctionArgs;
 use super::hunt::HuntFlags;
+use super::init_client::{self, InitClient};
 use super::verify::VerifyFlags;
 use crate::backends::Selection;
 use crate::backends::on::with_all_backends;
@@ -269,6 +270,10 @@ pub struct InitFlags {
     /// The Compose services that get faults, separated by commas [default: guessed]
     #[arg(long, value_name = "SERVICES", value_delimiter = ',', requires = "compose")]
     pub roles: Vec<String>,
+
+    /// The value of `--client`, if it was given.
+    #[arg(skip)]
+    pub client: Option<InitClient>,
 }
 
 #[derive(Debug, Default, Args)]
@@ -310,6 +315,9 @@ impl Invocation {
         if let Action::Shrink { has_budget, .. } = &mut parsed.command {
             *has_budget = flags.value_source("budget") == Some(ValueSource::CommandLine);
         }
+        if let Action::Init { flags: init, .. } = &mut parsed.command {
+            init.client = init_client::given(flags);
+        }
         if let Action::Hunt { flags: hunt, .. } = &mut parsed.command {
             let command = parser.find_subcommand("hunt").expect("it has been parsed");
             hunt.run_flags.splice(..0, super::hunt::given_flags_of_run(command, flags));
@@ -350,6 +358,7 @@ fn with_verbose_flag(command: clap::Command) -> clap::Command {
 pub fn parser() -> clap::Command {
     super::overview::with_grouped_commands(Invocation::command())
         .mut_subcommands(with_all_backends)
+        .mut_subcommand("init", init_client::with_all_clients)
         .mut_subcommand("exec", super::exec::adjust_flags)
         .mut_subcommand("up", super::exec::adjust_flags_of_up)
         .mut_subcommand("hunt", super::hunt::with_flags_of_run)

@@ -10,6 +10,8 @@ pub mod explain;
 pub mod functions;
 pub mod hunt;
 #[doc(hidden)]
+pub mod init_client;
+#[doc(hidden)]
 pub mod invocation;
 mod overview;
 #[doc(hidden)]

@@ -1,7 +1,8 @@
-//! What the name of an image says about a Compose service.
+//! What its image and its ports say about a Compose service.
 
 use super::super::init_service::REDIS;
 use crate::backends::docker::compose_file::ComposeService;
+use crate::cli::init_client::InitClient;
 
 /// Software that an application calls.
 #[derive(Debug, PartialEq, Eq)]
@@ -10,12 +11,28 @@ pub(super) struct Backend {
     pub(super) port: u16,
     /// A command that lists values.
     pub(super) listing: Option<&'static str>,
-    /// The keys of `[client]`, if a built-in client can test a cluster of it.
-    pub(super) client: Option<&'static str>,
+    /// The built-in client that can test a cluster of it.
+    pub(super) client: Option<InitClient>,
+    /// The prefixes of the variables from which its images create a login.
+    pub(super) variables: &'static [&'static str],
+    /// The login without those. The database is named after the user unless it is given.
+    pub(super) user: &'static str,
+    pub(super) database: Option<&'static str>,
+    /// The usual variable for its password, if it requires one by default.
+    pub(super) password: Option<&'static str>,
 }
 
 const fn backend(names: &'static [&'static str], port: u16) -> Backend {
-    Backend { names, port, listing: None, client: None }
+    Backend {
+        names,
+        port,
+        listing: None,
+        client: None,
+        variables: &[],
+        user: "root",
+        database: None,
+        password: None,
+    }
 }
 
 impl Backend {
@@ -23,35 +40,50 @@ impl Backend {
         Self { listing: Some(command), ..self }
     }
 
-    const fn with_client(self, keys: &'static str) -> Self {
-        Self { client: Some(keys), ..self }
+    const fn with_client(self, client: InitClient, variables: &'static [&'static str]) -> Self {
+        Self { client: Some(client), variables, ..self }
+    }
+
+    pub(super) fn of_client(client: InitClient) -> Option<&'static Self> {
+        BACKENDS.iter().find(|it| it.client == Some(client))
+    }
+
+    pub(super) fn of_port(port: u16) -> Option<&'static Self> {
+        BACKENDS.iter().find(|it| it.port == port && !AMBIGUOUS_PORTS.contains(&port))
     }
 }
 
-const MYSQL: &str = r#"mysql = "mysql://$USER:{env:MYSQL_PWD}@{ip}:3306/$DATABASE""#;
-const REDIS_CLIENT: &str = r#"redis = "redis://{ip}:6379""#;
-const S3: &str = r#"s3 = "http://{ip}:9000/tribunal"
-sigv4 = { access-key = "{env:AWS_ACCESS_KEY_ID}", secret-key = "{env:AWS_SECRET_ACCESS_KEY}" }
-create-bucket = true"#;
+/// Applications commonly listen on these too.
+const AMBIGUOUS_PORTS: [u16; 3] = [4000, 8123, 9000];
+
+const POSTGRES_NAMES: &[&str] =
+    &["postgres", "postgresql", "postgis", "pgvector", "timescaledb", "patroni", "spilo"];
+const MYSQL: Backend = Backend {
+    database: Some("test"),
+    password: Some("MYSQL_PWD"),
+    ..backend(&["mysql"], 3306).with_client(InitClient::Mysql, &["MYSQL_", "MARIADB_"])
+};
+const REDIS_SERVER: Backend = Backend {
+    user: "",
+    ..backend(&["redis"], 6379).with_client(InitClient::Redis, &["REDIS_", "VALKEY_"])
+};
+const SENTINEL: Backend = backend(&["sentinel"], 26379);
 
 /// The likeliest holder of a project's data comes first.
 pub(super) const BACKENDS: &[Backend] = &[
-    backend(
-        &["postgres", "postgresql", "postgis", "pgvector", "timescaledb", "patroni", "spilo"],
-        5432,
-    )
-    .listed_by("psql -U $USER -d $DATABASE -Atc 'select id from orders'")
-    .with_client(r#"postgres = "postgres://$USER:{env:PGPASSWORD}@{ip}:5432/$DATABASE""#),
-    backend(&["mysql"], 3306)
-        .listed_by("mysql -u $USER -Ne 'select id from orders' $DATABASE")
-        .with_client(MYSQL),
-    backend(&["mariadb"], 3306)
-        .listed_by("mariadb -u $USER -Ne 'select id from orders' $DATABASE")
-        .with_client(MYSQL),
+    Backend { user: "postgres", password: Some("PGPASSWORD"), ..backend(POSTGRES_NAMES, 5432) }
+        .listed_by("psql -U $USER -d $DATABASE -Atc 'select id from orders'")
+        .with_client(InitClient::Postgres, &["POSTGRES_", "POSTGRESQL_"]),
+    MYSQL.listed_by("mysql -u $USER -Ne 'select id from orders' $DATABASE"),
+    Backend { names: &["mariadb"], ..MYSQL }
+        .listed_by("mariadb -u $USER -Ne 'select id from orders' $DATABASE"),
+    Backend { database: Some("defaultdb"), ..backend(&["cockroach"], 26257) }
+        .with_client(InitClient::Postgres, &["COCKROACH_"]),
+    Backend { names: &["tidb"], port: 4000, password: None, ..MYSQL },
     backend(&["mongo", "mongodb"], 27017),
-    backend(&["redis"], 6379).listed_by(REDIS).with_client(REDIS_CLIENT),
-    backend(&["valkey"], 6379).listed_by("valkey-cli lrange orders 0 -1").with_client(REDIS_CLIENT),
-    backend(&["minio"], 9000).with_client(S3),
+    REDIS_SERVER.listed_by(REDIS),
+    Backend { names: &["valkey"], ..REDIS_SERVER }.listed_by("valkey-cli lrange orders 0 -1"),
+    backend(&["minio"], 9000).with_client(InitClient::S3, &[]),
     backend(&["cassandra"], 9042),
     backend(&["clickhouse"], 8123),
     backend(&["elasticsearch", "opensearch"], 9200),
@@ -59,8 +91,9 @@ pub(super) const BACKENDS: &[Backend] = &[
     backend(&["kafka", "redpanda"], 9092),
     backend(&["nats"], 4222),
     backend(&["memcached"], 11211),
-    backend(&["etcd"], 2379).with_client(r#"etcd = "http://{ip}:2379""#),
-    backend(&["zookeeper"], 2181).with_client(r#"zookeeper = "{ip}:2181""#),
+    backend(&["etcd"], 2379).with_client(InitClient::Etcd, &["ETCD_"]),
+    backend(&["zookeeper"], 2181).with_client(InitClient::Zookeeper, &[]),
+    SENTINEL,
 ];
 
 /// Words in the names of consoles, monitoring and other tools that no request passes through.
@@ -119,10 +152,17 @@ pub(super) fn kind_of(service: &ComposeService) -> Kind {
     let has = |text: &str, known: &[&str]| words(text).any(|word| known.contains(&word));
     let of_image = BACKENDS.iter().find(|it| has(image, it.names));
     let of_name = BACKENDS.iter().find(|it| it.names.contains(&name.trim_end_matches(['-', '_'])));
-    match of_name.or(of_image) {
+    let of_port = service.ports.iter().copied().find_map(Backend::of_port);
+    // A sentinel runs from the image of its servers.
+    let is_sentinel = of_port == Some(&SENTINEL)
+        || [image, &service.commands].iter().any(|it| has(it, SENTINEL.names));
+    match of_name.or(of_image).or(of_port) {
         _ if has(image, TOOLS) || !service.is_built && has(name, TOOLS) => Kind::Auxiliary,
         _ if has(name, JOBS) && service.ports.is_empty() => Kind::Auxiliary,
         _ if has(image, PROXIES) || has(name, PROXIES) => Kind::Proxy,
+        Some(Backend { client: Some(InitClient::Redis), .. }) if is_sentinel => {
+            Kind::Backend(&SENTINEL)
+        }
         Some(backend) => Kind::Backend(backend),
         None => Kind::Application,
     }

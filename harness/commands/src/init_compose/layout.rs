@@ -2,6 +2,7 @@
 
 use super::images::{BACKENDS, Kind, kind_of, words};
 use crate::backends::docker::compose_file::ComposeService;
+use crate::cli::init_client::InitClient;
 use crate::cli::invocation::InitFlags;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -10,6 +11,7 @@ use targets::user_input::unknown_name;
 
 /// Debuggers and SSH, which a project for development publishes beside its API.
 const OTHER_PORTS: [u16; 7] = [22, 2345, 5005, 5678, 9003, 9229, 9230];
+const HTTP_PORTS: [u16; 3] = [80, 8000, 8080];
 const API_NAMES: [&str; 6] = ["api", "app", "backend", "gateway", "server", "web"];
 
 #[derive(Debug, thiserror::Error)]
@@ -47,12 +49,15 @@ impl<'a> Layout<'a> {
             None => pool
                 .iter()
                 .copied()
-                .min_by_key(|it| entry_rank(it, services))
+                .min_by_key(|it| {
+                    (
+                        flags.client.is_some() && client_of(it) != flags.client,
+                        entry_rank(it, services),
+                    )
+                })
                 .ok_or(LayoutError::NoServices)?,
         };
-        let is_member = |it: &&ComposeService| {
-            it.name != entry.name && has_client(entry) && kind_of(it) == kind_of(entry)
-        };
+        let is_member = |it: &&ComposeService| it.name != entry.name && are_peers(it, entry);
         let entries =
             Vec::from_iter([entry].into_iter().chain(pool.iter().copied().filter(is_member)));
         let database = flags.database.as_ref().map(named).transpose()?;
@@ -75,29 +80,86 @@ impl<'a> Layout<'a> {
     }
 }
 
-fn has_client(service: &ComposeService) -> bool {
-    matches!(kind_of(service), Kind::Backend(backend) if backend.client.is_some())
+fn client_of(service: &ComposeService) -> Option<InitClient> {
+    if let Kind::Backend(backend) = kind_of(service) { backend.client } else { None }
 }
 
-/// The lowest gets the requests: an application that uses a database, or else a cluster.
-fn entry_rank(service: &ComposeService, all: &[ComposeService]) -> impl Ord + use<> {
-    let kind = kind_of(service);
-    let members: i64 = all.iter().filter(|it| kind_of(it) == kind).map(|it| it.count).sum();
-    let class = match kind {
-        Kind::Application if port_of(service).is_some() => 0,
-        Kind::Application if service.is_built => 1,
-        Kind::Backend(_) if has_client(service) && members > 1 => 2,
-        Kind::Application => 3,
-        Kind::Proxy => 4,
-        Kind::Backend(_) => 5,
-        Kind::Auxiliary => 6,
+fn is_backend(service: &ComposeService) -> bool {
+    matches!(kind_of(service), Kind::Backend(_))
+}
+
+/// Whether two services are equal servers: of one known database, or with one image and the same
+/// ports and subcommand.
+fn are_peers(one: &ComposeService, other: &ComposeService) -> bool {
+    let subcommand = |it: &ComposeService| {
+        String::from_iter(it.commands.split_whitespace().take_while(|word| !word.starts_with('-')))
     };
-    let uses_backend =
-        all.iter().any(|it| matches!(kind_of(it), Kind::Backend(_)) && calls(service, it));
-    let is_api = words(&service.name).any(|word| API_NAMES.contains(&word));
-    let signs = [service.is_built, uses_backend, is_api, service.is_published];
-    // A backend behind a front end often names no port.
-    let class = if class == 1 && uses_backend && is_api { 0 } else { class };
+    let is_equal = !one.image.is_empty()
+        && (&one.image, &one.ports, subcommand(one))
+            == (&other.image, &other.ports, subcommand(other));
+    kind_of(one) == kind_of(other) && (is_backend(one) || is_equal)
+}
+
+fn is_cluster(service: &ComposeService, all: &[ComposeService]) -> bool {
+    service.count > 1 || all.iter().any(|it| it.name != service.name && are_peers(it, service))
+}
+
+fn uses_backend(service: &ComposeService, all: &[ComposeService]) -> bool {
+    all.iter().any(|it| is_backend(it) && calls(service, it))
+}
+
+fn is_api(service: &ComposeService) -> bool {
+    words(&service.name).any(|word| API_NAMES.contains(&word))
+}
+
+/// Whether the file gives a reason to send HTTP to this port of a service.
+pub(super) fn serves_http(
+    service: &ComposeService,
+    port: Option<u16>,
+    all: &[ComposeService],
+) -> bool {
+    match port {
+        _ if is_backend(service) => false,
+        // An API behind a front end often names no port.
+        None => is_api(service) && uses_backend(service, all),
+        Some(_) if service.is_built || is_api(service) => true,
+        // The HTTP port of an unknown cluster may be only its console.
+        Some(_) if is_cluster(service, all) => false,
+        Some(port) => HTTP_PORTS.contains(&port) || uses_backend(service, all),
+    }
+}
+
+/// Whether a service is an inner part of a database: a server of another kind depends on it,
+/// directly or through one more service.
+fn is_behind_database(service: &ComposeService, all: &[ComposeService]) -> bool {
+    let parts =
+        Vec::from_iter(all.iter().filter(|it| it.name == service.name || are_peers(it, service)));
+    let needs_it =
+        |other: &ComposeService| parts.iter().any(|it| other.depends_on.contains(&it.name));
+    let callers = Vec::from_iter(all.iter().filter(|it| needs_it(it)));
+    let mut databases = all.iter().filter(|it| client_of(it).is_some() && !are_peers(it, service));
+    databases.any(|database| {
+        needs_it(database) || callers.iter().any(|it| database.depends_on.contains(&it.name))
+    })
+}
+
+/// The lowest gets the requests: an HTTP application, or else a cluster.
+fn entry_rank(service: &ComposeService, all: &[ComposeService]) -> impl Ord + use<> {
+    let (kind, port, has_client) =
+        (kind_of(service), port_of(service), client_of(service).is_some());
+    let class = match kind {
+        Kind::Auxiliary => 7,
+        _ if is_behind_database(service, all) => 6,
+        Kind::Application if serves_http(service, port, all) => 0,
+        Kind::Backend(_) if has_client && is_cluster(service, all) => 1,
+        Kind::Application if service.is_built || port.is_some() => 2,
+        Kind::Backend(_) if has_client => 3,
+        Kind::Application => 4,
+        Kind::Proxy => 5,
+        Kind::Backend(_) => 6,
+    };
+    let signs =
+        [service.is_built, uses_backend(service, all), is_api(service), service.is_published];
     (class, BACKENDS.iter().position(|it| kind == Kind::Backend(it)), Reverse(signs))
 }
 
@@ -119,7 +181,7 @@ fn with_dependencies<'a>(
     loop {
         let rank = |service: &ComposeService| {
             let is_called = roles.iter().any(|role| calls(role, service));
-            let is_backend = matches!(kind_of(service), Kind::Backend(_));
+            let is_backend = is_backend(service);
             let is_caller = roles.iter().any(|role| calls(service, role));
             Reverse([is_called && is_backend, is_called, is_backend, is_caller, service.is_built])
         };
