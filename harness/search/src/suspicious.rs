@@ -76,7 +76,8 @@ fn search(log: &[u8], lines: &mut Lines) {
             is_suspicious.then(|| String::from_utf8_lossy(line.trim_ascii()).into_owned())
         });
         if let Some(line) = line.filter(|_| lines.len() < LINES_MAX) {
-            let line: String = targets::secrets::mask(&line).chars().take(LINE_CHARS_MAX).collect();
+            let line: String =
+                targets::secrets::mask_quoted(&line).chars().take(LINE_CHARS_MAX).collect();
             lines.entry(mask_line(&line)).or_insert(SuspiciousLine { line, cases: 1, run: None });
         }
     }

@@ -40,7 +40,7 @@ pub fn read(
     let logs = list(run.path());
     let run_ns = history.events().last().map_or(0, |event| event.time_ns);
     let excerpt = |(source, path): &(String, String)| {
-        let mask = |text: &str| targets::secrets::mask(text).into_owned();
+        let mask = targets::secrets::mask_quoted;
         let mut sampler = LogSampler::new(judgements, run_ns, logs.len(), mask);
         sampler.follow_values(judgements, history);
         if sample(&run.file(path), origin_us, &mut sampler).is_err() {
@@ -158,7 +158,12 @@ pub fn log_end(log: &Path) -> Option<String> {
     let lines = text.lines().map(|line| &line[line.len() - without_stamp(line.as_bytes()).len()..]);
     let lines: Vec<&str> = lines.rev().take(LOG_LINES).collect();
     // The cause often stands at the end of a long line, behind the path of a file.
-    let whole = |line: &&str| format!("  | {}", crate::terminal::screen::harmless_sentence(line));
+    let whole = |line: &&str| {
+        format!(
+            "  | {}",
+            crate::terminal::screen::harmless_sentence(&targets::secrets::mask_quoted(line))
+        )
+    };
     let lines: Vec<String> = lines.iter().rev().map(whole).collect();
     (!lines.is_empty()).then(|| format!("end of its log:\n{}", lines.join("\n")))
 }

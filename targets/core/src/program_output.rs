@@ -72,6 +72,7 @@ impl ProgramOutput {
     pub fn log_tail(&self, node: usize) -> String {
         let log = &self.logs[node];
         let end = &log[log.floor_char_boundary(log.len().saturating_sub(TAIL_BYTES))..];
+        let end = crate::secrets::mask_credentials(end);
         let lines = end.lines().map(|line| line.split_once("Z ").map_or(line, |(_, text)| text));
         let lines: Vec<&str> = lines.collect();
         lines[lines.len().saturating_sub(TAIL_LINES)..]

@@ -12,7 +12,7 @@ use super::steps::{RequestLine, Step, Timeout};
 use crate::address_book::AddressBook;
 use crate::environments::cluster::{ClientsNetwork, NodeCommand, NodeShell, RealCluster, log};
 use crate::links::NodeId;
-use crate::secrets::mask;
+use crate::secrets::{mask, mask_quoted};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Write;
 use std::net::SocketAddr;
@@ -284,12 +284,14 @@ impl Operator {
         cancelled: &dyn Fn() -> bool,
     ) -> Result<String, StepError> {
         let (result, page) = self.run_unmasked(step, (node, subject), timeout, cancelled);
-        let output = mask(&page.text).into_owned();
         match result {
-            Ok(()) => Ok(output),
-            Err(why) => {
-                Err(StepError { step: shown(step), node, why: mask(&why).into_owned(), output })
-            }
+            Ok(()) => Ok(mask(&page.text).into_owned()),
+            Err(why) => Err(StepError {
+                step: shown(step),
+                node,
+                why: mask_quoted(&why),
+                output: mask_quoted(&page.text),
+            }),
         }
     }
 

@@ -8,7 +8,7 @@ use super::pages;
 use super::steps::{Step, Timeout};
 use crate::inspection::{CommandResult, OUTPUT_BYTES_MAX, Query};
 use crate::links::NodeId;
-use crate::secrets::mask;
+use crate::secrets::{mask, mask_quoted};
 use checkers::service::listing::parse_line;
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -79,7 +79,7 @@ impl Operator {
                 step: name.clone(),
                 node,
                 why: mask(&why.to_string()).into_owned(),
-                output: mask(&text).into_owned(),
+                output: mask_quoted(&text),
             };
             let too_long = |limit: usize| {
                 fail(&format!("its output reaches the limit of {} MiB", limit >> 20))

@@ -147,8 +147,10 @@ fn matching_part(line: &[u8], patterns: &[Regex]) -> Option<String> {
         return None;
     }
     let hit = patterns.iter().find_map(|pattern| pattern.find(line))?;
-    let from = hit.start().saturating_sub(LINE_CHARS_MAX / 2);
-    Some(shorten(&String::from_utf8_lossy(&line[from..])))
+    // A cut could separate a password from what identifies it.
+    let mask = |bytes| targets::secrets::mask_quoted(&String::from_utf8_lossy(bytes));
+    let (line, start) = (mask(line), mask(&line[..hit.start()]).len());
+    Some(shorten(&line[line.floor_char_boundary(start.saturating_sub(LINE_CHARS_MAX / 2))..]))
 }
 
 #[cfg(test)]

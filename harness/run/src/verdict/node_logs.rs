@@ -129,7 +129,7 @@ fn start_of_final_usage(lines: &[&str]) -> Option<usize> {
 }
 
 pub(super) fn shorten(line: &str) -> String {
-    line.trim().chars().take(LINE_CHARS_MAX).collect()
+    targets::secrets::mask_credentials(line.trim()).chars().take(LINE_CHARS_MAX).collect()
 }
 
 #[cfg(test)]

@@ -93,7 +93,10 @@ impl TraceScanner {
 }
 
 fn quote(line: &[u8]) -> String {
-    targets::secrets::mask(&String::from_utf8_lossy(line)).chars().take(LINE_CHARS_MAX).collect()
+    targets::secrets::mask_quoted(&String::from_utf8_lossy(line))
+        .chars()
+        .take(LINE_CHARS_MAX)
+        .collect()
 }
 
 #[cfg(test)]

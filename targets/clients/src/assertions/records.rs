@@ -1,6 +1,6 @@
 //! Which assertions failed, from the lines that the SDKs write.
 
-use crate::secrets::mask;
+use crate::secrets::mask_quoted;
 use checkers::assertions::Finding;
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -106,7 +106,7 @@ impl Findings {
             match parse(record).or_else(|| parse(&with_finite_numbers(record))) {
                 Some(assertion) if assertion.has_failed() => {
                     let message = assertion.message.or(assertion.id).unwrap_or_default();
-                    let finding = Finding::failed(&self.source, &mask(&message));
+                    let finding = Finding::failed(&self.source, &mask_quoted(&message));
                     if self.failed.len() < FINDINGS_MAX && !self.failed.contains(&finding) {
                         self.failed.push(finding);
                     }

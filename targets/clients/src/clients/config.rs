@@ -149,7 +149,10 @@ impl ClientConfig {
             }
             !has(Secrecy::Secret)
         });
-        redacted.requests.values_mut().for_each(|operation| operation.headers.clear());
+        for Operation { headers, request, .. } in redacted.requests.values_mut() {
+            headers.clear();
+            request.send = crate::secrets::mask_credentials(&request.send).into_owned();
+        }
         redacted
     }
 

@@ -84,6 +84,7 @@ pub fn mask_path(path: &str) -> String {
 
 /// `12:03:01 n2 became leader at term 7` becomes `became leader at term`.
 pub fn mask_line(line: &str) -> String {
+    let line = &*crate::secrets::mask_credentials(line);
     let (mut masked, mut is_in_path, mut previous) = (String::new(), false, " ");
     for token in tokens(line) {
         // An absolute path names the run's directory, which the next run does not have.

@@ -5,12 +5,17 @@
 //!   node and client output --> MaskingWriter --> log files
 //!   results and errors ------> MaskingClient --> history
 //!   text for people ---------> mask -----------> terminal
+//!   quotations of logs ------> mask_quoted ----> verdicts, findings and reports
 //! ```
 //!
 //! The secrets belong to the process, as the environment that they come from does. Output is masked
 //! before it is written, so a run that is killed leaves none on disk.
 
+mod credentials;
 mod pattern;
+
+#[doc(hidden)]
+pub use credentials::{mask_credentials, register_token};
 
 use pattern::{Match, Pattern};
 use std::borrow::Cow;
@@ -54,6 +59,13 @@ pub fn registered() -> Option<Arc<Secrets>> {
 /// The text with every secret of this process replaced by [`MASK`].
 pub fn mask(text: &str) -> Cow<'_, str> {
     registered().map_or(Cow::Borrowed(text), |secrets| secrets.mask(text, End::Whole))
+}
+
+/// The same for text that is quoted from a system's output, which may also hold credentials that
+/// nobody declared. It is not for text that is compared or run again.
+#[doc(hidden)]
+pub fn mask_quoted(text: &str) -> String {
+    mask_credentials(&mask(text)).into_owned()
 }
 
 /// Copies a stream so that no secret of this process reaches `to`. Returns the bytes read.

@@ -2,7 +2,7 @@
 
 use crate::environments::cluster::log::LogFile;
 use crate::external::assertions::records::{Findings, Lines};
-use crate::secrets::{MaskingWriter, mask};
+use crate::secrets::{MaskingWriter, mask_quoted};
 use checkers::assertions::Finding;
 use checkers::history::Datum;
 use serde_json::json;
@@ -54,7 +54,7 @@ impl Write for Output {
 
 fn read_line(line: &str, findings: &mut Findings, last: &mut String) {
     if !findings.read_line(line) && !line.trim().is_empty() {
-        *last = mask(line.trim()).chars().take(MESSAGE_CHARS_MAX).collect();
+        *last = mask_quoted(line.trim()).chars().take(MESSAGE_CHARS_MAX).collect();
     }
 }
 

@@ -1,0 +1,131 @@
+//! Finds credentials that nobody declared: by their syntax, or because a login returned them.
+
+use super::MASK;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::{PoisonError, RwLock};
+
+/// Shorter words follow "Bearer" in prose, as in "bearer token".
+const BEARER_BYTES_MIN: usize = 7;
+/// A shorter part of a token could occur by chance.
+const ISSUED_BYTES_MIN: usize = 12;
+/// As in `access_token` (RFC 6750), `client_secret` (RFC 6749) and the URLs of SQL drivers.
+const PARAMETER_SUFFIXES: [&str; 3] = ["token", "secret", "password"];
+
+static ISSUED: RwLock<BTreeSet<String>> = RwLock::new(BTreeSet::new());
+
+/// Masks a token that a server has issued to this process, from now on.
+#[doc(hidden)]
+pub fn register_token(token: &str) {
+    let parts = words(token).map(|word| &token[word]).filter(|it| it.len() >= ISSUED_BYTES_MIN);
+    ISSUED.write().unwrap_or_else(PoisonError::into_inner).extend(parts.map(str::to_owned));
+}
+
+/// Masks passwords and tokens in URLs, bearer tokens, and the tokens of logins.
+#[doc(hidden)]
+pub fn mask_credentials(text: &str) -> Cow<'_, str> {
+    let issued = ISSUED.read().unwrap_or_else(PoisonError::into_inner);
+    let (mut masked, mut copied) = (String::new(), 0);
+    for word in words(text) {
+        if word.start < copied {
+            continue;
+        }
+        let secret = match issued.contains(&text[word.clone()]) {
+            true => Some(word),
+            false => credential_after(text, word),
+        };
+        // A placeholder says where a secret comes from, which is what the reader needs to know.
+        if let Some(secret) =
+            secret.filter(|it| !it.is_empty() && !text[it.start..].starts_with("{env:"))
+        {
+            masked.extend([&text[copied..secret.start], MASK]);
+            copied = secret.end;
+        }
+    }
+    if copied == 0 { Cow::Borrowed(text) } else { Cow::Owned(masked + &text[copied..]) }
+}
+
+fn words(text: &str) -> impl Iterator<Item = Range<usize>> {
+    let mut start = 0;
+    let is_separator = |byte: &u8| !byte.is_ascii_alphanumeric() && !matches!(byte, b'-' | b'_');
+    text.as_bytes().split(is_separator).filter_map(move |word| {
+        let range = start..start + word.len();
+        start = range.end + 1;
+        (!word.is_empty()).then_some(range)
+    })
+}
+
+/// The credential that a word introduces, as the scheme of a URL, a parameter or "Bearer".
+fn credential_after(text: &str, word: Range<usize>) -> Option<Range<usize>> {
+    let (name, rest) = (&text[word.clone()], &text[word.end..]);
+    let span = |tail: &str, delimiters: &str| {
+        let end = tail.find(|c: char| c.is_whitespace() || delimiters.contains(c));
+        let start = text.len() - tail.len();
+        start..start + end.unwrap_or(tail.len())
+    };
+    // Some encoders of JSON escape slashes.
+    if let Some(tail) = rest.strip_prefix("://").or_else(|| rest.strip_prefix(r":\/\/")) {
+        let authority = span(tail, "/\"");
+        let (login, _) = text[authority.clone()].rsplit_once('@')?;
+        return Some(authority.start + login.find(':')? + 1..authority.start + login.len());
+    }
+    if let Some(tail) = rest.strip_prefix('=') {
+        // Go's encoder of JSON writes an ampersand as \u0026.
+        let is_in_query = text[..word.start].ends_with(['?', '&']) || name.starts_with("u0026");
+        let is_secret = |suffix: &&str| name.to_ascii_lowercase().ends_with(suffix);
+        return (is_in_query && PARAMETER_SUFFIXES.iter().any(is_secret))
+            .then(|| span(tail, "&?\"'\\"));
+    }
+    let tail = rest.strip_prefix(' ').filter(|_| name.eq_ignore_ascii_case("bearer"))?;
+    Some(span(tail, "\"',;])\\")).filter(|token| token.len() >= BEARER_BYTES_MIN)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{mask_credentials, register_token};
+
+    #[test]
+    fn credentials_are_masked_and_the_rest_of_the_line_stays() {
+        for line in [
+            "cannot reach postgres://shop:SECRET@db/shop: refused",
+            "redis://:p@SECRET@10.0.0.1:6379 und größer amqps://a:SECRET@mq",
+            r#"{"url":"mysql:\/\/root:SECRET@db\/x"}"#,
+            "GET /kv/1?access_token=SECRET&a=1",
+            r#"{"dsn":"jdbc:postgresql://db/x?user=a\u0026Password=SECRET"}"#,
+            "map[Authorization:[Bearer SECRET]]",
+            "{'authorization': 'bearer SECRET'}",
+        ] {
+            let expected = line.replace("p@SECRET", "***").replace("SECRET", "***");
+            assert_eq!(mask_credentials(&line.replace("SECRET", "made-up.Pass%41")), expected);
+        }
+    }
+
+    #[test]
+    fn text_that_only_resembles_a_credential_stays() {
+        for line in [
+            "http://db:8080/users/ann@example.com",
+            r#"{"url":"http://db:8080","by":"ann@example.com"}"#,
+            "postgres://shop@db:5432/shop",
+            "redis://ann:{env:PASSWORD}@{ip}",
+            "lock granted, token=17",
+            "missing bearer token.",
+        ] {
+            assert_eq!(mask_credentials(line), line);
+        }
+    }
+
+    #[test]
+    fn a_token_from_a_login_is_masked_in_any_context() {
+        register_token("Bearer qWeRtYuIoPaSdFgH.17");
+        assert_eq!(mask_credentials("17: deleted qWeRtYuIoPaSdFgH.17"), "17: deleted ***.17");
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn no_text_before_a_url_hides_its_password(noise in "(a://|[:@/?&= é\"]|token|Bearer){0,30}") {
+            let line = format!("{noise} db://ann:hunter2@host {noise}");
+            proptest::prop_assert!(!mask_credentials(&line).contains("hunter2"));
+        }
+    }
+}
