@@ -19,6 +19,8 @@ pub mod final_state;
 pub mod invariants;
 pub mod liveness;
 #[doc(hidden)]
+pub mod logins;
+#[doc(hidden)]
 pub mod majority;
 pub mod progress;
 pub mod recovery;

@@ -7,6 +7,7 @@ pub mod crashes;
 pub mod evidence_ops;
 pub mod history;
 pub mod integrity;
+pub mod logins;
 pub mod nearly_sorted;
 pub mod provenance;
 pub mod reason;

@@ -98,6 +98,9 @@ reasons! {
     NotRepeatable = "not-repeatable": "A replay of the violation differed or failed."
 
     Other = "other": "Anything else, including a code from a later version."
+
+    // New reasons come last, so that released ones keep their discriminants.
+    CredentialsRejected = "credentials-rejected": "A node rejected the credentials of the clients."
 }
 
 impl Reason {
@@ -144,6 +147,10 @@ impl Reason {
             Self::LateExit => {
                 "Read the log of that node. If the fault caused the exit, shorten the node's \
                  timeouts, or let the workload continue for longer after the last fault."
+            }
+            Self::CredentialsRejected => {
+                "Check the credentials with `tribunal try`. If a token expires, give the client a \
+                 login. If a fault made the node forget its users, that is a bug in the system."
             }
             Self::OutOfTime => "Increase `--time`, or request fewer kinds of fault.",
             Self::Unsupported => {

@@ -100,7 +100,8 @@ impl Serialize for Judgement {
 /// did not recover is why other checks are undecided.
 pub fn decisive(judgements: &[Judgement]) -> Option<&Judgement> {
     judgements.iter().rev().max_by_key(|it| {
-        let is_cause = it.has_reason(Reason::NotRecovered) || it.has_reason(Reason::SetupMayBeLost);
+        let causes = [Reason::NotRecovered, Reason::SetupMayBeLost, Reason::CredentialsRejected];
+        let is_cause = causes.into_iter().any(|cause| it.has_reason(cause));
         (it.verdict.rank(), is_cause)
     })
 }

@@ -98,6 +98,8 @@ impl Journal {
             format!("in {count} of {cases}, {UNKNOWN_SYNC_RANGE}")
         } else if let Some(count) = self.reason_codes.get(&Reason::CommandFailed) {
             format!("a listing or an invariant had no result in {count} of {cases}; see the report")
+        } else if let Some(count) = self.reason_codes.get(&Reason::CredentialsRejected) {
+            format!("the credentials were rejected in {count} of {cases}; see the report")
         } else if let Some(count) = self.reason_codes.get(&Reason::WatchStalled) {
             format!("a watch stalled in {count} of {cases}; see the report")
         } else if self.incomplete.is_some()

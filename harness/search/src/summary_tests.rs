@@ -34,6 +34,7 @@ fn no_majority_outvotes_a_case_in_which_a_node_stayed_down() {
     for (reason, ending) in [
         (Reason::NodeUnresponsive, Ending::Unknown),
         (Reason::SetupMayBeLost, Ending::Unknown),
+        (Reason::CredentialsRejected, Ending::Unknown),
         (Reason::TooFewOperations, Ending::Valid),
     ] {
         let (checker, claim, why, figures) = Default::default();

@@ -322,9 +322,19 @@ fn merged(judgements: Vec<Judgement>, stats: Stats) -> HistoryVerdict {
 const CHECKS_WITHOUT_OPERATIONS: [&str; 6] =
     ["assertions", "crashes", "elections", "exec", "vacuity", "verify"];
 
-fn with_more(judged: HistoryVerdict, more: Vec<Judgement>) -> HistoryVerdict {
+/// Whether a judgement rests on operations that failed, as opposed to results that are wrong.
+fn is_about_availability(judgement: &Judgement) -> bool {
+    let reasons = [Reason::TooFewOperations, Reason::FinalReadsMissing, Reason::NodeUnresponsive];
+    ["audit", "liveness", "majority", "progress", "recovery"].contains(&judgement.checker.as_str())
+        || reasons.into_iter().any(|reason| judgement.has_reason(reason))
+}
+
+fn with_more(judged: HistoryVerdict, more: Vec<Judgement>, history: &History) -> HistoryVerdict {
     let has_results = judged.stats.functions.iter().any(|counts| counts.ok > 0);
-    let mark = |judgement: Judgement| {
+    let mark = |mut judgement: Judgement| {
+        if is_about_availability(&judgement) {
+            judgement = checkers::logins::attribute_outage(judgement, history);
+        }
         let needs_results = !CHECKS_WITHOUT_OPERATIONS.contains(&judgement.checker.as_str());
         judgement.skipped_if(needs_results && !has_results, "no operation succeeded")
     };
@@ -567,7 +577,11 @@ pub fn judge_recorded(
         }
         run_checks::excuse_backlog(&mut judged.judgements, case, &record.plan, &checks, history);
         let script = record.operations.as_deref();
-        judged = with_more(judged, run_checks::judge(case, &record.plan, script, &checks, history));
+        judged = with_more(
+            judged,
+            run_checks::judge(case, &record.plan, script, &checks, history),
+            history,
+        );
     }
     let is_held = case.is_some_and(|case| case.spec.claim.is_some());
     Ok((if is_held { held(judged) } else { judged }, faults.unwrap_or_default()))
@@ -591,7 +605,7 @@ pub fn judge_in_memory(case: &TestCase, history: &History) -> HistoryVerdict {
     let judged = judge_with(history, &claims, Some(faults), |check| check(&Budget::default()));
     let script = case.operations.as_deref();
     let more = run_checks::judge(case, &case.plan, script, &case.checks(), history);
-    let judged = with_more(judged, more);
+    let judged = with_more(judged, more, history);
     if case.spec.claim.is_some() { held(judged) } else { judged }
 }
 

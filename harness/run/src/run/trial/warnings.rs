@@ -14,6 +14,7 @@ use crate::store::crash_states::CrashStatesFile;
 use crate::verdict::fault_coverage::FaultCoverage;
 use crate::verdict::watch::Watch;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
+use checkers::logins::Rejection;
 use checkers::reason::Reason;
 use checkers::service::Record;
 use checkers::service::listing::Listing;
@@ -232,6 +233,13 @@ pub(super) fn of_history(
         }
     }
     found.note(Reason::SettingIgnored, unsupported_sql_forms(history));
+    match Rejection::lasting(history) {
+        Some(rejection) => found.warn(Reason::CredentialsRejected, [rejection.describe()]),
+        None => found.note(
+            Reason::CredentialsRejected,
+            Rejection::all(history).next().map(|it| it.describe()),
+        ),
+    }
     let ignored = history.symbols.get(targets::external::clients::IGNORES_IF_NONE_MATCH);
     found.warn(Reason::Other, ignored.map(|text| history.text(text).to_owned()));
     let baseline = checkers::audit::RollCall::baseline(history).filter(|it| !it.serving.is_empty());

@@ -1,0 +1,110 @@
+//! Rejected credentials. A client that is locked out learns nothing about a system's availability.
+
+pub use checkers_core::logins::{REFUSED, is_rejection};
+
+use crate::history::{Event, EventType, History};
+use crate::reason::Reason;
+use crate::roll_call::RollCall;
+use crate::service::Record;
+use crate::verdict::{Judgement, Verdict};
+use crate::words::quoted;
+use checkers_core::logins::server_reason;
+use std::collections::BTreeSet;
+
+const REASON_CHARS_MAX: usize = 250;
+
+/// An operation whose credentials were rejected.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+pub struct Rejection<'a> {
+    node: &'a str,
+    reason: &'a str,
+    time_ns: u64,
+}
+
+impl<'a> Rejection<'a> {
+    fn of(history: &'a History, event: &Event) -> Option<Self> {
+        let reason = server_reason(history.text(event.error?))?;
+        let node = event.node.map_or("a node", |node| history.text(node));
+        Some(Self { node, reason, time_ns: event.time_ns })
+    }
+
+    /// Every rejection of a history.
+    pub fn all(history: &'a History) -> impl Iterator<Item = Self> {
+        history.events().iter().filter_map(|event| Self::of(history, event))
+    }
+
+    /// The last rejection after which its function never succeeded on its node.
+    pub fn lasting(history: &'a History) -> Option<Self> {
+        Self::all(history).next()?;
+        let mut succeeded = BTreeSet::new();
+        history.events().iter().rev().find_map(|event| {
+            if event.kind == EventType::Ok {
+                succeeded.insert((event.node, event.f));
+            }
+            Self::of(history, event).filter(|_| !succeeded.contains(&(event.node, event.f)))
+        })
+    }
+
+    /// The node and its reason, as a sentence.
+    pub fn describe(&self) -> String {
+        let reason = quoted(self.reason, REASON_CHARS_MAX);
+        format!("{} rejected the client's credentials: {reason}", self.node)
+    }
+}
+
+/// The requests of the final roll call are not operations of the history.
+fn rejection_in_audit(history: &History) -> Option<String> {
+    let (_, last) = RollCall::all_in(history).find(|(_, it)| it.is_final)?;
+    last.errors.iter().find_map(|(node, error)| {
+        Some(Rejection { node, reason: server_reason(error)?, time_ns: 0 }.describe())
+    })
+}
+
+/// Makes a failed check of availability unknown if credentials were rejected during its evidence,
+/// or are still rejected at the end. It never makes a check pass.
+pub fn attribute_outage(mut judgement: Judgement, history: &History) -> Judgement {
+    let span = match &judgement.verdict {
+        Verdict::Valid => return judgement,
+        Verdict::Unknown { .. } => None,
+        Verdict::Invalid { evidence } => evidence.span_ns(),
+    };
+    let is_in_span =
+        |it: &Rejection<'_>| span.is_some_and(|(from, to)| (from..=to).contains(&it.time_ns));
+    let rejection =
+        Rejection::all(history).find(is_in_span).or_else(|| Rejection::lasting(history));
+    let Some(why) = rejection.map(|it| it.describe()).or_else(|| rejection_in_audit(history))
+    else {
+        return judgement;
+    };
+    judgement.verdict = Verdict::Unknown { why };
+    judgement.figures.clear();
+    judgement.with_reason(Reason::CredentialsRejected)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Judgement, Reason, Verdict, attribute_outage};
+    use crate::evidence_ops::evidence_at;
+    use crate::test_history::Builder;
+    use crate::verdict::{Evidence, OrderEvidence};
+
+    #[test]
+    fn only_a_rejection_that_can_explain_an_outage_withdraws_it() {
+        for (last_error, is_withdrawn) in [("no login: expired", true), ("no leader", false)] {
+            let mut run = Builder::default();
+            run.refuse("n1", "read", "no login: an earlier, passing rejection");
+            run.ok("n1", "read", 0, "null", "null");
+            run.at_ms(1000);
+            run.refuse("n1", "read", last_error);
+            let ops = evidence_at(&run.history, vec![4]);
+            let evidence = Evidence::Order(OrderEvidence::of(None, ops, "no reads".to_owned()));
+            let (checker, claim, figures) = Default::default();
+            let verdict = Verdict::Invalid { evidence: evidence.into() };
+            let judged =
+                attribute_outage(Judgement { checker, claim, verdict, figures }, &run.history);
+            assert_eq!(judged.has_reason(Reason::CredentialsRejected), is_withdrawn);
+            assert_eq!(judged.word(), if is_withdrawn { "unknown" } else { "invalid" });
+        }
+    }
+}
