@@ -48,6 +48,7 @@ prerequisites! {
     Go = "go",
     Java = "java",
     Mariadb = "mariadb",
+    Minio = "minio",
     Namespaces = "namespaces",
     Node = "node",
     Openssl = "openssl",

@@ -53,6 +53,7 @@ mod slow {
     mod known_findings;
     mod kubernetes_mock;
     mod leader_faults;
+    mod logins;
     mod maelstrom;
     mod maelstrom_responses;
     mod membership;

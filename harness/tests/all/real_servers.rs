@@ -45,7 +45,7 @@ impl Descriptions {
     }
 
     /// Creates `NAME.pem` and `NAME.pem.key` for the name `db.test`, readable by any user.
-    fn certificate(&self, name: &str) {
+    pub(crate) fn certificate(&self, name: &str) {
         certificate(self.0.path(), &format!("{name}.pem"), "db.test");
         let key = self.0.path().join(format!("{name}.pem.key"));
         fs::set_permissions(key, Permissions::from_mode(0o644)).unwrap();
@@ -84,7 +84,7 @@ fn require_pgbouncer() -> bool {
     require_postgres() && require_command(Prerequisite::Pgbouncer, &["sh", "-c", find])
 }
 
-fn require_openssl() -> bool {
+pub(crate) fn require_openssl() -> bool {
     require_command(Prerequisite::Openssl, &["openssl", "version"])
 }
 

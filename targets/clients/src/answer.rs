@@ -72,6 +72,9 @@ impl Table {
         let json = exact_json::parse(&text).ok();
         let rule = match self.classify(status, &text, json.as_ref()) {
             Meaning::Done(rule) => rule,
+            Meaning::NeverDone if op.f == "cas" && is_success(status) => {
+                return Outcome::Fail("mismatch".into());
+            }
             Meaning::NeverDone => return Outcome::Fail(format!("answered {status}").into()),
             Meaning::Open => return silence(interface, op, format!("answered {status}")),
             Meaning::Unreadable => return unreadable(interface, op, &text),
@@ -190,7 +193,7 @@ pub(super) enum Meaning<'a> {
 }
 
 /// What stands at a place of the body's JSON, or the whole body.
-fn found(text: &str, json: Option<&Value>, place: &str) -> Option<String> {
+pub(super) fn found(text: &str, json: Option<&Value>, place: &str) -> Option<String> {
     if place.is_empty() {
         return Some(text.trim().to_owned());
     }
@@ -240,7 +243,7 @@ pub(super) fn success(interface: Interface, op: &Op, given: Option<&Value>, body
 /// The outcome of a successful response that has no readable result. It fails the integrity check,
 /// and tells the other checkers no more than a timeout does.
 pub fn unreadable(interface: Interface, op: &Op, body: &str) -> Outcome {
-    silence(interface, op, integrity::unreadable(&secrets::mask(body.trim())))
+    silence(interface, op, integrity::unreadable(&secrets::mask_quoted(body.trim())))
 }
 
 /// The outcome of a successful response that exceeds the client's limit, given its beginning. Only
@@ -289,7 +292,7 @@ pub fn told(interface: Interface, op: &Op, said: &Value) -> Answer {
 pub(super) fn program_outcome(interface: Interface, op: &Op, said: &Value, line: &str) -> Outcome {
     let error = || -> String {
         let error = said["error"].as_str().unwrap_or("the client program gave no error message");
-        secrets::mask(error).chars().take(ERROR_CHARS_MAX).collect()
+        secrets::mask_quoted(error).chars().take(ERROR_CHARS_MAX).collect()
     };
     match said["type"].as_str() {
         Some("ok") => success(interface, op, said.get("value"), line),

@@ -46,8 +46,8 @@ fn of_status(request: &Request, op: &Op, status: u16) -> String {
              node; change {send:?} to the final location"
         ),
         401 | 403 | 407 => format!(
-            "{f} was rejected with {status} as unauthorized: add credentials: `sigv4` for S3, or \
-             [client.headers], such as Authorization = \"Bearer {{env:TOKEN}}\""
+            "{f} was rejected with {status} as unauthorized: add credentials: `sigv4` for S3, \
+             [client.login], or [client.headers], such as Authorization = \"Bearer {{env:TOKEN}}\""
         ),
         404 if f == "read" => {
             "read returned 404: use ok = { 200 = \"{body}\", 404 = \"nil\" } if that means the key \

@@ -6,15 +6,20 @@ use crate::client::Client;
 use crate::interfaces::Interface;
 use crate::interfaces::topic::TopicRequest;
 use crate::links::NodeId;
+use crate::secrets::mask;
 use crate::system::{ClientSeat, System};
 use crate::tap::Tap;
 use checkers::history::{Datum, Op, Outcome};
+use checkers::logins::is_rejection;
 use std::time::{Duration, Instant};
 
 /// How long a cluster may take until every node answers: a new one has a leader to elect.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(30);
 
 const ASK_EVERY: Duration = Duration::from_millis(50);
+
+/// Servers lock an account that keeps sending wrong credentials.
+const REJECTION_PAUSE: Duration = Duration::from_secs(2);
 
 /// A node that has not answered as its file says.
 #[derive(Debug)]
@@ -35,6 +40,7 @@ impl Silence {
     pub fn summary(&self) -> String {
         let Self { node, f, why, .. } = self;
         match is_for_good(why) {
+            _ if is_rejection(why) => format!("{node} is running, but rejects the client's login"),
             true => format!("{node} is running, but the client cannot use it"),
             false => format!(
                 "{node} is running, but its response to `{f}` does not match the system file"
@@ -81,7 +87,8 @@ pub fn await_answers(
             let mut last = None;
             for node in (0..nodes).map(NodeId) {
                 let outcome = clients[0].invoke(node, &op).await;
-                if !tap.take().is_empty() {
+                let response = tap.take().pop().map(|(_, response)| response);
+                if response.is_some() {
                     silent.retain(|other| *other != node);
                 }
                 let has_no_client = tap.take_no_client();
@@ -89,6 +96,10 @@ pub fn await_answers(
                     Outcome::Ok(_) => served = true,
                     Outcome::Fail(why) if is_missing_key(&why) => served = true,
                     Outcome::Fail(why) | Outcome::Info(why) => {
+                        // The body usually says what a status does not.
+                        let quoted =
+                            response.map(|it| format!("answered {:.300}", mask(it.trim())));
+                        let why = quoted.filter(|it| it.starts_with(&*why)).map_or(why, Into::into);
                         last = Some((node, why, has_no_client));
                     }
                 }
@@ -97,13 +108,13 @@ pub fn await_answers(
             // Neither a certificate nor a password changes by being looked at again.
             if Instant::now() > deadline || is_for_good(&why) || has_no_client {
                 return Some(Silence {
-                    node: *silent.first().unwrap_or(&node),
+                    node: *silent.first().filter(|_| !is_rejection(&why)).unwrap_or(&node),
                     f: op.f,
                     why: why.into(),
                     has_no_client,
                 });
             }
-            tokio::time::sleep(ASK_EVERY).await;
+            tokio::time::sleep(if is_rejection(&why) { REJECTION_PAUSE } else { ASK_EVERY }).await;
         }
     }))
 }

@@ -331,6 +331,11 @@ impl<'a> Talk<'a> {
             && !is_unreadable(why)
             && !is_for_good(why);
         match (of_workload.as_ref().or(self.asks.client.request(op.f)), heard.and_then(status)) {
+            _ if let Some(reason) = why.strip_prefix(checkers::logins::REFUSED) => {
+                let cause =
+                    format!("the client's login is rejected: {}", harmless_sentence(reason));
+                self.findings.add(node, cause, None);
+            }
             _ if is_refusal && why == "mismatch" => self.refused.push((node, op.f)),
             (Some(request), Some((status, body))) => {
                 let heard = Heard { status, body: body.as_bytes() };

@@ -38,7 +38,10 @@ impl ClusterSteps {
     /// To be called before the nodes start, whose logs may name the leader. Nothing for a bundled
     /// system.
     pub(crate) fn new(case: &TestCase, run: &RunDir, cluster: &RealCluster) -> Option<Self> {
-        let config = case.description()?;
+        let mut config = case.description()?;
+        if let Some(whole) = case.system.configuration {
+            config.description.client.restore_login(&whole.description.client);
+        }
         let file = config.description.clone();
         let operator = Arc::new(Operator::new(config, cluster, &run.file("commands.log")));
         let leader = LeaderWatch::new(&operator, cluster.announcer(), &run.file("nodes"));

@@ -13,7 +13,7 @@ use crate::tap::Tap;
 use std::path::Path;
 
 /// How an error begins that no retry resolves: a password does not change by being sent again.
-pub(super) const LOGIN_REFUSED: &str = "no login: ";
+pub(super) const LOGIN_REFUSED: &str = checkers::logins::REFUSED;
 
 /// The error text for credentials that a node rejects. A run then stops waiting for that node.
 pub fn login_refused(reason: &str) -> String {

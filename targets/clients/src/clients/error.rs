@@ -38,7 +38,7 @@ pub enum ConfigError {
     /// An address contains a password, which stored runs would lose.
     #[error(
         "{key}: passwords must come from an environment variable, as in \
-         {key}://user:{{env:PASSWORD}}@{{ip}}"
+         user:{{env:PASSWORD}}@{{ip}}"
     )]
     LiteralPassword {
         /// The key of the address.

@@ -27,6 +27,7 @@ pub(super) struct Tls {
     connector: SslConnector,
     name: Option<String>,
     checks_name: bool,
+    offers_http2: bool,
 }
 
 impl std::fmt::Debug for Tls {
@@ -66,7 +67,16 @@ impl Tls {
             let no_key = "it contains no PEM private key that matches the certificate";
             read.map_err(|_| wrong("key", key, &no_key))?;
         }
-        Ok(Self { connector: builder.build(), name: text("server-name"), checks_name: true })
+        Ok(Self {
+            connector: builder.build(),
+            name: text("server-name"),
+            checks_name: true,
+            offers_http2: false,
+        })
+    }
+
+    pub(super) fn for_http2(&self) -> Self {
+        Self { offers_http2: true, ..self.clone() }
     }
 
     /// Whether the certificate must also have the node's name, as it must by default.
@@ -108,7 +118,12 @@ impl Tls {
     fn session(&self, address: IpAddr) -> io::Result<Ssl> {
         let address = address.to_string();
         let name = self.name.as_deref().unwrap_or(&address);
-        Ok(self.connector.configure()?.verify_hostname(self.checks_name).into_ssl(name)?)
+        let mut ssl =
+            self.connector.configure()?.verify_hostname(self.checks_name).into_ssl(name)?;
+        if self.offers_http2 {
+            ssl.set_alpn_protos(b"\x02h2")?;
+        }
+        Ok(ssl)
     }
 
     /// Encrypts a connection to this address.

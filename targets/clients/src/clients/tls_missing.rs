@@ -17,6 +17,10 @@ impl Tls {
             .into())
     }
 
+    pub(super) fn for_http2(&self) -> Self {
+        match *self {}
+    }
+
     #[cfg(feature = "postgres")]
     pub(super) fn checking_name(self, _: bool) -> Self {
         match self {}

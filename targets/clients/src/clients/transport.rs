@@ -41,6 +41,27 @@ pub(super) async fn secure(
 ) -> Result<Transport, &'static str> {
     match tls {
         None => Ok(Box::new(stream)),
-        Some(tls) => Ok(Box::new(tls.wrap(stream, ip).await.map_err(|_| NOT_TRUSTED)?)),
+        Some(tls) => Ok(Box::new(
+            tls.wrap(stream, ip)
+                .await
+                .map_err(|error| certificate_rejection(&error).unwrap_or(NOT_TRUSTED))?,
+        )),
+    }
+}
+
+/// The error for a TLS alert with which a server rejects a client (RFC 8446, section 6.2). In TLS
+/// 1.3 it arrives after the handshake, through libraries that keep only OpenSSL's text.
+pub(super) fn certificate_rejection(error: &dyn std::error::Error) -> Option<&'static str> {
+    let text = error.to_string();
+    let Some((_, rest)) = text.split_once("SSL alert number ") else {
+        return certificate_rejection(error.source()?);
+    };
+    match rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()? {
+        42 | 43 | 46 => Some("no login: the client certificate is missing or not accepted"),
+        44 => Some("no login: the client certificate is revoked"),
+        45 => Some("no login: the client certificate has expired"),
+        48 => Some("no login: the server does not trust the CA of the client certificate"),
+        116_u8 => Some("no login: the server requires `certificate` and `key` in [client]"),
+        _ => None,
     }
 }

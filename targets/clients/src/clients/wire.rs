@@ -3,7 +3,7 @@
 //! followed leads to another node: a driver that helps itself would hide what is under test.
 
 use super::tls::Tls;
-use super::transport::{Transport, connect, secure};
+use super::transport::{Transport, certificate_rejection, connect, secure};
 use super::{Connection, LEADER, REMOVE, VERSION};
 use crate::address_book::AddressBook;
 use crate::client::{AnyClient, Client};
@@ -28,7 +28,7 @@ pub(super) type Wire = BufReader<Transport>;
 #[derive(Debug, thiserror::Error)]
 pub(super) enum NoReply {
     /// The connection failed, or ended in the middle of a response.
-    #[error(transparent)]
+    #[error("{}", certificate_rejection(.0).map_or_else(|| .0.to_string(), str::to_owned))]
     Broken(#[from] io::Error),
     /// The server sent an error that is not on the list of definite ones.
     #[error("{0}")]

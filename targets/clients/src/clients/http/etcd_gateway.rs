@@ -22,6 +22,8 @@ pub(super) enum GatewayError {
     NotSent(&'static str),
     #[error("{0}")]
     NoResponse(&'static str),
+    #[error("{0}")]
+    NoLogin(String),
     #[error("{0:.200}")]
     Server(String),
     #[error("{COMPACTED}: the events before revision {0} are gone")]
@@ -37,6 +39,8 @@ impl From<Failed> for GatewayError {
         match failed {
             Failed::NotSent(why) => Self::NotSent(why),
             Failed::Open(why) => Self::NoResponse(why),
+            Failed::NoLogin(why) => Self::NoLogin(why),
+            Failed::Denied(why) => Self::Server(why),
         }
     }
 }
@@ -49,6 +53,15 @@ pub(super) fn offers(client: &ClientConfig, function: &str) -> bool {
 
 pub(super) fn number(field: &Value) -> Option<i64> {
     field.as_str()?.parse().ok()
+}
+
+pub(super) fn gateway_message(call: &str, body: &Value) -> Message<'static> {
+    Message {
+        method: "POST",
+        path: format!("/v3/{call}"),
+        headers: HeaderMap::new(),
+        body: body.to_string().into(),
+    }
 }
 
 /// One message. A stream has status 200, and wraps each message in `result` or `error`.
@@ -95,6 +108,7 @@ impl HttpClient {
         match self.result_of(op, (node, deadline)).await {
             Ok(result) => success(interface, op, Some(&result), &result.to_string()),
             Err(GatewayError::NotSent(why)) => Outcome::Fail(why.into()),
+            Err(GatewayError::NoLogin(why)) => Outcome::Fail(why.into()),
             Err(GatewayError::Unreadable(body)) => unreadable(interface, op, &body),
             Err(error) => silence(interface, op, error.to_string()),
         }
@@ -178,18 +192,13 @@ impl HttpClient {
         }
     }
 
-    async fn post(
+    pub(super) async fn post(
         &mut self,
         call: &str,
         body: Value,
         (node, deadline): (usize, Instant),
     ) -> Result<Value, GatewayError> {
-        let message = Message {
-            method: "POST",
-            path: format!("/v3/{call}"),
-            headers: HeaderMap::new(),
-            body: body.to_string().into(),
-        };
+        let message = gateway_message(call, &body);
         let response =
             self.exchange(&message, &self.plan.target(node, &message.path), deadline).await?;
         // A stream that is cancelled ends without a message, or has an error after it.

@@ -2,8 +2,10 @@
 //! slow watcher exerts backpressure.
 
 use super::HttpClient;
-use super::etcd_gateway::{GatewayError, number, parse};
-use super::exchange::{self, Sender};
+use super::etcd_gateway::{GatewayError, gateway_message, number, parse};
+use super::etcd_grpc::{PREFIX_BYTES, frame_length};
+use super::etcd_messages::Decoder;
+use super::exchange::{self, Protocol, Sender};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use serde_json::{Value, json};
@@ -22,6 +24,8 @@ pub(super) struct Subscription {
     /// The node, the key and the revision with which an operation continues it.
     position: (usize, Value, i64),
     _connection: Sender,
+    /// Nothing if the stream has the gateway's lines of JSON.
+    decoder: Option<Decoder>,
     status: u16,
     body: Incoming,
     unread: Vec<u8>,
@@ -30,11 +34,21 @@ pub(super) struct Subscription {
 }
 
 impl Subscription {
+    /// The length of the first unread message, if it is complete.
+    fn message_length(&self) -> Option<usize> {
+        if self.decoder.is_some() {
+            return frame_length(&self.unread);
+        }
+        let line_break = self.unread[self.scanned..].iter().position(|byte| *byte == b'\n')?;
+        Some(self.scanned + line_break + 1)
+    }
+
     /// Nothing is lost if it is cancelled.
     async fn next_message(&mut self) -> Result<Value, GatewayError> {
         let length = loop {
-            if let Some(at) = self.unread[self.scanned..].iter().position(|byte| *byte == b'\n') {
-                break std::mem::take(&mut self.scanned) + at + 1;
+            if let Some(length) = self.message_length() {
+                self.scanned = 0;
+                break length;
             }
             self.scanned = self.unread.len();
             if self.scanned > MESSAGE_BYTES_MAX {
@@ -46,7 +60,13 @@ impl Subscription {
                 _ => return Err(GatewayError::NoResponse("the watch was disconnected")),
             }
         };
-        let message = parse(self.status, self.unread.drain(..length).as_slice())?;
+        let bytes = self.unread.drain(..length);
+        let message = match self.decoder {
+            None => parse(self.status, bytes.as_slice())?,
+            Some(decode) => decode(&bytes.as_slice()[PREFIX_BYTES..]).ok_or_else(|| {
+                GatewayError::Unreadable(bytes.as_slice().escape_ascii().to_string())
+            })?,
+        };
         match number(&message["compact_revision"]) {
             Some(revision @ 1..) => Err(GatewayError::Compacted(revision)),
             _ if message["canceled"] == true => Err(GatewayError::Cancelled(
@@ -106,20 +126,30 @@ impl HttpClient {
         position: (usize, Value, i64),
         deadline: Instant,
     ) -> Result<Subscription, GatewayError> {
-        let (plan, (node, key, from)) = (&self.plan, &position);
-        let (address, path) = (plan.address(*node), plan.target(*node, "/v3/watch").path);
-        let body = json!({ "create_request": { "key": key, "start_revision": from } }).to_string();
-        let request = exchange::request("POST", (address, &path), &plan.headers, body.into())?;
-        let mut connection =
-            exchange::open_for_streaming(address, plan.tls.as_ref(), deadline).await?;
-        let response = timeout_at(deadline, connection.send_request(request))
+        let (node, key, from) = &position;
+        if self.plan.login.is_some() {
+            // A watch with a stale token is merely cancelled, whereas this read renews the token.
+            self.post("kv/range", json!({ "key": key, "serializable": true }), (*node, deadline))
+                .await?;
+        }
+        let session = self.session(None, (*node, deadline)).await?;
+        let message = gateway_message(
+            "watch",
+            &json!({ "create_request": { "key": key, "start_revision": from } }),
+        );
+        let target = self.plan.target(*node, &message.path);
+        let (request, decoder) = self.build_request(&message, &session, &target, deadline).await?;
+        let protocol = if decoder.is_some() { Protocol::Http2 } else { Protocol::Http1 };
+        let (address, tls) = (self.plan.address(*node), self.plan.tls.as_ref());
+        let mut connection = exchange::open_for_streaming(address, tls, protocol, deadline).await?;
+        let response = timeout_at(deadline, connection.begin(request))
             .await
-            .map_err(|_| GatewayError::NoResponse("timeout"))?
-            .map_err(|_| GatewayError::NoResponse("connection broken"))?;
+            .map_err(|_| GatewayError::NoResponse("timeout"))??;
         let (status, body) = (response.status().as_u16(), response.into_body());
         Ok(Subscription {
             position,
             _connection: connection,
+            decoder,
             status,
             body,
             unread: Vec::new(),

@@ -2,12 +2,13 @@
 
 use super::super::address::host_ip;
 use super::super::tls::Tls;
-use super::super::transport::{connect, secure};
+use super::super::transport::{certificate_rejection, connect, secure};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
-use hyper::client::conn::http1::{self, SendRequest};
+use hyper::body::Incoming;
+use hyper::client::conn::{http1, http2};
 use hyper::header::{CONTENT_LENGTH, HOST, HeaderMap, LOCATION, TRANSFER_ENCODING};
-use hyper_util::rt::TokioIo;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimeParser;
 use std::net::SocketAddr;
@@ -22,7 +23,46 @@ pub const BODY_BYTES_MAX: usize = 1 << 20;
 const CLOSES_WITHIN: Duration = Duration::from_millis(100);
 const PROBE_EVERY: Duration = Duration::from_secs(2);
 
-pub(super) type Sender = SendRequest<Full<Bytes>>;
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Protocol {
+    Http1,
+    /// Only for gRPC.
+    Http2,
+}
+
+/// A connection.
+#[derive(Debug)]
+pub(super) enum Sender {
+    Http1(http1::SendRequest<Full<Bytes>>),
+    Http2(http2::SendRequest<Full<Bytes>>),
+}
+
+impl Sender {
+    pub(super) async fn can_send(&mut self, protocol: Protocol) -> bool {
+        match self {
+            Self::Http1(sender) => protocol == Protocol::Http1 && sender.ready().await.is_ok(),
+            Self::Http2(sender) => protocol == Protocol::Http2 && sender.ready().await.is_ok(),
+        }
+    }
+
+    /// Sends a request, and waits for the head of its response.
+    pub(super) async fn begin(
+        &mut self,
+        request: hyper::Request<Full<Bytes>>,
+    ) -> Result<hyper::Response<Incoming>, Failed> {
+        let sent = match self {
+            Self::Http1(sender) => sender.try_send_request(request).await,
+            Self::Http2(sender) => sender.try_send_request(request).await,
+        };
+        sent.map_err(|mut error| {
+            match (error.take_message(), certificate_rejection(&error.into_error())) {
+                (_, Some(why)) => Failed::NoLogin(why.to_owned()),
+                (Some(_), None) => Failed::NotSent("the connection was closed"),
+                (None, None) => Failed::Open("connection broken"),
+            }
+        })
+    }
+}
 
 /// Why there is no response.
 pub(super) enum Failed {
@@ -30,6 +70,10 @@ pub(super) enum Failed {
     NotSent(&'static str),
     /// It may have arrived.
     Open(&'static str),
+    /// The login before it failed, so it was not executed.
+    NoLogin(String),
+    /// The server rejected its credentials.
+    Denied(String),
 }
 
 /// How a body ended.
@@ -58,40 +102,51 @@ pub(super) struct Target {
     pub(super) path: String,
 }
 
-/// Opens a connection.
+/// Opens a connection. A TLS handshake takes round trips and CPU time, so only TCP has to connect
+/// by the earlier instant.
 pub(super) async fn open(
     address: SocketAddr,
     tls: Option<&Tls>,
-    until: Instant,
+    protocol: Protocol,
+    (connect_by, deadline): (Instant, Instant),
 ) -> Result<Sender, Failed> {
-    let stream = connect(address, until).await.map_err(Failed::NotSent)?;
-    handshake(stream, address, tls, until).await
+    let stream = connect(address, connect_by).await.map_err(Failed::NotSent)?;
+    handshake(stream, address, tls, protocol, deadline).await
 }
 
 /// Opens a connection that may stay silent for long. Only keepalive shows that its server is gone.
 pub(super) async fn open_for_streaming(
     address: SocketAddr,
     tls: Option<&Tls>,
+    protocol: Protocol,
     until: Instant,
 ) -> Result<Sender, Failed> {
     let stream = connect(address, until).await.map_err(Failed::NotSent)?;
     let probes = socket2::TcpKeepalive::new().with_time(PROBE_EVERY).with_interval(PROBE_EVERY);
     let _ = socket2::SockRef::from(&stream).set_tcp_keepalive(&probes);
-    handshake(stream, address, tls, until).await
+    handshake(stream, address, tls, protocol, until).await
 }
 
 async fn handshake(
     stream: tokio::net::TcpStream,
     address: SocketAddr,
     tls: Option<&Tls>,
+    protocol: Protocol,
     until: Instant,
 ) -> Result<Sender, Failed> {
-    let stream = timeout_at(until, secure(stream, address.ip(), tls)).await;
+    let for_http2 = tls.filter(|_| protocol == Protocol::Http2).map(Tls::for_http2);
+    let stream = timeout_at(until, secure(stream, address.ip(), for_http2.as_ref().or(tls))).await;
     let stream = stream.unwrap_or(Err("connecting timed out")).map_err(Failed::NotSent)?;
-    let made = http1::handshake(TokioIo::new(stream)).await;
-    let (sender, connection) = made.map_err(|_| Failed::NotSent("no connection"))?;
+    let (stream, failed) = (TokioIo::new(stream), |_| Failed::NotSent("no connection"));
+    if protocol == Protocol::Http2 {
+        let (sender, connection) =
+            http2::handshake(TokioExecutor::new(), stream).await.map_err(failed)?;
+        tokio::spawn(connection);
+        return Ok(Sender::Http2(sender));
+    }
+    let (sender, connection) = http1::handshake(stream).await.map_err(failed)?;
     tokio::spawn(connection);
-    Ok(sender)
+    Ok(Sender::Http1(sender))
 }
 
 /// Builds a request. `headers` may replace `Host`.
@@ -114,14 +169,10 @@ pub(super) async fn send(
     sender: &mut Sender,
     request: hyper::Request<Full<Bytes>>,
 ) -> Result<Response, Failed> {
-    let sent = sender.try_send_request(request).await;
-    let response = sent.map_err(|mut error| match error.take_message() {
-        Some(_) => Failed::NotSent("the connection was closed"),
-        None => Failed::Open("connection broken"),
-    })?;
-    let (head, mut incoming) = response.into_parts();
-    let (status, headers) = (head.status.as_u16(), head.headers);
+    let (head, mut incoming) = sender.begin(request).await?.into_parts();
+    let (status, mut headers) = (head.status.as_u16(), head.headers);
     let is_declared = status == 204
+        || matches!(sender, Sender::Http2(_))
         || headers.contains_key(CONTENT_LENGTH)
         || headers.contains_key(TRANSFER_ENCODING);
     let mut end = if is_declared { BodyEnd::Declared } else { BodyEnd::Closed };
@@ -129,6 +180,7 @@ pub(super) async fn send(
     while let Some(frame) = incoming.frame().await {
         let frame = frame.map_err(|_| Failed::Open("malformed response"))?;
         body.extend_from_slice(frame.data_ref().map_or(&[], Bytes::as_ref));
+        headers.extend(frame.into_trailers().unwrap_or_default());
         if body.len() > BODY_BYTES_MAX {
             end = BodyEnd::Oversized;
             break;

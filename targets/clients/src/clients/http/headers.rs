@@ -46,7 +46,10 @@ pub fn storable_headers(client: &ClientConfig) -> StorableHeaders {
         let value = Some(value).filter(|value| is_public || only_names_a_variable(value));
         (name, value)
     };
-    templates.into_iter().map(storable).collect()
+    // A node cannot log in, so it lacks the headers of a session.
+    let login = client.get::<serde_json::Value>("login").unwrap_or_default();
+    let session = login["session"].as_object().into_iter().flatten();
+    templates.into_iter().map(storable).chain(session.map(|it| (it.0.clone(), None))).collect()
 }
 
 /// `{env:NAME}`, alone or after one word, as in `Bearer {env:TOKEN}` and `session={env:ID}`.

@@ -3,8 +3,9 @@
 //! ```text
 //!   exchange   a request and its response      headers     `[client.headers]`
 //!   readiness  the request of `ready`          signing     AWS Signature Version 4
-//!   conditions conditional writes
+//!   conditions conditional writes          login, sessions   logging in, and doing so again
 //!   etcd_gateway, etcd_watch   the requests to etcd that no table can describe
+//!   etcd_grpc, etcd_messages   the same requests over gRPC
 //! ```
 //!
 //! One connection to each node, one request at a time, nothing sent twice: a library that repeats a
@@ -13,10 +14,14 @@
 
 mod conditions;
 mod etcd_gateway;
+mod etcd_grpc;
+mod etcd_messages;
 mod etcd_watch;
 mod exchange;
 mod headers;
+mod login;
 mod readiness;
+mod sessions;
 mod signing;
 
 #[doc(hidden)]
@@ -42,6 +47,7 @@ use crate::external::template;
 use crate::interfaces::Interface;
 use crate::links::NodeId;
 use crate::remote_client::ClientOptions;
+use crate::secrets::mask_credentials;
 use crate::tap::Tap;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD as BASE64;
@@ -50,12 +56,15 @@ use checkers::history::{Datum, Op, Outcome};
 use checkers::integrity::is_unreadable;
 use checkers::watch;
 use conditions::Condition;
-use exchange::{BodyEnd, Failed, Response, Sender, Target};
+use etcd_messages::Decoder;
+use exchange::{BodyEnd, Failed, Protocol, Response, Sender, Target};
+use http_body_util::Full;
 use hyper::header::{HeaderMap, HeaderValue, IF_NONE_MATCH};
+use login::Login;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use tokio::time::{Instant, timeout_at};
 
 /// The statuses that send the same request elsewhere (RFC 9110, sections 15.4.8 and 15.4.9).
@@ -68,6 +77,7 @@ const KEYS: &[Key] = &[
     Key::new::<String>("server-name").tolerated(),
     Key::new::<String>("certificate").tolerated(),
     Key::new::<String>("key").tolerated(),
+    login::KEY,
     signing::KEY,
     signing::CREATE_BUCKET,
     super::config::RETRY,
@@ -96,6 +106,11 @@ impl ClientDriver for Driver {
 
     fn check(&self, _: &Start, client: &ClientConfig) -> Result<(), ConfigError> {
         let http: String = client.get("http").unwrap_or_default();
+        let origin = Vec::from_iter(http.split('/').take(3)).join("/");
+        if without_password(&origin) != origin {
+            return Err(ConfigError::LiteralPassword { key: address_key(client) });
+        }
+        Login::declared(client)?;
         if is_encrypted(client) {
             check_tls_keys(client, "https")?;
         } else if !http.starts_with("http://") {
@@ -135,7 +150,7 @@ impl ClientDriver for Driver {
     }
 
     fn finds_leader(&self, client: &ClientConfig) -> bool {
-        client.request("read").is_some_and(|read| read.send == ETCD_READ)
+        is_etcd(client)
     }
 
     fn default_port(&self, _: &Start, client: &ClientConfig) -> Option<u16> {
@@ -146,6 +161,15 @@ impl ClientDriver for Driver {
         let plan = Arc::new(Plan::new(connection)?);
         Ok(connection.clients(|| HttpClient::new(Arc::clone(&plan), connection.options)))
     }
+}
+
+fn is_etcd(client: &ClientConfig) -> bool {
+    client.request("read").is_some_and(|read| read.send == ETCD_READ)
+}
+
+/// The key that the file has for the address, before shorthands were expanded.
+fn address_key(client: &ClientConfig) -> &'static str {
+    if is_etcd(client) { "etcd" } else { "http" }
 }
 
 fn is_encrypted(client: &ClientConfig) -> bool {
@@ -163,6 +187,11 @@ struct Plan {
     tables: Vec<(&'static str, Table, Operation)>,
     encoding: Encoding,
     headers: HeaderMap,
+    login: Option<Login>,
+    sessions: Vec<sessions::SharedSession>,
+    is_etcd: bool,
+    /// Empty until a node has answered in either protocol.
+    uses_grpc: OnceLock<bool>,
     signer: Option<signing::Signer>,
     /// Whether it is an object store that claims conditional writes.
     creates_conditionally: bool,
@@ -188,11 +217,17 @@ impl Plan {
         let headers = headers::resolve(client)?;
         let base = client.get::<String>("http").ok_or("[client] has no http")?;
         let addresses = book.all();
-        let node = |me| address(&base, Seat::new(me, &addresses));
+        let node = |me| address(client, &base, Seat::new(me, &addresses));
         let nodes = (0..addresses.len()).map(node).collect::<Result<_, _>>()?;
         let (book, tls) = (book.clone(), tls_of(folder, client)?);
         let (encoding, tap) = (Encoding::of_run(connection), tap.cloned());
+        let login = Login::declared(client)?.or_else(|| Login::of_etcd(client, &addresses));
+        let may_use_grpc = is_etcd(client) && (login.is_some() || client.has("certificate"));
         Ok(Self {
+            login,
+            sessions: addresses.iter().map(|_| Arc::default()).collect(),
+            is_etcd: is_etcd(client),
+            uses_grpc: if may_use_grpc { OnceLock::new() } else { false.into() },
             interface,
             tables,
             encoding,
@@ -219,10 +254,9 @@ impl Plan {
     fn fill<'a>(&self, operation: &'a Operation, op: &Op, version: &str) -> Option<Message<'a>> {
         let fill = |text: &str, version: &str| self.fill_text(text, op, version);
         let (method, path) = operation.request.parts().ok()?;
-        let quoted = serde_json::Value::from(version).to_string();
         let body = fill(
             operation.request.body.as_deref().unwrap_or_default(),
-            &quoted[1..quoted.len() - 1],
+            &login::escape_for_json(version),
         )?;
         let path = fill(path, &utf8_percent_encode(version, NON_ALPHANUMERIC).to_string())?;
         let header = |(name, value): (&String, &String)| {
@@ -276,14 +310,22 @@ impl Plan {
 }
 
 /// Where a node is asked: its port, and the beginning of every path.
-fn address(base: &str, seat: Seat<'_>) -> Result<(u16, String), ConfigError> {
-    let wrong = |what: &str| {
-        format!("http = {:?}: {what}; write http://{{ip}}:8080", without_password(base))
-    };
+fn address(
+    client: &ClientConfig,
+    base: &str,
+    seat: Seat<'_>,
+) -> Result<(u16, String), ConfigError> {
+    let wrong =
+        |what: &str| format!("{} = {:?}: {what}", address_key(client), without_password(base));
     let url = NodeUrl::of(base, &["http", "https"], seat);
     let url = url.map_err(|error| wrong(&error.to_string()))?;
-    if url.user().is_some() || url.password().is_some() {
-        return Err(wrong("credentials belong in [client.headers]").into());
+    match (url.user(), url.password()) {
+        (None, None) => {}
+        _ if !is_etcd(client) => {
+            return Err(wrong("credentials belong in [client.headers] or [client.login]").into());
+        }
+        (Some(_), Some(_)) => {}
+        _ => return Err(wrong("the user or the password is missing or empty").into()),
     }
     if url.url.query().is_some() {
         return Err(wrong("a query string belongs in `send`").into());
@@ -315,43 +357,91 @@ impl HttpClient {
         Self { plan, options, connections, subscription: None }
     }
 
-    /// Sends a request and reads the whole answer.
-    async fn exchange(
+    /// The request for a message, and the decoder of its responses if it is a gRPC call.
+    async fn build_request(
         &mut self,
-        Message { method, headers, body, .. }: &Message<'_>,
+        message: &Message<'_>,
+        session: &HeaderMap,
         Target { node, path }: &Target,
         deadline: Instant,
-    ) -> Result<Response, Failed> {
-        let mut connection = self.connected(*node, deadline).await?;
+    ) -> Result<(hyper::Request<Full<Bytes>>, Option<Decoder>), Failed> {
+        let mut headers = self.plan.headers.clone();
+        headers.extend(session.clone());
+        headers.extend(message.headers.clone());
+        if let Some(call) = self.grpc_call(message, (*node, deadline)).await? {
+            return Ok((self.grpc_request(&call, *node, &headers)?, Some(call.decode)));
+        }
         let to = (self.plan.address(*node), path.as_str());
-        let mut request = exchange::request(method, to, &self.plan.headers, body.clone())?;
-        request.headers_mut().extend(headers.clone());
+        let mut request = exchange::request(message.method, to, &headers, message.body.clone())?;
         if let Some(signer) = &self.plan.signer {
             signer
-                .sign(&mut request, body)
+                .sign(&mut request, &message.body)
                 .ok_or(Failed::NotSent("the request cannot be signed"))?;
         }
-        // A connection on which an answer is still to come is dropped here.
-        let response = timeout_at(deadline, exchange::send(&mut connection, request)).await;
-        let response = response.map_err(|_| Failed::Open("timeout"))??;
-        self.connections[*node] = (response.end == BodyEnd::Declared).then_some(connection);
-        if let Some(tap) = &self.plan.tap {
-            let (sent, heard) = (String::from_utf8_lossy(body), &response.body);
-            let heard = format!("{} {}", response.status, String::from_utf8_lossy(heard));
-            tap.note(format!("{method} {path} {sent}"), heard);
+        Ok((request, None))
+    }
+
+    async fn send_once(
+        &mut self,
+        message: &Message<'_>,
+        session: &HeaderMap,
+        target: &Target,
+        deadline: Instant,
+    ) -> Result<Response, Failed> {
+        let (request, decoder) = self.build_request(message, session, target, deadline).await?;
+        let to = (target.node, deadline);
+        if let Some(decoder) = decoder {
+            let response = self.round_trip(request, Protocol::Http2, to).await?;
+            return etcd_grpc::to_gateway_response(response, decoder);
+        }
+        let response = self.round_trip(request, Protocol::Http1, to).await?;
+        if response.status == 200 && message.path.starts_with("/v3/") {
+            self.plan.uses_grpc.get_or_init(|| false);
         }
         Ok(response)
     }
 
+    async fn round_trip(
+        &mut self,
+        request: hyper::Request<Full<Bytes>>,
+        protocol: Protocol,
+        (node, deadline): (usize, Instant),
+    ) -> Result<Response, Failed> {
+        let mut connection = self.connected(node, protocol, deadline).await?;
+        // A connection on which an answer is still to come is dropped here.
+        let response = timeout_at(deadline, exchange::send(&mut connection, request)).await;
+        let response = response.map_err(|_| Failed::Open("timeout"))??;
+        self.connections[node] = (response.end == BodyEnd::Declared).then_some(connection);
+        Ok(response)
+    }
+
+    fn show_exchange(&self, message: &Message<'_>, target: &Target, response: &Response) {
+        if let Some(tap) = &self.plan.tap {
+            let (path, sent) =
+                (mask_credentials(&target.path), String::from_utf8_lossy(&message.body));
+            let heard = format!("{} {}", response.status, String::from_utf8_lossy(&response.body));
+            tap.note(
+                format!("{} {path} {sent}", message.method),
+                mask_credentials(&heard).into_owned(),
+            );
+        }
+    }
+
     /// The connection to a node, opened if need be.
-    async fn connected(&mut self, node: usize, deadline: Instant) -> Result<Sender, Failed> {
+    async fn connected(
+        &mut self,
+        node: usize,
+        protocol: Protocol,
+        deadline: Instant,
+    ) -> Result<Sender, Failed> {
         if let Some(mut connection) = self.connections[node].take()
-            && connection.ready().await.is_ok()
+            && connection.can_send(protocol).await
         {
             return Ok(connection);
         }
         let until = deadline.min(Instant::now() + self.options.connect_timeout);
-        exchange::open(self.plan.address(node), self.plan.tls.as_ref(), until).await
+        exchange::open(self.plan.address(node), self.plan.tls.as_ref(), protocol, (until, deadline))
+            .await
     }
 }
 
@@ -365,6 +455,10 @@ impl Plan {
         options: ClientOptions,
     ) -> Outcome {
         let heard = Heard { status: response.status, body: &response.body };
+        if response.status == login::UNAUTHORIZED && matches!(table.meaning(heard), Meaning::Open) {
+            let why = format!("{}{}", checkers::logins::UNAUTHORIZED, login::reason(response));
+            return silence(self.interface, op, why);
+        }
         if response.end == BodyEnd::Oversized {
             return match table.meaning(heard) {
                 Meaning::Done(_) | Meaning::Unreadable => {
@@ -431,6 +525,8 @@ impl HttpClient {
             let response = match self.exchange(&message, &target, deadline).await {
                 Ok(response) => response,
                 Err(Failed::NotSent(why)) => return (Outcome::Fail(why.into()), None),
+                Err(Failed::NoLogin(why)) => return (Outcome::Fail(why.into()), None),
+                Err(Failed::Denied(why)) => return (silence(plan.interface, op, why), None),
                 Err(Failed::Open(why)) => {
                     return (silence(plan.interface, op, why.to_owned()), None);
                 }

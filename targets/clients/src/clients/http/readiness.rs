@@ -2,9 +2,10 @@
 
 use super::super::tls::Tls;
 use super::super::{ClientConfig, ConfigError};
-use super::exchange::{self, Response, Target};
+use super::exchange::{self, Protocol, Response, Target};
 use super::headers::{StorableHeaders, resolve_one};
-use super::tls_of;
+use super::login::Login;
+use super::{Message, tls_of};
 use bytes::Bytes;
 use hyper::header::{HeaderMap, LINK};
 use std::net::SocketAddr;
@@ -32,6 +33,8 @@ pub struct Page {
 pub struct HttpProbe {
     tls: Option<Tls>,
     headers: HeaderMap,
+    /// Only steps have it. Nodes are not told how to log in.
+    login: Option<Login>,
     /// A header is a literal secret, or its variable is not set where the node runs.
     lacks_header: bool,
 }
@@ -46,7 +49,12 @@ impl HttpProbe {
             |(name, value): (&String, &Option<String>)| resolve_one(name, value.as_ref()?).ok();
         let headers: HeaderMap = stored.iter().filter_map(resolved).collect();
         let lacks_header = headers.len() < stored.len();
-        Ok(Self { tls: tls_of(folder, client)?, headers, lacks_header })
+        Ok(Self {
+            tls: tls_of(folder, client)?,
+            headers,
+            login: Login::declared(client)?,
+            lacks_header,
+        })
     }
 
     /// Whether the node at `address` answers with a success. Without all headers the probe cannot
@@ -68,25 +76,54 @@ impl HttpProbe {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
         let response = runtime.block_on(async {
             let deadline = Instant::now() + patience;
-            timeout_at(deadline, self.send(method, address, path, deadline)).await.ok().flatten()
+            timeout_at(deadline, self.send_in_session(method, address, path, deadline))
+                .await
+                .ok()
+                .flatten()
         })?;
         let links = response.headers.get_all(LINK).iter().filter_map(|it| it.to_str().ok());
         let (text, links) = (String::from_utf8_lossy(&response.body), Vec::from_iter(links));
         Some((response.status, Page { text: text.into_owned(), links: links.join(",") }))
     }
 
-    async fn send(
+    async fn send_in_session(
         &self,
         method: &str,
         address: SocketAddr,
         path: &str,
         deadline: Instant,
     ) -> Option<Response> {
-        let mut target = Target { node: 0, path: path.to_owned() };
+        let headers = self.login.as_ref().and_then(Login::newest_session).unwrap_or_default();
+        let message = Message { method, path: path.to_owned(), headers, body: Bytes::new() };
+        let response = self.send(&message, address, deadline).await?;
+        let Some(login) = self.login.as_ref().filter(|login| login.is_rejected(&response)) else {
+            return Some(response);
+        };
+        let Ok(headers) =
+            login.open_session(&self.send(&login.message(), address, deadline).await?)
+        else {
+            return Some(response);
+        };
+        login.share_session(&headers);
+        self.send(&Message { headers, ..message }, address, deadline).await
+    }
+
+    async fn send(
+        &self,
+        message: &Message<'_>,
+        address: SocketAddr,
+        deadline: Instant,
+    ) -> Option<Response> {
+        let (method, mut headers) = (message.method, self.headers.clone());
+        headers.extend(message.headers.clone());
+        let mut target = Target { node: 0, path: message.path.clone() };
         for _ in 0..=REDIRECTS_MAX {
-            let mut sender = exchange::open(address, self.tls.as_ref(), deadline).await.ok()?;
+            let mut sender =
+                exchange::open(address, self.tls.as_ref(), Protocol::Http1, (deadline, deadline))
+                    .await
+                    .ok()?;
             let request =
-                exchange::request(method, (address, &target.path), &self.headers, Bytes::new());
+                exchange::request(method, (address, &target.path), &headers, message.body.clone());
             let response = exchange::send(&mut sender, request.ok()?).await.ok()?;
             // Another node's answer says nothing about this one.
             let next = response.redirect(&target, &[address], self.tls.is_some(), &self.headers);

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -56,7 +57,10 @@ fn file(headers: &Value) -> SystemFile {
 }
 
 fn read(server: SocketAddr) -> Outcome {
-    let SystemFile { system, client, .. } = &file(&json!({}));
+    read_as(&file(&json!({})), server)
+}
+
+fn read_as(SystemFile { system, client }: &SystemFile, server: SocketAddr) -> Outcome {
     let options =
         ClientOptions { op_timeout: PATIENCE, connect_timeout: PATIENCE, redirects_max: 2 };
     let connection = Connection {
@@ -132,4 +136,46 @@ fn the_readiness_request_has_the_headers_of_clients_and_follows_redirects() {
     assert!(!is_ready(&json!({}), "/health"));
     let literal = json!({"Authorization": "Bearer not-for-nodes"});
     assert!(is_ready(&literal, "/health") && !is_ready(&literal, "/starting"));
+}
+
+/// Sessions are shared by equal logins, so each test has a path of its own.
+fn file_with_login(path: &str) -> SystemFile {
+    let mut file = file(&json!({}));
+    file.client
+        .set("login", json!({"send": format!("POST {path}"), "session": {"Cookie": "{cookies}"}}));
+    file
+}
+
+#[test]
+fn a_login_is_repeated_only_when_its_session_is_rejected() {
+    static LOGINS: AtomicU32 = AtomicU32::new(0);
+    let server = serve(9, |head| match head {
+        _ if head.starts_with("POST /form") => {
+            let id = LOGINS.fetch_add(1, Ordering::Relaxed) + 1;
+            response(303, &format!("Set-Cookie: id={id}; Path=/\r\nSet-Cookie: a=b\r\n"), "")
+        }
+        _ if head.contains("cookie: id=2; a=b") => response(200, "", "7"),
+        _ => response(401, "", "expired"),
+    });
+    for _ in 0..2 {
+        assert_eq!(read_as(&file_with_login("/form"), server), Outcome::Ok(Datum::Int(7)));
+    }
+    assert_eq!(LOGINS.load(Ordering::Relaxed), 2);
+}
+
+#[test]
+fn a_refused_login_is_told_from_a_server_that_is_down() {
+    let server = serve(9, |head| match head.split(' ').nth(1) {
+        Some("/wrong") => response(403, "", r#"{"message":"no such user"}"#),
+        Some("/down") => response(503, "", "no leader"),
+        Some("/useless") => response(200, "Set-Cookie: id=0123456789abcdef\r\n", ""),
+        _ => response(401, "", "0123456789abcdef is unknown"),
+    });
+    for (path, error) in [
+        ("/wrong", "no login: status 403: no such user"),
+        ("/down", "the login failed with status 503: no leader"),
+        ("/useless", "no login: status 401: *** is unknown"),
+    ] {
+        assert_eq!(read_as(&file_with_login(path), server), Outcome::Fail(error.into()));
+    }
 }

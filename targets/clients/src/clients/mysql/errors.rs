@@ -64,6 +64,9 @@ impl SqlError {
 
 impl From<Error> for SqlError {
     fn from(error: Error) -> Self {
+        if let Some(why) = super::super::transport::certificate_rejection(&error) {
+            return Self::Connection(why.to_owned());
+        }
         match error {
             Error::Server(error) => Self::Server { code: error.code, message: error.message },
             Error::Driver(DriverError::UnknownAuthPlugin { name }) => {

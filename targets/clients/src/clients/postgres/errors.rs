@@ -79,6 +79,9 @@ impl Refusal {
 
     /// The same error as the answer to a login.
     pub(super) fn of_login(&self) -> String {
+        if let Some(why) = super::super::transport::certificate_rejection(self) {
+            return why.to_owned();
+        }
         let in_vain = self.has_code(&LOGIN_IN_VAIN)
             || LOGIN_IN_VAIN_TEXTS.iter().any(|text| self.text.contains(text));
         if in_vain { format!("{LOGIN_REFUSED}{}", self.text) } else { self.text.clone() }

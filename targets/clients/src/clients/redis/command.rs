@@ -11,6 +11,7 @@
 //! also report timeouts as errors. In a transaction, an error of one step leaves the others done.
 
 use super::super::encoding::Encoding;
+use super::super::login_refused;
 use super::super::wire::NoReply;
 use super::answer::Answer;
 use crate::interfaces::counter::CounterRequest;
@@ -143,7 +144,8 @@ pub(super) fn reply(request: &Request, answers: &[Answer]) -> Result<Reply, NoRe
         {
             // EXECABORT does not say which step was rejected.
             let cause = earlier.iter().find_map(error).unwrap_or(why);
-            Ok(Reply::Refused(cause.clone().into()))
+            let is_denied = matches!(cause.split(' ').next(), Some("NOAUTH" | "NOPERM"));
+            Ok(Reply::Refused(if is_denied { login_refused(cause) } else { cause.clone() }.into()))
         }
         Answer::Error(why) => Err(NoReply::Indefinite(why.clone())),
         _ => {

@@ -1,0 +1,247 @@
+//! A login request, and what responses say about credentials. It does no I/O.
+
+use super::super::address::NodeUrl;
+use super::super::{ClientConfig, ConfigError, Key, login_refused};
+use super::exchange::{Failed, Response};
+use super::headers::{self, Templates};
+use super::{Message, is_etcd};
+use crate::external::answer::found;
+use crate::external::description::{Meanings, Request};
+use crate::external::seat::Seat;
+use crate::external::{exact_json, template};
+use crate::secrets::{mask_quoted, register_token};
+use bytes::Bytes;
+use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, SET_COOKIE};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::fmt;
+use std::net::SocketAddr;
+
+pub(super) const KEY: Key = Key::secret::<Settings>("login");
+
+pub(super) const UNAUTHORIZED: u16 = 401;
+/// With other statuses a server says that it cannot log anybody in at present.
+const LOGIN_REFUSALS: [u16; 4] = [400, UNAUTHORIZED, 403, 422];
+const SESSION_PLACEHOLDERS: &[&str] = &["body:/POINTER", "header:NAME", "cookies"];
+const REASON_CHARS_MAX: usize = 200;
+
+// etcd's API identifies errors by their text (`api/v3rpc/rpctypes`), since codes are shared.
+const ETCD_STALE_TOKEN: [&str; 3] =
+    ["invalid auth token", "user name is empty", "revision of auth store is old"];
+const ETCD_DENIED: [&str; 2] = ["permission denied", "authentication failed"];
+const ETCD_NEEDS_NO_LOGIN: &str = "authentication is not enabled";
+
+/// `[client.login]`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Settings {
+    send: String,
+    #[serde(default)]
+    body: String,
+    #[serde(default)]
+    headers: Templates,
+    session: Templates,
+    rejected: Option<Vec<u16>>,
+}
+
+/// Why a server did not execute a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Refusal {
+    /// A new login may help.
+    StaleSession,
+    /// The user is not allowed to do this.
+    Denied,
+}
+
+impl Refusal {
+    pub(super) fn of_etcd_error(text: &str) -> Option<Self> {
+        let is_one_of =
+            |errors: &[&str]| errors.iter().any(|it| text.contains(&format!("etcdserver: {it}")));
+        if is_one_of(&ETCD_STALE_TOKEN) {
+            return Some(Self::StaleSession);
+        }
+        is_one_of(&ETCD_DENIED).then_some(Self::Denied)
+    }
+}
+
+/// How to get the headers of a session.
+#[derive(Clone, PartialEq)]
+pub(super) struct Login {
+    method: String,
+    path: String,
+    headers: HeaderMap,
+    body: Bytes,
+    session: Vec<(HeaderName, String)>,
+    rejected: Vec<u16>,
+    is_etcd: bool,
+}
+
+impl fmt::Debug for Login {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Login").finish_non_exhaustive()
+    }
+}
+
+impl ClientConfig {
+    /// Gives a redacted table its login back, for the requests of steps.
+    #[doc(hidden)]
+    pub fn restore_login(&mut self, whole: &Self) {
+        if let Some(login) = whole.get(KEY.name()) {
+            self.set(KEY.name(), login);
+        }
+    }
+}
+
+impl Login {
+    /// The login of `[client.login]`.
+    pub(super) fn declared(client: &ClientConfig) -> Result<Option<Self>, ConfigError> {
+        let login = client.get(KEY.name()).map(Self::from_settings).transpose();
+        login.map_err(|error| error.within("[client.login]"))
+    }
+
+    /// The login of the user in etcd's address.
+    pub(super) fn of_etcd(client: &ClientConfig, nodes: &[SocketAddr]) -> Option<Self> {
+        let address = client.get::<String>("http").filter(|_| is_etcd(client))?;
+        let url = NodeUrl::of(&address, &["http", "https"], Seat::new(0, nodes)).ok()?;
+        Some(Self {
+            method: "POST".to_owned(),
+            path: "/v3/auth/authenticate".to_owned(),
+            headers: HeaderMap::new(),
+            body: json!({ "name": url.user()?, "password": url.password()? }).to_string().into(),
+            session: vec![(hyper::header::AUTHORIZATION, "{body:/token}".to_owned())],
+            rejected: vec![UNAUTHORIZED],
+            is_etcd: true,
+        })
+    }
+
+    fn from_settings(settings: Settings) -> Result<Self, ConfigError> {
+        let Settings { send, body, headers, session, rejected } = settings;
+        let request =
+            Request { send, body: None, ok: Meanings::default(), fail: Meanings::default() };
+        let (method, path) = request.parts()?;
+        let headers = headers.iter().map(|(name, value)| headers::resolve_one(name, value));
+        let mut headers = headers.collect::<Result<HeaderMap, _>>()?;
+        if !body.is_empty() {
+            let is_json = serde_json::from_str::<Value>(&body).is_ok();
+            let default =
+                if is_json { "application/json" } else { "application/x-www-form-urlencoded" };
+            headers.entry(CONTENT_TYPE).or_insert(HeaderValue::from_static(default));
+        }
+        let escape = match headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok()) {
+            Some(media_type) if media_type.contains("json") => escape_for_json,
+            Some(media_type) if media_type.contains("urlencoded") => escape_for_url,
+            _ => str::to_owned,
+        };
+        if session.is_empty() {
+            return Err(
+                "session needs a header, as in { Authorization = \"Bearer {body:/token}\" }".into(),
+            );
+        }
+        let rejected = rejected.unwrap_or_else(|| vec![UNAUTHORIZED]);
+        if let Some(status) = rejected.iter().find(|status| !(300..500).contains(*status)) {
+            return Err(format!(
+                "rejected: a request that gets {status} may take effect, so it cannot be sent again"
+            )
+            .into());
+        }
+        Ok(Self {
+            method: method.to_owned(),
+            path: fill_variables(path, escape_for_url)?,
+            headers,
+            body: fill_variables(&body, escape)?.into(),
+            session: session.into_iter().map(session_header).collect::<Result<_, _>>()?,
+            rejected,
+            is_etcd: false,
+        })
+    }
+
+    pub(super) fn message(&self) -> Message<'_> {
+        let Self { method, path, headers, body, .. } = self;
+        Message { method, path: path.clone(), headers: headers.clone(), body: body.clone() }
+    }
+
+    /// Whether a response to another request says that its session is not valid.
+    pub(super) fn is_rejected(&self, response: &Response) -> bool {
+        self.rejected.contains(&response.status)
+    }
+
+    /// The headers of the session that the response to this login opens.
+    pub(super) fn open_session(&self, response: &Response) -> Result<HeaderMap, Failed> {
+        let text = String::from_utf8_lossy(&response.body);
+        // A login form answers with a redirect and a cookie.
+        if !(200..304).contains(&response.status) {
+            if self.is_etcd && text.contains(ETCD_NEEDS_NO_LOGIN) {
+                return Ok(HeaderMap::new());
+            }
+            return Err(Failed::NoLogin(match LOGIN_REFUSALS.contains(&response.status) {
+                true => login_refused(&reason(response)),
+                false => format!("the login failed with {}", reason(response)),
+            }));
+        }
+        let json = exact_json::parse(&text).ok();
+        let place = |name: &str, argument: Option<&str>| {
+            let token = match name {
+                "cookies" => cookies(response),
+                "header" => response.header(argument?)?,
+                _ => found(&text, json.as_ref(), argument.unwrap_or_default())?,
+            };
+            register_token(&token);
+            Some(token).filter(|token| !token.is_empty())
+        };
+        let header = |(name, wanted): &(HeaderName, String)| {
+            let value = template::fill(wanted, &[], &place).ok().and_then(|it| it.parse().ok());
+            // The body is not shown, because the token may be elsewhere in it.
+            let mut value: HeaderValue = value.ok_or_else(|| {
+                let status = response.status;
+                Failed::NoLogin(login_refused(&format!(
+                    "the login returned status {status}, but no value for `{wanted}`"
+                )))
+            })?;
+            value.set_sensitive(true);
+            Ok((name.clone(), value))
+        };
+        self.session.iter().map(header).collect()
+    }
+}
+
+/// The status, and what the server said with it.
+pub(super) fn reason(response: &Response) -> String {
+    let text = match String::from_utf8_lossy(&response.body).trim() {
+        "" => response.header("www-authenticate").unwrap_or_default(),
+        body => body.to_owned(),
+    };
+    let json = serde_json::from_str::<Value>(&text).unwrap_or_default();
+    let text = mask_quoted(json["message"].as_str().unwrap_or(&text));
+    let text = Vec::from_iter(text.split_whitespace().take(REASON_CHARS_MAX)).join(" ");
+    let separator = if text.is_empty() { "" } else { ": " };
+    format!("status {}{separator}{text:.REASON_CHARS_MAX$}", response.status)
+}
+
+fn session_header((name, value): (String, String)) -> Result<(HeaderName, String), ConfigError> {
+    let is_known =
+        |name: &str| SESSION_PLACEHOLDERS.iter().any(|it| it.split(':').next() == Some(name));
+    template::fill(&value, SESSION_PLACEHOLDERS, &|name, _| is_known(name).then(String::new))?;
+    Ok((name.parse().map_err(|_| format!("{name:?} is not a valid header name"))?, value))
+}
+
+/// The value of a `Cookie` header with every cookie that a response sets.
+fn cookies(response: &Response) -> String {
+    let all = response.headers.get_all(SET_COOKIE).iter();
+    Vec::from_iter(all.filter_map(|it| it.to_str().ok()?.split(';').next())).join("; ")
+}
+
+fn fill_variables(text: &str, escape: fn(&str) -> String) -> Result<String, ConfigError> {
+    let place =
+        |name: &str, argument: Option<&str>| Some(escape(&headers::environment(name, argument)?));
+    Ok(template::fill(text, &["env:NAME"], &place)?)
+}
+
+fn escape_for_url(text: &str) -> String {
+    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
+}
+
+pub(super) fn escape_for_json(text: &str) -> String {
+    let quoted = Value::from(text).to_string();
+    quoted[1..quoted.len() - 1].to_owned()
+}
