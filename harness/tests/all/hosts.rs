@@ -6,6 +6,7 @@ mod guard_rails;
 mod heal;
 mod logins;
 mod power;
+mod readme;
 mod secrets;
 
 use crate::prerequisite::{Prerequisite, require, require_command, require_path};

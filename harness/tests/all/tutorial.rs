@@ -39,7 +39,7 @@ const STEPS: &[Step] = &[
 ];
 
 /// The lines of all code blocks in this language.
-fn code_lines(page: &'static str, language: &str) -> Vec<&'static str> {
+pub(crate) fn code_lines(page: &'static str, language: &str) -> Vec<&'static str> {
     let blocks = page.split("```").skip(1).step_by(2);
     let blocks = blocks.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n'));
     blocks.flat_map(str::lines).collect()

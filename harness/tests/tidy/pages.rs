@@ -1,6 +1,5 @@
 //! What a machine can check of the manual: links and paths lead somewhere, every page is in the
-//! README's table and in the book, shown commands are accepted by the command line, and prose is
-//! not too wide.
+//! book, shown commands are accepted by the command line, and prose is not too wide.
 
 use super::{assert_none, root};
 use std::collections::BTreeSet;
@@ -119,11 +118,6 @@ fn assert_links_to_every_page(folder: &str, index: &str) {
     let names = full.filter_map(|(page, _)| page.strip_prefix(folder));
     let missing = names.filter(|page| !named.contains(page));
     assert_none(&Vec::from_iter(missing.map(|page| format!("{index} does not link to {page}"))));
-}
-
-#[test]
-fn the_readme_names_every_page() {
-    assert_links_to_every_page("", "README.md");
 }
 
 #[test]

@@ -1,0 +1,148 @@
+//! Runs the commands of the README and of the quickstart for Docker, staging and CI, with less load
+//! and for a shorter time.
+
+use super::existing_service::on;
+use super::{HOSTS, Staging, run, within};
+use crate::prerequisite::{Prerequisite, require, require_command};
+use crate::real_servers::require_etcd;
+use crate::slow::tutorial::code_lines;
+use crate::your_system::said;
+use std::collections::BTreeSet;
+use std::fs;
+
+const README: &str = include_str!("../../../../README.md");
+const QUICKSTART: &str = include_str!("../../../../docs/start/docker-staging-ci.md");
+const SCRIPT: &str = include_str!("../../../../scripts/run");
+const SHORTER: &str = "--time 15s --rate 50 --op-timeout 3s";
+
+/// The start of a command, further flags, its exit code, and text that it prints.
+type Expectation = (&'static str, &'static str, i32, &'static str);
+
+const BUNDLED: &[Expectation] = &[
+    ("run raft --faults partition,clock", SHORTER, 0, "\nVALID: raft"),
+    ("run paxos", SHORTER, 0, "\nVALID: paxos"),
+    ("run raft --on ssh", SHORTER, 0, "\nVALID: raft"),
+];
+const REDIS: &[Expectation] =
+    &[("run suites/redis", "--rate 100 --check converge-within=15s", 1, "INVALID: redis-sentinel")];
+const DOCKER: &[Expectation] = &[("suite", "--filter two-phase-commit&clock", 0, "1 passed")];
+const STAGING: &[Expectation] = &[("run examples/staging", "", 0, "2379"), ("heal", "", 0, "vm3")];
+const ETCD: &[Expectation] = &[
+    ("try", "", 0, "the responses match"),
+    ("run\n", SHORTER, 0, "\nVALID: etcd"),
+    ("hunt", "--cases 1 --threads 1 --rate 100 --faults pause-one", 0, "nothing found"),
+];
+
+/// The arguments of each `tribunal` command, with a line break after them.
+fn commands() -> BTreeSet<String> {
+    let lines = [README, QUICKSTART].into_iter().flat_map(|page| code_lines(page, "sh"));
+    let arguments = |line: &str| {
+        let arguments = match line.split('#').next()?.trim() {
+            // It is what runs this test.
+            "scripts/test" => return None,
+            "scripts/run" => SCRIPT.lines().find_map(|line| Some(line.split_once("set -- ")?.1)),
+            command => command.strip_prefix("tribunal "),
+        };
+        Some(format!("{}\n", arguments.unwrap_or_else(|| panic!("cannot run {line}"))))
+    };
+    lines.filter_map(arguments).collect()
+}
+
+/// A stand-in for a clone, with hosts that have the names of the pages.
+fn set_up() -> Option<Staging> {
+    let staging = Staging::set_up()?;
+    let directory = staging.folder.path();
+    for name in ["examples", "suites"] {
+        run(&[
+            "ln",
+            "-s",
+            &format!("{}/../{name}", env!("CARGO_MANIFEST_DIR")),
+            directory.to_str()?,
+        ]);
+    }
+    fs::write(directory.join("tribunal.toml"), code_lines(README, "toml").join("\n"))
+        .expect("a file");
+    let config = fs::read_to_string(directory.join("config")).expect("a file");
+    let alias = |config: String, (n, host)| {
+        config.replace(&format!("Host {host}\n"), &format!("Host vm{n}\n"))
+    };
+    fs::write(directory.join("config"), (1..).zip(HOSTS).fold(config, alias)).expect("a file");
+    Some(staging)
+}
+
+fn check(staging: &Staging, expectations: &[Expectation]) {
+    for (start, flags, code, expected) in expectations {
+        let command = commands().into_iter().find(|it| it.starts_with(start)).expect(start);
+        let words = shlex::split(&format!("{command} {flags}")).expect("the quotes match");
+        let output = staging.tribunal(&[]).args(words).env("ETCD_PASSWORD", "sesame").output();
+        let output = output.expect("it starts");
+        let text = said(&output);
+        assert!(output.status.code() == Some(*code) && text.contains(expected), "{command}{text}");
+    }
+}
+
+#[test]
+fn every_command_has_a_test_and_the_files_are_shown_whole() {
+    assert_eq!(commands().len(), [BUNDLED, REDIS, DOCKER, STAGING, ETCD].concat().len());
+    let files = [
+        include_str!("../../../../examples/staging/etcd.toml"),
+        include_str!("../../../../examples/staging/hosts.toml"),
+    ];
+    let lines = files.into_iter().flat_map(|file| file.lines().skip(2));
+    assert_eq!(code_lines(QUICKSTART, "toml"), Vec::from_iter(lines));
+}
+
+#[test]
+fn the_bundled_systems_are_valid() {
+    if let Some(staging) = set_up() {
+        check(&staging, BUNDLED);
+    }
+}
+
+#[test]
+fn redis_loses_writes() {
+    if require_command(Prerequisite::Redis, &["redis-sentinel", "--version"])
+        && let Some(staging) = set_up()
+    {
+        check(&staging, REDIS);
+    }
+}
+
+#[test]
+fn the_docker_suite_writes_its_reports() {
+    if require_command(Prerequisite::Docker, &["docker", "version"])
+        && let Some(staging) = set_up()
+    {
+        check(&staging, DOCKER);
+        for file in ["index.html", "junit.xml", "summary.md"] {
+            assert!(staging.folder.path().join("suite-results").join(file).is_file(), "{file}");
+        }
+    }
+}
+
+#[test]
+fn the_system_file_for_etcd_is_complete() {
+    if require_etcd()
+        && let Some(staging) = set_up()
+    {
+        check(&staging, ETCD);
+    }
+}
+
+#[test]
+fn a_staging_test_is_previewed() {
+    let Some(mut staging) = require_etcd().then(set_up).flatten() else { return };
+    for host in HOSTS {
+        let urls =
+            "--listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://0.0.0.0:2379";
+        staging.start_server(host, &format!("etcd --name {host} {urls}"));
+        assert!(within(60, || on(host, "etcdctl endpoint health")
+            .output()
+            .is_ok_and(|it| it.status.success())));
+    }
+    let (_, hosts) = staging.said("inventory examples/staging/hosts.toml");
+    let refusal = hosts.lines().find(|line| line.contains("links REFUSED"));
+    if require(Prerequisite::PacketQueue, refusal.map(str::to_owned)) {
+        check(&staging, STAGING);
+    }
+}
