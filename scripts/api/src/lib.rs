@@ -46,3 +46,5 @@ mod release_20e2451;
 mod release_90f2098;
 #[rustfmt::skip]
 mod release_baeea1a;
+#[rustfmt::skip]
+mod release_af00062;
