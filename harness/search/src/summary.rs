@@ -1,5 +1,6 @@
 //! What a hunt has found and tried: as text, JSON, a page, and scenario files.
 
+use nemesis::registry::display_name;
 use super::finding::Finding;
 use super::finding_record::State;
 use super::journal::Journal;
@@ -81,7 +82,7 @@ impl Journal {
         let searched =
             (valid + self.calibration_inconclusive).saturating_sub(self.calibration_cases);
         let untested = self.knowledge.profile.iter().flat_map(|it| it.untested(&self.tally.faults));
-        let untested = Vec::from_iter(untested).join(", ");
+        let untested = Vec::from_iter(untested.map(display_name)).join(", ");
         Some(if self.unrecovered > 0 {
             format!(
                 "the system did not recover in {} of {cases}, which no repetition has confirmed; \
@@ -109,7 +110,7 @@ impl Journal {
             format!("the hunt is incomplete after {cases}; continue it with --resume")
         } else if !self.has_searched() {
             format!(
-                "no case finished in {}, apart from calibration; increase --time",
+                "no case finished in {}, except to measure the system; increase --time",
                 duration(self.wall_ms)
             )
         } else if ended > ENDED_PER_CONCLUSIVE_MAX * searched {
@@ -159,7 +160,7 @@ impl Journal {
         let cases = count(self.tally.cases, "case");
         match self.calibration_cases {
             0 => cases,
-            some => format!("{cases} ({some} for calibration)"),
+            some => format!("{cases} ({some} to measure the system)"),
         }
     }
 
@@ -194,8 +195,11 @@ impl Journal {
             (_, KnownStatus::NoLongerOccurs) => {
                 format!("no longer occurs: its scenario passed {passes} times")
             }
-            _ if *runs == 0 => "was not seen, but its scenario was not run".to_owned(),
-            _ => format!("was not seen, but {passes} conclusive of {runs} runs do not rule it out"),
+            _ if *runs == 0 => "may still exist: this hunt did not run its scenario".to_owned(),
+            _ => format!(
+                "may still exist: its scenario passed in {passes} of {runs} runs, which is too \
+                 few to call it fixed"
+),
         };
         harmless_sentence(&format!("known finding {name} {status}"))
     }
@@ -219,7 +223,7 @@ impl Journal {
             let title = record.scenario.entry.title.clone().unwrap_or_default();
             let why = match state {
                 State::Fixed => "its scenario passed as often as its rate requires",
-                _ => "not seen in this hunt, which does not rule it out",
+                _ => "not seen in this hunt, but it may still exist",
             };
             harmless_sentence(&format!(
                 "earlier finding {}: {title} [{}]: {why}; first seen on {}; last seen on {}",
@@ -336,7 +340,7 @@ impl Journal {
             return lines;
         }
         let events = count(coverage.events.len() as u64, "event");
-        lines.push(format!("{events} seen; {tried} of {pairs} event-action pairs tried"));
+        lines.push(format!("{events} seen; {tried} of {pairs} possible faults at those events tried"));
         let crashes = &self.knowledge.crash_states;
         lines.extend(
             (crashes.counts.tried > 0)
@@ -351,7 +355,7 @@ impl Journal {
         });
         if let Some(profile) = &self.knowledge.profile {
             lines.push(format!(
-                "faults were calibrated for a startup time of {} and a failover time of {}",
+                "faults were timed for a startup time of {} and a failover time of {}",
                 duration(profile.startup_ms),
                 duration(profile.failover_ms)
             ));

@@ -19,6 +19,7 @@ use crate::config::system_file::SystemUnderTest;
 use crate::control::supervisor::Supervisor;
 use crate::exit::{Ending, Failure, conclude};
 use crate::store::RunDir;
+use crate::terminal::activity::Activity;
 use crate::terminal::output::tell;
 use crate::terminal::screen::{harmless, listing, say};
 use crate::terminal::shell;
@@ -210,6 +211,7 @@ fn outside(launch: &Launch<'_>) -> ExitCode {
     // Removed after the controller, which is in its network.
     let mut _project = None;
     let ended = errand(launch).and_then(|mut errand| {
+let starting = Activity::begin(spec.progress, "starting the containers");
         let engine = Engine::find().map_err(|error| set_up(&error))?;
         sweep_left_overs(&engine);
         if let CaseSpec { compose: Some(file), services: names, .. } = spec {
@@ -230,7 +232,9 @@ fn outside(launch: &Launch<'_>) -> ExitCode {
         let controller =
             Arc::new(Controller::start(&engine, &errand).map_err(|error| set_up(&error))?);
         pass_on_signals(Arc::clone(&controller));
-        let ended = controller.wait();
+drop(starting);
+let ended = controller.wait();
+let _removing = Activity::begin(spec.progress, "removing the containers");
         let cleaned = controller.clean_up();
         Ok(match (ended, cleaned) {
             // An engine that is stopped ends containers first, and its answers then.
