@@ -13,7 +13,7 @@ use crate::environments::cluster::names::NameFile;
 use crate::environments::cluster::network::{Cabled, Network, SwitchedNetwork};
 use crate::environments::cluster::process::{NO_PACE, Place};
 use crate::environments::cluster::{
-    ClusterError, ClusterSpec, Deployment, NODE_PORT, Parts, RealCluster,
+    ClusterError, ClusterSpec, Deployment, NODE_PORT, NodeLocation, Parts, RealCluster,
 };
 use crate::environments::linux::probe::Prober;
 use crate::environments::linux::switch::Switch;
@@ -25,8 +25,21 @@ use std::os::fd::OwnedFd;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+/// The controller's own host name is only that of its container.
+fn engine_host() -> String {
+    let info = || Engine::find().ok()?.call("describe the engine", "GET", "/info", &().into()).ok();
+    let name = info().and_then(|info| Some(format!("{} (Docker)", info["Name"].as_str()?)));
+    name.unwrap_or_else(|| "Docker".to_owned())
+}
+
 /// Every node is a container in the network namespace of its sandbox.
 impl Deployment for &'static Prepared {
+    fn locate_nodes(&self) -> Vec<NodeLocation> {
+        let bundled = self.own.is_none().then(|| self.image.clone());
+        let image = self.describe_images(Vec::from_iter(bundled)).pop();
+        vec![NodeLocation { host: engine_host(), image, service: None }; self.sandboxes.len()]
+    }
+
     fn describe_images(&self, named: Vec<String>) -> Vec<String> {
         let with_id = |name: &String| {
             let path = format!("/images/{name}/json");
@@ -95,18 +108,23 @@ impl Deployment for &'static Prepared {
     }
 }
 
+fn image_of(container_id: &str) -> Option<String> {
+    let container = Engine::find().ok()?.inspect(container_id).ok()?;
+    let (name, id) = (container["Config"]["Image"].as_str()?, container["Image"].as_str()?);
+    Some(format!("{name} ({id:.19})"))
+}
+
 /// The nodes are services that a bridge of the machine joins already.
 impl Deployment for &'static Services {
+    fn locate_nodes(&self) -> Vec<NodeLocation> {
+        let host = engine_host();
+        let locate =
+            |id: &String| NodeLocation { host: host.clone(), image: image_of(id), service: None };
+        self.nodes.iter().map(locate).collect()
+    }
+
     fn describe_images(&self, _: Vec<String>) -> Vec<String> {
-        let image_of = |id: &String| {
-            let container = Engine::find().ok()?.inspect(id).ok()?;
-            Some(format!(
-                "{} ({:.19})",
-                container["Config"]["Image"].as_str()?,
-                container["Image"].as_str()?
-            ))
-        };
-        self.nodes.iter().filter_map(image_of).collect()
+        self.nodes.iter().filter_map(|id| image_of(id)).collect()
     }
 
     fn capabilities(&self) -> Capabilities {
