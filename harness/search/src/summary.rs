@@ -1,6 +1,5 @@
 //! What a hunt has found and tried: as text, JSON, a page, and scenario files.
 
-use nemesis::registry::display_name;
 use super::finding::Finding;
 use super::finding_record::State;
 use super::journal::Journal;
@@ -19,6 +18,7 @@ use crate::terminal::shell;
 use crate::terminal::{remedies, screen};
 use checkers::reason::Reason;
 use checkers::sorting::SharedSort;
+use nemesis::registry::display_name;
 use reports::Warnings;
 use reports::hunt::{EventRow, HuntPage, ReasonRow};
 use serde_json::{Value, json};
@@ -199,7 +199,7 @@ impl Journal {
             _ => format!(
                 "may still exist: its scenario passed in {passes} of {runs} runs, which is too \
                  few to call it fixed"
-),
+            ),
         };
         harmless_sentence(&format!("known finding {name} {status}"))
     }
@@ -340,7 +340,9 @@ impl Journal {
             return lines;
         }
         let events = count(coverage.events.len() as u64, "event");
-        lines.push(format!("{events} seen; {tried} of {pairs} possible faults at those events tried"));
+        lines.push(format!(
+            "{events} seen; {tried} of {pairs} possible faults at those events tried"
+        ));
         let crashes = &self.knowledge.crash_states;
         lines.extend(
             (crashes.counts.tried > 0)

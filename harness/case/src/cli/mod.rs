@@ -329,7 +329,7 @@ pub struct InventoryArgs {
 /// `tribunal heal`.
 #[derive(Debug, Args)]
 pub struct HealArgs {
-    /// A stored run [default: all runs]
+    /// A stored run [default: those in the store, and your registered runs]
     pub run: Option<String>,
     /// List leftovers without removing them
     #[arg(long)]

@@ -6,6 +6,7 @@ use super::{HOSTS, Staging, run, within};
 use crate::prerequisite::{Prerequisite, require, require_command};
 use crate::real_servers::require_etcd;
 use crate::slow::tutorial::code_lines;
+use crate::support::output_defaults::as_for_users;
 use crate::your_system::said;
 use std::collections::BTreeSet;
 use std::fs;
@@ -74,7 +75,10 @@ fn check(staging: &Staging, expectations: &[Expectation]) {
     for (start, flags, code, expected) in expectations {
         let command = commands().into_iter().find(|it| it.starts_with(start)).expect(start);
         let words = shlex::split(&format!("{command} {flags}")).expect("the quotes match");
-        let output = staging.tribunal(&[]).args(words).env("ETCD_PASSWORD", "sesame").output();
+        let output = as_for_users(&mut staging.tribunal(&[]))
+            .args(words)
+            .env("ETCD_PASSWORD", "sesame")
+            .output();
         let output = output.expect("it starts");
         let text = said(&output);
         assert!(output.status.code() == Some(*code) && text.contains(expected), "{command}{text}");

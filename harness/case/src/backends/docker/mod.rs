@@ -211,7 +211,7 @@ fn outside(launch: &Launch<'_>) -> ExitCode {
     // Removed after the controller, which is in its network.
     let mut _project = None;
     let ended = errand(launch).and_then(|mut errand| {
-let starting = Activity::begin(spec.progress, "starting the containers");
+        let starting = Activity::begin(spec.progress, "starting the containers");
         let engine = Engine::find().map_err(|error| set_up(&error))?;
         sweep_left_overs(&engine);
         if let CaseSpec { compose: Some(file), services: names, .. } = spec {
@@ -232,9 +232,9 @@ let starting = Activity::begin(spec.progress, "starting the containers");
         let controller =
             Arc::new(Controller::start(&engine, &errand).map_err(|error| set_up(&error))?);
         pass_on_signals(Arc::clone(&controller));
-drop(starting);
-let ended = controller.wait();
-let _removing = Activity::begin(spec.progress, "removing the containers");
+        drop(starting);
+        let ended = controller.wait();
+        let _removing = Activity::begin(spec.progress, "removing the containers");
         let cleaned = controller.clean_up();
         Ok(match (ended, cleaned) {
             // An engine that is stopped ends containers first, and its answers then.

@@ -26,6 +26,7 @@ const ORIGINALS: &str = "/originals";
 const COPIES: &str = "/copies";
 
 #[derive(Debug, thiserror::Error)]
+#[doc(hidden)]
 pub enum CopyError {
     #[error(transparent)]
     Engine(#[from] EngineError),
