@@ -132,7 +132,7 @@ impl HttpClient {
             self.post("kv/range", json!({ "key": key, "serializable": true }), (*node, deadline))
                 .await?;
         }
-        let session = self.session(None, (*node, deadline)).await?;
+        let session = self.session(&[], (*node, deadline)).await?;
         let message = gateway_message(
             "watch",
             &json!({ "create_request": { "key": key, "start_revision": from } }),

@@ -16,8 +16,8 @@ use tokio::time::{Instant, timeout_at};
 const LOGIN_TIMEOUT_MIN: Duration = Duration::from_secs(3);
 /// So long a refusal stands, so that the load does not become a flood of wrong passwords.
 const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
-/// A request is sent with its node's session, the newest one, and then a new one.
-const ATTEMPTS_MAX: u32 = 3;
+/// A request is repeated with the newest session, and then with a new one.
+const REPETITIONS_MAX: usize = 2;
 
 /// The newest session of each login. Clients, probes and steps all share it.
 static NEWEST: Mutex<Vec<(Login, HeaderMap)>> = Mutex::new(Vec::new());
@@ -41,8 +41,6 @@ pub(super) type SharedSession = Arc<tokio::sync::Mutex<NodeSession>>;
 #[derive(Debug, Default)]
 pub(super) struct NodeSession {
     headers: Option<HeaderMap>,
-    /// The headers come from a login that was not made at this node.
-    is_borrowed: bool,
     refusal: Option<(Instant, String)>,
 }
 
@@ -65,9 +63,9 @@ impl HttpClient {
         target: &Target,
         deadline: Instant,
     ) -> Result<Response, Failed> {
-        let (mut rejected, mut attempts) = (None, 1);
+        let mut rejected = Vec::new();
         loop {
-            let session = self.session(rejected.as_ref(), (target.node, deadline)).await?;
+            let session = self.session(&rejected, (target.node, deadline)).await?;
             let response = self.send_once(message, &session, target, deadline).await?;
             self.show_exchange(message, target, &response);
             match self.plan.refusal(&response) {
@@ -79,8 +77,8 @@ impl HttpClient {
                         reason(&response)
                     ))));
                 }
-                Some(Refusal::StaleSession) if attempts < ATTEMPTS_MAX => {
-                    (rejected, attempts) = (Some(session), attempts + 1);
+                Some(Refusal::StaleSession) if rejected.len() < REPETITIONS_MAX => {
+                    rejected.push(session)
                 }
                 Some(Refusal::StaleSession) => {
                     let why = login_refused(&reason(&response));
@@ -100,18 +98,18 @@ impl HttpClient {
         }
     }
 
-    /// The headers of a session other than the one that the node has rejected.
+    /// The headers of a session other than those that the node has rejected.
     pub(super) async fn session(
         &self,
-        rejected: Option<&HeaderMap>,
+        rejected: &[HeaderMap],
         (node, deadline): (usize, Instant),
     ) -> Result<HeaderMap, Failed> {
         let Some(login) = &self.plan.login else { return Ok(HeaderMap::new()) };
         let find_or_log_in = async {
             let mut state = Arc::clone(&self.plan.sessions[node]).lock_owned().await;
-            let is_untried = |session: &HeaderMap| Some(session) != rejected;
+            let is_untried = |session: &HeaderMap| !rejected.contains(session);
             state.headers = state.headers.take().filter(is_untried);
-            if state.headers.is_none() && !std::mem::replace(&mut state.is_borrowed, true) {
+            if state.headers.is_none() && rejected.len() < REPETITIONS_MAX {
                 state.headers = login.newest_session().filter(is_untried);
             }
             match (&state.headers, &state.refusal) {
@@ -129,16 +127,12 @@ impl HttpClient {
                 match &result {
                     Ok(session) => {
                         login.share_session(session);
-                        *state = NodeSession {
-                            headers: Some(session.clone()),
-                            ..NodeSession::default()
-                        };
+                        *state = NodeSession { headers: Some(session.clone()), refusal: None };
                     }
                     Err(Failed::NoLogin(why)) if checkers::logins::is_rejection(why) => {
                         state.refusal = Some((Instant::now(), why.clone()));
                     }
-                    // Another node may be able to log in where this one is not.
-                    Err(_) => state.is_borrowed = false,
+                    Err(_) => {}
                 }
                 result
             });
