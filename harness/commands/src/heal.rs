@@ -136,7 +136,7 @@ fn rows_of(run: &str, replay: &Replay) -> Vec<[String; 3]> {
         Outcome::Needed => "still in effect".to_owned(),
         Outcome::NotNeeded => "no longer in effect".to_owned(),
         Outcome::Gone => "its process has exited".to_owned(),
-        Outcome::Vanished => "removed with its run".to_owned(),
+        Outcome::Vanished => "nothing to undo: it ended when its run did".to_owned(),
         Outcome::Failed(why) => format!("cannot be undone: {}", harmless(why)),
     };
     let mut rows: Vec<_> = replay
