@@ -144,6 +144,12 @@ mod tests {
     }
 
     #[test]
+    fn a_password_is_masked_before_its_line_is_cut() {
+        let log = format!("fatal: postgres://shop:{}@db/shop\n", "secret".repeat(50));
+        assert_eq!(excerpt(&log, true), ["fatal: postgres://shop:***@db/shop"]);
+    }
+
+    #[test]
     fn a_usage_text_does_not_hide_the_error_before_it() {
         let log = "Error: no log\nUsage:\n  db [flags]\n\nFlags:\n  -a\n  -b\n  -c\n";
         assert_eq!(excerpt(log, true), ["Error: no log"]);
