@@ -102,8 +102,6 @@ pub struct RealRun<'a, C> {
     pub queries: Option<StartQuery>,
     /// Whether the run has started the cluster, so that nobody else uses it.
     pub is_fresh_cluster: bool,
-    /// Whether it has storage that the run did not create.
-    pub may_hold_earlier_data: bool,
     /// Takes the place of the workload in `tribunal exec`.
     pub session: Option<session::Session<'a>>,
 }
@@ -125,8 +123,6 @@ impl<C: Client> RealRun<'_, C> {
         let length = Some(args.time);
 
         let mut first_queries = FirstQueries::new(case, self.is_fresh_cluster);
-        // Work that was queued before the run may still take effect.
-        first_queries.is_exclusive &= !self.may_hold_earlier_data;
         while let (Some(query), Some(start)) = (first_queries.next(), &self.queries) {
             progress.phase("preparation", clock.now_ns());
             let observe =
