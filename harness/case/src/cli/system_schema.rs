@@ -190,7 +190,14 @@ impl Types {
     }
 
     fn mounts(&self) -> Value {
-        table(&[("shared", &self.texts, "The bind mounts and volumes that runs may change")])
+        table(&[
+            ("shared", &self.texts, "The bind mounts and volumes that runs may change"),
+            (
+                "no-data",
+                &json!({ "type": "boolean" }),
+                "The mounts hold no data, so the system starts empty",
+            ),
+        ])
     }
 
     fn membership(&self) -> Value {

@@ -74,6 +74,8 @@ pub struct SystemFile {
 pub(crate) struct Mounts {
     #[serde(default)]
     shared: Vec<String>,
+    #[serde(default, rename = "no-data")]
+    no_data: bool,
 }
 
 impl SystemFile {
@@ -124,6 +126,12 @@ impl SystemFile {
     #[doc(hidden)]
     pub fn shared_mounts(&self) -> &[String] {
         self.mounts.as_ref().map_or(&[], |mounts| &mounts.shared)
+    }
+
+    /// Whether the user declares that its mounts hold only programs and settings.
+    #[doc(hidden)]
+    pub fn mounts_have_no_data(&self) -> bool {
+        self.mounts.as_ref().is_some_and(|mounts| mounts.no_data)
     }
 
     /// Whether a run can know the leader.

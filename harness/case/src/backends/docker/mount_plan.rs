@@ -22,6 +22,9 @@ pub(super) struct MountPlan {
     pub(super) copies: Vec<(PathBuf, Contents)>,
     /// The writable sources that are used as they are.
     pub(super) shared: BTreeSet<PathBuf>,
+    /// A server may load data from one, such as a dump.
+    has_read_only_source: bool,
+    pub(super) is_declared_empty: bool,
 }
 
 impl MountPlan {
@@ -32,7 +35,14 @@ impl MountPlan {
         let (shared, private): (BTreeSet<_>, BTreeSet<_>) =
             writable.map(|it| it.0.to_owned()).partition(|it| declared.contains(it));
         let store = Some(store).filter(|store| !mounts.iter().any(|it| it.0.starts_with(store)));
-        let mut plan = Self { sources: Vec::new(), copies: Vec::new(), shared };
+        let has_read_only_source = mounts.iter().any(|it| !it.1 && !is_kernel_interface(it.0));
+        let mut plan = Self {
+            sources: Vec::new(),
+            copies: Vec::new(),
+            shared,
+            has_read_only_source,
+            is_declared_empty: false,
+        };
         // A directory sorts before its contents.
         for path in private {
             if plan.source_around(&path).is_none() {
@@ -78,8 +88,8 @@ impl MountPlan {
         sources.filter_map(nested).collect()
     }
 
-    pub(super) fn has_copied_data(&self) -> bool {
-        self.copies.iter().any(|it| it.1 == Contents::Data)
+    pub(super) fn may_supply_data(&self) -> bool {
+        self.has_read_only_source || self.copies.iter().any(|it| it.1 == Contents::Data)
     }
 }
 
@@ -116,6 +126,14 @@ mod tests {
         ] {
             assert_eq!(plan.copy_of(Path::new(path)), copy.map(PathBuf::from), "{path}");
         }
+    }
+
+    #[test]
+    fn a_read_only_mount_may_supply_data() {
+        assert!(plan(&["/p"], "", Contents::Empty).may_supply_data());
+        assert!(
+            !MountPlan::new(&[(Path::new("/sys"), false)], &[], Path::new("/s")).may_supply_data()
+        );
     }
 
     #[test]

@@ -22,13 +22,19 @@ pub(super) const REMEDY: &str = "mount it read-only (:ro), or replace it with a 
 pub(super) struct SharedMounts {
     names: Vec<String>,
     paths: Vec<PathBuf>,
+    /// `no-data` of the same table.
+    have_no_data: bool,
 }
 
 impl SharedMounts {
     pub(super) fn of(system: SystemUnderTest) -> Self {
         let Some(config) = system.configuration else { return Self::default() };
         let names = config.description.shared_mounts().to_vec();
-        Self { paths: names.iter().map(|it| real_path(&config.folder.join(it))).collect(), names }
+        Self {
+            paths: names.iter().map(|it| real_path(&config.folder.join(it))).collect(),
+            names,
+            have_no_data: config.description.mounts_have_no_data(),
+        }
     }
 }
 
@@ -76,7 +82,9 @@ pub(super) fn plan(layout: &ProjectLayout, shared: &SharedMounts, store: &Path) 
             None => tell(&format!("tribunal: [mounts] shares {name:?}, which no service mounts")),
         }
     }
-    MountPlan::new(&mounts, &declared, &outermost_store(store))
+    let mut plan = MountPlan::new(&mounts, &declared, &outermost_store(store));
+    plan.is_declared_empty = shared.have_no_data;
+    plan
 }
 
 /// A case of a search has a store of its own, beside those of the other cases.
@@ -123,7 +131,7 @@ pub(super) fn redirect(
     if is_shared {
         overlay.label_services(copies::SHARED_STORAGE_LABEL);
     }
-    if is_shared || plan.has_copied_data() {
+    if (is_shared || plan.may_supply_data()) && !plan.is_declared_empty {
         overlay.label_services(copies::EARLIER_DATA_LABEL);
     }
 }
@@ -149,7 +157,7 @@ volumes:
     fn a_writable_volume_that_cannot_be_copied_has_to_be_shared() {
         let config = &YamlLoader::load_from_str(CONFIG).unwrap()[0];
         let find = |service: &str, shared: &str| {
-            let shared = SharedMounts { names: vec![shared.into()], paths: Vec::new() };
+            let shared = SharedMounts { names: vec![shared.into()], ..SharedMounts::default() };
             let volumes = backed_volumes(config, &[service.into()], &shared)?;
             Ok(Vec::from_iter(volumes.iter().map(|it| (it.bind.is_some(), it.is_writable))))
         };
