@@ -33,6 +33,14 @@ pub(super) fn resolve_one(
     Ok((name.map_err(|_| bad("invalid header name"))?, value))
 }
 
+pub(super) fn may_hold_secret(client: &ClientConfig) -> bool {
+    client.get::<Templates>("headers").unwrap_or_default().keys().any(|name| !is_public(name))
+}
+
+fn is_public(name: &str) -> bool {
+    PUBLIC.contains(&name.to_ascii_lowercase().as_str())
+}
+
 /// `{env:NAME}`.
 pub(super) fn environment(name: &str, argument: Option<&str>) -> Option<String> {
     (name == "env").then(|| std::env::var(argument?).ok())?
@@ -42,8 +50,7 @@ pub(super) fn environment(name: &str, argument: Option<&str>) -> Option<String> 
 pub fn storable_headers(client: &ClientConfig) -> StorableHeaders {
     let templates = client.get::<Templates>("headers").unwrap_or_default();
     let storable = |(name, value): (String, String)| {
-        let is_public = PUBLIC.contains(&name.to_ascii_lowercase().as_str());
-        let value = Some(value).filter(|value| is_public || only_names_a_variable(value));
+        let value = Some(value).filter(|value| is_public(&name) || only_names_a_variable(value));
         (name, value)
     };
     // A node cannot log in, so it lacks the headers of a session.

@@ -20,9 +20,10 @@ use std::net::SocketAddr;
 
 pub(super) const KEY: Key = Key::secret::<Settings>("login");
 
-pub(super) const UNAUTHORIZED: u16 = 401;
+const UNAUTHORIZED: u16 = 401;
+const FORBIDDEN: u16 = 403;
 /// With other statuses a server says that it cannot log anybody in at present.
-const LOGIN_REFUSALS: [u16; 4] = [400, UNAUTHORIZED, 403, 422];
+const LOGIN_REFUSALS: [u16; 4] = [400, UNAUTHORIZED, FORBIDDEN, 422];
 const SESSION_PLACEHOLDERS: &[&str] = &["body:/POINTER", "header:NAME", "cookies"];
 const REASON_CHARS_MAX: usize = 200;
 
@@ -83,6 +84,17 @@ impl fmt::Debug for Login {
     }
 }
 
+/// The statuses that reject credentials. 403 does if some are sent (RFC 9110, section 15.5.4),
+/// unless an operation gives it another meaning.
+pub(super) fn rejecting_statuses(client: &ClientConfig) -> Vec<u16> {
+    let has_credentials =
+        client.has(KEY.name()) || client.has("certificate") || headers::may_hold_secret(client);
+    let lists = client.operations().values().flat_map(|it| [&it.request.ok, &it.request.fail]);
+    let is_listed =
+        lists.flat_map(Meanings::rules).flatten().any(|it| it.status == Some(FORBIDDEN));
+    if has_credentials && !is_listed { vec![UNAUTHORIZED, FORBIDDEN] } else { vec![UNAUTHORIZED] }
+}
+
 impl ClientConfig {
     /// Gives a redacted table its login back, for the requests of steps.
     #[doc(hidden)]
@@ -96,7 +108,7 @@ impl ClientConfig {
 impl Login {
     /// The login of `[client.login]`.
     pub(super) fn declared(client: &ClientConfig) -> Result<Option<Self>, ConfigError> {
-        let login = client.get(KEY.name()).map(Self::from_settings).transpose();
+        let login = client.get(KEY.name()).map(|it| Self::from_settings(it, client)).transpose();
         login.map_err(|error| error.within("[client.login]"))
     }
 
@@ -115,7 +127,7 @@ impl Login {
         })
     }
 
-    fn from_settings(settings: Settings) -> Result<Self, ConfigError> {
+    fn from_settings(settings: Settings, client: &ClientConfig) -> Result<Self, ConfigError> {
         let Settings { send, body, headers, session, rejected } = settings;
         let request =
             Request { send, body: None, ok: Meanings::default(), fail: Meanings::default() };
@@ -138,7 +150,7 @@ impl Login {
                 "session needs a header, as in { Authorization = \"Bearer {body:/token}\" }".into(),
             );
         }
-        let rejected = rejected.unwrap_or_else(|| vec![UNAUTHORIZED]);
+        let rejected = rejected.unwrap_or_else(|| rejecting_statuses(client));
         if let Some(status) = rejected.iter().find(|status| !(300..500).contains(*status)) {
             return Err(format!(
                 "rejected: a request that gets {status} may take effect, so it cannot be sent again"

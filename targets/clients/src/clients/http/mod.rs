@@ -188,6 +188,7 @@ struct Plan {
     encoding: Encoding,
     headers: HeaderMap,
     login: Option<Login>,
+    rejecting_statuses: Vec<u16>,
     sessions: Vec<sessions::SharedSession>,
     is_etcd: bool,
     /// Empty until a node has answered in either protocol.
@@ -225,6 +226,7 @@ impl Plan {
         let may_use_grpc = is_etcd(client) && (login.is_some() || client.has("certificate"));
         Ok(Self {
             login,
+            rejecting_statuses: login::rejecting_statuses(client),
             sessions: addresses.iter().map(|_| Arc::default()).collect(),
             is_etcd: is_etcd(client),
             uses_grpc: if may_use_grpc { OnceLock::new() } else { false.into() },
@@ -455,7 +457,9 @@ impl Plan {
         options: ClientOptions,
     ) -> Outcome {
         let heard = Heard { status: response.status, body: &response.body };
-        if response.status == login::UNAUTHORIZED && matches!(table.meaning(heard), Meaning::Open) {
+        if self.rejecting_statuses.contains(&response.status)
+            && matches!(table.meaning(heard), Meaning::Open)
+        {
             let why = format!("{}{}", checkers::logins::UNAUTHORIZED, login::reason(response));
             return silence(self.interface, op, why);
         }

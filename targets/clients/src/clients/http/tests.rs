@@ -179,3 +179,18 @@ fn a_refused_login_is_told_from_a_server_that_is_down() {
         assert_eq!(read_as(&file_with_login(path), server), Outcome::Fail(error.into()));
     }
 }
+
+#[test]
+fn forbidden_is_a_rejection_only_if_credentials_were_sent() {
+    let server = serve(9, |head| match head.starts_with("POST") {
+        true => response(200, "Set-Cookie: id=1\r\n", ""),
+        false => response(403, "", "expired"),
+    });
+    for (file, error) in [
+        (file(&json!({"Accept": "*/*"})), "answered 403"),
+        (file(&json!({"X-Token": "old"})), "unauthorized: status 403: expired"),
+        (file_with_login("/forbidden"), "no login: status 403: expired"),
+    ] {
+        assert_eq!(read_as(&file, server), Outcome::Fail(error.into()));
+    }
+}
