@@ -224,6 +224,10 @@ impl Trial<'_> {
         )?;
         let mut later = warnings::of_history(self.case, &recorded, coverage);
         later.append(of_cluster);
+        if case.system.configuration.is_some_and(|it| it.description.client.has_login()) {
+            let masked = crate::store::log_excerpts::mask_stored_credentials(run);
+            later.warn(Reason::CleanupFailed, masked.err().map(|failure| failure.to_string()));
+        }
         later.warn(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict, run));
         let untested = super::runner::disks::conclude(case, run, &judged.verdict, &mut later);
         later.note(

@@ -96,6 +96,12 @@ pub(super) fn rejecting_statuses(client: &ClientConfig) -> Vec<u16> {
 }
 
 impl ClientConfig {
+    /// Whether servers issue tokens to its clients.
+    #[doc(hidden)]
+    pub fn has_login(&self) -> bool {
+        self.has(KEY.name()) || self.get::<String>("http").is_some_and(|url| url.contains('@'))
+    }
+
     /// Gives a redacted table its login back, for the requests of steps.
     #[doc(hidden)]
     pub fn restore_login(&mut self, whole: &Self) {
