@@ -83,53 +83,60 @@ impl Journal {
             (valid + self.calibration_inconclusive).saturating_sub(self.calibration_cases);
         let untested = self.knowledge.profile.iter().flat_map(|it| it.untested(&self.tally.faults));
         let untested = Vec::from_iter(untested.map(display_name)).join(", ");
-        Some(if self.unrecovered > 0 {
-            format!(
-                "the system did not recover in {} of {cases}, which no repetition has confirmed; \
+        Some(
+            if let Some(why) = self.incomplete.as_ref().filter(|_| crate::exit::may_faults_remain())
+            {
+                harmless_sentence(why)
+            } else if self.unrecovered > 0 {
+                format!(
+                    "the system did not recover in {} of {cases}, which no repetition has confirmed; \
                  see the report, or hunt with --check recover-within=90s",
-                self.unrecovered
-            )
-        } else if let Some(down) = self.reason_codes.get(&Reason::SetupMayBeLost) {
-            format!(
-                "the system stayed down after a crash in {down} of {cases}; if a crash erases its \
+                    self.unrecovered
+                )
+            } else if let Some(down) = self.reason_codes.get(&Reason::SetupMayBeLost) {
+                format!(
+                    "the system stayed down after a crash in {down} of {cases}; if a crash erases its \
                  schema, create that at every start, or else hunt with --check \
                  recover-within=90s"
-            )
-        } else if let Some(count) = self.reason_codes.get(&Reason::DiskLimit) {
-            format!("in {count} of {cases}, {UNKNOWN_SYNC_RANGE}")
-        } else if let Some(count) = self.reason_codes.get(&Reason::CommandFailed) {
-            format!("a listing or an invariant had no result in {count} of {cases}; see the report")
-        } else if let Some(count) = self.reason_codes.get(&Reason::CredentialsRejected) {
-            format!("the credentials were rejected in {count} of {cases}; see the report")
-        } else if let Some(count) = self.reason_codes.get(&Reason::WatchStalled) {
-            format!("a watch stalled in {count} of {cases}; see the report")
-        } else if self.incomplete.is_some()
-            || self.is_unfinished
-            || self.new_findings().next().is_some()
-        {
-            format!("the hunt is incomplete after {cases}; continue it with --resume")
-        } else if !self.has_searched() {
-            format!(
-                "no case finished in {}, except to measure the system; increase --time",
-                duration(self.wall_ms)
-            )
-        } else if ended > ENDED_PER_CONCLUSIVE_MAX * searched {
-            format!(
-                "known findings ended {ended} of {cases}, which leaves too few for other bugs; \
+                )
+            } else if let Some(count) = self.reason_codes.get(&Reason::DiskLimit) {
+                format!("in {count} of {cases}, {UNKNOWN_SYNC_RANGE}")
+            } else if let Some(count) = self.reason_codes.get(&Reason::CommandFailed) {
+                format!(
+                    "a listing or an invariant had no result in {count} of {cases}; see the report"
+                )
+            } else if let Some(count) = self.reason_codes.get(&Reason::CredentialsRejected) {
+                format!("the credentials were rejected in {count} of {cases}; see the report")
+            } else if let Some(count) = self.reason_codes.get(&Reason::WatchStalled) {
+                format!("a watch stalled in {count} of {cases}; see the report")
+            } else if self.incomplete.is_some()
+                || self.is_unfinished
+                || self.new_findings().next().is_some()
+            {
+                format!("the hunt is incomplete after {cases}; continue it with --resume")
+            } else if !self.has_searched() {
+                format!(
+                    "no case finished in {}, except to measure the system; increase --time",
+                    duration(self.wall_ms)
+                )
+            } else if ended > ENDED_PER_CONCLUSIVE_MAX * searched {
+                format!(
+                    "known findings ended {ended} of {cases}, which leaves too few for other bugs; \
                  exclude their faults with --faults default,-NAME"
-            )
-        } else if !self.is_mostly_inconclusive() && !untested.is_empty() {
-            format!("{untested} never took effect in {cases}; increase --time")
-        } else if self.has_retried == Some(false) {
-            format!("no request was retried in {cases}; use faults that lose replies")
-        } else if self.is_mostly_inconclusive() || searched == 0 {
-            format!(
-                "only {valid} of {} had a conclusive result; increase --run-time or --rate",
-                self.cases()
-            )
-        } else {
-            return None;
-        })
+                )
+            } else if !self.is_mostly_inconclusive() && !untested.is_empty() {
+                format!("{untested} never took effect in {cases}; increase --time")
+            } else if self.has_retried == Some(false) {
+                format!("no request was retried in {cases}; use faults that lose replies")
+            } else if self.is_mostly_inconclusive() || searched == 0 {
+                format!(
+                    "only {valid} of {} had a conclusive result; increase --run-time or --rate",
+                    self.cases()
+                )
+            } else {
+                return None;
+            },
+        )
     }
 
     pub(crate) fn ending(&self) -> Ending {
