@@ -95,7 +95,8 @@ macro_rules! messages {
                 for (given, value) in json.as_object()? {
                     match given {
                         $(_ if is_same_field(given, json_name(stringify!($field))) => {
-                            message.$field = Json::from_json(value, &[$($(stringify!($value)),*)?])?;
+                            let names = &[$($(stringify!($value)),*)?];
+                            message.$field = Json::from_json(value, names)?;
                         })*
                         _ => return None,
                     }
