@@ -75,7 +75,7 @@ fn the_pytest_example_passes_and_its_twin_fails() {
         let test = "tests/test_shop.py::test_a_retry_charges_once";
         let messages = ["2 passed", "steps: drop a reply from db to api"];
         check_example("", &format!("{pytest} --tribunal-args=\"$UP_ARGS\""), test, messages);
-        let under_exec = format!("tribunal exec $UP_ARGS -- {pytest}");
+        let under_exec = format!("tribunal exec --verbose $UP_ARGS -- {pytest}");
         check_example("", &under_exec, test, ["0 failed", &format!("failed: {test}")]);
     }
 }

@@ -7,11 +7,13 @@ use crate::support::{tribunal, words};
 use crate::your_system::HTTP;
 use std::fs;
 
-/// Runs before the server, and reports what it finds through its mounts.
+/// Runs before the server, and reports what it finds through its mounts. Only the first start
+/// counts, because a run starts its services again when it ends.
 const PROBE: &str = "import os
 for it in ('/file', '/data/inner/new', '/missing/new', '/bound/new'): open(it, 'a').write('new')
 found = [open(it).read() for it in ('/file', '/inner/new', '/app/data/inner/new')]
-print(*found, os.stat('/data').st_uid, file=open('/out/found', 'w'), flush=True)
+if not os.path.exists('/out/found'):
+    print(*found, os.stat('/data').st_uid, file=open('/out/found', 'w'), flush=True)
 ";
 
 #[test]
