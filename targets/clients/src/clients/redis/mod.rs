@@ -26,7 +26,7 @@ use crate::interfaces::{Interface, Reply, Request};
 use crate::tap::Tap;
 use answer::Answer;
 use std::net::SocketAddr;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
 
 /// The port of Redis.
 const PORT: u16 = 6379;
@@ -295,7 +295,10 @@ async fn exchange(wire: &mut Wire, commands: &[command::Command]) -> Result<Vec<
             bytes.extend(format!("${}\r\n{word}\r\n", word.len()).into_bytes());
         }
     }
-    wire.get_mut().write_all(&bytes).await?;
+    if let Err(error) = wire.get_mut().write_all(&bytes).await {
+        // A server that has closed the connection may have sent a TLS alert with its reason.
+        return Err(wire.fill_buf().await.err().unwrap_or(error).into());
+    }
     let mut answers = Vec::with_capacity(commands.len());
     for left in (0..commands.len()).rev() {
         answers.push(match answer::read(wire).await? {
