@@ -78,7 +78,7 @@ impl HttpClient {
                     ))));
                 }
                 Some(Refusal::StaleSession) if rejected.len() < REPETITIONS_MAX => {
-                    rejected.push(session)
+                    rejected.push(session);
                 }
                 Some(Refusal::StaleSession) => {
                     let why = login_refused(&reason(&response));
