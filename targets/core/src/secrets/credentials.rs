@@ -3,7 +3,7 @@
 use super::MASK;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::ops::Range;
+use std::ops::{Bound, Range};
 use std::sync::{PoisonError, RwLock};
 
 /// Shorter words follow "Bearer" in prose, as in "bearer token".
@@ -31,7 +31,7 @@ pub fn mask_credentials(text: &str) -> Cow<'_, str> {
         if word.start < copied {
             continue;
         }
-        let secret = match issued.contains(&text[word.clone()]) {
+        let secret = match contains_token(&text[word.clone()], &issued) {
             true => Some(word),
             false => credential_after(text, word),
         };
@@ -44,6 +44,15 @@ pub fn mask_credentials(text: &str) -> Cow<'_, str> {
         }
     }
     if copied == 0 { Cow::Borrowed(text) } else { Cow::Owned(masked + &text[copied..]) }
+}
+
+/// Threads that share a log can join a token to other text.
+fn contains_token(word: &str, tokens: &BTreeSet<String>) -> bool {
+    let starts_with_token = |text: &str| {
+        let mut candidates = tokens.range::<str, _>((Bound::Unbounded, Bound::Included(text)));
+        candidates.next_back().is_some_and(|token| text.starts_with(token.as_str()))
+    };
+    !tokens.is_empty() && (0..word.len()).any(|start| starts_with_token(&word[start..]))
 }
 
 fn words(text: &str) -> impl Iterator<Item = Range<usize>> {
@@ -119,6 +128,7 @@ mod tests {
     fn a_token_from_a_login_is_masked_in_any_context() {
         register_token("Bearer qWeRtYuIoPaSdFgH.17");
         assert_eq!(mask_credentials("17: deleted qWeRtYuIoPaSdFgH.17"), "17: deleted ***.17");
+        assert_eq!(mask_credentials("idqWeRtYuIoPaSdFgHERROR x"), "*** x");
     }
 
     proptest::proptest! {
