@@ -137,20 +137,6 @@ pub(super) fn writes_to(config: &Yaml, services: &[String], volume: &str) -> boo
     false
 }
 
-/// The target of a mount as a service spells it in an unresolved file, such as `/data/`.
-pub(super) fn spelled_target<'a>(service: &'a Yaml, target: &Path) -> Option<&'a str> {
-    let of_mount = |mount: &'a Yaml| {
-        let fields = mount.as_str().into_iter().flat_map(|short| short.split(':').skip(1));
-        fields.chain(mount["target"].as_str()).find(|it| Path::new(it) == target)
-    };
-    match (service["volumes"].as_vec(), &service["<<"]) {
-        (Some(mounts), _) => mounts.iter().find_map(of_mount),
-        (None, Yaml::Array(merged)) => merged.iter().find_map(|it| spelled_target(it, target)),
-        (None, merged @ Yaml::Hash(_)) => spelled_target(merged, target),
-        (None, _) => None,
-    }
-}
-
 /// Compose 1 prints a mount as `SOURCE:TARGET:OPTIONS`, later versions as a table.
 fn writable_source(mount: &Yaml) -> Option<&str> {
     match mount.as_str().and_then(|short| short.split_once(':')) {

@@ -158,14 +158,6 @@ fn check_size(text: &str) -> Result<(), SizeError> {
     }
 }
 
-/// The file and its override file as they are written, if this parser can read them.
-pub(super) fn unresolved(file: &Path) -> Vec<Yaml> {
-    let read = |file: &Path| {
-        let text = read_settings_file(file).ok().filter(|it| check_size(it).is_ok())?;
-        YamlLoader::load_from_str(text.trim_start_matches('\u{feff}')).ok()?.pop()
-    };
-    override_of(file).as_deref().into_iter().chain([file]).filter_map(read).collect()
-}
 
 /// The file as Compose resolves it. Inactive profiles may need files that are missing, so they are
 /// resolved only to find one of the `nodes`.

@@ -1,7 +1,6 @@
 //! A second Compose file for a project that a run starts. It gives every service a directory for
 //! its assertions and the copies of its bind mounts, and nodes whose disks can fail a gate.
 
-use super::compose_config::spelled_target;
 use super::mount_plan::{Bind, MountPlan};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -13,7 +12,6 @@ use targets::environments::docker::copies::{below, original_on_host};
 use targets::environments::docker::project::Volume;
 use targets::environments::docker::{HostPaths, compose, gate};
 use targets::external::assertions::{MOUNT_POINT, variables};
-use yaml_rust2::Yaml;
 
 /// What the overlay needs to know about a container that Compose has created without it.
 #[derive(Debug, Serialize, Deserialize)]
@@ -74,15 +72,13 @@ pub(super) struct Overlay {
     root: PathBuf,
     /// Compose 1 merges only files of the same version.
     version: String,
-    /// The user's files. Compose 1 replaces a mount only if its target is spelled as it is there.
-    originals: Vec<Yaml>,
     services: Map<String, Value>,
     volumes: Map<String, Value>,
 }
 
 impl Overlay {
     /// Creates an empty one below `parent`, for the Compose file `base`.
-    pub(super) fn create(parent: &Path, base: &Path, originals: Vec<Yaml>) -> io::Result<Self> {
+    pub(super) fn create(parent: &Path, base: &Path) -> io::Result<Self> {
         let base = fs::read_to_string(base)?;
         let version = base.lines().find(|line| line.starts_with("version:")).unwrap_or_default();
         fs::create_dir_all(parent)?;
@@ -90,13 +86,7 @@ impl Overlay {
         let name = format!(".assertions-{}-{now}", std::process::id());
         let root = fs::canonicalize(parent)?.join(name);
         DirBuilder::new().mode(0o700).create(&root)?;
-        Ok(Self {
-            root,
-            version: version.to_owned(),
-            originals,
-            services: Map::new(),
-            volumes: Map::new(),
-        })
+        Ok(Self { root, version: version.to_owned(), services: Map::new(), volumes: Map::new() })
     }
 
     /// Its file, once it has something to say.
@@ -106,6 +96,14 @@ impl Overlay {
 
     pub(super) fn scratch_file(&self, name: &str) -> PathBuf {
         self.root.join(name)
+    }
+
+    /// Writes another file, which only replaces these mounts of a service.
+    pub(super) fn write_probe(&self, service: &str, binds: &[Bind]) -> io::Result<PathBuf> {
+        let volumes = binds.iter().map(|it| escape(&format!("/probe:{}", it.target.display())));
+        let services = json!({ service: { "volumes": Vec::from_iter(volumes) } });
+        let file = self.scratch_file("probe.yaml");
+        fs::write(&file, format!("{}\nservices: {services}\n", self.version)).map(|()| file)
     }
 
     /// Gives these services their directories, and writes the file.
@@ -130,9 +128,7 @@ impl Overlay {
         let ContainerLayout { service, binds, targets, .. } = container;
         let nested = Vec::from_iter(binds.iter().flat_map(|it| plan.nested_in(it, targets)));
         for bind in binds.iter().chain(&nested) {
-            let mut definitions = self.originals.iter().map(|it| &it["services"][service.as_str()]);
-            let target = definitions.find_map(|it| spelled_target(it, &bind.target));
-            let target = target.map_or_else(|| bind.target.display().to_string(), str::to_owned);
+            let target = bind.target.to_string_lossy();
             let access = if bind.is_writable { "rw" } else { "ro" };
             let original = original_on_host(&bind.source);
             if let Some(copy) = plan.copy_of(&bind.source) {

@@ -9,7 +9,7 @@
 //! search skip the first two steps if they get a [kept project](super::kept_projects).
 
 use super::compose_config::{ProjectError, is_enabled, keys, service_of};
-use super::compose_file::{active_profiles, override_of, program, read_config, unresolved};
+use super::compose_file::{active_profiles, override_of, program, read_config};
 use super::kept_projects::{KeptProject, ProjectLayout, Slot};
 use super::mount_plan::MountPlan;
 use super::overlay::{ContainerLayout, Overlay};
@@ -80,7 +80,7 @@ impl Project {
             }
             Err(error) => return Err(failed(error)),
         }
-        let overlay = Overlay::create(scratch, file, unresolved(file)).map_err(failed)?;
+        let overlay = Overlay::create(scratch, file).map_err(failed)?;
         let (slot, kept) = Slot::claim().map_err(failed)?.unzip();
         let mut kept = match kept.flatten() {
             Some(kept) => kept,
@@ -155,7 +155,10 @@ impl Project {
             }
             layout
         });
-        let containers = Vec::from_iter(containers);
+        let mut containers = Vec::from_iter(containers);
+        if self.compose == ["docker-compose"] {
+            containers.iter_mut().try_for_each(|it| self.restore_trailing_slashes(it))?;
+        }
         // Compose has added the dependencies that are in inactive profiles.
         wanted.extend(containers.iter().map(|it| it.service.clone()));
         wanted.sort();
@@ -163,6 +166,23 @@ impl Project {
         // If Compose replaced them, their anonymous volumes would outlive the project.
         project::remove_state(&self.engine, &self.name).map_err(failed)?;
         Ok(ProjectLayout { fingerprint, services: wanted, containers, volumes })
+    }
+
+    /// Compose 1 replaces a mount only if its target is spelled as in the user's files, and prints
+    /// it only in normal form. So this tries which spelling it accepts.
+    fn restore_trailing_slashes(&self, container: &mut ContainerLayout) -> Result<(), Failure> {
+        let is_accepted = |binds: &[_]| {
+            let file = self.overlay.write_probe(&container.service, binds).map_err(failed)?;
+            Ok::<_, Failure>(self.compose(&["-f", &file.to_string_lossy(), "config", "-q"]).is_ok())
+        };
+        if !container.binds.is_empty() && !is_accepted(&container.binds)? {
+            for bind in &mut container.binds {
+                if !is_accepted(std::slice::from_ref(bind))? {
+                    bind.target.as_mut_os_string().push("/");
+                }
+            }
+        }
+        Ok(())
     }
 
     fn write_overlay(&mut self, layout: &ProjectLayout, plan: &MountPlan) -> Result<(), Failure> {
