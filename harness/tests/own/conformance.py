@@ -367,5 +367,6 @@ def check_file_notifications():
 os.chdir(DATA)
 for name, check in list(globals().items()):
     for result in check() if name.startswith("check_") else []:
-        print("result of", name, result, flush=True)
+        # One write, so that no other output can come between its parts.
+        os.write(1, f"result of {name} {result!s}\n".encode())
 sys.exit("all checks ran")
