@@ -53,6 +53,7 @@ impl<C: Client> Conductor<'_, C> {
             progress,
             queries: None,
             is_fresh_cluster: false,
+            may_hold_earlier_data: true,
             session: None,
         }
         .conduct_on(driver::RunClock::start())

@@ -209,8 +209,8 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
         Ok(None) if let Some(value) = listing.unrequested.first() => {
             let why = format!(
                 "no client submitted the listed value {value}, and it is not known whether it was \
-                there before the workload (make the listing work on a fresh cluster, or set \
-                other-values = true in [effects])"
+                there before the workload (make the listing work on a fresh cluster, declare \
+                no-data = true under [mounts], or set other-values = true in [effects])"
             );
             return unknown(Reason::CommandFailed, why);
         }

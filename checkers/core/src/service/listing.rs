@@ -51,7 +51,7 @@ pub struct Listing {
     /// not allowed. They are text, because secrets are masked in them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unrequested: Vec<String>,
-    /// Whether the listing before the workload failed, so that such values may be older.
+    /// Whether such values may be older: the first listing failed, or mounts supplied data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_baseline: bool,
     /// The submitted values that a broker still holds.

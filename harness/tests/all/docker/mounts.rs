@@ -28,8 +28,8 @@ fn writable_mounts_are_copied_unless_they_are_shared_or_too_large() {
   db:
     image: {name}
     command: {python} /app/kv.py correct 1 0.0.0.0:8080 /data db:8080
-    volumes: ['.:/app:ro', './data:/data/', './link:/inner', './file:/file', './missing:/missing',
-              './out:/out', 'bound:/bound']
+    volumes: ['.:/app:ro', './data:${{UNSET:-/data/}}', './link:/inner', './file:/file',
+              './missing:/missing/', './out:/out', 'bound:/bound']
 volumes:
   bound: {{ driver_opts: {{ type: none, o: bind, device: '{}' }} }}\n",
         at("bound").display()
@@ -54,7 +54,13 @@ volumes:
         fs::write(at("tribunal.toml"), format!("{system}{mounts}[client]{HTTP}")).unwrap();
         let (code, text) = run();
         assert_eq!((code, read("out/found")), (0, found), "{text}");
+        assert!(text.contains("no-data = true"), "{text}");
     }
+    // The declaration is false here, so the run's small keys meet the earlier values.
+    fs::write(at("tribunal.toml"), format!("{system}[mounts]\nno-data = true\n[client]{HTTP}"))
+        .unwrap();
+    let (code, text) = run();
+    assert!(code == 1 && text.contains("987654"), "{text}");
     assert_eq!((read("data/log"), read("file")), (Some(earlier), Some("old-".into())));
     for name in ["data/inner/new", "missing", "bound/new"] {
         assert!(!at(name).exists(), "{name}");

@@ -192,7 +192,8 @@ impl FinalQueries {
             ));
         }
         if self.first.is_exclusive {
-            listing.lacks_baseline = self.first.values.is_none();
+            listing.lacks_baseline =
+                self.first.values.is_none() || self.first.may_hold_earlier_data;
             foreign.retain(|it| self.first.values.iter().all(|earlier| !earlier.contains(it)));
             let shown = |value: &i64| mask(&value.to_string()).into_owned();
             listing.unrequested = foreign.iter().take(UNREQUESTED_MAX).map(shown).collect();

@@ -15,6 +15,8 @@ pub(super) struct FirstQueries {
     pub(super) is_fresh_cluster: bool,
     /// Whether only this run's clients can cause effects.
     pub(super) is_exclusive: bool,
+    /// Whether the cluster may have started with jobs of its own.
+    pub(super) may_hold_earlier_data: bool,
     /// Nothing if the listing has failed.
     pub(super) values: Option<BTreeSet<i64>>,
     pub(super) listing: Vec<CommandResult>,

@@ -102,6 +102,7 @@ pub struct RealRun<'a, C> {
     pub queries: Option<StartQuery>,
     /// Whether the run has started the cluster, so that nobody else uses it.
     pub is_fresh_cluster: bool,
+    pub may_hold_earlier_data: bool,
     /// Takes the place of the workload in `tribunal exec`.
     pub session: Option<session::Session<'a>>,
 }
@@ -123,6 +124,7 @@ impl<C: Client> RealRun<'_, C> {
         let length = Some(args.time);
 
         let mut first_queries = FirstQueries::new(case, self.is_fresh_cluster);
+        first_queries.may_hold_earlier_data = self.may_hold_earlier_data;
         while let (Some(query), Some(start)) = (first_queries.next(), &self.queries) {
             progress.phase("preparation", clock.now_ns());
             let observe =

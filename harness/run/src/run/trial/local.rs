@@ -149,6 +149,7 @@ pub(super) fn take_place(
         progress: Progress::new(case.spec.progress),
         queries: steps.as_ref().map(ClusterSteps::queries),
         is_fresh_cluster: !deployment.outlives_run(),
+        may_hold_earlier_data: deployment.may_hold_earlier_data(),
         session,
     };
     let aborted = interrupts.clone();

@@ -54,6 +54,11 @@ pub(super) fn of_setup(case: &TestCase, site: &Site) -> Warnings {
         if case.scenarios().iter().any(nemesis::scenario::Scenario::deletes) {
             found.warn(Reason::EnvironmentLimit, deployment.deletion_warnings());
         }
+        let large_keys = "mounts may supply earlier data, so keys need 64 bits; if they supply \
+                          none, declare no-data = true under [mounts]";
+        let has_mounts = deployment.may_hold_earlier_data() && !deployment.outlives_run();
+        found
+            .note(Reason::TestData, (has_mounts && !case.is_exec()).then(|| large_keys.to_owned()));
         if case.needs(Need::Links) {
             found.warn(Reason::EnvironmentLimit, deployment.link_warnings());
         }
