@@ -5,14 +5,14 @@
 //!                                         |<---- no leader ----->|
 //! ```
 //!
-//! A node that leads says so, and that stands in the history ([`Note::Leader`]). A term is whatever
+//! A node that leads says so, and that stands in the history. A term is whatever
 //! numbers the leaderships of a system: terms, ballots, epochs, views.
 //!
 //! Nobody can see when a leader has lost its power, least of all the leader itself. So the time
 //! without one is what clients saw of it: from the last change that was acknowledged until the next
 //! leader says that it leads. Clients that ask for little make it look longer than it was.
 
-use crate::history::notes::Note;
+use crate::history::model::Leader;
 use crate::history::{EventType, History, Process};
 use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
@@ -21,26 +21,16 @@ use std::collections::BTreeMap;
 /// The name of a node is cut behind so many characters.
 const NODE_CHARS_MAX: usize = 40;
 
-/// A node has said that it leads.
-#[derive(Clone, Debug)]
-struct Leader {
-    /// Where that stands in the history.
-    index: usize,
-    time_ns: u64,
-    node: String,
-    term: u64,
-}
-
 /// Judges the elections of a run. There is nothing to say of one in which nobody led. `changes` are
 /// the functions that only a leader can do.
 pub fn check(target: &str, history: &History, changes: &[&str]) -> Option<Judgement> {
-    let leaders = leaders(history);
+    let leaders = &history.model().leaders;
     if leaders.is_empty() {
         return None;
     }
     let mut terms: BTreeMap<u64, &Leader> = BTreeMap::new();
     let mut seconds_of_a_term = Vec::new();
-    for leader in &leaders {
+    for leader in leaders {
         let first = *terms.entry(leader.term).or_insert(leader);
         if first.node != leader.node {
             seconds_of_a_term.push((first, leader));
@@ -50,7 +40,7 @@ pub fn check(target: &str, history: &History, changes: &[&str]) -> Option<Judgem
         ("elections".to_owned(), leaders.len().to_string()),
         ("terms with a leader".to_owned(), terms.len().to_string()),
     ];
-    if let Some((gap_ns, from_ns)) = longest_gap(history, &leaders, changes) {
+    if let Some((gap_ns, from_ns)) = longest_gap(history, leaders, changes) {
         let longest = format!("{} ms (from {} on)", gap_ns / 1_000_000, seconds(from_ns));
         figures.push(("without a leader at most".to_owned(), longest));
     }
@@ -62,18 +52,6 @@ pub fn check(target: &str, history: &History, changes: &[&str]) -> Option<Judgem
     })
 }
 
-fn leaders(history: &History) -> Vec<Leader> {
-    let leader = |index: &u32| {
-        let event = &history.events()[*index as usize];
-        let Some(Note::Leader { node, term }) = Note::from_event_unless_fault(history, event)
-        else {
-            return None;
-        };
-        Some(Leader { index: *index as usize, time_ns: event.time_ns, node, term })
-    };
-    history.notes().iter().filter_map(leader).collect()
-}
-
 /// The longest time between a change that was acknowledged and the next leader: how long it was,
 /// and when it began.
 fn longest_gap(history: &History, leaders: &[Leader], changes: &[&str]) -> Option<(u64, u64)> {
@@ -81,14 +59,14 @@ fn longest_gap(history: &History, leaders: &[Leader], changes: &[&str]) -> Optio
     let mut events = history.events().iter();
     let (mut seen, mut last_ns, mut longest) = (0, None, None);
     for leader in leaders {
-        for event in events.by_ref().take(leader.index - seen) {
+        for event in events.by_ref().take(leader.at.index - seen) {
             let is_change = event.kind == EventType::Ok && changes.contains(&event.f);
             if is_change && event.process != Process::NEMESIS {
                 last_ns = Some(event.time_ns);
             }
         }
-        seen = leader.index;
-        let gap = last_ns.map(|from_ns| (leader.time_ns.saturating_sub(from_ns), from_ns));
+        seen = leader.at.index;
+        let gap = last_ns.map(|from_ns| (leader.at.time_ns.saturating_sub(from_ns), from_ns));
         longest = longest.max(gap);
     }
     longest
@@ -100,8 +78,8 @@ fn verdict(doubled: &[(&Leader, &Leader)]) -> Verdict {
     let mut sentence = format!(
         "{one} and {other} were both leader in term {}: {one} reported it at {}, {other} at {}",
         first.term,
-        seconds(first.time_ns),
-        seconds(second.time_ns)
+        seconds(first.at.time_ns),
+        seconds(second.at.time_ns)
     );
     if doubled.len() > 1 {
         sentence.push_str(&format!(" ({} times in all)", doubled.len()));
@@ -115,15 +93,15 @@ fn verdict(doubled: &[(&Leader, &Leader)]) -> Verdict {
 fn evidence(leader: &Leader) -> EvidenceOp {
     let node = quoted(&leader.node, NODE_CHARS_MAX);
     EvidenceOp {
-        invoke_index: leader.index,
-        complete_index: Some(leader.index),
+        invoke_index: leader.at.index,
+        complete_index: Some(leader.at.index),
         process: node.clone(),
         node: Some(node),
         f: "leader".to_owned(),
         text: format!("is leader in term {}", leader.term),
         outcome: "ok".to_owned(),
-        invoke_ns: leader.time_ns,
-        complete_ns: Some(leader.time_ns),
+        invoke_ns: leader.at.time_ns,
+        complete_ns: Some(leader.at.time_ns),
         note: None,
     }
 }

@@ -19,9 +19,10 @@
 //! Nobody is accused who may have an excuse: an interrupted run, a fault that was not seen to be
 //! undone, a majority that died by itself, attempts that were given up early. Those are `unknown`.
 
-use crate::history::notes::{FaultNote, FaultStep, Note, Phase};
+use crate::history::model::FaultSpan;
+use crate::history::notes::Phase;
 use crate::history::pairing::{self, Operation};
-use crate::history::{Event, EventType, History, Symbol};
+use crate::history::{EventType, History, Symbol};
 use crate::sorting::SharedSort;
 use crate::stats;
 use crate::verdict::{Evidence, EvidenceOp, Judgement, LeadersSeen, SilenceEvidence, Verdict};
@@ -82,68 +83,20 @@ fn milliseconds((from_ns, until_ns): (u64, u64)) -> u64 {
 }
 
 /// What the notes of a history say about whether the system can be asked to answer.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Scene {
     /// The index of the note after which nothing hinders it, once there is one.
     calm_index: Option<usize>,
     healed_ns: u64,
-    /// Faults that were begun and not seen to be undone.
-    in_force: BTreeMap<u32, String>,
-    nodes: BTreeSet<Symbol>,
-    /// Nodes that died by themselves and have shown no life since.
-    dead: BTreeSet<Symbol>,
-    leaders: Vec<Leader>,
-}
-
-#[derive(Debug)]
-struct Leader {
-    node: String,
-    term: u64,
-    time_ns: u64,
 }
 
 impl Scene {
     fn of(history: &History) -> Self {
-        let mut scene = Self::default();
-        for (index, event) in history.events().iter().enumerate() {
-            scene.nodes.extend(event.node);
-            match Note::from_event(history, event) {
-                Some(Note::Phase(Phase::Heal)) => {
-                    scene.healed_ns = event.time_ns;
-                    // The heal starts whoever is dead, and says once more who cannot be started.
-                    scene.dead.clear();
-                }
-                Some(Note::Phase(Phase::FinalReads)) => scene.calm_index = Some(index),
-                Some(Note::Phase(_)) => {}
-                Some(Note::Fault(note)) => match note.step {
-                    FaultStep::HealFailed if !hinders(&note) => {
-                        scene.in_force.remove(&note.id);
-                    }
-                    FaultStep::Skipped | FaultStep::Healed => {
-                        scene.in_force.remove(&note.id);
-                        scene.healed_ns = scene.healed_ns.max(event.time_ns);
-                        scene.calm_index = scene.calm_index.map(|_| index);
-                    }
-                    _ => _ = scene.in_force.insert(note.id, note.fault),
-                },
-                Some(Note::Died { .. }) => scene.dead.extend(event.node),
-                Some(Note::Leader { node, term }) => {
-                    scene.lives(event);
-                    scene.leaders.push(Leader { node, term, time_ns: event.time_ns });
-                }
-                Some(Note::Reached { .. }) => scene.lives(event),
-                // Whoever acknowledges lives. A failure may come from the client itself.
-                None if event.kind == EventType::Ok => scene.lives(event),
-                None => {}
-            }
-        }
-        scene
-    }
-
-    fn lives(&mut self, event: &Event) {
-        if let Some(node) = event.node {
-            self.dead.remove(&node);
-        }
+        let model = history.model();
+        let ends = model.faults.iter().filter_map(|fault| fault.ended);
+        let healed = ends.chain(model.phase_start(Phase::Heal)).max().unwrap_or_default();
+        let calm_index = model.phase_start(Phase::FinalReads).map(|at| at.max(healed).index);
+        Self { calm_index, healed_ns: healed.time_ns }
     }
 
     /// Why nothing can be asked of the system, or too little was asked.
@@ -156,23 +109,29 @@ impl Scene {
         if let Some(interrupted) = stats::interrupted(history) {
             return Some(interrupted);
         }
-        if let Some((id, fault)) = self.in_force.first_key_value() {
-            let fault = quoted(fault, TEXT_CHARS_MAX);
+        let model = history.model();
+        // A change of members is undone by the system itself, whose silence is no excuse.
+        let hinders = |it: &&FaultSpan| {
+            it.ended.is_none() && it.failed_undo().is_none_or(|undo| undo.hinders)
+        };
+        if let Some(FaultSpan { id, name, .. }) = model.faults_by_id().find(hinders) {
+            let fault = quoted(name, TEXT_CHARS_MAX);
             return Some(format!(
                 "fault {id} ({fault}) was not confirmed healed, and may still be blocking the \
                  system"
             ));
         }
-        let (nodes, dead) = (self.nodes.len(), self.dead.len());
-        (dead > 0 && (nodes - dead) * 2 <= nodes)
+        // The heal starts every dead node, and reports those that it cannot start.
+        let dead = model.exits.iter().filter(|it| {
+            Some(it.at) > model.phase_start(Phase::Heal)
+                && it.back.is_none()
+                && history.last_success_on(&it.node) < Some(it.at.index)
+        });
+        let dead = Some(BTreeSet::from_iter(dead.map(|it| &it.node)).len()).filter(|it| *it > 0)?;
+        let nodes = BTreeSet::from_iter(history.events().iter().filter_map(|it| it.node)).len();
+        ((nodes - dead) * 2 <= nodes)
             .then(|| format!("{dead} of {nodes} nodes crashed: no majority is left"))
     }
-}
-
-/// Whether a fault that is not undone can be what hinders the system. A change of members is undone
-/// by asking the system itself: that it does not answer is no excuse for not answering.
-fn hinders(note: &FaultNote) -> bool {
-    note.seen["hinders"] != serde_json::Value::Bool(false)
 }
 
 /// An operation that the calm system was asked for.
@@ -341,12 +300,13 @@ impl Silence<'_> {
     }
 
     fn leaders(&self, until_ns: u64) -> LeadersSeen {
-        let before = || self.scene.leaders.iter().filter(|leader| leader.time_ns <= until_ns);
-        let since = before().filter(|leader| leader.time_ns >= self.scene.healed_ns);
+        let before =
+            || self.history.model().leaders.iter().filter(|leader| leader.at.time_ns <= until_ns);
+        let since = before().filter(|leader| leader.at.time_ns >= self.scene.healed_ns);
         LeadersSeen {
-            last: before()
-                .next_back()
-                .map(|leader| (quoted(&leader.node, TEXT_CHARS_MAX), leader.term, leader.time_ns)),
+            last: before().next_back().map(|leader| {
+                (quoted(&leader.node, TEXT_CHARS_MAX), leader.term, leader.at.time_ns)
+            }),
             since_heal: since.count() as u64,
         }
     }

@@ -12,6 +12,7 @@
 //! slow machine can cause one too.
 
 use crate::evidence_ops::evidence_at;
+use crate::history::model::adapter::errors::ErrorKind;
 use crate::history::{Event, EventType, History, Value};
 use crate::reason::Reason;
 use crate::timeline::{Span, Timeline, length, overlap};
@@ -40,9 +41,6 @@ const ACKNOWLEDGED_MIN: u64 = 20;
 /// The most that is quoted of an error, in characters.
 const ERROR_CHARS_MAX: usize = 80;
 
-/// The error of an acquisition while another client has the lock.
-const LOCK_HELD: &str = "held";
-
 const ADVICE: &str = "see the logs of the nodes, or use a longer --fault-interval or --op-timeout";
 
 /// Judges progress. `reads` are the functions that change nothing, and `planned` is how many
@@ -67,9 +65,7 @@ pub fn check_with_conflicts(
     planned: u64,
     recovery_ms: Option<u64>,
 ) -> Judgement {
-    let is_conflict = |error: &str| {
-        ["answered 409", "answered 412"].contains(&error) || error.starts_with("conflict")
-    };
+    let is_conflict = |error: &str| ErrorKind::of(error) == ErrorKind::Conflict;
     check_with(target, history, reads, planned, recovery_ms, is_conflict)
 }
 
@@ -220,7 +216,7 @@ impl Class {
         let Event { kind, error, .. } = events[complete];
         let is_contended = self.acknowledged > 0
             && kind == EventType::Fail
-            && error.is_some_and(|it| history.text(it) == LOCK_HELD);
+            && error.is_some_and(|it| ErrorKind::of(history.text(it)) == ErrorKind::LockHeld);
         self.attempts += 1;
         self.contended += u64::from(is_contended);
         let is_conflict =

@@ -11,7 +11,7 @@
 
 use crate::evidence_ops::evidence_at;
 use crate::final_state::FinalState;
-use crate::history::notes::{Note, Phase};
+use crate::history::notes::Phase;
 use crate::history::{Event, EventType, History, Process, Symbol};
 use crate::progress::has_write_step;
 use crate::reason::Reason;
@@ -136,10 +136,7 @@ impl Expectation {
 
     /// Goes back to the last success of reads, or of writes.
     fn trailing_failures(&self, history: &History, is_of_reads: bool) -> Option<Outage> {
-        let settled = history.notes().iter().map(|index| *index as usize).find(|index| {
-            let note = Note::from_event_unless_fault(history, &history.events()[*index]);
-            note == Some(Note::Phase(Phase::Settle))
-        });
+        let settled = history.model().phase_start(Phase::Settle).map(|at| at.index);
         let mut outage = Outage { is_of_reads, ..Outage::default() };
         for (index, event) in history.events().iter().enumerate().rev() {
             if event.process == Process::NEMESIS || self.is_read(history, event) != is_of_reads {

@@ -43,8 +43,9 @@ impl RollCall {
     /// A node that is still starting refuses like a standby. It is none if it then serves beside
     /// all the others until the first fault, which a standby that takes over does not.
     fn add_late_starters(&mut self, history: &History, from: usize) {
-        let (fault, mut together) = (history.symbols.get("fault"), BTreeSet::new());
-        for event in history.events()[from..].iter().take_while(|it| Some(it.f) != fault) {
+        let until = history.model().first_fault().map_or(usize::MAX, |at| at.index);
+        let mut together = BTreeSet::new();
+        for event in history.events().iter().take(until).skip(from) {
             let is_like_probe = event.process != Process::NEMESIS
                 && self.probe.as_ref().is_none_or(|f| f == history.text(event.f))
                 && !has_write_step(history, event.value);

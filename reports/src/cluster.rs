@@ -106,7 +106,7 @@ impl<'a> Cluster<'a> {
         cluster
     }
 
-    /// No event says that a crashed node is back, so the first sign of life counts.
+    /// Earlier releases did not record when a node was back, so any sign of life counts.
     fn add_crashes(&mut self, operations: &Operations<'_>, happenings: &Happenings) {
         let settled_ns = happenings.phase_start(Phase::Settle);
         for death in happenings.deaths.iter().take(DEATHS_MAX) {
@@ -118,7 +118,8 @@ impl<'a> Cluster<'a> {
             });
             let restarts = self.faults.iter().filter(|it| it.effects.down.contains(&node));
             let signs = restarts.map(|it| it.end_ns).chain(served.map(|row| row.complete_ns));
-            let end_ns = signs.chain(settled_ns).filter(|ns| *ns > start_ns).min();
+            let end_ns =
+                signs.chain(death.back_ns.or(settled_ns)).filter(|ns| *ns > start_ns).min();
             let end_ns = end_ns.unwrap_or(operations.end_ns);
             self.spans[node].push(Span { start_ns, end_ns, state: State::Crashed });
         }

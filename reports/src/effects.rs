@@ -1,8 +1,8 @@
 //! What a fault did to which nodes and links.
 
-use crate::compat;
 use crate::happenings::{Effect, Fault};
 pub(crate) use checkers::history::fault_action::FaultKind as Kind;
+use checkers::history::model::adapter::fault_text;
 
 pub(crate) const STANDARD_KINDS: [Kind; 7] = [
     Kind::Partition,
@@ -50,7 +50,7 @@ impl Effects {
         let action = fault
             .action
             .clone()
-            .unwrap_or_else(|| compat::action(&fault.asked, &fault.observed, nodes));
+            .unwrap_or_else(|| fault_text::action(&fault.asked, &fault.observed, nodes));
         let (kind, has_unrecorded_steps) = (action.kind, action.has_unrecorded_steps);
         let (mut down, paused) = (positions(&fault.killed), positions(&fault.paused));
         if action.stops_nodes && fault.effect == Effect::Installed {

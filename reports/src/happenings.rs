@@ -1,42 +1,16 @@
-//! What happened besides operations: phases, faults with their windows, leaders, deaths.
-//!
-//! A fault's notes are joined by its number:
-//!
-//! ```text
-//!   asked ----> installed | indeterminate ----> healed | heal-failed
-//!          \--> skipped
-//!               ^ start_ns                      ^ end_ns
-//! ```
+//! The model of a run as pages show it: with bounded, printable text, and in order of time.
 
 use crate::text;
 use checkers::history::History;
 use checkers::history::fault_action::FaultAction;
-use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
+use checkers::history::model::FaultSpan;
+use checkers::history::model::adapter::fault_text;
+use checkers::history::notes::Phase;
 use checkers::service::Record;
 use checkers::service::test_command::{NamedTest, TestRun};
 use checkers::sorting::SharedSort;
-use std::collections::BTreeMap;
 
-/// Whether a fault took effect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Effect {
-    /// Asked for, and nothing more was heard of it.
-    Unanswered,
-    Installed,
-    Skipped,
-    Indeterminate,
-}
-
-impl Effect {
-    pub(crate) fn word(self) -> &'static str {
-        match self {
-            Self::Unanswered => "no result",
-            Self::Installed => "observed",
-            Self::Skipped => "skipped",
-            Self::Indeterminate => "not observed",
-        }
-    }
-}
+pub(crate) use checkers::history::model::Effect;
 
 /// Whether a fault was undone.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,63 +43,29 @@ pub(crate) struct Fault {
 }
 
 impl Fault {
-    fn new(note: &FaultNote, time_ns: u64) -> Self {
+    fn new(span: &FaultSpan) -> Self {
+        let by_text = || fault_text::is_gradual(&span.name, &span.request.text, &span.result);
+        let is_gradual = span.action.as_ref().map_or_else(by_text, |action| action.is_gradual);
+        let names = |nodes: &[String]| nodes.iter().map(|node| text::bounded(node, 40)).collect();
+        let hits = span.heal().into_iter().flat_map(|undo| &undo.hits);
         Self {
-            id: note.id,
-            name: text::bounded(checkers::fault_names::display_name(&note.fault), 60),
-            asked: String::new(),
-            observed: String::new(),
-            seen: String::new(),
-            action: None,
-            killed: Vec::new(),
-            paused: Vec::new(),
-            hits: Vec::new(),
-            effect: Effect::Unanswered,
-            undo: Undo::Never,
-            start_ns: time_ns,
-            end_ns: None,
-        }
-    }
-
-    fn step(&mut self, note: &FaultNote, time_ns: u64) {
-        let said = text::plain(&note.text);
-        self.action = recorded_action(note).or(self.action.take());
-        match note.step {
-            FaultStep::Asked => self.asked = said,
-            _ if note.is_refuted() => {
-                (self.effect, self.observed) = (Effect::Indeterminate, said);
-                (self.killed, self.paused) = (Vec::new(), Vec::new());
-            }
-            FaultStep::Installed | FaultStep::Indeterminate => {
-                self.effect = match note.step {
-                    FaultStep::Installed => Effect::Installed,
-                    _ => Effect::Indeterminate,
-                };
-                let by_text = || crate::compat::is_gradual(&self.name, &self.asked, &said);
-                if !self.action.as_ref().map_or_else(by_text, |action| action.is_gradual) {
-                    self.start_ns = time_ns;
-                }
-                self.killed = nodes_seen(note, "gone");
-                self.paused = nodes_seen(note, "stopped");
-                self.observed = said;
-                self.seen = evidence(&note.seen);
-            }
-            FaultStep::Skipped => {
-                self.effect = Effect::Skipped;
-                self.observed = said;
-                self.seen = evidence(&note.seen);
-                self.end_ns = Some(time_ns);
-            }
-            FaultStep::Healed => {
-                self.undo = Undo::Healed(said);
-                let hits = note.seen["links"]["hits"].as_array().into_iter().flatten();
-                self.hits.extend(hits.filter_map(|hit| {
-                    let age_ns = hit["age_us"].as_u64()?.saturating_mul(1000);
-                    Some((time_ns.saturating_sub(age_ns), text::plain(hit["text"].as_str()?)))
-                }));
-                self.end_ns = Some(time_ns);
-            }
-            FaultStep::HealFailed => self.undo = Undo::Failed(said),
+            id: span.id,
+            name: text::bounded(checkers::fault_names::display_name(&span.name), 60),
+            asked: text::plain(&span.request.text),
+            observed: text::plain(&span.result),
+            seen: text::plain(&text::of_json(&span.evidence)),
+            action: span.action.clone().map(printable_action),
+            killed: names(&span.killed),
+            paused: names(&span.paused),
+            hits: hits.map(|(time_ns, how)| (*time_ns, text::plain(how))).collect(),
+            effect: span.effect,
+            undo: match span.undos.last() {
+                None => Undo::Never,
+                Some(undo) if undo.is_healed => Undo::Healed(text::plain(&undo.text)),
+                Some(undo) => Undo::Failed(text::plain(&undo.text)),
+            },
+            start_ns: span.applied.filter(|_| !is_gradual).unwrap_or(span.began).time_ns,
+            end_ns: span.ended.map(|at| at.time_ns),
         }
     }
 
@@ -141,29 +81,13 @@ impl Fault {
     }
 }
 
-/// The nodes whose processes the note shows in this state.
-fn nodes_seen(note: &FaultNote, state: &str) -> Vec<String> {
-    let seen = if note.missed_leader() { &note.seen["effect"] } else { &note.seen };
-    let nodes = seen.as_object().into_iter().flatten().filter(|(_, it)| it["seen"] == state);
-    nodes.map(|(node, _)| text::bounded(node, 40)).collect()
-}
-
-fn recorded_action(note: &FaultNote) -> Option<FaultAction> {
-    let mut action = note.action()?;
+fn printable_action(mut action: FaultAction) -> FaultAction {
     action.summary = action.summary.as_deref().map(text::plain);
     let sides = action.sides.iter_mut().flatten().flatten();
     for name in sides.chain(action.cuts.iter_mut().flatten()).chain(&mut action.nodes) {
         *name = text::bounded(name, 40);
     }
-    Some(action)
-}
-
-fn evidence(seen: &serde_json::Value) -> String {
-    let mut seen = seen.clone();
-    if let Some(fields) = seen.as_object_mut() {
-        fields.remove(FaultAction::KEY);
-    }
-    text::plain(&text::of_json(&seen))
+    action
 }
 
 /// A node says that it leads.
@@ -180,6 +104,8 @@ pub(crate) struct Death {
     pub(crate) time_ns: u64,
     pub(crate) node: String,
     pub(crate) how: String,
+    /// When the node was ready again, if the run has recorded that.
+    pub(crate) back_ns: Option<u64>,
 }
 
 /// Everything in the history that is no operation, in order of time.
@@ -194,32 +120,27 @@ pub(crate) struct Happenings {
 
 impl Happenings {
     pub(crate) fn of(history: &History) -> Self {
-        let mut all = Self::default();
-        let mut faults: BTreeMap<u32, Fault> = BTreeMap::new();
-        for event in history.events() {
-            let time_ns = event.time_ns;
-            match Note::from_event(history, event) {
-                Some(Note::Phase(phase)) => all.phases.push((time_ns, phase)),
-                Some(Note::Fault(note)) => faults
-                    .entry(note.id)
-                    .or_insert_with(|| Fault::new(&note, time_ns))
-                    .step(&note, time_ns),
-                Some(Note::Leader { node, term }) => {
-                    all.leaders.push(Leader { time_ns, node: text::bounded(&node, 40), term });
-                }
-                Some(Note::Died { node, how }) => all.deaths.push(Death {
-                    time_ns,
-                    node: text::bounded(&node, 40),
-                    how: text::plain(&how),
-                }),
-                // Coverage of the protocol's places is not shown yet.
-                Some(Note::Reached { .. }) | None => {}
-            }
+        let model = history.model();
+        let leaders = model.leaders.iter().map(|it| Leader {
+            time_ns: it.at.time_ns,
+            node: text::bounded(&it.node, 40),
+            term: it.term,
+        });
+        let deaths = model.exits.iter().map(|it| Death {
+            time_ns: it.at.time_ns,
+            node: text::bounded(&it.node, 40),
+            how: text::plain(&[&[it.describe()], &it.log[..]].concat().join("\n")),
+            back_ns: it.back.map(|at| at.time_ns),
+        });
+        let mut faults = Vec::from_iter(model.faults.iter().map(Fault::new));
+        faults.shared_sort_by_key(|fault| (fault.start_ns, fault.id));
+        Self {
+            phases: model.phases.iter().map(|(at, phase)| (at.time_ns, *phase)).collect(),
+            faults,
+            leaders: leaders.collect(),
+            deaths: deaths.collect(),
+            tests: TestRun::all_in(history).flat_map(|(_, run)| run.tests).collect(),
         }
-        all.tests.extend(TestRun::all_in(history).flat_map(|(_, run)| run.tests));
-        all.faults = faults.into_values().collect();
-        all.faults.shared_sort_by_key(|fault| (fault.start_ns, fault.id));
-        all
     }
 
     pub(crate) fn phase_start(&self, phase: Phase) -> Option<u64> {

@@ -14,6 +14,7 @@
 
 use crate::text;
 use askama::Template;
+use checkers::history::model::adapter::fault_text;
 use checkers::transactions::explain::{op_name, plain};
 use checkers::verdict::{AnomalyEvidence, EvidenceEdge, EvidenceOp, FoundAnomaly};
 use std::fmt::Write as _;
@@ -376,7 +377,7 @@ fn measured(evidence: &AnomalyEvidence, at: usize) -> TxnBox {
     let line = |text: String| Line { y: 0.0, text };
     let mut lines: Vec<Line> =
         shown.iter().map(|mop| line(text::bounded(&mop.text, LINE_CHARS_MAX))).collect();
-    lines.extend(crate::compat::omitted_mops(op).map(|count| line(format!("and {count} more"))));
+    lines.extend(fault_text::omitted_mops(&op.text).map(|count| line(format!("and {count} more"))));
     let outcome = if op.outcome == "ok" { String::new() } else { format!(" ({})", op.outcome) };
     let name = format!("{}{}", op_name(op), text::bounded(&outcome, 12));
     let longest = lines.iter().map(|line| line.text.chars().count()).max().unwrap_or(0);

@@ -29,7 +29,6 @@ mod anomalies;
 mod chart;
 mod cluster;
 mod compare;
-mod compat;
 mod context;
 mod coverage;
 mod diagram;

@@ -10,6 +10,7 @@
 use crate::happenings::{Effect, Fault, Happenings};
 use crate::operations::{Operation, Operations, Outcome};
 use crate::text;
+use checkers::history::model::adapter::fault_text;
 use checkers::history::{Symbol, Value};
 use rustc_hash::FxHashMap;
 
@@ -63,7 +64,7 @@ impl Sides {
 
 /// The nodes of both sides; nothing if the fault has none: a ring, a bridge, a single direction.
 fn sides(fault: &Fault) -> Option<[Vec<String>; 2]> {
-    fault.action.as_ref().map_or_else(|| crate::compat::sides(&fault.asked), |it| it.sides.clone())
+    fault.action.as_ref().map_or_else(|| fault_text::sides(&fault.asked), |it| it.sides.clone())
 }
 
 fn side(

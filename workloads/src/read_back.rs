@@ -1,7 +1,7 @@
 //! How the data of each interface is read back from one node, for the checks of the final state.
 
 use checkers::final_state::{DataModel, Key};
-use checkers::history::notes::{Note, Phase};
+use checkers::history::notes::Phase;
 use checkers::history::{Datum, EventType, History, Op};
 use std::collections::BTreeMap;
 use targets::catalogue::Interface;
@@ -36,8 +36,8 @@ impl ReadBack {
     /// The reads of a run that has recorded this history so far.
     pub fn new(model: DataModel, history: &History) -> Self {
         let mut groups = BTreeMap::new();
-        let is_start = |event| Note::from_event(history, event) == Some(Note::Phase(Phase::Settle));
-        let events = history.events().iter().rev().take_while(|event| !is_start(*event));
+        let start = history.model().phase_start(Phase::Settle).map_or(0, |at| at.index);
+        let events = history.events()[start..].iter().rev();
         let invocations = events.filter(|event| event.kind == EventType::Invoke);
         for event in invocations.take_while(|_| model == DataModel::Transactions) {
             let op = Op { f: "txn", key: None, value: history.datum(event.value) };

@@ -14,27 +14,11 @@ use crate::words::{quoted, seconds};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The `f` of a note whose value is a log line that matches one of the user's patterns.
-pub const LOG_MATCH_NOTE: &str = "log-match";
-
-/// The `f` of a note which says that some of a node's output could not be searched for them.
-pub const LOG_GAP_NOTE: &str = "log-gap";
-
-/// Begins the text of a `died` note if only the connection to the node's host is known to be gone.
-pub const CONTACT_LOST: &str = "contact lost: ";
-
-/// Part of the text of a failed heal if the operator's command has failed, which may be mistyped.
-pub const RESTART_FAILED: &str = "the restart command has failed";
-
-/// Begins the text of a `died` note if the run killed a node again that a supervisor had restarted.
-pub const KILLED_AGAIN: &str = "others had started it";
-
-/// The text of a `died` note if Kubernetes has killed a node, as it may when a fault hinders it.
-pub const KILLED_BY_PROBE: &str = "killed after its liveness probe failed";
-
-/// The place of a `reached` note before a death that a breakpoint may have caused.
 #[doc(hidden)]
-pub const TRACER_SUSPECTED: &str = "the tracer may have caused an exit";
+pub use crate::history::model::adapter::TRACER_SUSPECTED;
+pub use crate::history::model::adapter::{
+    CONTACT_LOST, KILLED_AGAIN, KILLED_BY_PROBE, LOG_GAP_NOTE, LOG_MATCH_NOTE, RESTART_FAILED,
+};
 
 /// Go exits in the same way after these as after a failure of its runtime, which parking may cause.
 const GO_PROGRAM_ERRORS: [&str; 3] = ["panic: ", "concurrent map ", "sync: "];

@@ -7,7 +7,6 @@ pub mod crashes;
 pub mod evidence_ops;
 pub mod history;
 pub mod integrity;
-pub mod logins;
 pub mod nearly_sorted;
 pub mod provenance;
 pub mod reason;
@@ -23,6 +22,7 @@ pub mod words;
 
 #[doc(hidden)]
 pub use compat::sorting;
+pub use history::model::adapter::errors as logins;
 
 #[cfg(test)]
 #[allow(dead_code, reason = "the tests of two crates share it")]

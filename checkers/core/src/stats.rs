@@ -3,7 +3,7 @@
 //! An operation belongs to the phase in which it was invoked. Without any phase in the history (it
 //! was imported, say), everything belongs to the main phase.
 
-use crate::history::notes::{Note, Phase};
+use crate::history::notes::Phase;
 use crate::history::{EventType, History, Symbol};
 use crate::shared_sort::SharedSort;
 use serde::{Deserialize, Serialize};
@@ -64,12 +64,12 @@ impl Stats {
 /// # Panics
 /// As [`crate::history::pairing::operations`] does.
 pub fn stats(history: &History) -> Stats {
-    let mut phases = phases(history).into_iter().peekable();
+    let mut phases = history.model().phases.iter().copied().peekable();
     let mut phase = Phase::Main;
     // By phase and function, in order of the first invocation.
     let mut rows: Vec<(Phase, Symbol, Counts)> = Vec::new();
     for operation in history.operations() {
-        while let Some((_, next)) = phases.next_if(|(at, _)| *at < operation.invoke_index()) {
+        while let Some((_, next)) = phases.next_if(|(at, _)| at.index < operation.invoke_index()) {
             phase = next;
         }
         let row = row(&mut rows, phase, operation.f(), history);
@@ -115,24 +115,10 @@ fn row(
     })
 }
 
-/// Where phases begin, in order: the index of the note, and the phase.
-#[doc(hidden)]
-pub fn phases(history: &History) -> Vec<(usize, Phase)> {
-    let notes = history.notes().iter().map(|&index| index as usize);
-    let phases = notes.filter_map(|index| {
-        match Note::from_event_unless_fault(history, &history.events()[index]) {
-            Some(Note::Phase(phase)) => Some((index, phase)),
-            _ => None,
-        }
-    });
-    phases.collect()
-}
-
 /// Why a run is not whole: one that writes phases ends with the last of them.
 #[doc(hidden)]
 pub fn interrupted(history: &History) -> Option<String> {
-    let phases = phases(history);
-    let (_, last) = *phases.last()?;
+    let (_, last) = *history.model().phases.last()?;
     let during = match last {
         Phase::Main => "the main phase",
         Phase::Heal => "healing",

@@ -4,15 +4,15 @@
 //! of a fault is examined. One fault may show nothing, as when another one blocks the clients, so
 //! all kills of a node are judged together, and so are all its pauses.
 
-use crate::history::notes::{FaultNote, FaultStep, Note};
+use crate::history::model::{FaultSpan, RunModel};
+use crate::history::notes::{FaultNote, FaultStep};
 use crate::history::{EventType, History};
 use crate::reason::Reason;
 use serde_json::json;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The place that a node reaches when something other than the run has started it.
-pub const SUPERVISOR_RESTART: &str = "restarted by its supervisor";
+pub use crate::history::model::adapter::{SUPERVISOR_RESTART, victims};
 
 const MS: u64 = 1_000_000;
 
@@ -24,8 +24,8 @@ const REPORTED_WITHIN_NS: u64 = 5000 * MS;
 
 const ANSWERS_MIN: usize = 3;
 
-struct Window {
-    installed: FaultNote,
+struct Window<'a> {
+    installed: &'a FaultSpan,
     from_ns: u64,
     until_ns: u64,
 }
@@ -76,28 +76,19 @@ pub struct Doubts {
     pub unverified: Option<String>,
 }
 
-/// The nodes that an `installed` note shows as stopped, each with whether it is only paused.
-pub fn victims(installed: &FaultNote) -> impl Iterator<Item = (&str, bool)> {
-    let nodes = installed.seen.as_object().into_iter().flatten();
-    nodes.filter_map(|(node, seen)| match seen["seen"].as_str()? {
-        "gone" => Some((node.as_str(), false)),
-        "stopped" => Some((node.as_str(), true)),
-        _ => None,
-    })
-}
-
 /// `probe` is given a fault's id and one of its nodes.
 pub fn check(
     history: &History,
     probe: &dyn Fn(u32, &str) -> Probe,
     identity: &dyn Fn(&str) -> Identity,
 ) -> Doubts {
-    let (windows, supervised) = (windows(history), supervised_nodes(history));
-    let mut by_victim = BTreeMap::<(&str, &str), Vec<(&Window, Probe, Response)>>::new();
+    let (windows, supervised) = (windows(history.model()), &history.model().external_restarts);
+    let mut by_victim = BTreeMap::<(&str, &str), Vec<(&Window<'_>, Probe, Response)>>::new();
     for (id, window) in &windows {
         let length_ns = window.until_ns.saturating_sub(window.from_ns);
         let half = Duration::from_nanos(length_ns / 2);
-        for (node, is_paused) in victims(&window.installed) {
+        for node in window.installed.killed.iter().chain(&window.installed.paused) {
+            let is_paused = window.installed.paused.contains(node);
             let state = if is_paused { "paused" } else { "killed" };
             let probe = match probe(*id, node) {
                 // The supervisor's new process may have answered.
@@ -156,48 +147,32 @@ pub fn check(
     Doubts { refutations: notes.into_values().collect(), unverified }
 }
 
-fn withdrawal(installed: &FaultNote, reason: Reason, text: &str) -> FaultNote {
+fn withdrawal(installed: &FaultSpan, reason: Reason, text: &str) -> FaultNote {
     let seen = json!({ "refuted": true, "reason": reason });
-    FaultNote { step: FaultStep::Indeterminate, text: text.to_owned(), seen, ..installed.clone() }
-}
-
-fn supervised_nodes(history: &History) -> BTreeSet<String> {
-    let events = history.notes().iter().map(|index| &history.events()[*index as usize]);
-    let nodes = events.filter_map(|event| match Note::from_event_unless_fault(history, event)? {
-        Note::Reached { node, place } if place == SUPERVISOR_RESTART => Some(node),
-        _ => None,
-    });
-    nodes.collect()
-}
-
-fn windows(history: &History) -> BTreeMap<u32, Window> {
-    let (mut windows, mut lengths_ms) = (BTreeMap::<u32, Window>::new(), BTreeMap::new());
-    for event in history.notes().iter().map(|index| &history.events()[*index as usize]) {
-        let end = |window: &mut Window| window.until_ns = window.until_ns.min(event.time_ns);
-        match Note::from_event(history, event) {
-            Some(Note::Fault(note)) => match note.step {
-                FaultStep::Asked => {
-                    let bound = |at: usize| note.seen["window_ms"][at].as_u64();
-                    let planned = bound(1).zip(bound(0)).map(|(to, from)| to.saturating_sub(from));
-                    lengths_ms.insert(note.id, planned.or(note.seen["length_ms"].as_u64()));
-                }
-                FaultStep::Installed => {
-                    let length_ms = lengths_ms.remove(&note.id).flatten().unwrap_or(u64::MAX);
-                    let from_ns = event.time_ns;
-                    let until_ns = from_ns.saturating_add(length_ms.saturating_mul(MS));
-                    windows.insert(note.id, Window { installed: note, from_ns, until_ns });
-                }
-                _ => windows.get_mut(&note.id).into_iter().for_each(end),
-            },
-            Some(Note::Phase(_)) => windows.values_mut().for_each(end),
-            _ => {}
-        }
+    FaultNote {
+        step: FaultStep::Indeterminate,
+        text: text.to_owned(),
+        seen,
+        id: installed.id,
+        fault: installed.name.clone(),
     }
-    windows
+}
+
+fn windows(model: &RunModel) -> BTreeMap<u32, Window<'_>> {
+    let windows = model.observed_faults().filter_map(|installed| {
+        let (from, request) = (installed.applied?, &installed.request);
+        let planned_ms = request.window_ms.map(|[from, until]| until.saturating_sub(from));
+        let length_ns = planned_ms.or(request.length_ms).unwrap_or(u64::MAX).saturating_mul(MS);
+        let ends = installed.undos.iter().map(|it| it.at).chain(model.phases.iter().map(|it| it.0));
+        let ends_ns = ends.filter(|at| *at > from).map(|at| at.time_ns);
+        let until_ns = ends_ns.fold(from.time_ns.saturating_add(length_ns), u64::min);
+        Some((installed.id, Window { installed, from_ns: from.time_ns, until_ns }))
+    });
+    windows.collect()
 }
 
 /// What the clients of one node saw, or those of all nodes.
-fn response(history: &History, node: Option<&str>, window: &Window) -> Response {
+fn response(history: &History, node: Option<&str>, window: &Window<'_>) -> Response {
     let length_ns = window.until_ns.saturating_sub(window.from_ns);
     if length_ns < LENGTH_NS_MIN {
         return Response::Unclear;
@@ -240,9 +215,9 @@ fn response(history: &History, node: Option<&str>, window: &Window) -> Response 
 #[cfg(test)]
 mod tests {
     use super::{
-        Duration, FaultNote, FaultStep, Identity, Note, Probe, Reason, SUPERVISOR_RESTART, check,
-        json,
+        Duration, FaultNote, FaultStep, Identity, Probe, Reason, SUPERVISOR_RESTART, check, json,
     };
+    use crate::history::notes::Note;
     use crate::test_history::Builder;
     use std::ops::Range;
 

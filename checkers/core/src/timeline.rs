@@ -1,8 +1,8 @@
 //! When a run had no fault in force.
 
 use crate::history::History;
-use crate::history::notes::{FaultStep, Note, Phase};
-use std::collections::BTreeSet;
+use crate::history::model::Moment;
+use crate::history::notes::Phase;
 
 /// From and until, in nanoseconds since the run began.
 pub type Span = (u64, u64);
@@ -31,37 +31,20 @@ pub struct Timeline {
 
 impl Timeline {
     pub fn of(history: &History) -> Self {
-        let end_ns = history.events().last().map_or(0, |event| event.time_ns);
-        let (mut main, mut fault_free) = ((0, end_ns), Vec::new());
-        let (mut in_force, mut free_since_ns) = (BTreeSet::new(), 0);
-        let mut first_fault_ns = u64::MAX;
-        for event in history.notes().iter().map(|index| &history.events()[*index as usize]) {
-            match Note::from_event(history, event) {
-                Some(Note::Phase(Phase::Main)) => main.0 = event.time_ns,
-                Some(Note::Phase(Phase::Heal)) => main.1 = event.time_ns,
-                Some(Note::Fault(note)) => match note.step {
-                    FaultStep::Asked => {
-                        if in_force.is_empty() {
-                            fault_free.push((free_since_ns, event.time_ns));
-                        }
-                        first_fault_ns = first_fault_ns.min(event.time_ns);
-                        in_force.insert(note.id);
-                    }
-                    FaultStep::Healed | FaultStep::Skipped if in_force.remove(&note.id) => {
-                        free_since_ns = event.time_ns;
-                    }
-                    _ => {}
-                },
-                _ => {}
-            }
+        let (model, end_ns) = (history.model(), history.events().last().map_or(0, |it| it.time_ns));
+        let start_ns = |phase| model.phase_start(phase).map(|at| at.time_ns);
+        let mut faults = model.faults.iter().filter(|fault| fault.is_requested).peekable();
+        let first_fault_ns = faults.peek().map_or(u64::MAX, |fault| fault.began.time_ns);
+        let (mut fault_free, mut healed) = (Vec::new(), Some(Moment::default()));
+        for fault in faults {
+            let free_since = healed.filter(|at| at.index <= fault.began.index);
+            fault_free.extend(free_since.map(|at| (at.time_ns, fault.began.time_ns)));
+            healed = healed.zip(fault.ended).map(|(earlier, own)| earlier.max(own));
         }
-        fault_free.extend(in_force.is_empty().then_some((free_since_ns, end_ns)));
-        Self {
-            main,
-            fault_free,
-            first_fault_ns,
-            healed_ns: in_force.is_empty().then_some(free_since_ns),
-        }
+        let healed_ns = healed.map(|at| at.time_ns);
+        fault_free.extend(healed_ns.map(|ns| (ns, end_ns)));
+        let main = (start_ns(Phase::Main).unwrap_or(0), start_ns(Phase::Heal).unwrap_or(end_ns));
+        Self { main, fault_free, first_fault_ns, healed_ns }
     }
 
     /// When the last fault was healed; nothing if one is in force, or if there was none.

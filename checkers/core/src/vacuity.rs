@@ -9,7 +9,8 @@
 //!
 //! Every reason is listed, not the first only: whoever repairs the run wants all of them at once.
 
-use crate::history::notes::{FaultNote, FaultStep, Note, Phase};
+use crate::history::model::{Effect, FaultSpan, RunModel};
+use crate::history::notes::Phase;
 use crate::history::{EventType, History, Symbol};
 use crate::reason::Reason;
 use crate::stats::{self, Counts, Stats};
@@ -47,7 +48,7 @@ pub fn check(history: &History, expected: &Expected<'_>) -> Judgement {
 pub fn check_looks(history: &History, expected: &Expected<'_>, looks: &[&str]) -> Judgement {
     let stats = stats::stats(history);
     let (faults, mut reasons) =
-        (faults(history), workload_reasons(history, &stats, expected, looks));
+        (&history.model().faults, workload_reasons(history, &stats, expected, looks));
     if faults.len() < expected.faults_planned {
         reasons.push((
             Reason::OutOfTime,
@@ -58,8 +59,8 @@ pub fn check_looks(history: &History, expected: &Expected<'_>, looks: &[&str]) -
             ),
         ));
     }
-    unseen_faults(&faults, &mut reasons);
-    let seen = faults.values().filter(|fault| fault.installed).count();
+    unseen_faults(history.model(), &mut reasons);
+    let seen = history.model().observed_faults().count();
     judgement(&stats, (faults.len(), seen), &reasons)
 }
 
@@ -185,13 +186,11 @@ fn final_reads(stats: &Stats) -> Option<String> {
 
 /// A write that was acknowledged and then lost shows to nobody on a key that is not read again.
 fn keys_not_read(history: &History, looks: &[&str]) -> Option<String> {
-    let mut final_reads = false;
+    let model = history.model();
     let mut unread: BTreeMap<Symbol, bool> = BTreeMap::new();
-    for event in history.events() {
-        if let Some(Note::Phase(phase)) = Note::from_event_unless_fault(history, event) {
-            final_reads = phase == Phase::FinalReads;
-        }
-        let Some(key) = event.key else { continue };
+    for (index, event) in history.events().iter().enumerate() {
+        let Some(key) = event.key.filter(|_| event.kind != EventType::Invoke) else { continue };
+        let final_reads = model.phase_at(index) == Some(Phase::FinalReads);
         let is_look = looks.contains(&history.text(event.f));
         match event.kind {
             EventType::Ok if is_look && final_reads => _ = unread.insert(key, false),
@@ -206,49 +205,28 @@ fn keys_not_read(history: &History, looks: &[&str]) -> Option<String> {
     (left > 0).then(|| format!("{left} of {} keys have no final read", unread.len()))
 }
 
-struct Fault {
-    installed: bool,
-    skipped: bool,
-    /// The latest step, for its words.
-    note: FaultNote,
-}
-
-/// The faults of the run by their number.
-fn faults(history: &History) -> BTreeMap<u32, Fault> {
-    let mut faults: BTreeMap<u32, Fault> = BTreeMap::new();
-    for &index in history.notes() {
-        let event = &history.events()[index as usize];
-        let Some(Note::Fault(note)) = Note::from_event(history, event) else { continue };
-        let first = || Fault { installed: false, skipped: false, note: note.clone() };
-        let fault = faults.entry(note.id).or_insert_with(first);
-        fault.installed |= note.step == FaultStep::Installed;
-        fault.installed &= !note.is_refuted();
-        fault.skipped |= note.step == FaultStep::Skipped;
-        if matches!(note.step, FaultStep::Skipped | FaultStep::Indeterminate | FaultStep::Installed)
-        {
-            fault.note = note;
-        }
-    }
-    faults
-}
-
-fn unseen_faults(faults: &BTreeMap<u32, Fault>, reasons: &mut Vec<(Reason, String)>) {
-    let mut unseen: Vec<&Fault> = faults.values().filter(|f| f.skipped || !f.installed).collect();
+fn unseen_faults(model: &RunModel, reasons: &mut Vec<(Reason, String)>) {
+    let mut unseen =
+        Vec::from_iter(model.faults_by_id().filter(|it| it.effect != Effect::Installed));
     // Other faults cause elections, during which a leader fault finds no leader. It is not counted
     // as observed, but the run has tested something.
-    if faults.values().any(|fault| fault.installed) {
-        unseen.retain(|fault| !fault.note.missed_leader() && !fault.note.was_left_out());
+    if model.observed_faults().next().is_some() {
+        unseen.retain(|fault| !fault.has_missed_leader && !fault.is_left_out);
     }
     // Links may be idle. That is no doubt about the network once the system was seen to use it.
-    let packets = |fault: &Fault, kind: &str| fault.note.seen["system_packets"][kind].as_u64();
-    if faults.values().any(|fault| fault.installed && packets(fault, "between_nodes") > Some(0)) {
-        unseen.retain(|fault| packets(fault, "all") != Some(0));
+    if model.observed_faults().any(|fault| fault.packets_between_nodes > Some(0)) {
+        unseen.retain(|fault| fault.packets != Some(0));
     }
     for fault in unseen.iter().take(FAULTS_NAMED_MAX) {
-        let FaultNote { id, fault: name, text, .. } = &fault.note;
+        let FaultSpan { id, name, effect, .. } = fault;
+        let text = if *effect == Effect::Unanswered { &fault.request.text } else { &fault.result };
         let text = words::quoted(text, TEXT_CHARS_MAX);
-        let what = if fault.skipped { "was skipped" } else { "was never observed to take effect" };
-        let reason = fault.note.reason().unwrap_or(Reason::Unconfirmed);
+        let what = if *effect == Effect::Skipped {
+            "was skipped"
+        } else {
+            "was never observed to take effect"
+        };
+        let reason = fault.reason.unwrap_or(Reason::Unconfirmed);
         reasons.push((reason, format!("fault {id} ({name}) {what}: {text}")));
     }
     if let Some(more) = unseen.len().checked_sub(FAULTS_NAMED_MAX).filter(|more| *more > 0) {

@@ -16,7 +16,7 @@
 use super::invalid;
 use super::problem::{Op, Problem};
 use super::words::Words;
-use crate::history::notes::{Note, Phase};
+use crate::history::notes::Phase;
 use crate::history::{Datum, EventType, History, Symbol, Value};
 use crate::linearizable::Semantics;
 use crate::linearizable::engine::NEVER;
@@ -79,13 +79,7 @@ pub(super) fn judge(
 }
 
 fn phases(history: &History) -> Vec<(Phase, u32)> {
-    let events = history.events().iter().enumerate();
-    let phases =
-        events.filter_map(|(at, event)| match Note::from_event_unless_fault(history, event) {
-            Some(Note::Phase(phase)) => Some((phase, at as u32)),
-            _ => None,
-        });
-    phases.collect()
+    history.model().phases.iter().map(|(at, phase)| (*phase, at.index as u32)).collect()
 }
 
 #[derive(Default)]

@@ -21,6 +21,7 @@ mod table;
 mod tests;
 mod transfers;
 
+pub use crate::history::model::adapter::EVERY_NODE_NOTE;
 #[doc(hidden)]
 pub use backlog::excuse_interruption;
 pub use model::{DataModel, WriteOrder};
@@ -31,9 +32,6 @@ use crate::history::{History, Process, Symbol};
 use model::{Contents, KeyWrites, Loss};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
-
-/// The `f` of the note after which the final reads go to every node.
-pub const EVERY_NODE_NOTE: &str = "read-every-node";
 
 /// A node whose reads of a key fail so often in a row does not serve that key.
 const FAILURES_MAX: u8 = 3;
@@ -191,8 +189,8 @@ impl FinalState {
 
     /// Whether a history says which of its reads are the final ones.
     pub fn is_marked_in(history: &History) -> bool {
-        let phases = crate::stats::phases(history);
-        history.final_reads_from().is_some() || phases.iter().any(|(_, p)| *p == Phase::FinalReads)
+        history.final_reads_from().is_some()
+            || history.model().phase_start(Phase::FinalReads).is_some()
     }
 
     /// Every key that may have been written, on every node; the newest keys first.

@@ -2,7 +2,7 @@
 
 use super::model::{Contents, DataModel, Effect, Write};
 use super::{FAILURES_MAX, FinalState, Key, NodeState, Observation, Replica};
-use crate::history::notes::{Note, Phase};
+use crate::history::notes::Phase;
 use crate::history::{Datum, Event, EventType, History, Process};
 use crate::progress::has_write_step;
 use serde_json::Value as Json;
@@ -65,13 +65,13 @@ impl FinalState {
     }
 
     fn record_note(&mut self, history: &History, index: usize, event: &Event) {
-        self.has_had_faults |= history.text(event.f) == "fault";
-        let note = Note::from_event_unless_fault(history, event);
-        if let Some(Note::Phase(Phase::Settle | Phase::FinalReads)) = note {
+        let model = history.model();
+        self.has_had_faults = model.first_fault().is_some_and(|at| at.index <= index);
+        if let Some(phase @ (Phase::Settle | Phase::FinalReads)) = model.phase_at(index) {
             self.final_from.get_or_insert(index);
-        }
-        if note == Some(Note::Phase(Phase::FinalReads)) {
-            self.final_phase_ns = Some(event.time_ns);
+            if phase == Phase::FinalReads {
+                self.final_phase_ns.get_or_insert(event.time_ns);
+            }
         }
     }
 

@@ -33,11 +33,11 @@ use super::Complaints;
 use super::reading::{Dense, Done, Doubts, Names, Place, operations, spread};
 use super::shape::Item;
 use super::subject::{CHARS_MAX, show};
-use crate::crashes::{LOG_GAP_NOTE, LOG_MATCH_NOTE};
-use crate::history::notes::{FaultStep, Note, Phase};
+use crate::history::model::Effect;
+use crate::history::model::adapter::EVERY_NODE_NOTE;
+use crate::history::notes::Phase;
 use crate::history::pairing::Operation;
-use crate::history::rename::IGNORED;
-use crate::history::{EventType, History, Process, Value};
+use crate::history::{EventType, History, Value};
 use crate::invariants::Invariant;
 use crate::verdict::Judgement;
 use crate::words::quoted;
@@ -321,22 +321,18 @@ impl<'h> Scene<'h> {
 
 /// After this index nothing hinders the system any more, as far as the nemesis says.
 fn calm(history: &History) -> usize {
+    let model = history.model();
+    let faults = model.faults.iter().filter(|it| it.is_requested || it.effect != Effect::Skipped);
+    let last_steps =
+        faults.map(|it| it.undos.last().map(|undo| undo.at).or(it.applied).unwrap_or(it.began));
+    let own = last_steps.chain(model.phase_start(Phase::FinalReads)).map(|at| at.index);
+    let is_every_node =
+        |index: &&usize| history.text(history.events()[**index].f) == EVERY_NODE_NOTE;
+    // Unknown notes are the faults of another tool.
+    let others = model.records.iter().filter(is_every_node).chain(&model.unknown_notes);
     // The first read that the file marks as final is one.
-    let mut calm = history.final_reads_from().map_or(0, |index| index.saturating_sub(1));
-    for (index, event) in history.events().iter().enumerate() {
-        if event.process != Process::NEMESIS {
-            continue;
-        }
-        match Note::from_event(history, event) {
-            Some(Note::Phase(Phase::FinalReads)) => calm = index,
-            Some(Note::Fault(note)) if note.step != FaultStep::Skipped => calm = index,
-            Some(_) => {}
-            None if [LOG_MATCH_NOTE, LOG_GAP_NOTE, IGNORED].contains(&history.text(event.f)) => {}
-            // Another harness's faults.
-            None => calm = index,
-        }
-    }
-    calm
+    let marked = history.final_reads_from().map_or(0, |index| index.saturating_sub(1));
+    own.chain(others.copied()).max().unwrap_or(marked)
 }
 
 #[cfg(test)]

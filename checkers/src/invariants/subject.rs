@@ -6,7 +6,7 @@
 
 use super::Complaints;
 use super::shape::Item;
-use crate::history::notes::{Note, Phase};
+use crate::history::notes::Phase;
 use crate::history::pairing::Operation;
 use crate::history::{EventType, History, Symbol};
 use crate::verdict::Verdict;
@@ -107,16 +107,13 @@ pub(super) enum FinalReads {
 
 impl FinalReads {
     pub(super) fn of(history: &History) -> Self {
-        let marked = history.final_reads_from();
-        let mut found = marked.map_or(Self::Unsaid, |index| Self::From(index as u32));
-        for &index in history.notes() {
-            match Note::from_event_unless_fault(history, &history.events()[index as usize]) {
-                Some(Note::Phase(Phase::FinalReads)) => return Self::From(index),
-                Some(Note::Phase(_)) if marked.is_none() => found = Self::Never,
-                _ => {}
-            }
+        let model = history.model();
+        match model.phase_start(Phase::FinalReads).map(|at| at.index).or(history.final_reads_from())
+        {
+            Some(index) => Self::From(index as u32),
+            None if model.phases.is_empty() => Self::Unsaid,
+            None => Self::Never,
         }
-        found
     }
 }
 

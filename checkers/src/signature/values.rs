@@ -4,7 +4,7 @@ use super::{Anomaly, Signature};
 use crate::evidence_ops::evidence_at;
 use crate::final_state::DataModel;
 use crate::history::fault_action::{FaultAction, FaultKind};
-use crate::history::notes::{FaultStep, Note};
+use crate::history::model::Effect;
 use crate::history::{Datum, EventType, History, Symbol};
 use crate::verdict::{EvidenceOp, OrderEvidence};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -136,34 +136,28 @@ pub(super) fn stale_read(history: &History, ops: &[EvidenceOp]) -> Option<Signat
 /// better, so it counts as a leader until it crashes, or until the next separate fault.
 fn role_at(history: &History, invoked: usize) -> Option<&'static str> {
     let node = history.text(history.events()[invoked].node?);
-    let crashes_node = |it: FaultAction| {
+    let crashes_node = |it: &FaultAction| {
         matches!(it.kind, FaultKind::Crash | FaultKind::Power)
             && it.nodes.iter().any(|it| it == node)
     };
-    let (mut is_leader, mut believes_it_leads) = (None, false);
-    // For each active fault, whether it crashes the node.
-    let mut active = FxHashMap::default();
-    for event in &history.events()[..invoked] {
-        match Note::from_event(history, event) {
-            Some(Note::Leader { node: leader, .. }) => {
-                is_leader = Some(leader == node);
-                believes_it_leads |= leader == node;
-            }
-            Some(Note::Fault(note)) => match (note.step, note.action().is_some_and(crashes_node)) {
-                (FaultStep::Asked, is_crash) => {
-                    if active.is_empty() {
-                        believes_it_leads = is_leader == Some(true);
-                    }
-                    active.insert(note.id, is_crash);
-                }
-                (FaultStep::Installed, is_crash) => {
-                    believes_it_leads &= !is_crash && active.get(&note.id) != Some(&true);
-                }
-                (FaultStep::Healed | FaultStep::Skipped, _) => _ = active.remove(&note.id),
-                _ => {}
-            },
-            _ => {}
+    let model = history.model();
+    let leaders = &model.leaders[..model.leaders.partition_point(|it| it.at.index < invoked)];
+    let (mut since, mut crashed, mut healed) = (0, 0, 0);
+    for fault in model.faults.iter().filter(|it| it.is_requested && it.began.index < invoked) {
+        if healed <= fault.began.index {
+            since = fault.began.index;
+        }
+        healed = healed.max(fault.ended.map_or(usize::MAX, |at| at.index));
+        if let (Effect::Installed, Some(at)) = (fault.effect, fault.applied)
+            && at.index < invoked
+            && fault.action.as_ref().is_some_and(crashes_node)
+        {
+            crashed = crashed.max(at.index);
         }
     }
-    Some(if is_leader? || believes_it_leads { "leader" } else { "follower" })
+    let (earlier, later) =
+        leaders.split_at(leaders.partition_point(|it| it.at.index < since.max(crashed)));
+    let mut believers = later.iter().chain(earlier.last().filter(|_| crashed < since));
+    let leads = leaders.last()?.node == node || believers.any(|it| it.node == node);
+    Some(if leads { "leader" } else { "follower" })
 }

@@ -15,7 +15,7 @@ use crate::store::crash_states::CrashStatesFile;
 use crate::store::history_file::{self, ReadAs};
 use crate::verdict::injected::{TimedStep, by_target, timed_steps};
 use crate::verdict::recovery::is_abandoned_removal;
-use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
+use checkers::history::notes::Phase;
 use checkers::history::{EventType, History, Process};
 use checkers::reason::Reason;
 use checkers::service::calls::Calls;
@@ -24,7 +24,6 @@ use checkers::service::{Attempt, Record};
 use checkers::verdict::Judgement;
 use checkers::verdict::Verdict;
 use reports::Warnings;
-use serde::Deserialize;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -245,16 +244,13 @@ impl Observation {
 
     /// Counts what the history has, and gives the start of its main phase.
     fn count(&mut self, history: &History) -> u64 {
-        let (mut main_ns, mut written_ms, mut is_main) = (0, None, false);
+        let (model, mut written_ms) = (history.model(), None);
+        let main_ns = model.phase_start(Phase::Main).map_or(0, |at| at.time_ns);
+        let heals = model.faults.iter().filter_map(|fault| fault.heal());
+        let heals = BTreeMap::from_iter(heals.map(|it| (it.at.index, it)));
         // For writes and for reads: the last heal, until one of them succeeds.
         let mut healed_ms = [None; 2];
-        let targeted = by_target(&self.case, history);
-        let names = |note: FaultNote| {
-            let values = targeted.iter().filter(|(_, ids)| ids.contains(&note.id));
-            let values = Vec::from_iter(values.map(|(value, _)| value.clone()));
-            if values.is_empty() { vec![note.fault] } else { values }
-        };
-        for event in history.events() {
+        for (index, event) in history.events().iter().enumerate() {
             let time_ms = event.time_ns.saturating_sub(main_ns) / 1_000_000;
             let is_ok = event.process != Process::NEMESIS && event.kind == EventType::Ok;
             self.tried.acknowledged += u64::from(is_ok);
@@ -263,7 +259,7 @@ impl Observation {
                 self.longest_recovery_ms =
                     self.longest_recovery_ms.max(time_ms.saturating_sub(since_ms));
             }
-            if is_main {
+            if model.phase_at(index.saturating_sub(1)) == Some(Phase::Main) {
                 self.main_ms = time_ms;
                 self.outage_ms = self.outage_ms.max(time_ms - written_ms.unwrap_or(time_ms));
                 if is_ok && !is_read {
@@ -271,34 +267,30 @@ impl Observation {
                     self.first_write_ms.get_or_insert(time_ms);
                 }
             }
-            match Note::from_event(history, event) {
-                Some(Note::Phase(Phase::Main)) => (main_ns, is_main) = (event.time_ns, true),
-                Some(Note::Phase(_)) => is_main = false,
-                Some(Note::Died { .. }) => self.tried.deaths += 1,
-                Some(Note::Leader { .. }) => self.elections_ms.push(time_ms),
-                Some(Note::Fault(note)) if note.step == FaultStep::Installed => {
-                    for name in names(note) {
-                        *self.tried.faults.entry(name).or_default() += 1;
-                    }
-                }
-                Some(Note::Fault(note)) if is_abandoned_removal(&note) => {
-                    self.has_abandoned_removal = true;
-                }
-                Some(Note::Fault(note)) if note.is_refuted() => {
-                    for name in names(note) {
-                        self.tried.faults.entry(name).and_modify(|count| *count -= 1);
-                    }
-                    self.tried.faults.retain(|_, count| *count > 0);
-                }
-                Some(Note::Fault(note)) if note.step == FaultStep::Healed => {
-                    healed_ms = [Some(time_ms); 2];
-                    if let Some(found) = note.seen["links"].get("frequent_functions") {
-                        self.frequent_functions = Vec::deserialize(found).unwrap_or_default();
-                    }
-                }
-                _ => {}
+            if event.process == Process::NEMESIS && heals.contains_key(&index) {
+                healed_ms = [Some(time_ms); 2];
             }
         }
+        let targeted = by_target(&self.case, history);
+        for fault in model.observed_faults() {
+            let values = targeted.iter().filter(|(_, ids)| ids.contains(&fault.id));
+            let values = Vec::from_iter(values.map(|(value, _)| value));
+            for name in if values.is_empty() { vec![&fault.name] } else { values } {
+                *self.tried.faults.entry(name.clone()).or_default() += 1;
+            }
+        }
+        let found = heals.values().rev().find_map(|it| it.frequent_functions.clone());
+        self.frequent_functions.extend(
+            found
+                .into_iter()
+                .flatten()
+                .map(|(node, thread, function)| (NodeId(node), thread, function)),
+        );
+        self.has_abandoned_removal = model.faults.iter().any(is_abandoned_removal);
+        self.elections_ms.extend(
+            model.leaders.iter().map(|it| it.at.time_ns.saturating_sub(main_ns) / 1_000_000),
+        );
+        self.tried.deaths = model.exits.len() as u64;
         self.tried.events = history.len() as u64;
         self.tried.leader_changes = self.elections_ms.len().saturating_sub(1) as u64;
         main_ns

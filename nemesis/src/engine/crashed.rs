@@ -8,7 +8,7 @@ use targets::environment::Environment;
 use targets::links::NodeId;
 
 /// The text of the last death of a node that no fault has stopped, if it stays down.
-pub const NOT_RESTARTED: &str = "could not be started again";
+pub const NOT_RESTARTED: &str = targets::environment::adapter::NOT_RESTARTED;
 
 /// A node that exits so often in a row is not started again.
 const EXITS_MAX: u8 = 3;

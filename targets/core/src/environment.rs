@@ -14,6 +14,8 @@ use std::sync::Arc;
 
 // What the nemesis records of a fault.
 pub use checkers::history::fault_action::{FaultAction, FaultKind};
+#[doc(hidden)]
+pub use checkers::history::model::{Exit, adapter};
 pub use checkers::reason::Reason;
 #[doc(hidden)]
 pub use checkers::service::supervision::{ACTIVITY_NOTE, EXITS_WITHIN_S};

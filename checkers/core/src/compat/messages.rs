@@ -1,7 +1,7 @@
 //! The reasons of messages that have no code: warnings that a release stored, and the errors and
 //! deaths of nodes, whose released types hold only text. The writers of those use these constants.
 
-use crate::crashes::{CONTACT_LOST, KILLED_AGAIN, KILLED_BY_PROBE, RESTART_FAILED};
+use crate::history::model::adapter::{CONTACT_LOST, KILLED_AGAIN, KILLED_BY_PROBE, RESTART_FAILED};
 use crate::reason::Reason;
 use crate::verdict::Evidence;
 

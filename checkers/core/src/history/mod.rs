@@ -22,6 +22,8 @@ pub mod fault_action;
 pub mod import;
 pub mod independent;
 pub mod jsonl;
+#[doc(hidden)]
+pub mod model;
 mod nil;
 pub mod notes;
 mod op;
@@ -61,6 +63,7 @@ pub struct History {
     final_from: Option<u32>,
     /// What follows from all events, noted while they were read or once somebody has asked.
     paired: OnceLock<paired::Paired>,
+    model: OnceLock<Box<model::RunModel>>,
 }
 
 impl History {
@@ -74,6 +77,9 @@ impl History {
     pub fn push(&mut self, event: Event) -> usize {
         self.paired.take();
         self.events.push(event);
+        if event.process == Process::NEMESIS {
+            self.add_last_note_to_model();
+        }
         self.events.len() - 1
     }
 

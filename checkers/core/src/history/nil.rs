@@ -75,9 +75,7 @@ impl History {
     /// A run's clients leave out the nil that they found. Its phases tell its history from others.
     #[doc(hidden)]
     pub fn restore_nil_reads_of_a_run(&mut self) {
-        let Some(phase) = self.symbols.get("phase") else { return };
-        let is_phase = |event| super::notes::Note::from_event(self, event).is_some();
-        if self.events.iter().any(|event| event.f == phase && is_phase(event)) {
+        if self.symbols.get("phase").is_some() && !self.model().phases.is_empty() {
             for f in ["read", "get"] {
                 self.treat_nil_as_found(f, NilAnswer::Unknown);
             }

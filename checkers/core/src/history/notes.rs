@@ -1,7 +1,7 @@
 //! What stands in the history besides operations: phases, faults, leaders, deaths.
 //!
 //! They are `info` events of the nemesis process. The recorder writes them through [`Note`], and
-//! the vacuity gate and the report read them through it, so that the shape of each is said once.
+//! the model of a run reads them through it, so that the shape of each is said once.
 //!
 //! ```text
 //!   f = "phase"    value = "main"
@@ -173,13 +173,6 @@ impl Note {
         }
     }
 
-    /// As [`Note::from_event`], for callers that ignore faults: parsing their evidence is slow.
-    #[doc(hidden)]
-    pub fn from_event_unless_fault(history: &History, event: &Event) -> Option<Self> {
-        let is_wanted = event.process == Process::NEMESIS && history.text(event.f) != "fault";
-        is_wanted.then(|| Self::from_event(history, event))?
-    }
-
     /// The note that this event records; nothing for operations and for what others wrote.
     pub fn from_event(history: &History, event: &Event) -> Option<Self> {
         if event.process != Process::NEMESIS {
@@ -273,7 +266,6 @@ mod tests {
         let mut history = History::new();
         let event = note.to_event(0, &mut history.symbols);
         assert_eq!(Note::from_event(&history, &event).as_ref(), Some(&note));
-        assert_eq!(Note::from_event_unless_fault(&history, &event), None);
         let repeated =
             history.datum(event.value).to_json().to_string().replacen('{', r#"{"id":1,"#, 1);
         let event = Event { value: Value::Interned(history.symbols.intern(&repeated)), ..event };

@@ -4,7 +4,6 @@ use super::exploration::AttemptResult;
 use super::{Record, record_evidence, violation};
 use crate::budget::Budget;
 use crate::history::History;
-use crate::history::notes::Note;
 use crate::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use crate::words::quoted;
@@ -88,8 +87,7 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
         }
         end => end,
     };
-    let is_fault = |event| matches!(Note::from_event(history, event), Some(Note::Fault(_)));
-    let lacks_faults = run.has_fault_steps && !history.events().iter().any(is_fault);
+    let lacks_faults = run.has_fault_steps && history.model().faults.is_empty();
     let unknown = |reason, why| (Verdict::Unknown { why }, reason);
     let (verdict, reason) = match (&end, &run.failed_step) {
         (CommandEnd::Succeeded, None) if lacks_faults => unknown(

@@ -5,7 +5,7 @@ use super::changes::Changes;
 use super::operations::{Action, Operation, describe};
 use super::subscriptions::{STALLED_NS, find_stalled};
 use crate::history::History;
-use crate::history::notes::{Note, Phase};
+use crate::history::notes::Phase;
 use crate::reason::Reason;
 use crate::timeline::Timeline;
 use std::collections::BTreeMap;
@@ -79,8 +79,8 @@ pub(super) fn why_incomplete(
     if let Some(why) = find_stalled(&Timeline::of(history), operations) {
         return Some((Reason::WatchStalled, why));
     }
-    let is_start = |event| Note::from_event(history, event) == Some(Note::Phase(Phase::FinalReads));
-    let final_phase = history.events().iter().rposition(is_start).unwrap_or(usize::MAX);
+    let final_phase =
+        history.model().phase_start(Phase::FinalReads).map_or(usize::MAX, |at| at.index);
     let (mut last_writes, mut last_watches, mut current_since) =
         (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
     for it in operations {

@@ -4,7 +4,6 @@ use super::Anomalies;
 use super::operations::{Action, Operation};
 use crate::history::History;
 use crate::history::fault_action::FaultKind;
-use crate::history::notes::Note;
 use crate::words;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,12 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 const RELIABLE_NS: u64 = 900_000_000;
 
 pub(super) fn check(history: &History, operations: &[Operation<'_>], found: &mut Anomalies) {
-    let mut notes = history.notes().iter().map(|at| *at as usize);
-    let first_clock_fault =
-        notes.find(|at| match Note::from_event(history, &history.events()[*at]) {
-            Some(Note::Fault(note)) => note.action().is_some_and(|it| it.kind == FaultKind::Clock),
-            _ => false,
-        });
+    let first_clock_fault = history.model().faults.iter().find_map(|fault| {
+        (fault.action.as_ref()?.kind == FaultKind::Clock).then_some(fault.began.index)
+    });
     let (mut seen, mut live) = (BTreeSet::new(), BTreeMap::<i64, (u64, &Operation<'_>)>::new());
     for operation in
         operations.iter().filter(|it| first_clock_fault.is_none_or(|at| it.completed < at))

@@ -7,7 +7,6 @@ pub use crate::terminal::output::say;
 use crate::terminal::inert;
 use checkers::fault_names::display_name;
 use checkers::history::History;
-use checkers::history::notes::{FaultStep, Note};
 use checkers::reason::Reason;
 use checkers::service::test_command;
 use checkers::stats::{Counts, Stats};
@@ -136,24 +135,14 @@ pub struct FaultCounts {
 
 /// Counts what became of the faults of a history.
 pub fn fault_counts(history: &History) -> FaultCounts {
-    let mut counts = FaultCounts::default();
-    let mut leaders = 0_usize;
-    for event in history.events() {
-        match Note::from_event(history, event) {
-            Some(Note::Fault(note)) => match note.step {
-                FaultStep::Asked => counts.asked += 1,
-                FaultStep::Installed => counts.observed += 1,
-                _ if note.is_refuted() => counts.observed = counts.observed.saturating_sub(1),
-                FaultStep::Healed => counts.healed += 1,
-                FaultStep::Skipped | FaultStep::Indeterminate | FaultStep::HealFailed => {}
-            },
-            Some(Note::Leader { .. }) => leaders += 1,
-            Some(Note::Died { .. }) => counts.deaths += 1,
-            _ => {}
-        }
+    let model = history.model();
+    FaultCounts {
+        asked: model.faults.iter().filter(|fault| fault.is_requested).count(),
+        observed: model.observed_faults().count(),
+        healed: model.faults.iter().filter(|fault| fault.heal().is_some()).count(),
+        leader_changes: model.leaders.len().saturating_sub(1),
+        deaths: model.exits.len(),
     }
-    counts.leader_changes = leaders.saturating_sub(1);
-    counts
 }
 
 /// The last screen: outcomes, judgements, the counterexample, and where to go from here.
@@ -176,9 +165,7 @@ pub fn closing_of_run(
     history: &History,
     next: &[(&str, String)],
 ) -> String {
-    let mut events = history.events().iter();
-    let knows_leaders =
-        events.any(|event| matches!(Note::from_event(history, event), Some(Note::Leader { .. })));
+    let knows_leaders = !history.model().leaders.is_empty();
     closing_with(verdict, judgements, stats, Some(fault_counts(history)), knows_leaders, next)
 }
 

@@ -11,7 +11,7 @@ use crate::exit::Failure;
 use crate::terminal::screen::{harmless, harmless_sentence};
 use checkers::history::Event;
 use checkers::history::History;
-use checkers::history::notes::{FaultNote, FaultStep, Note};
+use checkers::history::model::{Effect, FaultSpan};
 use checkers::reason::Reason;
 use checkers::service::calls::{Calls, NEVER_CONTACTED};
 use checkers::service::{Attempt, Record};
@@ -98,15 +98,15 @@ enum Cause {
 }
 
 impl Cause {
-    /// Of a note that reports no effect.
-    fn of(note: &FaultNote) -> Self {
-        let entry = catalogue::fault(&note.fault);
+    /// Of a fault whose result is that it had no effect.
+    fn of(fault: &FaultSpan) -> Self {
+        let entry = catalogue::fault(&fault.name);
         let is_script = |entry: &Entry| entry.needs_leader() && !entry.aims_at_leader();
         let is_of_clients =
             entry.is_some_and(|it| matches!(it.class, Class::Answers | Class::Clients));
-        let text = harmless_sentence(note.seen["contradictions"][0].as_str().unwrap_or(&note.text));
-        match note.reason().unwrap_or(Reason::Unconfirmed) {
-            reason if note.was_left_out() => Self::LeftOut(reason, text),
+        let text = harmless_sentence(fault.contradiction.as_ref().unwrap_or(&fault.result));
+        match fault.reason.unwrap_or(Reason::Unconfirmed) {
+            reason if fault.is_left_out => Self::LeftOut(reason, text),
             Reason::NoTraffic if is_of_clients => Self::NoClientTraffic,
             Reason::NoTraffic => Self::NoTraffic,
             reason @ (Reason::KeptAnswering | Reason::EffectUnverified) => {
@@ -265,9 +265,8 @@ impl FaultCoverage {
             // Many programs end when their connection breaks.
             let latest_ns =
                 history.events()[first].time_ns + checkers::history::notes::NOTE_DELAY_NS;
-            let mut earlier = history.events().iter().take_while(|it| it.time_ns <= latest_ns);
             let follows_fault =
-                earlier.any(|it| matches!(Note::from_event(history, it), Some(Note::Fault(_))));
+                history.model().first_fault().is_some_and(|at| at.time_ns <= latest_ns);
             let (list, text) = match ClientAssertion::all_in(history).next() {
                 Some((_, it)) => (&mut self.reasons, format!("{text}: {}", harmless(&it.line))),
                 None if follows_fault => (&mut self.warnings, text.to_owned()),
@@ -308,23 +307,18 @@ impl FaultCoverage {
         };
         let mut injections: BTreeMap<u32, Injection> =
             plan.iter().map(|it| (it.id, pending(&it.fault, Origin::Plan))).collect();
-        for event in history.events() {
-            let Some(Note::Fault(note)) = Note::from_event(history, event) else { continue };
-            let injection = injections.entry(note.id).or_insert_with(|| {
-                let origin = match note.seen["schedule"].as_str() {
+        for fault in &history.model().faults {
+            let injection = injections.entry(fault.id).or_insert_with(|| {
+                let origin = match &fault.request.schedule {
                     Some(step) => Origin::Schedule(harmless(step)),
-                    None if note.seen["replaces"].is_u64() => Origin::Plan,
+                    None if fault.request.replaces.is_some() => Origin::Plan,
                     None => Origin::Scenario,
                 };
-                pending(&note.fault, origin)
+                pending(&fault.name, origin)
             });
-            match note.step {
-                FaultStep::Asked => self.requested += 1,
-                FaultStep::Installed => injection.cause = None,
-                FaultStep::Skipped | FaultStep::Indeterminate => {
-                    injection.cause = Some(Cause::of(&note));
-                }
-                FaultStep::Healed | FaultStep::HealFailed => {}
+            self.requested += usize::from(fault.is_requested);
+            if fault.effect != Effect::Unanswered {
+                injection.cause = (fault.effect != Effect::Installed).then(|| Cause::of(fault));
             }
         }
         injections

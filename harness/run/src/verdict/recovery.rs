@@ -1,9 +1,9 @@
 //! Which runs have to serve again after their faults, and how soon. Pure.
 
 use crate::case::TestCase;
+use checkers::history::History;
 use checkers::history::fault_action::FaultKind;
-use checkers::history::notes::{FaultNote, FaultStep, Note};
-use checkers::history::{EventType, History};
+use checkers::history::model::{Effect, FaultSpan};
 use checkers::recovery::{CHECKER, Expectation};
 use checkers::verdict::Judgement;
 use nemesis::fault::Fault;
@@ -47,7 +47,7 @@ fn expectation_after_faults(case: &TestCase, history: &History) -> Option<Expect
     expected.may_have_lost_setup = !checks.enforces("durability")
         && checks.recover_within.is_none()
         && case.description().is_some_and(|config| config.description.has_setup())
-        && fault_notes(history).any(|note| has_restarted_nodes(&note));
+        && history.model().faults.iter().any(has_restarted_nodes);
     Some(expected)
 }
 
@@ -70,35 +70,19 @@ pub(crate) fn accepts_refusals(case: &TestCase) -> bool {
 
 /// The nodes that exited after their files were damaged, and have answered nothing since.
 pub(crate) fn stopped_by_damage(case: &TestCase, history: &History) -> Vec<String> {
-    let events = history.events();
-    let Some(died) = history.symbols.get("died") else { return Vec::new() };
-    let deaths = (0..events.len()).filter(|index| events[*index].f == died);
-    let exit = |index: usize| match Note::from_event(history, &events[index])? {
-        Note::Died { node, .. } => Some((node, index)),
-        _ => None,
+    let (model, names) = (history.model(), case.node_names());
+    let damages = |fault: &FaultSpan, node: &String| {
+        let is_node = |it: &NodeId| names.get(usize::from(it.0)) == Some(node);
+        nemesis::registry::find(&fault.name).is_some_and(FaultType::damages_files)
+            && Fault::deserialize(&fault.request.does)
+                .is_ok_and(|it| matches!(it, Fault::Wipe { on } if on.iter().any(is_node)))
     };
-    let mut last_exits: BTreeMap<String, usize> = deaths.filter_map(exit).collect();
+    let mut last_exits = BTreeMap::from_iter(model.exits.iter().map(|it| (&it.node, it.at)));
     last_exits.retain(|node, exit| {
-        let name = history.symbols.get(node);
-        !events[*exit..].iter().any(|it| it.kind == EventType::Ok && it.node == name)
-            && was_damaged(case, history, node, *exit)
+        model.observed_faults().any(|it| it.applied < Some(*exit) && damages(it, node))
+            && history.last_success_on(node) < Some(exit.index)
     });
-    last_exits.into_keys().collect()
-}
-
-/// Whether a file of the node was damaged before the event with this index.
-fn was_damaged(case: &TestCase, history: &History, node: &str, before: usize) -> bool {
-    let (names, mut requested) = (case.node_names(), Vec::new());
-    history.events()[..before].iter().any(|event| {
-        let Some(Note::Fault(note)) = Note::from_event(history, event) else { return false };
-        if nemesis::registry::find(&note.fault).is_some_and(FaultType::damages_files)
-            && let Ok(Fault::Wipe { on }) = Fault::deserialize(&note.seen["does"])
-            && on.iter().any(|it| names.get(usize::from(it.0)).is_some_and(|name| name == node))
-        {
-            requested.push(note.id);
-        }
-        note.step == FaultStep::Installed && requested.contains(&note.id)
-    })
+    last_exits.into_keys().cloned().collect()
 }
 
 fn has_unsurvivable_fault(case: &TestCase, history: &History) -> bool {
@@ -106,37 +90,30 @@ fn has_unsurvivable_fault(case: &TestCase, history: &History) -> bool {
     let is_never_undone = |name: &str| {
         file.as_ref().is_some_and(|file| file.faults.contains_key(name) && !file.has_undo(name))
     };
-    fault_notes(history).any(|note| {
-        matches!(note.step, FaultStep::Installed | FaultStep::Indeterminate)
-            && (nemesis::registry::find(&note.fault).is_some_and(|it| it.may_need_repair)
-                || is_never_undone(&note.fault))
-            || is_abandoned_removal(&note)
+    history.model().faults.iter().any(|fault| {
+        fault.applied.is_some()
+            && (nemesis::registry::find(&fault.name).is_some_and(|it| it.may_need_repair)
+                || is_never_undone(&fault.name))
+            || is_abandoned_removal(fault)
     })
 }
 
 /// Whether `leave` or `join` was given up, so that nobody knows who is a member.
-pub fn is_abandoned_removal(note: &FaultNote) -> bool {
-    matches!(note.step, FaultStep::Indeterminate | FaultStep::HealFailed)
-        && nemesis::registry::find(&note.fault)
+pub fn is_abandoned_removal(fault: &FaultSpan) -> bool {
+    (fault.effect == Effect::Indeterminate || fault.failed_undo().is_some())
+        && nemesis::registry::find(&fault.name)
             .is_some_and(|it| it.feature == Some(Feature::Membership))
 }
 
-/// The membership change that was given up, if that is all that a run could not undo.
-pub(crate) fn abandoned_removal(history: &History) -> Option<FaultNote> {
-    let mut failed =
-        Vec::from_iter(fault_notes(history).filter(|it| it.step == FaultStep::HealFailed));
-    failed.iter().all(is_abandoned_removal).then(|| failed.pop())?
+/// Why a membership change was given up, if that is all that a run could not undo.
+pub(crate) fn abandoned_removal(history: &History) -> Option<&str> {
+    let failed = || history.model().faults.iter().filter(|it| it.failed_undo().is_some());
+    let last = failed().next_back().filter(|_| failed().all(is_abandoned_removal))?;
+    Some(&last.failed_undo()?.text)
 }
 
-fn has_restarted_nodes(note: &FaultNote) -> bool {
-    note.action().filter(|_| note.fault != "hold").is_some_and(|it| {
+fn has_restarted_nodes(fault: &FaultSpan) -> bool {
+    fault.action.as_ref().filter(|_| fault.name != "hold").is_some_and(|it| {
         it.stops_nodes || matches!(it.kind, FaultKind::Crash | FaultKind::Power | FaultKind::Disk)
-    })
-}
-
-fn fault_notes(history: &History) -> impl Iterator<Item = FaultNote> {
-    history.events().iter().filter_map(|event| match Note::from_event(history, event)? {
-        Note::Fault(note) => Some(note),
-        _ => None,
     })
 }

@@ -20,11 +20,10 @@ use crate::verdict::{injected, run_checks};
 use checkers::budget::Budget;
 use checkers::consistency::Consistency;
 use checkers::crashes;
-use checkers::history::notes::Note;
-use checkers::history::{Event, EventType, History};
+use checkers::history::model::Exit;
+use checkers::history::{Event, EventType, History, Process};
 use checkers::linearizable::{Live, Violation};
 use checkers::verdict::{Evidence, Verdict};
-use nemesis::engine::NOT_RESTARTED;
 use nemesis::plan::PlannedFault;
 use std::thread::{self, JoinHandle};
 use workloads::eventual::EVENTUAL;
@@ -128,11 +127,13 @@ impl Watch {
 
 impl Crashes {
     fn event(&self, index: usize, event: &Event, history: &History) -> Option<Violation> {
-        match Note::from_event(history, event)? {
-            Note::Died { how, .. } if !self.are_restarted || how.starts_with(NOT_RESTARTED) => {}
-            Note::Fault(note) if note.seen["keeps_crashing"] == true => {}
-            _ => return None,
-        }
+        let model = (event.process == Process::NEMESIS).then(|| history.model())?;
+        let exit = model.exits.last().filter(|it| it.at.index == index);
+        let mut undos = model.faults.iter().filter_map(|fault| fault.undos.last());
+        let stays_down = exit
+            .is_some_and(|it| !self.are_restarted || it.exit == Exit::NotRestarted)
+            || undos.any(|it| it.at.index == index && it.keeps_crashing);
+        stays_down.then_some(())?;
         let plan = [&self.plan[..], &injected::unplanned(history)].concat();
         let disk_faults = run_checks::disk_faults(&plan, &self.nodes);
         let Verdict::Invalid { evidence } = crashes::check("", history, &disk_faults).verdict

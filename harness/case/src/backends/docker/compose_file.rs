@@ -158,7 +158,6 @@ fn check_size(text: &str) -> Result<(), SizeError> {
     }
 }
 
-
 /// The file as Compose resolves it. Inactive profiles may need files that are missing, so they are
 /// resolved only to find one of the `nodes`.
 pub(super) fn read_config(

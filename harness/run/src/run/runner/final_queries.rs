@@ -70,7 +70,7 @@ impl FinalQueries {
         let effects = case.checked_effects();
         let load = RedeliveryTrigger::Load(checks.converge_within.min(case.spec.time));
         let restart = case.has_replaceable_workers().then_some(RedeliveryTrigger::RestartWorkers);
-        let may_trigger = first.is_fresh_cluster && history.symbols.get("fault").is_some();
+        let may_trigger = first.is_fresh_cluster && !history.model().faults.is_empty();
         Self {
             first,
             effects: effects.map(|it| (Submissions::of(history), it)),

@@ -13,7 +13,7 @@
 
 use crate::store::scripted::{RunPart, ScriptedOp};
 use checkers::final_state::EVERY_NODE_NOTE;
-use checkers::history::notes::{Note, Phase};
+use checkers::history::notes::Phase;
 use checkers::history::pairing::{Operation, operations};
 use checkers::history::{History, Op};
 use std::collections::{BTreeMap, VecDeque};
@@ -194,18 +194,18 @@ pub fn scripted_operations(history: &History, threads: u32) -> Vec<(ScriptedOp, 
 
 /// Where the phases begin: the index and time of the note, and the part of a script, if it is one.
 fn parts(history: &History) -> Vec<(usize, Option<RunPart>, u64)> {
-    let mut parts = Vec::new();
-    for (index, event) in history.events().iter().enumerate() {
-        if let Some(Note::Phase(phase)) = Note::from_event(history, event) {
-            let part = match phase {
-                Phase::Main => Some(RunPart::Main),
-                Phase::FinalReads => Some(RunPart::FinalReads),
-                Phase::Heal | Phase::Settle | Phase::Done => None,
-            };
-            parts.push((index, part, event.time_ns));
-        } else if history.text(event.f) == EVERY_NODE_NOTE {
-            parts.push((index, None, event.time_ns));
-        }
+    let (model, events) = (history.model(), history.events());
+    let part = |phase| match phase {
+        Phase::Main => Some(RunPart::Main),
+        Phase::FinalReads => Some(RunPart::FinalReads),
+        Phase::Heal | Phase::Settle | Phase::Done => None,
+    };
+    let mut parts =
+        Vec::from_iter(model.phases.iter().map(|(at, it)| (at.index, part(*it), at.time_ns)));
+    for &index in model.records.iter().filter(|it| history.text(events[**it].f) == EVERY_NODE_NOTE)
+    {
+        parts
+            .insert(parts.partition_point(|it| it.0 < index), (index, None, events[index].time_ns));
     }
     parts
 }

@@ -484,7 +484,7 @@ fn conclude(
         let hint = format!("faults may remain; run: {command}");
         // The ledger has no undo for a membership change.
         next.push(match crate::verdict::recovery::abandoned_removal(&recorded.history) {
-            Some(note) => ("members", screen::harmless_sentence(&note.text)),
+            Some(why) => ("members", screen::harmless_sentence(why)),
             None => ("heal", hint),
         });
     }

@@ -54,22 +54,13 @@ fn operations(stats: &Stats) -> Option<String> {
 }
 
 fn effective_faults(history: &History) -> String {
-    let mut effective = BTreeMap::new();
-    for event in history.events() {
-        let Some(Note::Fault(note)) = Note::from_event(history, event) else { continue };
-        if note.step == FaultStep::Installed {
-            effective.insert(note.id, note.fault);
-        } else if note.is_refuted() {
-            effective.remove(&note.id);
-        }
-    }
     let mut counts = BTreeMap::<&str, usize>::new();
-    for name in effective.values() {
-        *counts.entry(display_name(class_of(name))).or_default() += 1;
+    for fault in history.model().observed_faults() {
+        *counts.entry(display_name(class_of(&fault.name))).or_default() += 1;
     }
     let classes = counts.iter().map(|(class, count)| format!("{} ({count})", harmless(class)));
     let classes = Vec::from_iter(classes).join(", ");
-    match effective.len() {
+    match counts.values().sum::<usize>() {
         0 => "no faults".to_owned(),
         1 => format!("1 fault took effect: {classes}"),
         total => format!("{total} faults took effect: {classes}"),

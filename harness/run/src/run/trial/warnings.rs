@@ -13,7 +13,7 @@ use crate::store::RunDir;
 use crate::store::crash_states::CrashStatesFile;
 use crate::verdict::fault_coverage::FaultCoverage;
 use crate::verdict::watch::Watch;
-use checkers::history::notes::{FaultNote, FaultStep, Note};
+use checkers::history::model::FaultSpan;
 use checkers::logins::Rejection;
 use checkers::reason::Reason;
 use checkers::service::Record;
@@ -25,7 +25,6 @@ use nemesis::plan::{longest_mean_ms, main_phase_for_ms};
 use nemesis::registry::display_name;
 use reports::Warnings;
 use std::collections::{BTreeMap, BTreeSet};
-use targets::environment::SUPERVISOR_RESTART;
 use targets::environments::linux::may_have_missed_syncs;
 use targets::external::clients::SqlForms;
 
@@ -182,47 +181,20 @@ pub(super) fn of_history(
     coverage: FaultCoverage,
 ) -> Warnings {
     let history = &recorded.history;
-    let (mut installed_ns, mut lasted_ms) = (BTreeMap::new(), BTreeMap::new());
-    let (mut missed, mut deaths, mut begun) = (Vec::new(), 0, BTreeSet::new());
-    let (mut restarts, mut unverified) = (0, BTreeSet::new());
-    let (mut replaced, mut answering, mut latest) = (0, BTreeSet::new(), None);
-    let mut left_out = BTreeMap::<_, Vec<String>>::new();
-    for event in history.events() {
-        match Note::from_event(history, event) {
-            Some(Note::Fault(note)) if note.was_left_out() => {
-                let reason = note.reason().unwrap_or(Reason::NotInjected);
-                left_out
-                    .entry((reason, note.text))
-                    .or_default()
-                    .push(display_name(&note.fault).to_owned());
-            }
-            Some(Note::Fault(note)) if note.reason() == Some(Reason::KeptAnswering) => {
-                answering.insert(crate::terminal::screen::harmless(&note.text));
-            }
-            Some(Note::Fault(note)) if note.reason() == Some(Reason::EffectUnverified) => {
-                unverified.insert(crate::terminal::screen::harmless(&note.text));
-            }
-            Some(Note::Fault(note)) if note.missed_leader() => {
-                missed.push(display_name(&note.fault).to_owned());
-            }
-            Some(Note::Fault(note)) if note.step == FaultStep::Installed => {
-                installed_ns.insert(note.id, event.time_ns);
-            }
-            Some(Note::Fault(note)) if note.step == FaultStep::Healed => {
-                latest = latest.max(overrun(&note));
-                let since_ns = installed_ns.get(&note.id);
-                lasted_ms.extend(since_ns.map(|ns| (note.id, (event.time_ns - ns) / 1_000_000)));
-            }
-            Some(Note::Fault(note)) if note.step == FaultStep::Asked => {
-                let original = note.seen["replaces"].as_u64().and_then(|id| id.try_into().ok());
-                replaced += usize::from(original.is_some());
-                begun.insert(original.unwrap_or(note.id));
-            }
-            Some(Note::Died { .. }) => deaths += 1,
-            Some(Note::Reached { place, .. }) if place == SUPERVISOR_RESTART => restarts += 1,
-            _ => {}
-        }
+    let (model, mut left_out) = (history.model(), BTreeMap::<_, Vec<String>>::new());
+    let name = |fault: &FaultSpan| display_name(&fault.name).to_owned();
+    for fault in model.faults.iter().filter(|fault| fault.is_left_out) {
+        let reason = fault.reason.unwrap_or(Reason::NotInjected);
+        left_out.entry((reason, &fault.result)).or_default().push(name(fault));
     }
+    let missed = Vec::from_iter(model.faults.iter().filter(|it| it.has_missed_leader).map(name));
+    let lasted_ms = BTreeMap::from_iter(model.observed_faults().filter_map(|it| {
+        Some((it.id, it.ended?.time_ns.saturating_sub(it.applied?.time_ns) / 1_000_000))
+    }));
+    let requested = || model.faults.iter().filter(|fault| fault.is_requested);
+    let begun = requested().map(|fault| fault.request.replaces.unwrap_or(fault.id)).collect();
+    let replaced = requested().filter(|fault| fault.request.replaces.is_some()).count();
+    let (restarts, deaths) = (model.external_restarts.len(), model.exits.len());
     let mut found = Warnings::default();
     // A run that was stopped early cuts its faults short, and says so itself.
     if !recorded.interrupted && recorded.violation.is_none() {
@@ -251,12 +223,20 @@ pub(super) fn of_history(
     let standbys = Vec::from_iter(baseline.into_iter().flat_map(|it| it.errors.into_keys()));
     let what = "nodes that did not serve before the first fault, and were taken for standbys";
     found.note(Reason::Other, tally(what, &standbys));
-    found.warn(Reason::KeptAnswering, answering);
-    found.warn(Reason::EffectUnverified, unverified);
+    for reason in [Reason::KeptAnswering, Reason::EffectUnverified] {
+        let faults = model.faults.iter().filter(|fault| fault.reason == Some(reason));
+        found.warn(
+            reason,
+            BTreeSet::from_iter(faults.map(|it| crate::terminal::screen::harmless(&it.result))),
+        );
+    }
     let stopped = crate::verdict::recovery::stopped_by_damage(case, history).into_iter();
     let excuse = |node| format!("{node} exited after its files were damaged, and need not serve");
     found.note(Reason::DamagedNodeDown, stopped.map(excuse));
-    found.note(Reason::FaultEndedLate, latest.map(|(_, text)| text));
+    found.note(
+        Reason::FaultEndedLate,
+        model.faults.iter().filter_map(overrun).max().map(|(_, text)| text),
+    );
     let count = |what: &str, count: usize| (count > 0).then(|| format!("{what}: {count}"));
     let what = "random faults that could not run as planned, and got other nodes or another kind";
     found.note(Reason::FaultsReplaced, count(what, replaced));
@@ -287,10 +267,11 @@ fn tally(what: &str, faults: &[String]) -> Option<String> {
 }
 
 /// How late a fault has ended, with a sentence about it.
-fn overrun(healed: &FaultNote) -> Option<(u64, String)> {
-    let (late_ms, cause) = (healed.seen["late_ms"].as_u64()?, healed.seen["waited_for"].as_str()?);
-    let (id, name, late) = (healed.id, display_name(&healed.fault), seconds(late_ms));
-    let slow = if cause == "its undo" { "healing it" } else { cause };
+fn overrun(fault: &FaultSpan) -> Option<(u64, String)> {
+    let late_ms = fault.heal()?.late_ms?;
+    let (id, name, late) = (fault.id, display_name(&fault.name), seconds(late_ms));
+    let slow =
+        if fault.heal()?.has_waited_for_earlier_step { "an earlier step" } else { "healing it" };
     let text = format!("fault {id} ({name}) ended up to {late} late, because {slow} was slow");
     Some((late_ms, text))
 }

@@ -84,20 +84,19 @@ impl<'a> Branch<'a> {
         until_ns: u64,
         next_write: usize,
     ) -> Self {
-        let (mut history, mut open, mut unhealed) = (History::new(), BTreeMap::new(), Vec::new());
+        let (mut history, mut open) = (History::new(), BTreeMap::new());
         history.symbols.clone_from(&whole.symbols);
         let (mut is_main, mut is_before_service, mut process, mut last_key) =
             (false, true, 0, None);
         for event in whole.events().iter().take_while(|event| event.time_ns < until_ns) {
-            match (Note::from_event(whole, event), event.kind) {
-                (Some(Note::Phase(Phase::Main)), _) => is_main = true,
-                (Some(Note::Phase(_)), _) => break,
-                (Some(Note::Fault(note)), _) if note.step == FaultStep::Asked => {
-                    unhealed.push(note.id);
-                }
-                (Some(Note::Fault(note)), _) if note.step == FaultStep::Healed => unhealed.clear(),
-                (_, EventType::Invoke) => _ = open.insert(event.process, *event),
-                (_, kind) => {
+            match whole.model().phase_at(history.len()) {
+                Some(Phase::Main) => is_main = true,
+                Some(_) => break,
+                None => {}
+            }
+            match event.kind {
+                EventType::Invoke => _ = open.insert(event.process, *event),
+                kind => {
                     is_before_service &= !(is_main && kind == EventType::Ok);
                     open.remove(&event.process);
                 }
@@ -106,6 +105,8 @@ impl<'a> Branch<'a> {
             last_key = last_key.max(event.key.and_then(|key| whole.text(key).parse().ok()));
             history.push(*event);
         }
+        let unhealed = history.model().faults.iter().filter(|fault| fault.ended.is_none());
+        let unhealed = unhealed.map(|fault| fault.id).collect();
         let crash_ns = history.events().last().map_or(0, |event| event.time_ns);
         let error = Some(history.symbols.intern("power failure"));
         for invocation in open.into_values() {

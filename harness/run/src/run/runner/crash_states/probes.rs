@@ -4,8 +4,8 @@
 use crate::case::TestCase;
 use crate::exit::Failure;
 use checkers::final_state::EVERY_NODE_NOTE;
-use checkers::history::notes::{Note, Phase};
-use checkers::history::{Event, EventType, History, Op, Process};
+use checkers::history::notes::Phase;
+use checkers::history::{Event, EventType, History, Op};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -27,15 +27,10 @@ pub(super) struct Probes<'a> {
 impl<'a> Probes<'a> {
     pub(super) fn of(case: &'a TestCase, history: &History) -> Result<Self, Failure> {
         let (mut reads, mut writes, mut open) = (Vec::new(), Vec::new(), BTreeMap::new());
-        let (mut phase, mut first_response_ns) = (None, u64::MAX);
-        for event in history.events().iter().take_while(|it| history.text(it.f) != EVERY_NODE_NOTE)
-        {
-            match (event.kind, phase) {
-                _ if event.process == Process::NEMESIS => {
-                    if let Some(Note::Phase(next)) = Note::from_event(history, event) {
-                        phase = Some(next);
-                    }
-                }
+        let mut first_response_ns = u64::MAX;
+        let events = history.events().iter().take_while(|it| history.text(it.f) != EVERY_NODE_NOTE);
+        for (index, event) in events.enumerate() {
+            match (event.kind, history.model().phase_at(index)) {
                 (EventType::Invoke, _) => _ = open.insert(event.process, event),
                 (EventType::Ok, Some(Phase::FinalReads)) => {
                     reads.extend(

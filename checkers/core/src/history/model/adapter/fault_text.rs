@@ -1,16 +1,15 @@
 //! Releases before 0.2.0 recorded faults only as text, which is parsed here. Text that is not
 //! recognised only marks the nodes that it names.
 
-use checkers::history::fault_action::{FaultAction, FaultKind};
-use checkers::verdict::EvidenceOp;
+use crate::history::fault_action::{FaultAction, FaultKind};
 
 /// How many micro-operations evidence omits. Its released type has no field for that.
-pub(crate) fn omitted_mops(op: &EvidenceOp) -> Option<usize> {
-    op.text.strip_suffix(" more)")?.rsplit_once(" (and ")?.1.parse().ok()
+pub fn omitted_mops(text: &str) -> Option<usize> {
+    text.strip_suffix(" more)")?.rsplit_once(" (and ")?.1.parse().ok()
 }
 
 /// What a fault did, from the texts of its request and its effect.
-pub(crate) fn action(asked: &str, observed: &str, nodes: &[String]) -> FaultAction {
+pub fn action(asked: &str, observed: &str, nodes: &[String]) -> FaultAction {
     let mut action = FaultAction::default();
     let is_damage = observed.contains(" is damaged at byte ");
     action.kind = if is_damage { FaultKind::Disk } else { kind(asked) };
@@ -39,12 +38,12 @@ pub(crate) fn action(asked: &str, observed: &str, nodes: &[String]) -> FaultActi
 }
 
 /// See [`FaultAction::is_gradual`].
-pub(crate) fn is_gradual(name: &str, asked: &str, observed: &str) -> bool {
+pub fn is_gradual(name: &str, asked: &str, observed: &str) -> bool {
     asked.starts_with(&format!("{name} on ")) || observed.contains(" has shut down")
 }
 
 /// See [`FaultAction::sides`].
-pub(crate) fn sides(asked: &str) -> Option<[Vec<String>; 2]> {
+pub fn sides(asked: &str) -> Option<[Vec<String>; 2]> {
     let (one, other) = asked.strip_prefix("cut ")?.split_once(" | ")?;
     let nodes = |side: &str| side.split(' ').map(str::to_owned).collect::<Vec<_>>();
     let is_of_name = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
