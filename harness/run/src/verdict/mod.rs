@@ -1,5 +1,7 @@
 //! From a recorded history to a verdict and its report.
 
+pub(crate) mod checks;
+mod claims;
 pub mod describe;
 pub mod fault_coverage;
 pub mod injected;

@@ -1,15 +1,11 @@
-//! The checks that every run gets besides its consistency model: what each needs to know of the
-//! run, and what becomes of its finding when it is relaxed.
+//! What the checks of the final state and of crashes need to know about a run.
 
 use crate::case::TestCase;
 use crate::config::checks::Checks;
-use crate::store::scripted::ScriptedOp;
 use crate::verdict::recovery::stopped_by_damage;
-use checkers::crashes::{self, DiskFault};
-use checkers::final_state::{DataModel, FinalState, Requirements, WriteOrder};
+use checkers::crashes::DiskFault;
+use checkers::final_state::{DataModel, Requirements, WriteOrder};
 use checkers::history::History;
-use checkers::verdict::{Judgement, Verdict};
-use checkers::{integrity, progress};
 use nemesis::fault::Fault;
 use nemesis::plan::PlannedFault;
 use workloads::read_back;
@@ -19,70 +15,6 @@ pub const CURRENT_READS: [&str; 3] = ["linearizable", "strict-serializable", "st
 
 /// The consistency models of registers that promise one order of all writes.
 const TOTAL_ORDER: [&str; 3] = ["linearizable", "sequential", "convergence"];
-
-/// What a run without a rate is expected to attempt.
-const UNLIMITED_RATE_PER_S: u32 = 1000;
-
-/// A judgement for each check that applies to the run's workload.
-pub(crate) fn judge(
-    case: &TestCase,
-    plan: &[PlannedFault],
-    script: Option<&[ScriptedOp]>,
-    checks: &Checks,
-    history: &History,
-) -> Vec<Judgement> {
-    let (target, workload) = (case.target.name, case.workload);
-    let plan = &[plan, &crate::verdict::injected::unplanned(history)].concat();
-    let mut judgements = Vec::new();
-    let state =
-        requirements_after(case, plan, checks, history).map(|it| FinalState::of(history, it));
-    if let Some(state) = &state {
-        judgements.extend([state.durability(target, history), state.convergence(target, history)]);
-    }
-    if let Some(config) = case.system.configuration {
-        let has_verify = !config.description.cluster.verify.is_empty();
-        judgements.extend(checkers::service::verify::check(target, history, has_verify));
-    }
-    judgements.extend(checkers::service::exploration::check(target, history));
-    judgements.push(crashes::check(target, history, &disk_faults(plan, &case.node_names())));
-    // Test commands return no values, and run for as long as they like.
-    if !workloads::catalogue::runs_test_commands(workload) {
-        let deadline =
-            checks.recover_within.filter(|_| stopped_by_damage(case, history).is_empty());
-        let recovery_ms = deadline.map(|time| time.as_millis() as u64);
-        judgements.push(integrity::check(history));
-        let planned = script.map_or_else(|| planned_operations(case), |ops| ops.len() as u64);
-        let is_custom = workloads::user_operations::are_used_by(workload);
-        let check = if is_custom { progress::check_with_conflicts } else { progress::check };
-        judgements.push(check(target, history, workload.looks, planned, recovery_ms));
-    }
-    let recovery = crate::verdict::recovery::expectation(case, history);
-    judgements.extend(recovery.iter().map(|it| it.check(target, history, state.as_ref())));
-    judgements.extend(crate::verdict::recovery::judge_majority(case, history));
-    let excused = stopped_by_damage(case, history);
-    judgements.extend(checkers::audit::check(target, history, &excused, recovery.as_ref()));
-    for judgement in judgements.iter_mut().filter(|one| !checks.enforces(&one.checker)) {
-        relax(judgement);
-    }
-    judgements
-}
-
-/// Under a model that only promises convergence, withdraws the violations that a backlog explains.
-pub(crate) fn excuse_backlog(
-    judgements: &mut [Judgement],
-    case: &TestCase,
-    plan: &[PlannedFault],
-    checks: &Checks,
-    history: &History,
-) {
-    if [workloads::eventual::EVENTUAL, "convergence"].contains(&case.claim)
-        && judgements.iter().any(|one| matches!(one.verdict, Verdict::Invalid { .. }))
-        && let Some(requirements) = requirements_after(case, plan, checks, history)
-    {
-        let state = FinalState::of(history, requirements);
-        judgements.iter_mut().for_each(|judgement| state.excuse_backlog(judgement));
-    }
-}
 
 /// What the final state of a run must be like; nothing if its workload has none to read back.
 pub fn requirements(
@@ -126,11 +58,6 @@ pub(crate) fn requirements_after(
     Some(requirements)
 }
 
-fn planned_operations(case: &TestCase) -> u64 {
-    let rate_per_s = case.settings().rate_per_s.unwrap_or(UNLIMITED_RATE_PER_S);
-    u64::from(rate_per_s) * case.spec.time.as_millis() as u64 / 1000
-}
-
 #[doc(hidden)]
 pub fn disk_faults(plan: &[PlannedFault], names: &[String]) -> Vec<DiskFault> {
     let mut faults = Vec::new();
@@ -145,17 +72,4 @@ pub fn disk_faults(plan: &[PlannedFault], names: &[String]) -> Vec<DiskFault> {
         faults.extend(names.map(|name| fault(planned.id, name.clone())));
     }
     faults
-}
-
-/// The figure that holds the finding of a check that is turned off.
-pub(crate) const NOT_ENFORCED: &str = "(not enforced)";
-
-/// Keeps the finding as a figure, and lets the row pass.
-fn relax(judgement: &mut Judgement) {
-    let finding = match std::mem::replace(&mut judgement.verdict, Verdict::Valid) {
-        Verdict::Valid => "nothing found".to_owned(),
-        Verdict::Unknown { why } => why,
-        Verdict::Invalid { evidence } => evidence.sentence().to_owned(),
-    };
-    judgement.figures = vec![(NOT_ENFORCED.to_owned(), finding)];
 }

@@ -1,10 +1,9 @@
 //! The few lines with which a valid run ends, unless `--verbose` is given.
 
 use crate::terminal::screen::{self, harmless, harmless_sentence};
+use crate::verdict::checks::NOT_ENFORCED;
 use crate::verdict::judge::HistoryVerdict;
-use crate::verdict::run_checks::NOT_ENFORCED;
 use checkers::history::History;
-use checkers::history::notes::{FaultStep, Note};
 use checkers::reason::Reason;
 use checkers::stats::{Counts, Stats};
 use checkers::verdict::Judgement;

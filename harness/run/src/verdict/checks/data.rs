@@ -1,0 +1,133 @@
+//! The checks of what a system answers and stores.
+
+use super::{Check, Run, WithBudget};
+use crate::verdict::claims::{RunClaims, with_article};
+use checkers::history::History;
+use checkers::service::verify;
+use checkers::verdict::Judgement;
+use targets::catalogue::Interface;
+use workloads::catalogue::runs_test_commands;
+use workloads::eventual::{EVENTUAL, questions_left};
+
+/// The results of the workload's own checkers.
+pub(super) fn judge_workload(run: &Run<'_>, with_budget: WithBudget<'_>) -> Vec<Judgement> {
+    let declared = run.case.and_then(|it| it.system.configuration?.description.workload.as_ref());
+    if workloads::user_operations::are_used_by(run.claims.workload)
+        && declared.is_some_and(|it| it.checker.is_missing())
+    {
+        return Vec::new();
+    }
+    let may_lag = [EVENTUAL, "convergence"].contains(&run.claims.claim);
+    let conclude = |mut result| {
+        if let Some(state) = run.final_state.as_ref().filter(|_| may_lag) {
+            state.excuse_backlog(&mut result);
+        }
+        // The requests of a test command are not recorded.
+        if run.claims.workload.functions.is_empty() { result } else { run.of_answers(result) }
+    };
+    judge_model(run.history, run.claims, &describe_claim(run), with_budget)
+        .into_iter()
+        .map(conclude)
+        .collect()
+}
+
+fn describe_claim(run: &Run<'_>) -> String {
+    let RunClaims { target, claim, workload, .. } = *run.claims;
+    // With `--claim`, it is the user who makes the promise.
+    let claims =
+        if run.case.is_some_and(|it| it.spec.claim.is_some()) { "is checked as" } else { "claims" };
+    match workload.interface {
+        Interface::Commands if workloads::user_operations::are_used_by(workload) => {
+            format!("{target} passes its own checker")
+        }
+        Interface::Commands if workloads::submissions::are_used_by(workload) => {
+            format!("the requests to {target} have the expected effects")
+        }
+        Interface::Commands => format!("{target} passes its own test commands"),
+        interface => format!("{target} {claims} {} {}", with_article(claim), interface.name()),
+    }
+}
+
+/// Needs nothing but the history. `sentence` is the claim in words.
+pub(crate) fn judge_model(
+    history: &History,
+    claims: &RunClaims<'_>,
+    sentence: &str,
+    give_budget: WithBudget<'_>,
+) -> Vec<Judgement> {
+    let mut questions = (claims.workload.questions)(claims.settings);
+    if claims.claim == EVENTUAL {
+        questions = questions_left(questions);
+    }
+    let judge = |question: &workloads::question::Question| {
+        let mut judgement =
+            give_budget(&|budget| question.judge(sentence, claims.claim, history, budget));
+        if [EVENTUAL, "convergence"].contains(&claims.claim) || !question.holds_of_the_whole() {
+            checkers::final_state::excuse_interruption(&mut judgement, history);
+        }
+        judgement
+    };
+    questions.iter().map(judge).collect()
+}
+
+pub(super) struct Durability;
+
+impl Check for Durability {
+    const NAME: &str = "durability";
+    const ABOUT: &str = "every acknowledged write appears in the final reads, regardless of the consistency \
+        model";
+
+    fn judge(run: &Run<'_>) -> Option<Judgement> {
+        Some(run.of_answers(run.final_state.as_ref()?.durability(run.claims.target, run.history)))
+    }
+}
+
+pub(super) struct Convergence;
+
+impl Check for Convergence {
+    const NAME: &str = "convergence";
+    const ABOUT: &str = "after the faults are healed, all nodes that serve reads agree; as a consistency \
+        model for registers, they must also agree on a write that no later write has \
+        overwritten";
+
+    fn judge(run: &Run<'_>) -> Option<Judgement> {
+        Some(run.of_answers(run.final_state.as_ref()?.convergence(run.claims.target, run.history)))
+    }
+}
+
+pub(super) struct Verify;
+
+impl Check for Verify {
+    const NAME: &str = "verify";
+    const ABOUT: &str = "the commands of `verify` and of `assert` steps succeed";
+
+    fn judge(run: &Run<'_>) -> Option<Judgement> {
+        let commands = &run.case?.system.configuration?.description.cluster.verify;
+        verify::check(run.claims.target, run.history, !commands.is_empty())
+    }
+}
+
+pub(super) struct Exploration;
+
+impl Check for Exploration {
+    const NAME: &str = "effects";
+    const ABOUT: &str =
+        "requests to a service take effect as often as guaranteed, and in order if asked";
+
+    fn judge(run: &Run<'_>) -> Option<Judgement> {
+        // In other runs, the workload checks the effects.
+        run.of_exploration(Self::NAME)
+    }
+}
+
+pub(super) struct Integrity;
+
+impl Check for Integrity {
+    const NAME: &str = "integrity";
+    const ABOUT: &str = "every successful response has a readable value";
+
+    fn judge(run: &Run<'_>) -> Option<Judgement> {
+        (!runs_test_commands(run.case?.workload))
+            .then(|| run.of_answers(checkers::integrity::check(run.history)))
+    }
+}

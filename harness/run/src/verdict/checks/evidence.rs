@@ -1,0 +1,45 @@
+//! The checks of the run itself: whether a pass would mean anything.
+
+use super::{Check, Run};
+use crate::verdict::claims::{RunClaims, served_functions};
+use crate::verdict::fault_coverage::FaultCoverage;
+use checkers::history::History;
+use checkers::vacuity::{self, Expected};
+use checkers::verdict::Judgement;
+
+pub(super) struct Vacuity;
+
+impl Check for Vacuity {
+    const NAME: &str = "vacuity";
+    const ABOUT: &str = "the run was not vacuous: operations were acknowledged, faults took effect and \
+        final reads completed; otherwise the verdict is unknown";
+
+    fn judge(run: &Run<'_>) -> Option<Judgement> {
+        let result = judge_vacuity(run.history, run.claims, run.faults.clone());
+        Some(if run.claims.workload.functions.is_empty() { result } else { run.of_answers(result) })
+    }
+}
+
+/// Without `faults`, nothing says how they were requested, so each one has to take effect.
+pub(crate) fn judge_vacuity(
+    history: &History,
+    claims: &RunClaims<'_>,
+    faults: Option<FaultCoverage>,
+) -> Judgement {
+    let expected = Expected {
+        functions: &served_functions(claims),
+        final_reads: claims.final_reads
+            && workloads::catalogue::has_final_reads(claims.workload, claims.settings, history),
+        faults_planned: claims.faults_planned,
+    };
+    let looks = claims.workload.looks;
+    match faults {
+        Some(it) if claims.workload.functions.is_empty() => {
+            vacuity::check_only_faults(history, (it.requested, it.observed), it.reasons)
+        }
+        Some(FaultCoverage { requested, observed, reasons, .. }) => {
+            vacuity::check_with_faults(history, &expected, looks, (requested, observed), reasons)
+        }
+        None => vacuity::check_looks(history, &expected, looks),
+    }
+}
