@@ -109,6 +109,20 @@ fn attach(processes: &[i32]) -> io::Result<()> {
     }
 }
 
+/// Calls such as `epoll_wait` fail after any stop, even one that only tracing causes. With this
+/// result the kernel restarts them instead, unless a signal handler runs.
+fn restart_interrupted_call(tracee: Tracee) -> io::Result<()> {
+    const ERESTARTNOHAND: i64 = 514;
+    let mut registers = tracee.registers()?;
+    let (call, result) = (registers.orig_rax.cast_signed(), registers.rax.cast_signed());
+    // An interrupted `close` has taken effect.
+    if call < 0 || call == libc::SYS_close || result != -i64::from(libc::EINTR) {
+        return Ok(());
+    }
+    registers.rax = (-ERESTARTNOHAND).cast_unsigned();
+    tracee.set_registers(&registers)
+}
+
 fn load_bias(tracee: Tracee) -> io::Result<u64> {
     let mut entry = [0; 8];
     File::open(tracee.file("exe"))?.read_exact_at(&mut entry, ENTRY_OFFSET_IN_ELF)?;
@@ -128,6 +142,9 @@ impl Tracer {
             Status::Exited => return Ok(()),
             _ if self.threads.contains_key(&tracee) => {}
             _ => self.add_thread(tracee)?,
+        }
+        if let Status::OtherStop | Status::Signal(_) = status {
+            restart_interrupted_call(tracee)?;
         }
         match *status {
             Status::GroupStop if !self.is_detaching => tracee.stay_stopped(),
