@@ -7,10 +7,12 @@
 //! ```
 
 use crate::evidence_ops::evidence_at;
-use crate::history::fault_action::FaultKind;
-use crate::history::notes::{FaultNote, FaultStep, Note};
-use crate::history::{EventType, History, Process, Symbol};
+use crate::history::fault_action::{FaultAction, FaultKind};
+use crate::history::model::Effect;
+use crate::history::{Event, EventType, History, Process, Symbol};
 use crate::recovery::{Expectation, FAILURES_MIN, describe_error};
+use crate::service::Record;
+use crate::service::supervision::Supervised;
 use crate::verdict::{Judgement, Verdict};
 use crate::words::{quoted, seconds};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +43,7 @@ pub fn check(
     (members, nodes): (&[String], &[String]),
     expected: &Expectation,
 ) -> Judgement {
-    let periods = periods(history, members);
+    let periods = periods(history, members, &nodes[..expected.nodes.min(nodes.len())]);
     let has_success = |period: &&Period| {
         history.events()[period.events.clone()].iter().any(|it| it.kind == EventType::Ok)
     };
@@ -60,26 +62,51 @@ pub fn check(
         .skipped_if(served == 0, "no minority stayed away for long enough")
 }
 
-fn periods(history: &History, members: &[String]) -> Vec<Period> {
-    // A fault that does anything but take nodes away has no list.
-    let mut faults = BTreeMap::<u32, Option<Vec<String>>>::new();
-    let (mut periods, mut current) = (Vec::new(), None::<Period>);
-    for index in history.notes().iter().map(|index| *index as usize) {
-        match Note::from_event(history, &history.events()[index]) {
-            Some(Note::Fault(note)) => match note.step {
-                FaultStep::Healed | FaultStep::Skipped => _ = faults.remove(&note.id),
-                FaultStep::Asked | FaultStep::Installed => {
-                    let asked = faults.remove(&note.id).flatten();
-                    faults.insert(note.id, nodes_taken_away(&note, members).or(asked));
-                }
-                FaultStep::Indeterminate | FaultStep::HealFailed => {
-                    faults.insert(note.id, None);
-                }
-            },
-            // The history does not say when a crashed node is back.
-            Some(Note::Died { .. }) => _ = faults.insert(u32::MAX, None),
-            _ => continue,
-        }
+/// By index: when a fault or an exit begins to hinder the system, changes, or ends. Each has the
+/// index of its first event, and the nodes that it takes away unless it does anything else.
+fn changes(
+    history: &History,
+    members: &[String],
+    servers: &[String],
+) -> BTreeSet<(usize, usize, Option<Vec<String>>)> {
+    let (model, mut changes) = (history.model(), BTreeSet::new());
+    for fault in &model.faults {
+        let away = |action: &Option<FaultAction>| nodes_taken_away(action.clone()?, members);
+        let requested = away(&fault.request.action);
+        let applied =
+            away(&fault.action).or(requested.clone()).filter(|_| fault.effect == Effect::Installed);
+        let failed_undo = fault.undos.first().filter(|it| !it.is_healed).map(|it| it.at);
+        let steps = [
+            (Some(fault.began).filter(|_| fault.is_requested), requested),
+            (fault.applied, applied),
+            (failed_undo, None),
+            (fault.ended, Some(Vec::new())),
+        ];
+        changes.extend(
+            steps.into_iter().filter_map(|(at, away)| Some((at?.index, fault.began.index, away))),
+        );
+    }
+    let mut bystanders =
+        Supervised::all_in(history).last().map(|it| it.1.nodes).unwrap_or_default();
+    bystanders.retain(|node| !members.contains(node) && !servers.contains(node));
+    for exit in model.exits.iter().filter(|exit| !bystanders.contains(&exit.node)) {
+        let (from, node) = (exit.at.index, history.symbols.get(&exit.node));
+        let serves = |it: &Event| it.kind == EventType::Ok && it.node == node;
+        let back = exit
+            .back
+            .map(|at| at.index)
+            .or_else(|| Some(from + history.events()[from..].iter().position(serves)?));
+        changes.insert((from, from, None));
+        changes.extend(back.map(|index| (index, from, Some(Vec::new()))));
+    }
+    changes
+}
+
+fn periods(history: &History, members: &[String], servers: &[String]) -> Vec<Period> {
+    let (mut faults, mut periods, mut current) = (BTreeMap::new(), Vec::new(), None::<Period>);
+    for (index, cause, away) in changes(history, members, servers) {
+        faults.insert(cause, away);
+        faults.retain(|_, away| away.as_ref().is_none_or(|nodes| !nodes.is_empty()));
         let lists: Option<Vec<_>> = faults.values().cloned().collect();
         let away = BTreeSet::from_iter(lists.into_iter().flatten().flatten());
         if let Some(mut ended) = current.take_if(|period| period.away != away) {
@@ -96,9 +123,9 @@ fn periods(history: &History, members: &[String]) -> Vec<Period> {
     periods
 }
 
-fn nodes_taken_away(note: &FaultNote, members: &[String]) -> Option<Vec<String>> {
-    let action = note.action().filter(|it| !it.has_unrecorded_steps)?;
+fn nodes_taken_away(action: FaultAction, members: &[String]) -> Option<Vec<String>> {
     let nodes = match (action.kind, action.sides) {
+        _ if action.has_unrecorded_steps => return None,
         (FaultKind::Crash | FaultKind::Pause | FaultKind::Power, _) => action.nodes,
         // A member that reaches both sides can keep a correct protocol from electing a leader.
         (FaultKind::Partition, Some(sides))

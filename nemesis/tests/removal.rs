@@ -74,6 +74,7 @@ fn run(steps: &str, failing_s: Range<u64>, exit: Option<&str>) -> (String, Strin
                 {
                     reports.push(format!("{step:?}"));
                 }
+                Happened::Reached { place, .. } => reports.push(format!("({place})")),
                 Happened::Died { .. } => reports.push("Died".to_owned()),
                 _ => {}
             }
@@ -115,11 +116,13 @@ fn only_one_node_is_out_even_if_it_cannot_join() {
 }
 
 #[test]
-fn a_leaving_node_may_exit_but_not_crash() {
-    let reports = |how| run("remove-member n1", 0..2, Some(how)).1;
-    assert_eq!(reports("exit code 1"), "Installed Healed");
-    assert_eq!(reports("exit code 101"), reports("signal 11"));
-    assert_eq!(reports("signal 11"), "Died Installed Healed");
+fn every_exit_of_a_leaving_node_is_reported() {
+    for how in ["exit code 1", "signal 11"] {
+        assert_eq!(
+            run("remove-member n1", 0..2, Some(how)).1,
+            "(outside the cluster) Died Installed Healed"
+        );
+    }
 }
 
 #[test]

@@ -54,7 +54,7 @@ reasons! {
     CommandFailed = "command-failed": "A listing, an invariant or a test command could not run."
     NoRetries = "no-retries": "Operations have `retry`, but none was retried."
     WatchStalled = "watch-stalled": "A watch stopped delivering events although its node answered reads."
-    LateExit = "late-exit": "A supervised node exited long after a fault, for an unclear reason."
+    LateExit = "late-exit": "A supervised node exited with an error that no fault explains."
     // Faults without effect.
     OutOfTime = "out-of-time": "The run or the fault's window ended before the fault began."
     Unsupported = "unsupported": "The environment does not support the fault."
@@ -101,6 +101,7 @@ reasons! {
 
     // New reasons come last, so that released ones keep their discriminants.
     CredentialsRejected = "credentials-rejected": "A node rejected the credentials of the clients."
+    UncaughtException = "uncaught-exception": "A node logged an exception that is no violation."
 }
 
 impl Reason {
@@ -143,10 +144,6 @@ impl Reason {
             Self::NoRetries => "Add `lost-replies` to `--faults`, or increase `--time`.",
             Self::WatchStalled => {
                 "Read the log of that node. If it is only slow, increase `--settle`."
-            }
-            Self::LateExit => {
-                "Read the log of that node. If the fault caused the exit, shorten the node's \
-                 timeouts, or let the workload continue for longer after the last fault."
             }
             Self::CredentialsRejected => {
                 "Check the credentials with `tribunal try`. If a token expires, give the client a \

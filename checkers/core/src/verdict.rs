@@ -174,7 +174,7 @@ impl Judgement {
             "assertions" => "an assertion failed",
             "commands" => "a test command failed",
             "convergence" => "the nodes did not converge",
-            "crashes" if note == "panic" => "a node logged a panic or an uncaught exception",
+            "crashes" if note == "panic" => "a node logged a crash report",
             "crashes" if note == "log-match" => "a log line matched a forbidden pattern",
             "crashes" => "a node crashed or did not restart",
             "custom" => "the custom checker found a violation",

@@ -10,6 +10,7 @@ mod values;
 
 pub use checks::{Violation, violations};
 
+use crate::history::model::Exit;
 use serde::{Deserialize, Serialize};
 
 /// What went wrong. The worst comes first.
@@ -90,9 +91,10 @@ impl Signature {
 
     /// Whether a bug with this signature accounts for the other one, which is then no worse.
     pub fn covers(&self, other: &Self) -> bool {
+        let exit = |it: &Self| it.exit.as_deref().map(Exit::parse);
         self.anomaly == Anomaly::Lost && other.may_be_lost
             || (self.anomaly, &self.name, &self.role) == (other.anomaly, &other.name, &other.role)
-                && (&self.exit, &self.frames) == (&other.exit, &other.frames)
+                && (exit(self), &self.frames) == (exit(other), &other.frames)
                 && self.stays_down >= other.stays_down
     }
 

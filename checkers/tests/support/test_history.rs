@@ -22,6 +22,11 @@ impl Builder {
         self.history.push(event);
     }
 
+    pub(crate) fn record(&mut self, record: &impl crate::service::Record) {
+        let event = record.to_event(self.now_ns, &mut self.history.symbols);
+        self.history.push(event);
+    }
+
     pub(crate) fn phase(&mut self, phase: Phase) {
         self.note(&Note::Phase(phase));
     }

@@ -1,6 +1,7 @@
 //! Where a node has failed, from its log: the message, and the top of the stack.
 
 use crate::store::RunDir;
+use crate::verdict::crash_reports::{CrashReport, Located, ReportReader};
 use crate::verdict::node_logs::logs_of;
 use crate::verdict::report_page::StoredContext;
 use regex::Regex;
@@ -14,44 +15,19 @@ use targets::links::NodeId;
 
 const LOG_BYTES_MAX: u64 = 16 << 20;
 
-/// The callers further down differ between occurrences of one bug.
-const FRAMES_MAX: usize = 2;
-const TRACE_LINES_MAX: usize = 100;
-
 /// Words of the line in which a program says why it ends, the most telling first.
 const FATAL_WORDS: [&str; 4] = ["panic", "fatal", "assert", "abort"];
 const ERROR_WORDS: [&str; 6] = ["exception", "corrupt", "error", "unable", "cannot", "failed"];
 
-fn pattern(text: &str) -> Regex {
-    Regex::new(text).expect("the pattern is valid")
-}
-
 /// The directories of a source file with a line number. Masking would drop its name with them.
 static SOURCE_DIRECTORIES: LazyLock<Regex> =
-    LazyLock::new(|| pattern(r"(^| )/\S*/([\w-]+\.\w+:\d)"));
-
-/// A frame of Java, Rust or Go.
-static FRAME: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(
-        r"^\tat (?:\S*/)?([^\s(]+)\(|^ +\d+: (?: *0x\w+ - )?(\S.*?)(?:::h[0-9a-f]{16})?$|^(?:\S*/)?(\S+\.\S+)\([^()]*\)$",
-    )
-});
-static PYTHON_FRAME: LazyLock<Regex> =
-    LazyLock::new(|| pattern(r#"^ +File "(?:.*/)?(.*)", line \d+, in (\S+)"#));
-
-/// Frames that all failures share: those of runtimes, standard libraries and loggers.
-static COMMON_FRAME: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(
-        r"^<?(runtime|debug|java|jdk|sun|std|core|alloc|log|zap|zapcore|logrus|__rustc)[.:]|(?i:panic|fatal)|^rust_begin",
-    )
-});
-static RUST_LOCATION: LazyLock<Regex> =
-    LazyLock::new(|| pattern(r"panicked at .*?([\w-]+\.rs:\d+)"));
+    LazyLock::new(|| Regex::new(r"(^| )/\S*/([\w-]+\.\w+:\d)").expect("it is valid"));
 
 /// The output of one node. Unreadable logs give a crash another signature, so it counts as new.
 #[derive(Default)]
 pub(super) struct NodeLog {
     lines: Vec<String>,
+    reports: Vec<Located<usize>>,
     /// The masked lines of the time in which the run was still passing; nothing without times.
     usual: Option<BTreeSet<String>>,
 }
@@ -80,6 +56,7 @@ impl NodeLog {
             }
             log.lines.push(line.to_owned());
         }
+        log.reports = ReportReader::read(log.lines.iter().map(String::as_bytes).enumerate());
         log
     }
 
@@ -97,44 +74,26 @@ impl NodeLog {
         }
     }
 
-    /// The top frames of the trace with this line, which so many later failures have too.
-    pub(super) fn frames(&self, quoted: &str, later_failures: usize) -> Vec<String> {
+    /// The report with this line, which so many later failures have too.
+    pub(super) fn report_with(&self, quoted: &str, later_failures: usize) -> Option<&CrashReport> {
         let positions = self.positions_of(quoted);
-        let at = positions.get(positions.len().saturating_sub(later_failures + 1));
-        let mut frames = at.map(|at| self.frames_at(*at)).unwrap_or_default();
-        if frames.is_empty() {
-            frames.extend(RUST_LOCATION.captures(quoted).map(|it| it[1].to_owned()));
-        }
-        frames.iter().take(FRAMES_MAX).map(|it| crate::terminal::screen::harmless(it)).collect()
-    }
-
-    fn frames_at(&self, at: usize) -> Vec<String> {
-        // Python prints the innermost frame last, and before the message.
-        let is_indented = |line: &&String| line.starts_with(' ') || line.starts_with("Traceback");
-        let end = at + 1 + self.lines[at + 1..].iter().take_while(is_indented).count();
-        let trace = self.lines[..end].iter().rev().skip(1).take_while(is_indented);
-        let own = trace.filter(|it| !it.contains("/lib/python") || it.contains("-packages/"));
-        let python = Vec::from_iter(
-            own.filter_map(|it| PYTHON_FRAME.captures(it))
-                .map(|it| format!("{}:{}", &it[1], &it[2])),
-        );
-        if !python.is_empty() {
-            return python;
-        }
-        // A message, a signal and a heading may come first. Frames after that are another trace's.
-        let following = &self.lines[at + 1..self.lines.len().min(at + TRACE_LINES_MAX)];
-        let start =
-            following.iter().take(7).position(|it| FRAME.is_match(it)).unwrap_or(following.len());
-        let trace = following[start..]
-            .iter()
-            .take_while(|it| it.starts_with([' ', '\t']) || it.ends_with(')'));
-        let names = trace.filter_map(|it| Some(FRAME.captures(it)?.extract::<1>().1[0].to_owned()));
-        names.filter(|it| !COMMON_FRAME.is_match(it)).collect()
+        let at = positions.get(positions.len().saturating_sub(later_failures + 1))?;
+        self.reports.iter().find(|([first, last], _)| (first..=last).contains(&at)).map(|it| &it.1)
     }
 }
 
-/// The line of an excerpt that says why a program ends, and its masked message. A program that a
-/// signal has ended did not get to log an ordinary error about that.
+fn mask(line: &str) -> String {
+    mask_line(&SOURCE_DIRECTORIES.replace_all(line, "$1$2"))
+}
+
+/// The message of a report, without what differs between occurrences of one bug.
+pub(super) fn name_of(report: &CrashReport) -> String {
+    Vec::from_iter(report.message.iter().map(|it| mask(it)).filter(|it| !it.is_empty())).join(": ")
+}
+
+/// The line of an excerpt that says why a program ends, and its masked message. It names a crash
+/// without a report of the runtime, and every crash in the known findings of earlier releases.
+/// A program that a signal has ended did not get to log an ordinary error about that.
 pub(super) fn message<'a>(lines: &[&'a str], was_signalled: bool) -> Option<(&'a str, String)> {
     let mut words = FATAL_WORDS.iter().chain(ERROR_WORDS.iter().filter(|_| !was_signalled));
     let with = |word| lines.iter().position(|line| line.to_ascii_lowercase().contains(word));
@@ -142,8 +101,7 @@ pub(super) fn message<'a>(lines: &[&'a str], was_signalled: bool) -> Option<(&'a
     // Rust prints the message after the place, and Python after the statement.
     let continues =
         first.ends_with(':') || first.starts_with("assert ") || first.starts_with("raise ");
-    let mask = |line: &&str| mask_line(&SOURCE_DIRECTORIES.replace_all(line, "$1$2"));
-    let second = rest.iter().map(mask).find(|it| continues && !it.is_empty());
+    let second = rest.iter().map(|it| mask(it)).find(|it| continues && !it.is_empty());
     Some((first, Vec::from_iter([mask(first)].into_iter().chain(second)).join(": ")))
 }
 
@@ -178,17 +136,24 @@ mod tests {
             ),
             (
                 "KeyError",
-                "Traceback:\n  File \"/a/db.py\", line 1, in run\n    cut()\n  File \"/a/db.py\", line 2, in cut\n    x\n  File \"/usr/lib/python3/os.py\", line 3, in get\nKeyError",
+                "Traceback (most recent call last):\n  File \"/a/db.py\", line 1, in run\n    cut()\n  File \"/a/db.py\", line 2, in cut\n    x\n  File \"/usr/lib/python3/os.py\", line 3, in get\nKeyError",
                 "db.py:cut db.py:run",
             ),
-            ("panicked at src/db.rs:7:1:", "panicked at src/db.rs:7:1:\nnone", "db.rs:7"),
             (
-                "panicked at src/db.rs:7:1:",
-                "panicked at src/db.rs:7:1:\nnone\nstack backtrace:\n   0: core::option::unwrap_failed\n      at x.rs:1\n   1: db::cut",
+                "thread 'a' panicked at src/db.rs:7:1:",
+                "thread 'a' panicked at src/db.rs:7:1:\nnone",
+                "db.rs:7",
+            ),
+            (
+                "thread 'a' panicked at src/db.rs:7:1:",
+                "thread 'a' panicked at src/db.rs:7:1:\nnone\nstack backtrace:\n   0: core::option::unwrap_failed\n      at x.rs:1\n   1: db::cut",
                 "db::cut",
             ),
         ] {
-            assert_eq!(NodeLog::parse(log, None).frames(quoted, 0).join(" "), frames);
+            assert_eq!(
+                NodeLog::parse(log, None).report_with(quoted, 0).unwrap().frames.join(" "),
+                frames
+            );
         }
     }
 
@@ -205,7 +170,8 @@ mod tests {
         #[test]
         fn any_log_can_be_searched(text in "(panic|é|\n| |\tat |1: |a\\.b|\\(|\\)|Traceback){0,40}") {
             let log = NodeLog::parse(&text, Some(0));
-            assert!(text.lines().all(|line| log.frames(line, 1).len() <= super::FRAMES_MAX));
+            let mut reports = text.lines().filter_map(|line| log.report_with(line, 1));
+            assert!(reports.all(|it| it.frames.len() <= 2));
         }
     }
 }

@@ -3,15 +3,13 @@
 use super::crash_site::{self, NodeLog};
 use super::observation::Observation;
 use super::symptom::CRASHES;
-use super::violations::notes;
-use crate::verdict::{injected, run_checks};
-use checkers::crashes::{LOG_MATCH_NOTE, LoggedPanic};
+use crate::verdict::run_checks;
+use checkers::crashes::{Incident, LOG_MATCH_NOTE};
 use checkers::history::History;
-use checkers::history::notes::{FaultStep, Note, Phase};
-use checkers::service::Record;
+use checkers::history::model::Exit;
+use checkers::history::notes::{NOTE_DELAY_NS, Phase};
 use checkers::signature::{Anomaly, Signature, Violation};
 use checkers::verdict::EvidenceOp;
-use nemesis::engine::NOT_RESTARTED;
 use std::collections::BTreeMap;
 use targets::events::mask_line;
 use targets::links::NodeId;
@@ -20,20 +18,12 @@ use targets::links::NodeId;
 /// examined.
 const EXAMINED_MAX: usize = 64;
 
-/// A death or a logged panic, whether or not a fault excuses it.
-struct NodeFailure {
-    index: usize,
-    node: String,
-    exit: Option<String>,
-    lines: Vec<String>,
-}
-
 impl Observation {
     /// Each with the message by which earlier releases knew it.
     pub(super) fn crashes(&self, history: &History) -> Vec<(Violation, Option<String>)> {
-        let plan = [&self.case.plan[..], &injected::unplanned(history)].concat();
         let (labels, names) = (self.case.roster().labels, self.case.node_names());
-        let mut crashes = checkers::crashes::each(history, &run_checks::disk_faults(&plan, &names));
+        let disk_faults = run_checks::disk_faults(&self.case.plan, history, &names);
+        let mut crashes = checkers::crashes::each(history, &disk_faults);
         // Otherwise, later crashes may lack their log, or quote that of the first.
         crashes.truncate(if self.case.spec.restart_crashed { usize::MAX } else { 1 });
         if crashes.len() > EXAMINED_MAX {
@@ -41,7 +31,14 @@ impl Observation {
         }
         let passing_ns =
             passing_until_ns(history, crashes.iter().map(|it| it.ops[0].invoke_ns).min());
-        let (failures, mut logs, mut all) = (node_failures(history), BTreeMap::new(), Vec::new());
+        let mut failures = checkers::crashes::incidents(history, &disk_faults);
+        failures.retain(|it| it.exit.is_none_or(|it| it.exit != Exit::NotRestarted));
+        for failure in &mut failures {
+            // A simulated node has its message after its status.
+            let cause = failure.exit.and_then(|it| it.cause.as_ref());
+            failure.log.splice(..0, cause.map(|cause| format!("fatal: {cause}")));
+        }
+        let (mut logs, mut all) = (BTreeMap::new(), Vec::new());
         for mut crash in crashes {
             let op = &crash.ops[0];
             let name = op.node.clone().unwrap_or_default();
@@ -53,12 +50,12 @@ impl Observation {
             let of_node = Vec::from_iter(failures.iter().filter(|it| it.node == name));
             let own = of_node.iter().position(|it| it.index == op.invoke_index);
             let cause = own.or_else(|| last_failed_start(history, op, &of_node));
-            let mut signature = match cause {
+            let (mut signature, former_name) = match cause {
                 Some(at) => site_of(&of_node, at, log),
-                None => Signature::new(
-                    Anomaly::Crash,
-                    (op.f == LOG_MATCH_NOTE).then(|| mask_line(&op.text)).as_deref(),
-                ),
+                None => {
+                    let name = (op.f == LOG_MATCH_NOTE).then(|| mask_line(&op.text));
+                    (Signature::new(Anomaly::Crash, name.as_deref()), name)
+                }
             };
             let is_last = !self.case.spec.restart_crashed
                 || own == of_node.iter().rposition(|it| it.exit.is_some());
@@ -71,13 +68,10 @@ impl Observation {
                 }
             };
             signature.role = labels.get(node).map(|it| it.role.clone()).filter(|it| !it.is_empty());
-            let message = signature
-                .name
-                .clone()
-                .or(signature.exit.clone())
-                .unwrap_or_else(|| mask_line(&op.text));
+            let message =
+                former_name.or(signature.exit.clone()).unwrap_or_else(|| mask_line(&op.text));
             if let (None, Some(at)) = (own, cause) {
-                crash.sentence += &format!("; from its log: {}", of_node[at].lines.join(" | "));
+                crash.sentence += &format!("; from its log: {}", of_node[at].log.join(" | "));
             }
             all.push((Violation::new(CRASHES, signature, crash), Some(message)));
         }
@@ -85,73 +79,48 @@ impl Observation {
     }
 }
 
-fn node_failures(history: &History) -> Vec<NodeFailure> {
-    let deaths = notes(history).filter_map(|(index, note)| match note {
-        Note::Died { node, how } if !how.starts_with(NOT_RESTARTED) => {
-            let mut lines = how.lines().map(String::from);
-            let status = lines.next()?;
-            // A simulated node has its message after its status.
-            let (exit, message) = status.split_once(": ").unwrap_or((&status, ""));
-            let message = (!message.is_empty()).then(|| format!("fatal: {message}"));
-            Some(NodeFailure {
-                index,
-                node,
-                exit: Some(exit.to_owned()),
-                lines: message.into_iter().chain(lines).collect(),
-            })
-        }
-        _ => None,
-    });
-    let panics = LoggedPanic::all_in(history).map(|(index, it)| NodeFailure {
-        index,
-        node: it.node,
-        exit: None,
-        lines: it.lines,
-    });
-    deaths.chain(panics).collect()
-}
-
 /// The first fault, or the start of the load if a node failed without one.
 fn passing_until_ns(history: &History, first_crash_ns: Option<u64>) -> u64 {
-    let first = |is_wanted: fn(&Note) -> bool| {
-        let (index, _) = notes(history).find(|it| is_wanted(&it.1))?;
-        Some(history.events()[index].time_ns).filter(|ns| Some(*ns) < first_crash_ns)
-    };
-    // A fault takes effect some time before its note is recorded.
-    let fault_ns =
-        first(|it| matches!(it, Note::Fault(_))).map(|ns| ns.saturating_sub(1_000_000_000));
-    fault_ns.max(first(|it| *it == Note::Phase(Phase::Main))).unwrap_or(0)
+    let starts = [history.model().first_fault(), history.model().phase_start(Phase::Main)];
+    let [fault_ns, main_ns] =
+        starts.map(|at| Some(at?.time_ns).filter(|ns| Some(*ns) < first_crash_ns));
+    fault_ns.map(|ns| ns.saturating_sub(NOTE_DELAY_NS)).max(main_ns).unwrap_or(0)
 }
 
-fn site_of(failures: &[&NodeFailure], at: usize, log: &NodeLog) -> Signature {
-    let NodeFailure { exit, lines, .. } = failures[at];
-    let count = |among: &[&NodeFailure], line: &str| {
-        among.iter().filter(|it| it.lines.iter().any(|it| it == line)).count()
+/// The signature of a failure, and the name that earlier releases gave it.
+fn site_of(failures: &[&Incident<'_>], at: usize, log: &NodeLog) -> (Signature, Option<String>) {
+    let Incident { exit, log: lines, .. } = failures[at];
+    let count = |among: &[&Incident<'_>], line: &str| {
+        among.iter().filter(|it| it.log.iter().any(|it| it == line)).count()
     };
+    let report_with = |line: &str| log.report_with(line, count(&failures[at + 1..], line));
     let is_telling = |line: &&str| exit.is_none() || !log.is_usual(line, count(failures, line));
     let lines = Vec::from_iter(lines.iter().map(String::as_str).filter(is_telling));
     let was_signalled =
-        exit.as_ref().is_some_and(|it| it.starts_with("signal") && it != "signal 6");
+        exit.is_some_and(|it| matches!(it.exit, Exit::Signal(signal) if signal != 6));
     let of_panic = || lines.last().filter(|_| exit.is_none()).map(|line| (*line, mask_line(line)));
-    let (line, name) = crash_site::message(&lines, was_signalled).or_else(of_panic).unzip();
-    let frames =
-        line.map(|line| log.frames(line, count(&failures[at + 1..], line))).unwrap_or_default();
-    Signature { anomaly: Anomaly::Crash, name, exit: exit.clone(), frames, ..Signature::default() }
+    let (line, former_name) = crash_site::message(&lines, was_signalled).or_else(of_panic).unzip();
+    let mut reports = lines.iter().filter_map(|line| report_with(line));
+    let report = reports.find(|it| it.kind.is_some()).or_else(|| report_with(line?));
+    let frames = report.iter().flat_map(|it| &it.frames);
+    let signature = Signature {
+        anomaly: Anomaly::Crash,
+        name: report.map(crash_site::name_of).or(former_name.clone()),
+        exit: exit.map(|it| it.status.clone()),
+        frames: frames.map(|it| crate::terminal::screen::harmless(it)).collect(),
+        ..Signature::default()
+    };
+    (signature, former_name)
 }
 
 /// Whether the last word on a node is that it could not be started.
-fn stays_down(history: &History, name: &str) -> bool {
-    let reports = notes(history).filter(|(_, note)| match note {
-        Note::Died { node, how } => node == name && how.starts_with(NOT_RESTARTED),
-        Note::Fault(note) => {
-            note.step == FaultStep::HealFailed
-                && note.seen["not_serving"]
-                    .as_array()
-                    .is_some_and(|all| all.iter().any(|it| it == name))
-        }
-        _ => false,
-    });
-    reports.last().map(|it| it.0) > last_response(history, name, history.len())
+fn stays_down(history: &History, name: &String) -> bool {
+    let model = history.model();
+    let exits = model.exits.iter().filter(|it| it.node == *name && it.exit == Exit::NotRestarted);
+    let undos =
+        model.faults.iter().flat_map(|it| &it.undos).filter(|it| it.not_serving.contains(name));
+    exits.map(|it| it.at.index).chain(undos.map(|it| it.at.index)).max()
+        > history.last_success_on(name)
 }
 
 fn last_response(history: &History, name: &str, before: usize) -> Option<usize> {
@@ -165,7 +134,7 @@ fn last_response(history: &History, name: &str, before: usize) -> Option<usize> 
 fn last_failed_start(
     history: &History,
     op: &EvidenceOp,
-    failures: &[&NodeFailure],
+    failures: &[&Incident<'_>],
 ) -> Option<usize> {
     let served = last_response(history, op.node.as_deref()?, op.invoke_index);
     let mut exits = (0..failures.len()).rev().filter(|at| failures[*at].index < op.invoke_index);

@@ -2,8 +2,8 @@
 //! their case.
 
 use crate::store::RunDir;
+use crate::verdict::crash_reports::ReportReader;
 use crate::verdict::node_logs::logs_of;
-use crate::verdict::traces::TraceScanner;
 use regex::bytes::Regex;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -68,14 +68,14 @@ pub(super) fn in_run(run: &RunDir, nodes: u8) -> Lines {
 }
 
 fn search(log: &[u8], lines: &mut Lines) {
-    let mut scanner = TraceScanner::default();
-    for line in log.split(|byte| *byte == b'\n').map(without_stamp) {
-        let message = scanner.line(line).and_then(|mut trace| trace.lines.pop());
-        let is_suspicious = !line.starts_with(b" ") && PATTERN.is_match(line);
-        let line = message.or_else(|| {
-            is_suspicious.then(|| String::from_utf8_lossy(line.trim_ascii()).into_owned())
-        });
-        if let Some(line) = line.filter(|_| lines.len() < LINES_MAX) {
+    let all = || log.split(|byte| *byte == b'\n').map(without_stamp);
+    let reports = ReportReader::read(all().map(|line| ((), line)));
+    let messages = reports.into_iter().filter_map(|(_, mut report)| report.message.pop());
+    let others = all().filter(|line| !line.starts_with(b" ") && PATTERN.is_match(line));
+    for line in
+        messages.chain(others.map(|line| String::from_utf8_lossy(line.trim_ascii()).into_owned()))
+    {
+        if lines.len() < LINES_MAX {
             let line: String =
                 targets::secrets::mask_quoted(&line).chars().take(LINE_CHARS_MAX).collect();
             lines.entry(mask_line(&line)).or_insert(SuspiciousLine { line, cases: 1, run: None });

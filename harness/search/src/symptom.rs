@@ -61,7 +61,12 @@ impl Symptom {
     pub(crate) fn covers(&self, other: &Self) -> bool {
         let is_named = (&self.check, &self.crash) == (&other.check, &other.crash);
         match (&self.signature, &other.signature) {
-            (Some(own), Some(other)) => own.covers(other),
+            // Earlier releases named a crash by a word of its log. Its frames still identify it.
+            (Some(own), Some(new)) => {
+                own.covers(new)
+                    || !new.frames.is_empty()
+                        && own.covers(&Signature { name: other.crash.clone(), ..new.clone() })
+            }
             (own, None) => own.is_none() && is_named,
             // A check and a message name no damage, unless that is all that the check finds.
             (None, Some(other)) => {

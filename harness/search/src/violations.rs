@@ -5,13 +5,12 @@ use super::symptom::{ASSERTIONS, CRASHES, Symptom, Violation};
 use crate::terminal::screen::{harmless, harmless_sentence};
 use crate::verdict::run_checks;
 use checkers::history::History;
-use checkers::history::notes::{FaultStep, Note};
+use checkers::history::model::Exit;
 use checkers::reason::Reason;
 use checkers::signature::{self, Anomaly};
 use checkers::sorting::SharedSort;
 use checkers::verdict::{Judgement, Verdict};
 use checkers::watch;
-use nemesis::engine::NOT_RESTARTED;
 use targets::events::mask_line;
 
 /// A system whose messages are random would otherwise have a symptom for each crash.
@@ -123,19 +122,9 @@ impl Observation {
     }
 
     fn has_lost_a_node(&self) -> bool {
-        self.history.iter().flat_map(notes).any(|(_, note)| match note {
-            Note::Died { how, .. } => {
-                !self.case.spec.restart_crashed || how.starts_with(NOT_RESTARTED)
-            }
-            Note::Fault(note) => {
-                note.step == FaultStep::HealFailed && !note.seen["not_serving"][0].is_null()
-            }
-            _ => false,
-        })
+        let Some(model) = self.history.as_ref().map(History::model) else { return false };
+        let mut exits = model.exits.iter().filter(|it| !it.is_outside_cluster);
+        exits.any(|it| !self.case.spec.restart_crashed || it.exit == Exit::NotRestarted)
+            || model.faults.iter().flat_map(|it| &it.undos).any(|it| !it.not_serving.is_empty())
     }
-}
-
-pub(super) fn notes(history: &History) -> impl Iterator<Item = (usize, Note)> {
-    let events = history.events().iter().enumerate();
-    events.filter_map(|(index, event)| Some((index, Note::from_event(history, event)?)))
 }

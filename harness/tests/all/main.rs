@@ -8,6 +8,7 @@ mod prerequisite;
 mod check;
 mod check_transactions;
 mod cli;
+mod crash_reports;
 mod dry_run;
 mod export;
 mod fault_selection;

@@ -154,6 +154,24 @@ fn the_feature_table_is_what_runs_accept() {
     assert_generated("reference/features.md", &super::support::feature_table::render());
 }
 
+#[test]
+fn the_table_of_exits_is_that_of_the_check() {
+    use checkers::crashes::{RULES, Ruling};
+    let rows = RULES.iter().map(|rule| {
+        let result = match rule.ruling {
+            Ruling::Note(_) => "a note",
+            Ruling::Warning => "a warning",
+            Ruling::Doubt(_) => "`unknown`",
+            Ruling::Violation => "invalid",
+        };
+        format!("| {} | {result} |\n", rule.condition)
+    });
+    assert_generated(
+        "reference/crashes.md",
+        &format!("\n| if | then |\n|---|---|\n{}", String::from_iter(rows)),
+    );
+}
+
 fn assert_generated(name: &str, actual: &str) {
     let page = page(name);
     let (before, rest) = page.split_once(TABLE_BEGINS).expect("the first marker");

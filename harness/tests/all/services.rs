@@ -277,7 +277,7 @@ fn a_client_program_that_sees_a_wrong_answer_or_dies_does_not_pass() {
 }
 
 #[test]
-fn a_worker_starts_after_its_database_and_may_exit_only_while_that_is_faulted() {
+fn a_worker_starts_after_its_database_and_may_exit_but_not_keep_crashing() {
     let steps = "wait 1s; kill db; wait 1s; heal; drop a reply from api to clients; wait 2s";
     for (setting, result) in [
         ("after = 'db'", (0, "exits of supervised nodes")),
@@ -325,52 +325,6 @@ fn a_restart_of_the_workers_frees_a_skipped_job_but_does_not_excuse_a_stalled_wo
             drop a reply from db to api; wait 3s";
         expect(&shop, "--rate 5 --check converge-within=1s", steps, result);
     }
-}
-
-/// Kills the broker of a worker that runs this script.
-fn expect_of_worker(script: &str, result: (i32, &str)) {
-    let Some(shop) = shop() else { return };
-    shop.write("work.sh", script);
-    add_tables(&shop, "[roles.worker]\nstart = 'sh work.sh'\nclients = false\nafter = 'db'");
-    let steps = "wait 1s; drop a reply from api to clients; wait 2s; heal; kill db; wait 1s; heal";
-    expect(&shop, "--check duplicates-within=35s", &format!("{steps}; wait 4s"), result);
-}
-
-const UNTIL_FAULT: &str = "redis-cli -h db blpop jobs 0";
-
-#[test]
-fn a_late_exit_is_excused_if_the_worker_was_blocked_since_the_fault() {
-    let work = "while redis-cli -h db llen jobs; do sleep 0.2; done";
-    expect_of_worker(&format!("{work}; sleep 25; exit 1"), (0, "exits of supervised nodes"));
-}
-
-#[test]
-fn a_late_exit_is_unknown_if_the_workload_has_no_work_for_the_worker() {
-    expect_of_worker(&format!("{UNTIL_FAULT}; sleep 20; exit 1"), (2, "may have recovered"));
-}
-
-#[test]
-fn a_late_exit_is_a_crash_if_the_worker_had_resumed_its_work() {
-    let work = "for _ in $(seq 80); do redis-cli -h db ping; sleep 0.3; done";
-    expect_of_worker(&format!("{UNTIL_FAULT}; {work}"), (1, "worker died"));
-}
-
-#[test]
-fn a_late_exit_is_a_crash_if_the_worker_had_waited_for_work() {
-    let wait = "sleep 8; redis-cli -h db blpop jobs 15";
-    expect_of_worker(&format!("{UNTIL_FAULT}; {wait}; exit 1"), (1, "worker died"));
-}
-
-#[test]
-fn a_late_exit_is_unknown_if_the_worker_had_recovered_and_then_had_no_work() {
-    let work = "for _ in 1 2 3 4; do sleep 2; redis-cli -h db llen jobs; done";
-    let script = format!("{UNTIL_FAULT}; {work}; timeout 15 {UNTIL_FAULT}; exit 1");
-    expect_of_worker(&script, (2, "may have recovered"));
-}
-
-#[test]
-fn a_late_exit_is_a_crash_if_it_recurs_without_a_fault() {
-    expect_of_worker("redis-cli -h db llen jobs; sleep 30; exit 1", (1, "worker died"));
 }
 
 #[test]

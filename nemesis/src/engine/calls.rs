@@ -1,9 +1,9 @@
 //! Counts the calls between roles during the main phase, and observes those of supervised nodes.
 
-use super::{Engine, Happened};
+use super::Engine;
 use crate::scenario::Roster;
 use targets::connections::{Call, ConnectionEffect, ConnectionFault, OBSERVER_ID, Replies};
-use targets::environment::{ACTIVITY_NOTE, Environment};
+use targets::environment::Environment;
 use targets::links::{Endpoint, NodeId};
 
 #[derive(Debug, Default)]
@@ -50,29 +50,6 @@ impl<E: Environment> Engine<E> {
         let servers = self.all_nodes().filter(|it| *it != node);
         observer.links.extend(servers.map(|it| (Endpoint::Node(it), Endpoint::Node(node))));
         let _ = self.environment.begin_connection_fault(observer_of(node), &observer);
-    }
-
-    /// Notes when each supervised node has last made calls.
-    #[doc(hidden)]
-    pub fn report_activity_of_workers(&mut self) {
-        for node in self.roster.supervised.clone() {
-            self.report_activity(node);
-        }
-    }
-
-    pub(super) fn report_activity(&mut self, node: NodeId) {
-        // A node that has never called another cannot have been waiting for one.
-        let sent = |to| self.environment.link_traffic(Endpoint::Node(node), Endpoint::Node(to));
-        if self.roster.counts_calls
-            && self.roster.supervised.contains(&node)
-            && self.all_nodes().any(|to| sent(to) > Some(0))
-            && let Ok(seen) = self.environment.end_interception(observer_of(node))
-        {
-            self.observe_activity(node);
-            let uptime_ms = self.now_ms - self.started_ms[usize::from(node.0)];
-            let place = format!("{ACTIVITY_NOTE}{uptime_ms} {:?}", seen.call_ages_ms);
-            self.report(Happened::Reached { node, place });
-        }
     }
 
     #[doc(hidden)]

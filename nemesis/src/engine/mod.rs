@@ -350,8 +350,8 @@ pub struct Engine<E> {
     /// For each node with damaged files, how often it has exited since the last damage.
     exits_after_damage: Vec<Option<u8>>,
     exits: Vec<crashed::Exits>,
-    /// When the latest process of each node started.
-    started_ms: Vec<u64>,
+    /// Whether each node has exited by itself, and has not been ready since.
+    has_exited: Vec<bool>,
     /// For each node, the ledger's entry of a process that could outlive the run.
     orphans: Vec<Option<EntryId>>,
     leader: Option<(NodeId, u64)>,
@@ -427,7 +427,7 @@ impl<E: Environment> Engine<E> {
             nodes: vec![NodeState::Up; nodes],
             exits_after_damage: vec![None; nodes],
             exits: vec![crashed::Exits::default(); nodes],
-            started_ms: vec![0; nodes],
+            has_exited: vec![false; nodes],
             orphans: vec![None; nodes],
             leader: None,
             recent_leaders: [None; 2],
@@ -591,13 +591,14 @@ impl<E: Environment> Engine<E> {
                     self.answered(change, result);
                     continue;
                 }
-                NodeEvent::Died { how } if self.excuse_exit(node, &how) => continue,
                 NodeEvent::Died { how } => {
                     if let Some(why) = how.strip_prefix(targets::environment::CONTACT_LOST) {
                         self.lose_contact(node, why);
+                        self.died(node, state);
+                    } else if !self.leave_to_removal(node) {
+                        self.died(node, state);
                     }
-                    self.report_activity(node);
-                    self.died(node, state);
+                    self.has_exited[usize::from(node.0)] = true;
                     Happened::Died { node, how }
                 }
             };

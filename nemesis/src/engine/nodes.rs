@@ -1,8 +1,8 @@
 //! Nodes as the engine knows them: who runs, and which fault a dead or paused one belongs to.
 
-use super::Engine;
+use super::{Engine, Happened};
 use crate::ledger::{LedgerError, Undo};
-use targets::environment::{Environment, EnvironmentError, ProcessSeen};
+use targets::environment::{Environment, EnvironmentError, ProcessSeen, adapter};
 use targets::links::NodeId;
 
 /// What a node is doing, as far as the engine knows.
@@ -57,6 +57,13 @@ impl<E: Environment> Engine<E> {
         self.stirred = true;
         let before = std::mem::replace(&mut self.nodes[usize::from(node.0)], state);
         self.exits[usize::from(node.0)].leave_state(before, self.now_ms);
+        // The seeds of bundled systems keep their histories.
+        if state == NodeState::Up
+            && std::mem::take(&mut self.has_exited[usize::from(node.0)])
+            && self.roster.is_users_system
+        {
+            self.report(Happened::Reached { node, place: adapter::READY_AGAIN.to_owned() });
+        }
     }
 
     pub(super) fn owned_by(&self, id: u32) -> Vec<NodeId> {
@@ -208,7 +215,6 @@ impl<E: Environment> Engine<E> {
             Err(error) => return Err(error.to_string()),
         };
         self.set_state(node, state);
-        self.started_ms[usize::from(node.0)] = self.now_ms;
         self.remember_orphan(node).map_err(|error| error.to_string())
     }
 

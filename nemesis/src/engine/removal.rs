@@ -16,13 +16,9 @@ use crate::registry::{self, FaultType, Hunted};
 use crate::scenario::Scenario;
 use serde_json::{Value, json};
 use std::collections::VecDeque;
-use targets::environment::{CONTACT_LOST, Environment, ProcessSeen, Reason};
-use targets::environments::cluster::FATAL_SIGNALS;
+use targets::environment::{Environment, ProcessSeen, Reason, adapter};
 use targets::external::Membership;
 use targets::links::NodeId;
-
-/// How programs in Go and in Rust end after a panic.
-const PANIC_EXITS: [&str; 2] = ["exit code 2", "exit code 101"];
 
 /// The pause after a failed command or start.
 const RETRY_MS: u64 = 500;
@@ -41,8 +37,6 @@ pub(super) struct Removals {
     queue: VecDeque<Removal>,
     /// The node that may not be a member, with its fault. It stays set if that is given up.
     outside: Option<(NodeId, u32)>,
-    /// How that node last exited by itself.
-    last_exit: Option<String>,
     /// The last time at which another fault was active.
     disturbed_ms: u64,
     /// When a command last failed, as long as its request could overtake the opposite command.
@@ -147,18 +141,16 @@ impl<E: Environment> Engine<E> {
         self.removals.queue.iter().any(|it| it.id == id) && self.strays().is_empty()
     }
 
-    /// A node may exit when it learns of its removal, or if it finds no peer while it joins.
-    pub(super) fn excuse_exit(&mut self, node: NodeId, how: &str) -> bool {
+    /// Leaves a node that has exited outside the cluster to its removal, which starts it again.
+    pub(super) fn leave_to_removal(&mut self, node: NodeId) -> bool {
         let Some((_, id)) = self.removals.outside.filter(|it| it.0 == node) else { return false };
-        let has_other_cause =
-            FATAL_SIGNALS.iter().chain(&PANIC_EXITS).any(|it| how.lines().next() == Some(it))
-                || how.starts_with(CONTACT_LOST)
-                || self.deadly_disk(node).is_some() && self.state(node).owner() != Some(id);
-        if !has_other_cause {
-            self.removals.last_exit = Some(how.to_owned());
+        let is_of_removal =
+            self.deadly_disk(node).is_none() || self.state(node).owner() == Some(id);
+        if is_of_removal {
             self.gone(node, Some(id));
+            self.report(Happened::Reached { node, place: adapter::OUTSIDE_CLUSTER.to_owned() });
         }
-        !has_other_cause
+        is_of_removal
     }
 
     pub(super) fn progress_removals(&mut self) {
@@ -303,7 +295,6 @@ impl<E: Environment> Engine<E> {
         }
         self.gone(node, Some(removal.id));
         self.collect_news();
-        self.removals.last_exit = None;
         let mut text = format!("{node} has left the cluster");
         if !self.roster.members_keep_data {
             self.environment.wipe(node).map_err(|error| error.to_string())?;
@@ -323,8 +314,6 @@ impl<E: Environment> Engine<E> {
             return Phase::Over;
         }
         if self.now_ms >= self.give_up_ms(removal) {
-            let exit = self.removals.last_exit.take().filter(|_| self.state(node).is_dead());
-            self.happened.extend(exit.map(|how| Happened::Died { node, how }));
             let text = format!("{node} does not serve after `join`");
             let seen = json!({ "not_serving": [node.to_string()] });
             self.report_removal(removal, Step::HealFailed, text, seen);

@@ -17,8 +17,6 @@ pub use checkers::history::fault_action::{FaultAction, FaultKind};
 #[doc(hidden)]
 pub use checkers::history::model::{Exit, adapter};
 pub use checkers::reason::Reason;
-#[doc(hidden)]
-pub use checkers::service::supervision::{ACTIVITY_NOTE, EXITS_WITHIN_S};
 
 /// The place that a node is said to have reached when something else than the run has started it.
 pub const SUPERVISOR_RESTART: &str = checkers::still_answering::SUPERVISOR_RESTART;

@@ -1,11 +1,12 @@
 //! Searches the output of all nodes for panics, and for the user's patterns.
 
+use super::crash_reports::{CrashReport, Located, ReportReader};
 use super::node_logs::{LINE_CHARS_MAX, logs_of, shorten};
-use super::traces::{Trace, TraceScanner};
 use crate::config::checks::Checks;
+use checkers::crashes::FailureKind;
 use jiff::Timestamp;
 use regex::bytes::Regex;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::PathBuf;
@@ -23,11 +24,13 @@ const ANNOTATION: &[u8] = b"[tribunal: ";
 /// So many matching lines of one node are recorded.
 const MATCHES_MAX: usize = 3;
 
-/// So many failures of one node are recorded: the first half, and the last.
+/// So many failures of a node and a kind are recorded: the first half, and the last.
 const FAILURES_MAX: usize = 32;
 
 /// A burst of equal failures, as under a disk fault, must not crowd out the others.
 const REPEATED_AFTER: Duration = Duration::from_secs(1);
+
+type TimedReport = (Option<Timestamp>, CrashReport);
 
 pub(crate) struct LogSearch {
     directory: PathBuf,
@@ -38,14 +41,13 @@ pub(crate) struct LogSearch {
 #[derive(Default)]
 pub(crate) struct NodeOutput {
     checks: Checks,
-    scanner: TraceScanner,
+    reader: ReportReader<Option<Timestamp>>,
     has_lines: bool,
-    last_time: Option<Timestamp>,
     /// Whether output is missing that a pattern of the user's might have matched.
     pub(crate) has_gap: bool,
     pub(crate) matches: Vec<String>,
-    /// Each with its time, if the log has times.
-    pub(crate) failures: VecDeque<(Option<Timestamp>, Vec<String>)>,
+    /// By kind, so that harmless ones crowd out no others. Each has its time, if the log has times.
+    pub(crate) failures: BTreeMap<Option<FailureKind>, VecDeque<TimedReport>>,
 }
 
 impl LogSearch {
@@ -106,37 +108,42 @@ impl NodeOutput {
 
     fn line(&mut self, line: &[u8], time: Option<Timestamp>) {
         let patterns = &self.checks.log_patterns;
-        (self.has_lines, self.last_time) = (true, time);
+        self.has_lines = true;
         self.has_gap |= !patterns.is_empty() && line.ends_with(LOG_GAP.as_bytes());
         if self.matches.len() < MATCHES_MAX {
             self.matches.extend(matching_part(line, patterns));
         }
-        let trace = self.scanner.line(line);
-        self.add_failure(trace);
+        let report = self.reader.line(time, line);
+        self.add_failure(report);
     }
 
     fn end_stream(&mut self) {
-        let trace = self.scanner.finish();
-        self.add_failure(trace);
+        let report = self.reader.finish();
+        self.add_failure(report);
     }
 
-    fn add_failure(&mut self, trace: Option<Trace>) {
-        let Some(Trace { is_failure: true, lines }) = trace else { return };
+    fn add_failure(&mut self, report: Option<Located<Option<Timestamp>>>) {
+        let Some(([_, time], report)) =
+            report.filter(|(_, it)| it.kind.is_some() || it.is_assertion)
+        else {
+            return;
+        };
+        let (failures, lines) = (self.failures.entry(report.kind).or_default(), &report.lines);
         let is_ignored = |line: &String| {
             self.checks.ignored_panics.iter().any(|it| it.is_match(line.as_bytes()))
         };
-        let is_repeated = self.failures.back().is_some_and(|(then, earlier)| {
-            let gap =
-                then.zip(self.last_time).map(|(then, now)| now.duration_since(then).unsigned_abs());
-            earlier.last() == lines.last() && gap < Some(REPEATED_AFTER)
+        let is_repeated = failures.back().is_some_and(|(then, earlier)| {
+            let gap = then.zip(time).map(|(then, now)| now.duration_since(then).unsigned_abs());
+            (earlier.lines.last(), &earlier.frames) == (lines.last(), &report.frames)
+                && gap < Some(REPEATED_AFTER)
         });
         if is_repeated || lines.iter().any(is_ignored) {
             return;
         }
-        if self.failures.len() == FAILURES_MAX {
-            self.failures.remove(FAILURES_MAX / 2);
+        if failures.len() == FAILURES_MAX {
+            failures.remove(FAILURES_MAX / 2);
         }
-        self.failures.push_back((self.last_time, lines));
+        failures.push_back((time, report));
     }
 }
 
@@ -191,8 +198,12 @@ mod tests {
     #[test]
     fn of_endless_panics_the_first_and_the_last_are_kept_unless_they_are_ignored() {
         let log = Vec::from_iter((0..1000).map(|n| format!("2026-01-01T00:00:01.000Z panic: {n}")));
-        let found = search("ignore-panic=: (0|999)$", log.join("\n")).failures;
+        let found =
+            search("ignore-panic=: (0|999)$", log.join("\n")).failures.pop_first().unwrap().1;
         assert_eq!((found.len(), found[0].0), (FAILURES_MAX, "2026-01-01T00:00:01Z".parse().ok()));
-        assert_eq!([&found[0].1[0], &found[FAILURES_MAX - 1].1[0]], ["panic: 1", "panic: 998"]);
+        assert_eq!(
+            [&found[0].1.lines[0], &found[FAILURES_MAX - 1].1.lines[0]],
+            ["panic: 1", "panic: 998"]
+        );
     }
 }

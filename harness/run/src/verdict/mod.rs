@@ -2,6 +2,7 @@
 
 pub(crate) mod checks;
 mod claims;
+pub mod crash_reports;
 pub mod describe;
 pub mod fault_coverage;
 pub mod injected;
@@ -11,5 +12,4 @@ pub mod node_logs;
 pub mod recovery;
 pub mod report_page;
 pub mod run_checks;
-pub mod traces;
 pub mod watch;

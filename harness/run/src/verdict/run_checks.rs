@@ -58,10 +58,11 @@ pub(crate) fn requirements_after(
     Some(requirements)
 }
 
+/// Those of a plan, and those that scenarios have injected.
 #[doc(hidden)]
-pub fn disk_faults(plan: &[PlannedFault], names: &[String]) -> Vec<DiskFault> {
+pub fn disk_faults(plan: &[PlannedFault], history: &History, names: &[String]) -> Vec<DiskFault> {
     let mut faults = Vec::new();
-    for planned in plan {
+    for planned in plan.iter().chain(&super::injected::unplanned(history)) {
         let (nodes, destroys_data) = match &planned.does {
             Fault::Wipe { on } => (on, true),
             Fault::Disks { on, disk, .. } => (on, disk.lies || disk.corrupt_ppm > 0),

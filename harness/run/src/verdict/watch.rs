@@ -16,7 +16,7 @@
 
 use crate::case::TestCase;
 use crate::config::values::StopOn;
-use crate::verdict::{injected, run_checks};
+use crate::verdict::run_checks;
 use checkers::budget::Budget;
 use checkers::consistency::Consistency;
 use checkers::crashes;
@@ -134,8 +134,7 @@ impl Crashes {
             .is_some_and(|it| !self.are_restarted || it.exit == Exit::NotRestarted)
             || undos.any(|it| it.at.index == index && it.keeps_crashing);
         stays_down.then_some(())?;
-        let plan = [&self.plan[..], &injected::unplanned(history)].concat();
-        let disk_faults = run_checks::disk_faults(&plan, &self.nodes);
+        let disk_faults = run_checks::disk_faults(&self.plan, history, &self.nodes);
         let Verdict::Invalid { evidence } = crashes::check("", history, &disk_faults).verdict
         else {
             return None;

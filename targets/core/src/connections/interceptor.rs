@@ -13,7 +13,6 @@ use super::{
     Call, ConnectionEffect, ConnectionFault, Hit, Hits, InterceptionState, OBSERVER_ID, Replies,
     VARIANTS_MAX,
 };
-use crate::environment::EXITS_WITHIN_S;
 use crate::links::Endpoint;
 use crate::seed::{Seed, Stream};
 use crate::vec_map::VecMap;
@@ -139,7 +138,6 @@ type Kind = (u16, usize, usize);
 #[derive(Clone, Copy)]
 struct Exchange<'a> {
     request: &'a [u8],
-    request_ns: Option<u64>,
     request_lines: &'a str,
     name: &'a str,
     kind: Kind,
@@ -161,8 +159,8 @@ struct ActiveFault {
     last_hit_ns: Option<u64>,
     count: u64,
     hits: Vec<(u64, String)>,
-    /// Of an observer: by second, the time of the last call.
-    active_ms: BTreeMap<u64, u64>,
+    /// When an observer has seen its first and its last request.
+    requests_ns: Option<[u64; 2]>,
 }
 
 #[derive(Debug, Default)]
@@ -223,7 +221,7 @@ impl Interceptor {
                 last_hit_ns,
                 count,
                 hits,
-                active_ms: BTreeMap::new(),
+                requests_ns: None,
             },
         );
     }
@@ -256,9 +254,9 @@ impl Interceptor {
             unreadable_age_ms: call.unreadable_ns.map(|it| now_ns.saturating_sub(it) / 1_000_000),
             ..call
         });
-        let age_ms = |ms| (now_ns / 1_000_000).saturating_sub(ms);
-        let call_ages_ms = ended.active_ms.into_values().map(age_ms).collect();
-        Hits { count: ended.count, first, calls: calls.collect(), call_ages_ms, ..Hits::default() }
+        let active_ms =
+            ended.requests_ns.map(|[first, last]| last.saturating_sub(first) / 1_000_000);
+        Hits { count: ended.count, first, calls: calls.collect(), active_ms, ..Hits::default() }
     }
 
     pub fn state(&self, id: u32) -> InterceptionState {
@@ -342,7 +340,6 @@ impl Interceptor {
         let request = if is_from_server || is_control { &request } else { &connection.request };
         let exchange = request.as_deref().map(|request| Exchange {
             request,
-            request_ns: connection.request_ns,
             request_lines: &connection.request_lines,
             name: &connection.name,
             kind: (ends.1.port(), connection.previous_size, size_class(request.len())),
@@ -412,7 +409,9 @@ impl ActiveFault {
     ) -> Option<Decision> {
         let (decision, text) = match self.fault.effect {
             ConnectionEffect::Observe => {
-                self.record_activity(link, exchange?, now_ns);
+                if !exchange?.is_delivered && self.fault.links.contains(&(link.1, link.0)) {
+                    self.requests_ns.get_or_insert([now_ns; 2])[1] = now_ns;
+                }
                 return None;
             }
             ConnectionEffect::Reset => {
@@ -425,28 +424,6 @@ impl ActiveFault {
         (self.count, self.last_hit_ns) = (self.count + 1, Some(now_ns));
         self.hits.extend((self.hits.len() < HITS_MAX).then_some((now_ns, text)));
         Some(decision)
-    }
-
-    /// A blocking call that is answered, such as the poll of an idle worker, counts while it waits.
-    /// Only its beginning does, since the rest may be the recovery of a link.
-    fn record_activity(
-        &mut self,
-        (from, to): (Endpoint, Endpoint),
-        call: Exchange<'_>,
-        now_ns: u64,
-    ) {
-        if !self.fault.links.contains(&if call.is_delivered { (from, to) } else { (to, from) }) {
-            return;
-        }
-        let began_ns = call.request_ns.filter(|_| call.is_delivered).unwrap_or(now_ns);
-        for ms in
-            (began_ns / 1_000_000..=now_ns / 1_000_000).step_by(1000).take(EXITS_WITHIN_S as usize)
-        {
-            self.active_ms.entry(ms / 1000).and_modify(|it| *it = ms.max(*it)).or_insert(ms);
-            if self.active_ms.len() > EXITS_WITHIN_S as usize {
-                self.active_ms.pop_first();
-            }
-        }
     }
 
     fn decide_exchange(

@@ -129,9 +129,9 @@ pub struct Hits {
     /// What an observer has seen.
     #[doc(hidden)]
     pub calls: Vec<Call>,
-    /// How long ago it saw calls, with one entry for each of the last few seconds that had any.
+    /// The time from the first to the last request that it saw.
     #[doc(hidden)]
-    pub call_ages_ms: Vec<u64>,
+    pub active_ms: Option<u64>,
     /// Of a slowdown.
     #[doc(hidden)]
     pub slowed_functions: BTreeSet<String>,

@@ -55,6 +55,7 @@ use crate::protocol::Note;
 use crate::seed::Seed;
 use crate::system::System;
 use crate::threads::at_once;
+use checkers::history::model::Exit;
 use checkers::sorting::SharedSort;
 use members::Asker;
 use names::NameFile;
@@ -448,7 +449,7 @@ impl RealCluster {
                     (self.stopping.get_mut(&id), &death)
                 {
                     *ended = Some(how.clone());
-                    if !FATAL_SIGNALS.contains(&how.as_str()) {
+                    if !Exit::parse(how).is_program_error() {
                         continue;
                     }
                 }

@@ -15,11 +15,11 @@ use super::selector::SelectedPod;
 use super::shared::{Expected, PodNode, Shared, lock};
 use super::tunnel::Tunnel;
 use crate::environment::{CONTACT_LOST, Clock, NodeEvent, SUPERVISOR_RESTART};
-use crate::environments::cluster::FATAL_SIGNALS;
 use crate::environments::linux::clock::Which;
 use crate::environments::ssh::LEASE;
 use crate::protocol::Note;
 use checkers::crashes::KILLED_BY_PROBE;
+use checkers::history::model::Exit;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -248,7 +248,7 @@ impl Follower {
         let exit = exit_of(pod, container);
         let is_explained =
             lock(&self.shared.faults).explains_restart(pod, container, Instant::now());
-        if FATAL_SIGNALS.contains(&&*exit)
+        if Exit::parse(&exit).is_program_error()
             || !probes::has_killed(&self.shared.kubectl, pod, container)
         {
             exit

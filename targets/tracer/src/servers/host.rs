@@ -4,13 +4,13 @@ use super::ServerWorld;
 use super::messages::Order;
 use crate::core::node_clock::SimulatedClocks;
 use crate::environment::NodeEvent;
-use crate::environments::cluster::FATAL_SIGNALS;
 use crate::environments::sim::queue::{Ticket, What};
 use crate::environments::virtual_time::{
     Action, Content, FileEvent, Launch, Machine, MachineError, Report, Segment, Step,
 };
 use crate::events::{Event, HeldOperation};
 use crate::links::NodeId;
+use checkers::history::model::Exit;
 use std::collections::VecDeque;
 
 /// A machine runs at most this far ahead of the world, whatever its clock does.
@@ -228,7 +228,8 @@ impl ServerWorld {
             if let Some(how) =
                 refusal.map(|why| crate::secrets::mask(&why).into_owned()).or(report.end)
             {
-                let is_expected = self.hosts[at].is_stopping && !FATAL_SIGNALS.contains(&&*how);
+                let is_expected =
+                    self.hosts[at].is_stopping && !Exit::parse(&how).is_program_error();
                 if !is_expected && !self.blame_refusal(at, &format!("ended with {how}")) {
                     let host = &mut self.hosts[at];
                     host.crash_delay_ns =

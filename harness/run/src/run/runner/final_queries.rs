@@ -7,7 +7,6 @@ use crate::case::TestCase;
 use checkers::history::History;
 use checkers::service::effects::Submissions;
 use checkers::service::listing::{Listing, numbers_in};
-use checkers::service::supervision::{CONTROL_LOAD, Supervised};
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use targets::external::Effects;
@@ -45,8 +44,6 @@ pub(super) struct FinalQueries {
     triggers: VecDeque<RedeliveryTrigger>,
     /// The values that the broker held when the workers were first restarted.
     pending_at_restart: Option<BTreeSet<i64>>,
-    /// The index of the last exit of a worker for which the load was resumed.
-    examined_exit: Option<usize>,
     /// Why the listing is repeated, for the progress line.
     pub(super) waits_for: Option<&'static str>,
 }
@@ -55,7 +52,6 @@ pub(super) struct FinalQueries {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RedeliveryTrigger {
     /// More requests, for a broker that looks for abandoned messages while it handles others.
-    /// They also show whether a silent worker would have had work.
     Load(Duration),
     /// For a broker that keeps a message assigned to a worker for as long as that is alive.
     RestartWorkers,
@@ -145,14 +141,7 @@ impl FinalQueries {
             _ => (self.patience.max(self.quiet), Some("awaiting effects")),
         };
         self.waits_for = waits_for;
-        let exits = Supervised::exits(recorder.history());
-        let ambiguous = exits.into_iter().rfind(|(_, it)| it.is_ambiguous).map(|(index, _)| index);
-        if ambiguous > self.examined_exit && !self.triggers.is_empty() {
-            self.examined_exit = ambiguous;
-            self.longest.iter_mut().for_each(|(_, since_ns)| *since_ns = now_ns);
-            return Some(RedeliveryTrigger::Load(CONTROL_LOAD));
-        } else if stalled >= wait
-            || waited >= self.patience.max(self.quiet).saturating_mul(BACKLOG_FACTOR)
+        if stalled >= wait || waited >= self.patience.max(self.quiet).saturating_mul(BACKLOG_FACTOR)
         {
             let redelivered = |it: &BTreeSet<i64>| it.difference(&listing.pending).count();
             listing.after_restart = self.pending_at_restart.as_ref().map(redelivered);

@@ -45,10 +45,10 @@ use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::terminal::progress::Progress;
 use attempt::{Attempt, AttemptRecords};
+use checkers::crashes;
 use checkers::history::History;
 use checkers::history::notes::{Note, Phase};
 use checkers::linearizable::Violation;
-use checkers::service::supervision::Supervised;
 use driver::{Driver, RunClock};
 use every_node::EveryNode;
 use final_queries::{FinalQueries, RedeliveryTrigger};
@@ -285,7 +285,7 @@ async fn watch_for_repeated_exits<C: Client>(
     clock: RunClock,
     interrupts: &Interrupts,
 ) {
-    while let Some(ns) = Supervised::watched_until_ns(driver.history()).checked_sub(clock.now_ns())
+    while let Some(ns) = crashes::watched_until_ns(driver.history()).checked_sub(clock.now_ns())
         && !interrupts.interrupted()
     {
         driver.wait_for(rest(Duration::from_nanos(ns), interrupts)).await;
@@ -313,7 +313,6 @@ async fn run_final_queries<C: Client>(
             Some(RedeliveryTrigger::RestartWorkers) => nemesis.replace_workers(),
             Some(RedeliveryTrigger::Load(length)) if scheduler.resume_main(length) => {
                 driver.run(scheduler, observe).await;
-                nemesis.report_activity_of_workers();
                 queries.update_submissions(driver.history());
             }
             _ => {}

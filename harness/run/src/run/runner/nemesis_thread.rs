@@ -29,8 +29,8 @@ const POLL: Duration = Duration::from_millis(3);
 /// How often a thread that waits for news, which unpark it, looks for nodes that have exited.
 pub(crate) const EXIT_POLL: Duration = Duration::from_millis(30);
 
-/// So many deaths get lines of their node's log: a node that cannot start dies ten times a second.
-const DEATHS_QUOTED_MAX: u32 = 20;
+/// The last output of so many deaths is awaited: a node that cannot start dies ten times a second.
+const DEATHS_AWAITED_MAX: u32 = 20;
 
 /// How long the last output of a dead node is given to reach its log.
 const LOG_DELAY: Duration = Duration::from_millis(50);
@@ -49,7 +49,6 @@ enum Order {
     Steps(Scenario, oneshot::Sender<(Result<(), String>, ClusterStatus)>),
     Evaluations(oneshot::Sender<Records>),
     ReplaceWorkers,
-    ReportActivity,
     Calls(oneshot::Sender<Option<Vec<Call>>>),
 }
 
@@ -169,11 +168,6 @@ impl NemesisThread {
         let _ = self.orders.send(Order::ReplaceWorkers);
     }
 
-    /// See [`Engine::report_activity_of_workers`].
-    pub(super) fn report_activity_of_workers(&self) {
-        let _ = self.orders.send(Order::ReportActivity);
-    }
-
     /// Undoes every fault; true if nothing of them can be left behind.
     pub async fn heal(&self) -> bool {
         self.ask(Order::Heal).await.unwrap_or(false)
@@ -262,7 +256,6 @@ fn follow<E: Environment>(
                 let _ = answer.send(engine.take_calls());
             }
             Ok(Order::ReplaceWorkers) => engine.replace_workers(),
-            Ok(Order::ReportActivity) => engine.report_activity_of_workers(),
             Err(mpsc::TryRecvError::Empty) => {}
             Err(mpsc::TryRecvError::Disconnected) => return engine.into_environment(),
         }
@@ -286,11 +279,11 @@ fn follow<E: Environment>(
             {
                 continue;
             }
-            if let (Happened::Died { node, how }, Some(logs)) = (&mut happened, logs)
-                && (deaths < DEATHS_QUOTED_MAX || engine.restarts_crashed())
-            {
+            if let (Happened::Died { node, how }, Some(logs)) = (&mut happened, logs) {
                 deaths += 1;
-                std::thread::sleep(LOG_DELAY);
+                if deaths <= DEATHS_AWAITED_MAX || engine.restarts_crashed() {
+                    std::thread::sleep(LOG_DELAY);
+                }
                 let lines = match engine.restarts_crashed() {
                     true => crash_logs.read(logs, *node),
                     false => node_logs::last_lines(logs, *node),

@@ -34,10 +34,10 @@ use crate::terminal::screen::harmless_lines;
 use crate::verdict::node_logs;
 use crate::verdict::watch::Watch;
 use checkers::audit::RollCall;
+use checkers::crashes;
 use checkers::history::Op;
 use checkers::history::notes::{FaultStep, Note, Phase};
 use checkers::history::trace::Trace;
-use checkers::service::supervision::Supervised;
 use nemesis::engine::{Engine, EngineOptions, Happened};
 use nemesis::ledger::Ledger;
 use std::cell::OnceCell;
@@ -416,7 +416,7 @@ impl Stage<'_> {
     }
 
     fn watch_for_repeated_exits(&mut self) {
-        while let until_ns = Supervised::watched_until_ns(self.recorder.history())
+        while let until_ns = crashes::watched_until_ns(self.recorder.history())
             && self.now_ns() < until_ns
             && !self.is_stopped()
         {
@@ -439,9 +439,6 @@ impl Stage<'_> {
                 }
                 Some(RedeliveryTrigger::Load(length)) if self.scheduler.resume_main(length) => {
                     self.operate(None);
-                    self.poll();
-                    self.engine.report_activity_of_workers();
-                    self.poll();
                     queries.update_submissions(self.recorder.history());
                 }
                 _ => {}

@@ -5,8 +5,9 @@ use crate::store::RunDir;
 use crate::verdict::fault_coverage::ClientAssertion;
 use crate::verdict::log_search::LogSearch;
 use crate::verdict::report_page::StoredContext;
-use checkers::crashes::{LOG_GAP_NOTE, LOG_MATCH_NOTE, LoggedPanic};
+use checkers::crashes::{FailureKind, LOG_GAP_NOTE, LOG_MATCH_NOTE, LoggedPanic};
 use checkers::history::jsonl::Writer;
+use checkers::history::model::{Exit, ProcessExit};
 use checkers::history::notes::text_note;
 use checkers::history::{Event, Symbols};
 use checkers::service::{Record, output_excerpt};
@@ -73,15 +74,22 @@ pub(super) fn append_from_logs(search: LogSearch, run: &RunDir, recorded: &mut R
         append(run, recorded, &notes, |(f, text), ns, symbols| {
             text_note(f, Some((node, text)), ns, symbols)
         });
-        let panics = output.failures.into_iter().map(|(time, lines)| {
+        let panics = output.failures.into_values().rev().flatten().filter_map(|(time, report)| {
+            // Python prints an assertion that ends its main thread like one that was handled.
+            let has_ended_with_it = |it: &ProcessExit| {
+                it.node == *node && it.exit != Exit::Code(0) && it.log.last() == report.lines.last()
+            };
+            let exits = &recorded.history.model().exits;
+            let kind = report
+                .kind
+                .or(exits.iter().any(has_ended_with_it).then_some(FailureKind::Assertion))?;
             let time_us =
                 time.zip(origin_us).map(|(time, origin_us)| time.as_microsecond() - origin_us);
             let time_ns = time_us.map(|us| u64::try_from(us).unwrap_or(0).saturating_mul(1000));
-            LoggedPanic { node: node.clone(), time_ns, lines }
+            Some(LoggedPanic { node: node.clone(), time_ns, lines: report.lines, kind: Some(kind) })
         });
         // Taking the cluster down is no part of the test.
-        let mut panics = Vec::from_iter(panics.filter(|it| it.time_ns <= end_ns));
-        panics.retain(|it| !it.explains_a_death(&recorded.history));
+        let panics = Vec::from_iter(panics.filter(|it| it.time_ns <= end_ns));
         append(run, recorded, &panics, LoggedPanic::to_event);
     }
 }

@@ -13,6 +13,7 @@ use crate::store::RunDir;
 use crate::store::crash_states::CrashStatesFile;
 use crate::verdict::fault_coverage::FaultCoverage;
 use crate::verdict::watch::Watch;
+use checkers::crashes::{Incident, Ruling};
 use checkers::history::model::FaultSpan;
 use checkers::logins::Rejection;
 use checkers::reason::Reason;
@@ -194,7 +195,7 @@ pub(super) fn of_history(
     let requested = || model.faults.iter().filter(|fault| fault.is_requested);
     let begun = requested().map(|fault| fault.request.replaces.unwrap_or(fault.id)).collect();
     let replaced = requested().filter(|fault| fault.request.replaces.is_some()).count();
-    let (restarts, deaths) = (model.external_restarts.len(), model.exits.len());
+    let restarts = model.external_restarts.len();
     let mut found = Warnings::default();
     // A run that was stopped early cuts its faults short, and says so itself.
     if !recorded.interrupted && recorded.violation.is_none() {
@@ -248,17 +249,47 @@ pub(super) fn of_history(
     let what = "leader faults that hit a random node because no leader was known, and do not count \
                 as observed";
     found.note(Reason::MissedLeader, tally(what, &missed));
-    // Whether a death fails the run is for the checks to decide.
-    let what = "nodes that exited by themselves or were lost";
-    let supervised = checkers::service::supervision::Supervised::exits(history).len();
-    found.note(Reason::NodeDied, count(what, deaths - supervised));
-    let what = "exits of supervised nodes during or after faults, each followed by a restart";
-    found.note(Reason::SupervisorRestart, count(what, supervised));
+    add_incidents(&mut found, case, history);
     let listing = Listing::all_in(history).last();
     let what = "values that stayed in the broker until the workers were restarted";
     let redelivered = listing.and_then(|(_, it)| it.after_restart);
     found.warn(Reason::ReplicationLag, count(what, redelivered.unwrap_or(0)));
     found
+}
+
+/// The exits and logged failures that are no violations, with the first of each kind as an example.
+fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers::history::History) {
+    let disk_faults =
+        crate::verdict::run_checks::disk_faults(&case.plan, history, &case.node_names());
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for incident in checkers::crashes::incidents(history, &disk_faults) {
+        let (reason, what) = match (incident.exit, incident.ruling) {
+            (Some(_), Ruling::Warning) => {
+                (Reason::LateExit, "error exits of supervised nodes that no fault explains")
+            }
+            (Some(_), Ruling::Note(Reason::SupervisorRestart)) => (
+                Reason::SupervisorRestart,
+                "exits of supervised nodes, clean or explained by a fault",
+            ),
+            (Some(_), _) => (Reason::NodeDied, "nodes that exited by themselves or were lost"),
+            (None, Ruling::Warning) => {
+                (Reason::UncaughtException, "uncaught exceptions, which ignore-panic can accept")
+            }
+            (None, Ruling::Note(_)) => {
+                (Reason::UncaughtException, "uncaught exceptions that a fault explains")
+            }
+            (None, _) => continue,
+        };
+        groups.entry((reason, what)).or_default().push(incident);
+    }
+    for ((reason, what), all) in groups {
+        let Incident { node, exit, log, ruling, .. } = &all[0];
+        let detail = exit.map(|it| &it.status).or(log.last()).map_or("", String::as_str);
+        let example = crate::terminal::screen::harmless_sentence(&format!("{node}: {detail}"));
+        let is_warning = *ruling == Ruling::Warning && case.checks().enforces("crashes");
+        let add = if is_warning { Warnings::warn } else { Warnings::note };
+        add(found, reason, [format!("{what}: {} ({example})", all.len())]);
+    }
 }
 
 fn tally(what: &str, faults: &[String]) -> Option<String> {

@@ -18,7 +18,6 @@ use checkers::final_state::FinalState;
 use checkers::history::{EventType, History};
 use checkers::reason::Reason;
 use checkers::verdict::{Judgement, Verdict};
-use nemesis::plan::PlannedFault;
 
 /// The checks that follow those of the workload, in the order of their results.
 const CHECKS: &[Entry] = &[
@@ -82,8 +81,6 @@ pub(super) struct Run<'a> {
     /// The earliest records and the library's `judge` have no case, and get fewer checks.
     case: Option<&'a TestCase>,
     settings: Checks,
-    /// With the faults of scenarios.
-    plan: Vec<PlannedFault>,
     final_state: Option<FinalState>,
     pub(super) faults: Option<FaultCoverage>,
 }
@@ -100,7 +97,7 @@ impl<'a> Run<'a> {
         let required =
             case.and_then(|it| run_checks::requirements_after(it, &plan, &settings, history));
         let final_state = required.map(|it| FinalState::of(history, it));
-        Self { history, claims, case, settings, plan, final_state, faults: None }
+        Self { history, claims, case, settings, final_state, faults: None }
     }
 
     /// The result of every check that applies.

@@ -41,7 +41,7 @@ impl Check for Crashes {
         pattern";
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
-        let disk_faults = disk_faults(&run.plan, &run.case?.node_names());
+        let disk_faults = disk_faults(&run.case?.plan, run.history, &run.case?.node_names());
         Some(checkers::crashes::check(run.claims.target, run.history, &disk_faults))
     }
 }

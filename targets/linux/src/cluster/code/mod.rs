@@ -11,7 +11,8 @@ use crate::environments::linux::relatives;
 use crate::links::NodeId;
 use crate::protocol::Note;
 use crate::seed::Seed;
-use checkers::crashes::TRACER_SUSPECTED;
+use checkers::history::model::Exit;
+use checkers::history::model::adapter::TRACER_SUSPECTED;
 use session::{Recipient, Reports, Session};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -113,11 +114,11 @@ impl CodeTracing {
     pub(super) fn suspicion(&mut self, node: NodeId, death: &NodeEvent) -> Option<NodeEvent> {
         let (NodeEvent::Died { how }, node) = (death, self.node(node)) else { return None };
         node.detach();
-        let is_suspected = match how.as_str() {
-            // A breakpoint that was left behind, also as a shell reports it.
-            "signal 5" | "exit code 133" => node.was_traced,
+        let is_suspected = match Exit::parse(how) {
+            // A breakpoint that was left behind.
+            Exit::Signal(5) => node.was_traced,
             // A fatal error of Go's runtime.
-            "exit code 2" | "signal 6" | "signal 11" => node.has_parked,
+            Exit::Code(2) | Exit::Signal(6 | 11) => node.has_parked,
             _ => false,
         };
         let note = Note::Sometimes { place: TRACER_SUSPECTED.into() };

@@ -88,6 +88,11 @@ impl Exit {
     }
 }
 
+/// For the logged failures of earlier releases, which have no kind.
+pub fn is_logged_assertion(line: &str) -> bool {
+    line.contains("ssertion") || line.contains("Sanitizer")
+}
+
 impl RunModel {
     pub(super) fn add_note(&mut self, history: &History, index: usize) {
         let event = &history.events()[index];

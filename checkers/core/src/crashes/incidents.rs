@@ -1,0 +1,162 @@
+//! Gathers the facts about each exit and logged failure of a run, and looks up its ruling.
+
+use super::rules::{DISK_GRACE_NS, Facts, FailureKind, RULES, Ruling, SUPERVISED_GRACE_NS};
+use super::{DiskFault, LoggedPanic};
+use crate::history::History;
+use crate::history::model::{Effect, Exit, FaultSpan, ProcessExit, RunModel, adapter};
+use crate::history::notes::NOTE_DELAY_NS;
+use crate::service::Record;
+use crate::service::supervision::Supervised;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A process may take this long to end after it has logged why, or to fail again after a restart.
+const EXIT_DELAY_NS: u64 = 5_000_000_000;
+
+/// An exit, or a failure in the log of a process that lived on.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct Incident<'a> {
+    pub index: usize,
+    /// Nothing if it is from a log without times.
+    pub time_ns: Option<u64>,
+    pub node: String,
+    pub exit: Option<&'a ProcessExit>,
+    /// The lines that say what happened.
+    pub log: Vec<String>,
+    pub ruling: Ruling,
+    pub has_faulty_disk: bool,
+}
+
+/// The exits in order, and then the logged failures.
+pub fn incidents<'a>(history: &'a History, disk_faults: &[DiskFault]) -> Vec<Incident<'a>> {
+    let supervised = Supervised::all_in(history).last().map(|(_, it)| it).unwrap_or_default();
+    let context = Context { model: history.model(), disk_faults, supervised };
+    let mut all = context.exits();
+    for (index, LoggedPanic { node, time_ns, lines, kind }) in LoggedPanic::all_in(history) {
+        let is_assertion = || lines.iter().any(|line| adapter::is_logged_assertion(line));
+        let kind = kind.or_else(|| is_assertion().then_some(FailureKind::Assertion));
+        let facts = Facts {
+            logged: kind.or(Some(FailureKind::Uncaught)),
+            has_faulty_disk: context
+                .disk_faults_of(&node)
+                .any(|(it, span)| is_near(span, time_ns, it.grace_ns())),
+            ..context.facts(&node, time_ns)
+        };
+        let (ruling, has_faulty_disk) = (look_up(&facts), facts.has_faulty_disk);
+        // A report and the exit that follows it are one incident, unless the report is worse.
+        let distance =
+            |it: &Incident<'_>| time_ns.zip(it.time_ns).map(|(one, other)| one.abs_diff(other));
+        let exit = all
+            .iter_mut()
+            .filter(|it| it.exit.is_some() && it.node == node)
+            .min_by_key(|it| distance(it));
+        let covers =
+            |it: &Incident<'_>| it.ruling >= ruling || matches!(it.ruling, Ruling::Doubt(_));
+        match exit.filter(|it| distance(it) <= Some(EXIT_DELAY_NS) && covers(it)) {
+            // The last lines of a sanitizer's report are only its legend.
+            Some(exit) if kind == Some(FailureKind::Sanitizer) => exit.log = lines,
+            Some(_) => {}
+            None => all.push(Incident {
+                index,
+                time_ns,
+                node,
+                exit: None,
+                log: lines,
+                ruling,
+                has_faulty_disk,
+            }),
+        }
+    }
+    all
+}
+
+/// Until when a run has to go on, to see whether a supervised node is in a crash loop.
+pub fn watched_until_ns(history: &History) -> u64 {
+    let mut errors = incidents(history, &[]);
+    errors
+        .retain(|it| it.exit.is_some_and(|it| it.exit != Exit::Code(0) && !it.is_outside_cluster));
+    let is_healed = history.model().faults.iter().all(|fault| fault.ended.is_some());
+    let open = errors.iter().filter(|it| is_healed && it.ruling <= Ruling::Warning);
+    open.filter_map(|it| Some(it.time_ns? + EXIT_DELAY_NS)).max().unwrap_or(0)
+}
+
+fn look_up(facts: &Facts) -> Ruling {
+    RULES.iter().find(|rule| (rule.applies)(facts)).map_or(Ruling::Warning, |rule| rule.ruling)
+}
+
+/// Whether a fault was active at this time, or had ended at most so long before.
+fn is_near(fault: &FaultSpan, time_ns: Option<u64>, grace_ns: u64) -> bool {
+    let until_ns = fault.ended.map_or(u64::MAX, |at| at.time_ns.saturating_add(grace_ns));
+    let span = fault.began.time_ns.saturating_sub(NOTE_DELAY_NS)..=until_ns;
+    fault.effect != Effect::Skipped && time_ns.is_none_or(|ns| span.contains(&ns))
+}
+
+struct Context<'a, 'b> {
+    model: &'a RunModel,
+    disk_faults: &'b [DiskFault],
+    supervised: Supervised,
+}
+
+impl<'a> Context<'a, '_> {
+    fn exits(&self) -> Vec<Incident<'a>> {
+        let faults = &self.model.faults;
+        let (mut lost, mut late_stops, mut errors) =
+            (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
+        let judge = |exit: &'a ProcessExit| {
+            let (node, time_ns) = (&exit.node, Some(exit.at.time_ns));
+            lost.extend((exit.exit == Exit::Lost).then_some(node));
+            let mut disks = self
+                .disk_faults_of(node)
+                .filter(|(it, span)| span.began < exit.at && is_near(span, time_ns, it.grace_ns()));
+            let is_active = |(it, span): (&DiskFault, &FaultSpan)| {
+                it.is_lasting || span.ended.is_none_or(|at| at > exit.at)
+            };
+            // Only the process that saw the error may stop after its disk is healed.
+            let has_faulty_disk = disks.clone().any(is_active)
+                || disks.any(|(it, _)| late_stops.insert((it.id, node)));
+            let errors_since_heal =
+                errors.entry((node, faults.partition_point(|it| it.began < exit.at))).or_insert(0);
+            *errors_since_heal += usize::from(
+                exit.exit != Exit::Code(0)
+                    && !faults.iter().any(|it| is_near(it, time_ns, SUPERVISED_GRACE_NS)),
+            );
+            let ruling = look_up(&Facts {
+                exit: Some(exit.exit),
+                is_unreachable: lost.contains(node)
+                    || super::failed_restarts(self.model)
+                        .any(|it| it.at < exit.at && it.not_serving.contains(node)),
+                is_tracer_suspected: exit.is_tracer_suspected,
+                is_outside_cluster: exit.is_outside_cluster,
+                has_faulty_disk,
+                errors_since_heal: *errors_since_heal,
+                ..self.facts(node, time_ns)
+            });
+            let (index, node, log) = (exit.at.index, node.clone(), exit.log.clone());
+            Incident { index, time_ns, node, exit: Some(exit), log, ruling, has_faulty_disk }
+        };
+        self.model.exits.iter().map(judge).collect()
+    }
+
+    /// What exits and logged failures have in common.
+    fn facts(&self, node: &String, time_ns: Option<u64>) -> Facts {
+        let faults_within =
+            |grace_ns| self.model.faults.iter().filter(move |it| is_near(it, time_ns, grace_ns));
+        Facts {
+            is_supervised: self.supervised.nodes.contains(node),
+            follows_any_fault: faults_within(u64::MAX).next().is_some(),
+            is_hindered_by_fault: faults_within(SUPERVISED_GRACE_NS)
+                .any(|it| self.supervised.may_hinder(it, node)),
+            ..Facts::default()
+        }
+    }
+
+    fn disk_faults_of(&self, node: &str) -> impl Iterator<Item = (&DiskFault, &FaultSpan)> + Clone {
+        self.disk_faults.iter().filter_map(move |it| Some((it, it.span_on(node, self.model)?)))
+    }
+}
+
+impl DiskFault {
+    fn grace_ns(&self) -> u64 {
+        if self.is_lasting { u64::MAX } else { DISK_GRACE_NS }
+    }
+}

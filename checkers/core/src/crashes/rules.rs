@@ -1,0 +1,136 @@
+//! The table of permitted exits and logged failures. The manual is generated from it.
+
+use crate::history::model::Exit;
+use crate::reason::Reason;
+use serde::{Deserialize, Serialize};
+
+/// A node may take this long after a fault of its disk to notice a failed write and stop.
+pub(super) const DISK_GRACE_NS: u64 = 5_000_000_000;
+
+/// The same for a supervised node and a fault of what it calls.
+pub(super) const SUPERVISED_GRACE_NS: u64 = 10_000_000_000;
+
+/// What a runtime has reported in a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum FailureKind {
+    /// An exception that ended one request, and that the server's library has caught.
+    InRequest,
+    /// A panic or an exception that ended a thread, a task or a process.
+    Uncaught,
+    /// Of the program, or of its runtime.
+    Assertion,
+    Sanitizer,
+}
+
+/// The mildest comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(hidden)]
+pub enum Ruling {
+    Note(Reason),
+    Warning,
+    Doubt(Reason),
+    Violation,
+}
+
+/// What is known about one exit or logged failure.
+#[derive(Debug, Default)]
+pub(super) struct Facts {
+    pub(super) exit: Option<Exit>,
+    pub(super) logged: Option<FailureKind>,
+    pub(super) is_unreachable: bool,
+    pub(super) is_tracer_suspected: bool,
+    pub(super) has_faulty_disk: bool,
+    pub(super) is_outside_cluster: bool,
+    pub(super) is_supervised: bool,
+    pub(super) follows_any_fault: bool,
+    pub(super) is_hindered_by_fault: bool,
+    /// Its node's error exits, including this one, since the grace period of all faults ended.
+    pub(super) errors_since_heal: usize,
+}
+
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct Rule {
+    pub condition: &'static str,
+    pub ruling: Ruling,
+    pub(super) applies: fn(&Facts) -> bool,
+}
+
+/// The first rule that applies decides.
+pub const RULES: &[Rule] = &[
+    Rule {
+        condition: "a sanitizer or a race detector reports an error",
+        applies: |it| it.logged == Some(FailureKind::Sanitizer),
+        ruling: Ruling::Violation,
+    },
+    Rule {
+        condition: "the connection to the node's host is lost",
+        applies: |it| it.is_unreachable,
+        ruling: Ruling::Doubt(Reason::ContactLost),
+    },
+    Rule {
+        condition: "Tribunal's tracer may have caused the exit",
+        applies: |it| it.is_tracer_suspected,
+        ruling: Ruling::Doubt(Reason::EnvironmentLimit),
+    },
+    Rule {
+        condition: "the node's data was damaged, or its disk has a fault or had one up to 5 s ago",
+        applies: |it| it.has_faulty_disk,
+        ruling: Ruling::Note(Reason::NodeDied),
+    },
+    Rule {
+        condition: "Docker or Kubernetes replaces the process because of a fault",
+        applies: |it| it.exit == Some(Exit::Replaced),
+        ruling: Ruling::Note(Reason::NodeDied),
+    },
+    Rule {
+        condition: "an assertion fails, or it dies of SIGSEGV, SIGABRT, SIGBUS, SIGFPE or SIGILL",
+        applies: |it| {
+            it.logged == Some(FailureKind::Assertion) || it.exit.is_some_and(Exit::is_program_error)
+        },
+        ruling: Ruling::Violation,
+    },
+    Rule {
+        condition: "it exits while it leaves or joins the cluster, except with a panic's code, \
+                    2 or 101",
+        applies: |it| it.is_outside_cluster && !matches!(it.exit, Some(Exit::Code(2 | 101))),
+        ruling: Ruling::Note(Reason::NodeDied),
+    },
+    Rule {
+        condition: "an exception ends only the handler of one request",
+        applies: |it| it.logged == Some(FailureKind::InRequest),
+        ruling: Ruling::Warning,
+    },
+    Rule {
+        condition: "the role is not supervised, or the process ends without an exit code",
+        applies: |it| !it.is_supervised || !matches!(it.exit, None | Some(Exit::Code(_))),
+        ruling: Ruling::Violation,
+    },
+    Rule {
+        condition: "the exit code is 0",
+        applies: |it| it.exit == Some(Exit::Code(0)),
+        ruling: Ruling::Note(Reason::SupervisorRestart),
+    },
+    Rule {
+        condition: "the node, or a role that it calls, has a fault or had one up to 10 s ago",
+        applies: |it| it.is_hindered_by_fault,
+        ruling: Ruling::Note(Reason::SupervisorRestart),
+    },
+    Rule {
+        condition: "it exits before any fault",
+        applies: |it| it.exit.is_some() && !it.follows_any_fault,
+        ruling: Ruling::Violation,
+    },
+    Rule {
+        condition: "it exits for the third time since all faults have been healed for 10 s",
+        applies: |it| it.errors_since_heal >= 3,
+        ruling: Ruling::Violation,
+    },
+    Rule {
+        condition: "any other exit or uncaught exception",
+        applies: |_| true,
+        ruling: Ruling::Warning,
+    },
+];

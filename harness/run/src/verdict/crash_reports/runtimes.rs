@@ -1,0 +1,211 @@
+//! The format of each runtime's reports. `harness/tests/all/crash_reports.rs` runs real programs.
+
+use super::{CrashReport, quote};
+use checkers::crashes::FailureKind::{self, Assertion, InRequest, Sanitizer, Uncaught};
+use regex::bytes::{Regex, RegexSet};
+use std::sync::LazyLock;
+
+/// The callers further down differ between occurrences of one bug.
+const FRAMES_MAX: usize = 2;
+
+/// What a line is to the open report.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Part {
+    Inner,
+    Last,
+    /// Another thread may have logged it.
+    Foreign,
+    After,
+}
+
+/// Reads each line of a report, beginning with the one that identified it.
+pub(super) type ReadLine = fn(&mut CrashReport, &str) -> Part;
+
+/// A line that identifies a report.
+#[derive(Clone, Copy)]
+pub(super) struct Start {
+    /// Without one it begins a stack trace, whose headline came before it.
+    pub(super) kind: Option<FailureKind>,
+    pub(super) read: ReadLine,
+}
+
+const STARTS: &[(&str, Option<FailureKind>, ReadLine)] = &[
+    (r"^(\S.*)?thread '[^']*' (\(\d+\) )?(panicked at |has overflowed its)", Some(Uncaught), rust),
+    (r"^panic: |^fatal error: |^(\S.*)?http2?: panic serving ", Some(Uncaught), go),
+    (r"^WARNING: DATA RACE$", Some(Sanitizer), go),
+    (r"^goroutine .*\[running\]:$", None, go),
+    (r#"^Exception in thread ""#, Some(Uncaught), java),
+    (r"A fatal error has been detected by the Java Runtime", Some(Assertion), single_line),
+    (r"^\tat ", None, java),
+    (
+        r"^Exception (ignored )?in thread |Task exception was never retrieved$",
+        Some(Uncaught),
+        python,
+    ),
+    (r"^Fatal Python error: ", Some(Assertion), single_line),
+    (r"^Traceback \(most recent call last\)", None, python),
+    (r"^    at .*:\d+:\d+\)?( \{)?$", None, node),
+    (r"^\S.*: Assertion [`'].*' failed\.$|^Assertion failed: ", Some(Assertion), single_line),
+    (r"^terminate called |^\*\*\* .* detected \*\*\*", Some(Assertion), single_line),
+    (r"^(==\d+== ?)?(ERROR|WARNING): \w+Sanitizer: [a-zA-Z]", Some(Sanitizer), sanitizer),
+    (r"^\S+:\d+:\d+: runtime error: ", Some(Sanitizer), undefined_behavior),
+];
+
+pub(super) fn start(line: &str) -> Option<Start> {
+    static PATTERNS: LazyLock<RegexSet> = LazyLock::new(|| {
+        RegexSet::new(STARTS.iter().map(|it| format!("(?-u){}", it.0))).expect("they are valid")
+    });
+    let (_, kind, read) = STARTS[PATTERNS.matches(line.as_bytes()).into_iter().next()?];
+    Some(Start { kind, read })
+}
+
+/// The groups of a pattern, joined by colons, if it matches.
+macro_rules! find {
+    ($pattern:expr, $line:expr) => {{
+        static PATTERN: LazyLock<Regex> =
+            LazyLock::new(|| Regex::new(concat!("(?-u)", $pattern)).expect("it is valid"));
+        join_groups(&PATTERN, $line)
+    }};
+}
+
+fn join_groups(pattern: &Regex, line: &str) -> Option<String> {
+    let groups = pattern.captures(line.as_bytes())?;
+    let groups = groups.iter().skip(1).flatten().map(|it| String::from_utf8_lossy(it.as_bytes()));
+    Some(Vec::from_iter(groups).join(":"))
+}
+
+impl CrashReport {
+    /// Leaves out the frames that all failures share: those of runtimes and loggers.
+    fn add_frame(&mut self, name: &str) -> Part {
+        self.has_stack = true;
+        let is_common = || {
+            find!(r"^<?(runtime|debug|java|jdk|sun|std|core|alloc|__rustc)[.:]", name)
+                .or_else(|| find!(r"^(log|zap|zapcore|logrus)[.:]|(?i:panic|fatal)", name))
+                .or_else(|| find!(r"^rust_begin|^__(interceptor|.{1,2}san|libc)_", name))
+                .is_some()
+        };
+        if self.frames.len() < FRAMES_MAX && !self.is_stack_complete && !is_common() {
+            self.frames.push(quote(name));
+        }
+        Part::Inner
+    }
+
+    /// What a line is that is no frame, if the stack ends the report.
+    fn part_beside_frames(&self, line: &str) -> Part {
+        match (line.starts_with([' ', '\t']), self.has_stack) {
+            (true, _) => Part::Inner,
+            (false, true) => Part::After,
+            (false, false) => Part::Foreign,
+        }
+    }
+}
+
+fn single_line(_: &mut CrashReport, _: &str) -> Part {
+    Part::After
+}
+
+fn rust(report: &mut CrashReport, line: &str) -> Part {
+    if let Some(frame) = find!(r"^ +\d+: (?: *0x\w+ - )?(\S.*?)(?:::h[0-9a-f]{16})?$", line) {
+        return report.add_frame(&frame);
+    }
+    if let Some(place) = find!(r"panicked at .*?([\w-]+\.rs:\d+)", line) {
+        report.place = Some(place);
+    } else if matches!(&report.lines[..], [headline] if headline.ends_with(':')) {
+        report.lines.push(quote(line));
+        report.message.push(quote(line));
+    } else {
+        return report.part_beside_frames(line);
+    }
+    report.is_assertion = find!(r"(^|')assertion (`.*` )?failed", line).is_some();
+    Part::Inner
+}
+
+fn go(report: &mut CrashReport, line: &str) -> Part {
+    match find!(r"^(?:  )?(?:\S*/)?(\S+\.\S+|panic)\([^()]*\)$", line) {
+        Some(frame) => report.add_frame(&frame),
+        None if line.starts_with("goroutine ") && !report.has_stack => Part::Inner,
+        None => report.part_beside_frames(line),
+    }
+}
+
+fn java(report: &mut CrashReport, line: &str) -> Part {
+    report.is_assertion = report.lines[0].contains("java.lang.AssertionError");
+    match find!(r"^\tat (?:\S*/)?([^\s(]+)\(", line) {
+        Some(frame) => report.add_frame(&frame),
+        None => report.part_beside_frames(line),
+    }
+}
+
+/// Python prints the innermost frame last, and then the message. A traceback begins at the frame
+/// that has caught its exception.
+fn python(report: &mut CrashReport, line: &str) -> Part {
+    if let Some(frame) = find!(r#"^ +File "(?:.*/)?(.*)", line \d+, in (\S+)"#, line) {
+        if !std::mem::replace(&mut report.has_stack, true)
+            && frame == "process.py:_bootstrap"
+            && line.contains("/multiprocessing/")
+        {
+            report.kind = Some(Uncaught);
+        }
+        if !line.contains("/lib/python") || line.contains("-packages/") {
+            report.frames.insert(0, quote(&frame));
+            report.frames.truncate(FRAMES_MAX);
+        }
+    } else if let Some(class) =
+        find!(r"^([\w.<>]*[a-z]\w*)(?:: |$)", line).filter(|_| report.has_stack)
+    {
+        // A handler gets an error of the operating system whenever its client hangs up.
+        if report.lines[0].contains(" during processing of request from ")
+            && !line.contains("[Errno ")
+        {
+            report.kind = Some(InRequest);
+        }
+        report.lines.push(quote(line));
+        (report.message, report.is_assertion) = (vec![quote(line)], class == "AssertionError");
+        return Part::Last;
+    } else if line.starts_with("future: <") && report.lines.len() == 1 {
+        report.lines.push(quote(line));
+    } else if !line.starts_with(' ') && (report.has_stack || !line.starts_with("Traceback ")) {
+        return Part::Foreign;
+    }
+    Part::Inner
+}
+
+/// Node.js prints every error alike, and its version after one that ends the process.
+fn node(report: &mut CrashReport, line: &str) -> Part {
+    report.is_assertion = report.lines[0].starts_with("AssertionError")
+        || report.is_assertion
+        || line == "  code: 'ERR_ASSERTION',";
+    match find!(r"^    at (?:async |new )?(\S+) .*\((?:file:)?/", line) {
+        Some(frame) => report.add_frame(&frame),
+        None if line.starts_with("Node.js v") => {
+            report.kind = Some(Uncaught);
+            Part::Last
+        }
+        None if line.is_empty() || line.starts_with([' ', '}']) => Part::Inner,
+        None => Part::After,
+    }
+}
+
+/// The first stack is that of the error. Later ones show allocations and other threads.
+fn sanitizer(report: &mut CrashReport, line: &str) -> Part {
+    if let Some(frame) = find!(r"^ +#\d+ (?:0x\w+ (?:in)? )?(?:\(\S*/)?([^\s()]+)", line) {
+        return report.add_frame(&frame);
+    }
+    report.is_stack_complete |= report.has_stack && line.is_empty();
+    if let Some(error) = find!(r"(?:ERROR|WARNING): (\w+Sanitizer: .*?)(?: on | \(|:|$)", line) {
+        report.message = vec![quote(&error)];
+    } else if line.starts_with("SUMMARY: ") {
+        report.lines.push(quote(line));
+        return Part::Last;
+    }
+    Part::Inner
+}
+
+fn undefined_behavior(report: &mut CrashReport, line: &str) -> Part {
+    if let Some(place) = find!(r"([^/\s]+:\d+):\d+: runtime error: ", line) {
+        report.place = Some(place);
+        report.message =
+            Vec::from_iter(find!(r"(runtime error: [^:\d-]*)", line).map(|it| quote(&it)));
+    }
+    Part::After
+}
