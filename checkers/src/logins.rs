@@ -4,6 +4,7 @@ pub use checkers_core::logins::{REFUSED, is_rejection};
 
 use crate::history::{Event, EventType, History};
 use crate::reason::Reason;
+use crate::recovery::Probes;
 use crate::roll_call::RollCall;
 use crate::service::Record;
 use crate::verdict::{Judgement, Verdict};
@@ -53,11 +54,14 @@ impl<'a> Rejection<'a> {
     }
 }
 
-/// The requests of the final roll call are not operations of the history.
+/// The requests of the final roll call and the probes are not operations of the history.
 fn rejection_in_audit(history: &History) -> Option<String> {
-    let (_, last) = RollCall::all_in(history).find(|(_, it)| it.is_final)?;
-    last.errors.iter().find_map(|(node, error)| {
-        Some(Rejection { node, reason: server_reason(error)?, time_ns: 0 }.describe())
+    let of_roll_call =
+        RollCall::all_in(history).filter(|(_, it)| it.is_final).flat_map(|(_, it)| it.errors);
+    let of_probes =
+        Probes::all_in(history).filter_map(|(_, it)| it.shortfall).flat_map(|it| it.errors);
+    of_roll_call.chain(of_probes).find_map(|(node, error)| {
+        Some(Rejection { node: &node, reason: server_reason(&error)?, time_ns: 0 }.describe())
     })
 }
 

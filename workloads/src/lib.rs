@@ -30,6 +30,8 @@ pub mod keys;
 pub mod question;
 pub mod read_back;
 #[doc(hidden)]
+pub mod repetition;
+#[doc(hidden)]
 pub mod simulate;
 pub mod submissions;
 mod templates;

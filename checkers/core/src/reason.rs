@@ -44,7 +44,7 @@ reasons! {
         "Writes were still missing or arriving when reading stopped."
     NodeUnresponsive = "node-unresponsive": "A node answered no final read."
     NotRecovered = "not-recovered":
-        "The system, or one node, did not serve again after all faults were healed."
+        "A function, a key, a node or a worker did not work again after all faults were healed."
     SetupMayBeLost = "setup-may-be-lost":
         "A system without durability stayed down after a crash, which may have erased its schema."
     ContactLost = "contact-lost": "The connection to a host was lost."

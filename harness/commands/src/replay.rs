@@ -204,6 +204,9 @@ fn same_again(
                     "history.jsonl is identical to that of {name}, but for the wording of faults"
                 );
             }
+            (Some(a), Some(_)) if old.facts.version != version && is_end_of_run(&a) => {
+                return Ok(format!("{same}; only this version ends with probes"));
+            }
             (a, Some(b)) if left.peek().is_none() && b.starts_with(a.as_deref().unwrap_or(&[])) => {
                 return Ok(format!(
                     "history.jsonl of {name} is truncated at line {line}; it is identical up to \
@@ -222,6 +225,11 @@ fn same_again(
         return Ok(format!("{differs}: it was recorded by version {}", old.facts.version));
     }
     Err(Failure::Internal(format!("{differs}, unless another build of {version} recorded it")))
+}
+
+fn is_end_of_run(line: &[u8]) -> bool {
+    serde_json::from_slice::<serde_json::Value>(line)
+        .is_ok_and(|it| it["f"] == "phase" && it["value"] == "done")
 }
 
 /// The case of a stored run, or of a hunt's seed.

@@ -1,6 +1,7 @@
 """latent.py BUG DATA ADDRESS PRIMARY: registers in files on one node, with bugs that begin at a restart."""
 
 import os
+import signal
 import socket
 import sys
 import threading
@@ -16,8 +17,16 @@ lock = threading.Lock()
 
 def answer(path):
     key, *value = path.split("/")[1:]
-    if bug == "zombie" or address != primary:
-        return (503 if bug == "zombie" else 307), ""
+    if key == "segfault":
+        signal.raise_signal(signal.SIGSEGV)
+    if key == "freeze":
+        os.mkdir("frozen")
+        return 200, ""
+    is_read_only = bug == "read-only" or os.path.exists("frozen")
+    if bug == "zombie" or is_read_only and value or bug == "odd-keys" and int(key) % 2:
+        return 503, ""
+    if address != primary:
+        return 307, ""
     if key == "all":
         return 200, "\n".join(os.listdir("keys"))
     if value:
@@ -34,6 +43,8 @@ def serve(connection):
     try:
         while request := connection.recv(4096).decode():
             path = request.split()[1]
+            if bug == "hangs" and path.count("/") == 2:
+                continue
             with lock:
                 status, body = answer(path)
             headers = f"Location: http://{primary}:8080{path}\r\nContent-Length: {len(body)}"

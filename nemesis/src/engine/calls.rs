@@ -14,6 +14,19 @@ pub(super) enum CallCount {
     Ended(Option<Vec<Call>>),
 }
 
+/// The calls of a start come in a burst. A worker whose calls span this long is at work.
+const WORKING_MS_MIN: u64 = 500;
+
+/// The supervised nodes that have called other nodes.
+#[derive(Debug, Default)]
+#[doc(hidden)]
+pub struct WorkerActivity {
+    pub before_faults: Vec<NodeId>,
+    /// Since the previous report.
+    pub recent: Vec<NodeId>,
+    pub are_all_running: bool,
+}
+
 impl Roster {
     /// Begins to count calls, or begins again; returns whether the environment can. HTTP/2
     /// connections can be read only if this is first done before the nodes start.
@@ -50,6 +63,32 @@ impl<E: Environment> Engine<E> {
         let servers = self.all_nodes().filter(|it| *it != node);
         observer.links.extend(servers.map(|it| (Endpoint::Node(it), Endpoint::Node(node))));
         let _ = self.environment.begin_connection_fault(observer_of(node), &observer);
+    }
+
+    /// The workers whose calls since the last look span at least this long.
+    fn take_callers(&mut self, span_ms: u64) -> Vec<NodeId> {
+        let mut workers = self.roster.supervised.clone();
+        workers.retain(|node| {
+            self.roster.counts_calls
+                && self.environment.end_interception(observer_of(*node)).is_ok_and(|seen| {
+                    self.observe_activity(*node);
+                    seen.active_ms >= Some(span_ms)
+                })
+        });
+        workers
+    }
+
+    pub(super) fn note_workers_before_faults(&mut self) {
+        if self.workers_before_faults.is_none() {
+            self.workers_before_faults = Some(self.take_callers(WORKING_MS_MIN));
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn take_worker_activity(&mut self) -> WorkerActivity {
+        let are_all_running = !self.is_replacing_workers() && self.strays().is_empty();
+        let before_faults = self.workers_before_faults.clone().unwrap_or_default();
+        WorkerActivity { before_faults, recent: self.take_callers(0), are_all_running }
     }
 
     #[doc(hidden)]

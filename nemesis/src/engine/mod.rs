@@ -71,6 +71,8 @@ pub use adapt::Adaptation;
 pub use at_event::FiredTrigger;
 #[doc(hidden)]
 pub use audit::ServiceReport;
+#[doc(hidden)]
+pub use calls::WorkerActivity;
 pub use commands::CommandRunner;
 pub use crashed::NOT_RESTARTED;
 pub use requests::ClusterStatus;
@@ -344,6 +346,7 @@ pub struct Engine<E> {
     evaluations: Vec<targets::inspection::Evaluation>,
     audits: Vec<targets::inspection::AuditStep>,
     calls: calls::CallCount,
+    workers_before_faults: Option<Vec<NodeId>>,
     service: Option<ServiceReport>,
     active: Vec<Active>,
     nodes: Vec<NodeState>,
@@ -420,6 +423,7 @@ impl<E: Environment> Engine<E> {
             evaluations: Vec::new(),
             audits: Vec::new(),
             calls: calls::CallCount::default(),
+            workers_before_faults: None,
             service: None,
             waiting: plan.into(),
             schedule: None,
@@ -528,6 +532,9 @@ impl<E: Environment> Engine<E> {
     }
 
     fn report(&mut self, what: Happened) {
+        if let Happened::Fault { .. } = what {
+            self.note_workers_before_faults();
+        }
         self.requests.observe(&what);
         self.happened.push(what);
     }

@@ -112,6 +112,9 @@ pub struct FaultCommand {
     pub run: Command,
     /// What undoes it, on the same node.
     pub undo: Option<Command>,
+    /// Whether the system may need an operator after it, so that recovery is not checked.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub destructive: bool,
     /// Its target, unless the fault is given another; by default any server.
     pub on: Option<String>,
     /// How long each command may take.

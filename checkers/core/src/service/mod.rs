@@ -48,13 +48,12 @@ pub trait Record: Serialize + DeserializeOwned {
     /// The records of this type, each with the index of its event.
     fn all_in(history: &History) -> impl Iterator<Item = (usize, Self)> {
         let name = history.symbols.get(Self::NAME);
-        // `notes` would need a well-formed history, which a report cannot assume.
-        let events = name.map_or(&[][..], |_| history.events()).iter().enumerate();
-        events
-            .filter(move |(_, it)| it.process == Process::NEMESIS && Some(it.f) == name)
-            .filter_map(|(index, event)| {
-                Some((index, Self::deserialize(history.datum(event.value).to_json()).ok()?))
-            })
+        // The records of a library's user are unknown to the model.
+        let lists = name.map(|_| [&history.model().records, &history.model().unknown_notes]);
+        let events = lists.into_iter().flatten().flatten().map(|at| (*at, &history.events()[*at]));
+        events.filter(move |(_, it)| Some(it.f) == name).filter_map(|(index, event)| {
+            Some((index, Self::deserialize(history.datum(event.value).to_json()).ok()?))
+        })
     }
 }
 

@@ -184,6 +184,7 @@ impl Types {
         table(&[
             ("run", command, "The command that injects the fault"),
             ("undo", command, "The command that heals the fault"),
+            ("destructive", &json!({ "type": "boolean" }), "The system need not recover from it"),
             ("on", text, "The default target of the fault"),
             ("timeout", text, "The timeout of each command"),
         ])

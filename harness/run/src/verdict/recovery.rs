@@ -21,11 +21,24 @@ pub const SUSPECTED_AFTER: Duration = Duration::from_secs(30);
 /// leases or failure detectors of 30 s.
 pub const CONFIRMED_AFTER: Duration = Duration::from_secs(90);
 
-/// What is expected of the run with this history; nothing if it need not recover.
+/// What the run with this history waits for before its final reads, if anything.
 pub fn expectation(case: &TestCase, history: &History) -> Option<Expectation> {
     // The liveness check holds a simulated bundled system to a much shorter deadline.
     (!case.runs_in_memory() && case.checks().enforces(CHECKER))
         .then(|| expectation_after_faults(case, history))?
+}
+
+/// What its probes test, if it has any.
+pub(crate) fn probed_expectation(case: &TestCase, history: &History) -> Option<Expectation> {
+    let (checks, faults) = (case.checks(), &history.model().faults);
+    let mut requested = faults.iter().filter(|fault| fault.is_requested).peekable();
+    // A crash state has probes of its own.
+    let is_probed = checks.enforces(CHECKER)
+        && checks.enforces(checkers::audit::CHECKER)
+        && case.spec.crash_states.is_none()
+        && requested.peek().is_some()
+        && requested.all(|fault| fault.ended.is_some());
+    is_probed.then(|| expectation_after_faults(case, history))?
 }
 
 /// Judges whether a majority served, if the system claims that.
@@ -37,9 +50,10 @@ pub(crate) fn judge_majority(case: &TestCase, history: &History) -> Option<Judge
     Some(checkers::majority::check(case.target.name, history, (&members, &nodes), &expected))
 }
 
-fn expectation_after_faults(case: &TestCase, history: &History) -> Option<Expectation> {
+/// Nothing if the system need not recover.
+pub(crate) fn expectation_after_faults(case: &TestCase, history: &History) -> Option<Expectation> {
     if workloads::catalogue::runs_test_commands(case.workload)
-        || has_unsurvivable_fault(case, history)
+        || destructive_fault(case, history).is_some()
     {
         return None;
     }
@@ -85,15 +99,19 @@ pub(crate) fn stopped_by_damage(case: &TestCase, history: &History) -> Vec<Strin
     last_exits.into_keys().cloned().collect()
 }
 
-fn has_unsurvivable_fault(case: &TestCase, history: &History) -> bool {
-    let file = case.description().map(|config| config.description.clone());
-    let is_never_undone = |name: &str| {
-        file.as_ref().is_some_and(|file| file.faults.contains_key(name) && !file.has_undo(name))
+/// The first fault after which the system may need an operator.
+pub(crate) fn destructive_fault<'a>(
+    case: &TestCase,
+    history: &'a History,
+) -> Option<&'a FaultSpan> {
+    let is_declared = |name: &str| {
+        let command = case.system.configuration.and_then(|it| it.description.faults.get(name));
+        command.is_some_and(|it| it.destructive)
     };
-    history.model().faults.iter().any(|fault| {
+    history.model().faults.iter().find(|fault| {
         fault.applied.is_some()
             && (nemesis::registry::find(&fault.name).is_some_and(|it| it.may_need_repair)
-                || is_never_undone(&fault.name))
+                || is_declared(&fault.name))
             || is_abandoned_removal(fault)
     })
 }

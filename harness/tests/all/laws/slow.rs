@@ -25,7 +25,9 @@ fn run(directory: &TempDir, line: &str) -> (i32, String) {
 
 fn describe(client: &str, bug: &str) -> Option<TempDir> {
     let directory = require_python_servers().then(|| tempfile::tempdir().unwrap())?;
-    fs::copy(format!("{SERVERS}/latent.py"), directory.path().join("latent.py")).unwrap();
+    for file in ["latent.py", "worker.py"] {
+        fs::copy(format!("{SERVERS}/{file}"), directory.path().join(file)).unwrap();
+    }
     let system = format!(
         "[system]\nname = 'latent'\nstart = 'python3 -S latent.py {bug} {{data}} {{ip}} {{nodes.n1:{{ip}}}}'\n\
          [test]\nrate = 30\n[client]\nhttp = 'http://{{ip}}:8080'\n{client}"
@@ -77,6 +79,21 @@ fn bugs_that_leave_no_evidence_by_chance_do_not_pass() {
         (REGISTERS, "thread", "audit restart", 1, "ZeroDivisionError"),
         (REGISTERS, "timer", "audit restart; audit quiet", 1, "acknowledged writes are missing"),
         (REGISTERS, "zombie", "kill n3 for 100ms; wait 2s", 1, "n3 answered no read"),
+        (
+            REGISTERS,
+            "read-only",
+            "wait 3s; kill n2 n3 for 100ms; wait 2s",
+            1,
+            "`write` worked on 3",
+        ),
+        (REGISTERS, "hangs", "wait 3s; kill n3 for 100ms; wait 2s", 1, "`write` worked on 3"),
+        (
+            REGISTERS,
+            "odd-keys",
+            "kill n3 for 100ms; wait 8s",
+            1,
+            "before the faults, but only on 2",
+        ),
         (REGISTERS, "none", "pause n1; audit quorum", 1, "only lacked n1"),
         (SERVICE, "none", "kill n3 for 100ms; wait 2s", 0, "audit valid"),
         (SERVICE, "zombie", "kill n3 for 100ms; wait 2s", 1, "n3 did not serve"),
@@ -96,6 +113,84 @@ fn bugs_that_leave_no_evidence_by_chance_do_not_pass() {
                 check_exports(directory.path(), "latest", &["--model=effects"], verdict),
                 None
             );
+        }
+    }
+}
+
+/// Runs these steps, and checks the stored run again.
+#[track_caller]
+fn expect(directory: &TempDir, steps: &str, (code, text): (i32, &str)) {
+    let said =
+        run(directory, &format!("run {ON} --check recover-within=5s --scenario '{steps}; end'"));
+    assert!(said.0 == code && said.1.contains(text), "{steps}: expected {text}: {said:?}");
+    assert_eq!(run(directory, "check latest").0, code);
+}
+
+fn edit(directory: &TempDir, old: &str, new: &str) {
+    let file = directory.path().join("tribunal.toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace(old, new)).unwrap();
+}
+
+/// Three nodes `db`, and two workers in this mode that call the first.
+fn describe_workers(client: &str, mode: &str) -> Option<TempDir> {
+    let workers = format!("start = 'python3 -S worker.py {mode} db-1'\ncount = 2\nclients = false");
+    let directory =
+        describe(&format!("{client}\n[roles.worker]\n{workers}\nafter = 'db'"), "none")?;
+    edit(&directory, "name = 'latent'", "name = 'latent'\n[roles.db]\ncount = 3");
+    edit(&directory, "n1", "db-1");
+    Some(directory)
+}
+
+#[test]
+fn writes_have_to_work_after_a_command_unless_that_is_destructive() {
+    let backup = "[faults.backup]\nrun = 'python3 -S worker.py once n1 freeze'";
+    for (setting, result) in [
+        ("", (1, "did not recover")),
+        ("undo = 'true'", (1, "`write` worked")),
+        ("destructive = true", (0, "recovery skipped")),
+    ] {
+        let Some(store) = describe(&format!("{REGISTERS}\n{backup}\n{setting}"), "none") else {
+            return;
+        };
+        expect(&store, "wait 8s; backup; wait 1s", result);
+    }
+}
+
+#[test]
+fn a_worker_may_exit_log_or_idle_but_not_get_stuck() {
+    for (mode, result) in [
+        ("exits", (0, "exits of supervised nodes")),
+        ("recycles", (0, "exit code 0")),
+        ("logs", (0, "uncaught exceptions that a fault explains")),
+        ("idles", (0, "recovery valid")),
+        ("asserts", (1, "AssertionError: no connection")),
+        ("wedges", (1, "worker-1: silent")),
+    ] {
+        let Some(service) = describe_workers(SERVICE, mode) else { return };
+        expect(&service, "wait 3s; isolate worker-1 for 3s; wait 5s", result);
+    }
+}
+
+#[test]
+fn a_permitted_exit_of_a_bystander_changes_no_verdict() {
+    for mode in ["retries", "exits", "recycles"] {
+        let client = format!("{REGISTERS}\n[checks]\nmajority = true");
+        let Some(store) = describe_workers(&client, mode) else { return };
+        expect(&store, "wait 2s; kill db-1; wait 8s; heal; wait 2s", (1, "only lacked db-1"));
+        expect(&store, "wait 2s; kill db-3; wait 8s; heal; wait 2s", (0, "majority valid"));
+    }
+}
+
+#[test]
+fn a_wrapping_shell_changes_no_verdict() {
+    for launch in ["exec", "command"] {
+        for (key, result) in [("segfault", (1, "n3 died")), ("0", (0, "0 crashes"))] {
+            let leave = format!("leave = 'python3 -S worker.py once {{name}} {key}'");
+            let client = format!("{REGISTERS}\n[membership]\n{leave}\njoin = 'true'");
+            let Some(store) = describe(&client, "none") else { return };
+            fs::write(store.path().join("start.sh"), format!("{launch} \"$@\"\nexit $?")).unwrap();
+            edit(&store, "start = '", "start = 'sh start.sh ");
+            expect(&store, "wait 1s; remove-member n3; wait 1s; heal; wait 2s", result);
         }
     }
 }

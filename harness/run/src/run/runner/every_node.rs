@@ -58,6 +58,10 @@ impl EveryNode {
         }
     }
 
+    pub(super) fn state(&self) -> Option<&FinalState> {
+        self.state.as_ref()
+    }
+
     /// Whether there are rounds in the settle phase too.
     pub(super) fn waits_while_settling(&self) -> bool {
         self.waits_while_settling

@@ -8,6 +8,7 @@
 //!   heal         idle, or waiting to recover   every fault undone, and seen to be
 //!   settle       idle, or waiting to converge  none
 //!   final-reads  every key on every node       none
+//!   probes       what worked before the faults none
 //!   done
 //! ```
 //!
@@ -28,6 +29,7 @@ mod first_queries;
 pub mod interrupt;
 pub mod nemesis_thread;
 mod outage_watch;
+mod probes;
 pub mod recorder;
 mod recovery_wait;
 mod retries;
@@ -56,6 +58,7 @@ use first_queries::FirstQueries;
 use interrupt::Interrupts;
 use nemesis_thread::NemesisThread;
 use outage_watch::OutageWatch;
+use probes::{ProbeStep, Prober};
 use recorder::Recorder;
 use recovery_wait::RecoveryWait;
 use roll_call::RollCaller;
@@ -256,12 +259,15 @@ impl<C: Client> RealRun<'_, C> {
                 |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
             driver.run(&mut scheduler, &mut observe).await;
             driver.read_every_node(&mut rounds, &mut scheduler, true, &mut observe).await;
-            let wait = RecoveryWait::after_final_reads(case, driver.history());
-            driver.await_recovery(wait, &mut scheduler, observe).await;
             if let (Some(start), None) = (&self.queries, args.attempt) {
                 let queries = FinalQueries::new(case, driver.history(), first_queries);
                 let (cluster, clients) = ((start, nemesis), (&mut driver, &mut scheduler));
                 run_final_queries(queries, cluster, clients, (clock, interrupts), &mut progress)
+                    .await;
+            }
+            if let Some(prober) = Prober::new(case, driver.history(), rounds.state()) {
+                progress.phase("probes", clock.now_ns());
+                run_probes(prober, nemesis, (&mut driver, &mut scheduler), clock, &mut progress)
                     .await;
             }
             watch_for_repeated_exits(&mut driver, clock, interrupts).await;
@@ -278,6 +284,28 @@ impl<C: Client> RealRun<'_, C> {
         let interrupted = interrupts.interrupted();
         Recorded { history, file, final_reads: complete, interrupted, healed, violation }
     }
+}
+
+async fn run_probes<C: Client>(
+    mut prober: Prober,
+    nemesis: &NemesisThread,
+    (driver, scheduler): (&mut Driver<C>, &mut Scheduler),
+    clock: RunClock,
+    progress: &mut Progress,
+) {
+    let mut observe = |recorder: &Recorder, now_ns| progress.tick(now_ns, None, recorder.counts());
+    while let Some(step) = prober.next(clock.now_ns(), scheduler) {
+        match step {
+            ProbeStep::Operate => driver.run(scheduler, &mut observe).await,
+            ProbeStep::ObserveWorkers => {
+                driver.run(scheduler, &mut observe).await;
+                let activity = driver.wait_for(nemesis.take_worker_activity()).await;
+                prober.workers.observe(&activity, clock.now_ns());
+            }
+            ProbeStep::RestartWorkers => nemesis.replace_workers(),
+        }
+    }
+    prober.finish(scheduler).iter().for_each(|it| driver.recorder.record(clock.now_ns(), it));
 }
 
 async fn watch_for_repeated_exits<C: Client>(

@@ -9,7 +9,7 @@ use super::interrupt::Interrupts;
 use crate::verdict::node_logs;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use checkers::service::AuditStep;
-use nemesis::engine::{self, ClusterStatus, Engine, Happened, ServiceReport};
+use nemesis::engine::{self, ClusterStatus, Engine, Happened, ServiceReport, WorkerActivity};
 use nemesis::scenario::Scenario;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -49,6 +49,7 @@ enum Order {
     Steps(Scenario, oneshot::Sender<(Result<(), String>, ClusterStatus)>),
     Evaluations(oneshot::Sender<Records>),
     ReplaceWorkers,
+    WorkerActivity(oneshot::Sender<WorkerActivity>),
     Calls(oneshot::Sender<Option<Vec<Call>>>),
 }
 
@@ -168,6 +169,10 @@ impl NemesisThread {
         let _ = self.orders.send(Order::ReplaceWorkers);
     }
 
+    pub(super) async fn take_worker_activity(&self) -> WorkerActivity {
+        self.ask(Order::WorkerActivity).await.unwrap_or_default()
+    }
+
     /// Undoes every fault; true if nothing of them can be left behind.
     pub async fn heal(&self) -> bool {
         self.ask(Order::Heal).await.unwrap_or(false)
@@ -256,6 +261,7 @@ fn follow<E: Environment>(
                 let _ = answer.send(engine.take_calls());
             }
             Ok(Order::ReplaceWorkers) => engine.replace_workers(),
+            Ok(Order::WorkerActivity(answer)) => drop(answer.send(engine.take_worker_activity())),
             Err(mpsc::TryRecvError::Empty) => {}
             Err(mpsc::TryRecvError::Disconnected) => return engine.into_environment(),
         }

@@ -110,7 +110,7 @@ impl<'a> RollCaller<'a> {
         let is_judged = self.result.is_final && self.case.workload.uses_revisions();
         let get = is_judged.then_some(Op { f: "get", key: Some(0), value: Datum::Nil });
         let (probe, is_recorded) = (get.or(self.probe.clone()), is_judged || self.probe.is_none());
-        scheduler.sweep = Some(Sweep { probe, is_recorded, start_ns, nodes, outcomes: Vec::new() });
+        scheduler.sweep = Some(Sweep { probe, is_recorded, start_ns, nodes, ..Sweep::default() });
         true
     }
 

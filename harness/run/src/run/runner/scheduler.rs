@@ -65,10 +65,13 @@ enum Source {
 }
 
 /// One request to each of some nodes, one after the other.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Sweep {
     /// The request. Without one, the workload generates them.
     pub(super) probe: Option<Op>,
+    /// If only one function is wanted, the workload chooses the node for any other.
+    pub(super) function: Option<String>,
+    pub(super) has_missed: bool,
     /// Whether the requests are part of the history.
     pub(super) is_recorded: bool,
     pub(super) start_ns: u64,
@@ -79,6 +82,11 @@ pub(super) struct Sweep {
 impl Sweep {
     fn next_node(&self) -> Option<NodeId> {
         self.nodes.get(self.outcomes.len()).copied()
+    }
+
+    fn node_for(&mut self, op: &Op) -> Option<NodeId> {
+        self.has_missed = self.function.as_ref().is_some_and(|f| f != op.f);
+        self.next_node().filter(|_| !self.has_missed)
     }
 }
 
@@ -106,6 +114,35 @@ impl FinalRotation {
     }
 }
 
+/// Sends the first operations of each function to one node after the other, so that it is not left
+/// to chance whether the run knows who served it before the faults.
+#[derive(Debug, Default)]
+struct FirstTurns {
+    nodes: u8,
+    asked: BTreeMap<&'static str, u8>,
+}
+
+impl FirstTurns {
+    /// Simulated seeds keep their histories, and clients with a session keep their node.
+    fn of(case: &TestCase) -> Self {
+        let is_free = !case.is_simulated()
+            && case.checks().enforces(checkers::audit::CHECKER)
+            && ["mixed", "random"].contains(&case.spec.ask.as_str())
+            && crate::verdict::run_checks::CURRENT_READS.contains(&case.claim)
+            && !matches!(
+                case.workload.interface,
+                Interface::Lock | Interface::Topic | Interface::Commands
+            )
+            && !case.workload.uses_revisions();
+        Self { nodes: if is_free { case.client_nodes() } else { 0 }, asked: BTreeMap::new() }
+    }
+
+    fn node_for(&mut self, op: &Op) -> Option<NodeId> {
+        let asked = (self.nodes > 1).then(|| self.asked.entry(op.f).or_default())?;
+        (*asked < self.nodes).then(|| NodeId(std::mem::replace(asked, *asked + 1)))
+    }
+}
+
 /// Threads, the processes that they act under, and what says what they do.
 #[derive(Debug)]
 pub struct Scheduler {
@@ -114,6 +151,7 @@ pub struct Scheduler {
     round: Option<Round>,
     pub(super) sweep: Option<Sweep>,
     rotation: Option<FinalRotation>,
+    first_turns: FirstTurns,
     threads: Vec<ThreadId>,
     free: Vec<ThreadId>,
     /// By thread: the number of the process that it acts under.
@@ -132,8 +170,12 @@ impl Scheduler {
     pub fn for_case(case: &TestCase) -> Result<Self, Failure> {
         let (clients, nodes) = (case.spec.clients, case.spec.nodes);
         let Some(operations) = &case.operations else {
-            let rotation = FinalRotation::of(case);
-            return Ok(Self { rotation, ..Self::new(case.phases()?, case.choice()?, clients) });
+            let (rotation, first_turns) = (FinalRotation::of(case), FirstTurns::of(case));
+            return Ok(Self {
+                rotation,
+                first_turns,
+                ..Self::new(case.phases()?, case.choice()?, clients)
+            });
         };
         let script = Script::new(operations, case.workload.functions, clients, nodes);
         let script = script.map_err(|error| Failure::Usage(error.to_string()))?;
@@ -158,6 +200,7 @@ impl Scheduler {
             round: None,
             sweep: None,
             rotation: None,
+            first_turns: FirstTurns::default(),
             free: threads.clone(),
             threads,
             processes,
@@ -281,10 +324,7 @@ impl Scheduler {
         };
         self.free.insert(place, thread);
         self.sweep.iter_mut().for_each(|sweep| sweep.outcomes.push(outcome.clone()));
-        if self.is_probing() {
-            return process;
-        }
-        if matches!(outcome, Outcome::Info(_)) {
+        if matches!(outcome, Outcome::Info(_)) && !self.is_probing() {
             self.processes[thread as usize] += self.threads.len() as u32;
         }
         if self.sweep.as_ref().is_some_and(|sweep| sweep.probe.is_some()) {
@@ -357,7 +397,8 @@ impl Scheduler {
         phases.update(&context, &Update::Invoked { thread, op: &op });
         let node = choice.choose_for(thread, self.processes[thread as usize], &op);
         let node = self.rotation.as_mut().and_then(|it| it.node_for(&op)).unwrap_or(node);
-        let node = self.sweep.as_ref().and_then(Sweep::next_node).unwrap_or(node);
+        let node = self.first_turns.node_for(&op).unwrap_or(node);
+        let node = self.sweep.as_mut().and_then(|it| it.node_for(&op)).unwrap_or(node);
         NextStep::Invoke { thread, process: self.process(thread), node, op }
     }
 

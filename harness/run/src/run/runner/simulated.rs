@@ -19,6 +19,7 @@ use super::every_node::EveryNode;
 use super::final_queries::{FinalQueries, RedeliveryTrigger};
 use super::first_queries::FirstQueries;
 use super::nemesis_thread::translate;
+use super::probes::{ProbeStep, Prober};
 use super::recorder::Recorder;
 use super::recovery_wait::RecoveryWait;
 use super::retries::Retries;
@@ -405,14 +406,41 @@ impl Stage<'_> {
         self.scheduler.begin_final_reads();
         self.operate(None);
         self.read_every_node(&mut rounds, true);
-        self.await_recovery(RecoveryWait::after_final_reads(case, self.recorder.history()));
         self.run_final_queries(case);
+        if let Some(prober) = Prober::new(case, self.recorder.history(), rounds.state()) {
+            self.run_probes(prober);
+        }
         self.watch_for_repeated_exits();
         if self.is_stopped() {
             return false;
         }
         self.note(&Note::Phase(Phase::Done));
         true
+    }
+
+    fn run_probes(&mut self, mut prober: Prober) {
+        while let Some(step) = prober.next(self.now_ns(), &mut self.scheduler) {
+            match step {
+                _ if self.is_halted() => return,
+                ProbeStep::Operate => self.operate(None),
+                ProbeStep::ObserveWorkers => {
+                    self.operate(None);
+                    prober.workers.observe(&self.engine.take_worker_activity(), self.now_ns());
+                }
+                ProbeStep::RestartWorkers => self.replace_workers(),
+            }
+        }
+        prober
+            .finish(&self.scheduler)
+            .iter()
+            .for_each(|it| self.recorder.record(self.now_ns(), it));
+    }
+
+    fn replace_workers(&mut self) {
+        // The engine knows the time only from its last poll.
+        self.poll();
+        self.engine.replace_workers();
+        self.poll();
     }
 
     fn watch_for_repeated_exits(&mut self) {
@@ -431,12 +459,7 @@ impl Stage<'_> {
             self.wait_until(self.now_ns() + pause.as_nanos() as u64);
             let Some(results) = self.run_query(query) else { return };
             match queries.observe(&results, self.now_ns(), &mut self.recorder) {
-                Some(RedeliveryTrigger::RestartWorkers) => {
-                    // The engine knows the time only from its last poll.
-                    self.poll();
-                    self.engine.replace_workers();
-                    self.poll();
-                }
+                Some(RedeliveryTrigger::RestartWorkers) => self.replace_workers(),
                 Some(RedeliveryTrigger::Load(length)) if self.scheduler.resume_main(length) => {
                     self.operate(None);
                     queries.update_submissions(self.recorder.history());

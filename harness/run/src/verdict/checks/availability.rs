@@ -3,7 +3,8 @@
 use super::{Check, Run};
 use crate::verdict::recovery::{self, stopped_by_damage};
 use checkers::progress;
-use checkers::verdict::Judgement;
+use checkers::verdict::{Judgement, Verdict};
+use nemesis::registry::display_name;
 
 /// What a run without a rate is expected to attempt.
 const UNLIMITED_RATE_PER_S: u32 = 1000;
@@ -49,19 +50,24 @@ pub(super) struct Recovery;
 
 impl Check for Recovery {
     const NAME: &str = "recovery";
-    const ABOUT: &str = "reads and writes that succeeded before the faults succeed again after all faults \
-        are healed";
+    const ABOUT: &str = "after healing, every function works on as many nodes and for the same \
+        keys as before the faults, and so do workers";
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         if run.case?.is_exec() {
             return run.of_exploration(Self::NAME);
         }
-        let expected = recovery::expectation(run.case?, run.history)?;
-        Some(run.of_outages(expected.check(
-            run.claims.target,
-            run.history,
-            run.final_state.as_ref(),
-        )))
+        let case = run.case.filter(|_| run.settings.enforces(Self::NAME))?;
+        let Some(expected) = recovery::expectation_after_faults(case, run.history) else {
+            let name = display_name(&recovery::destructive_fault(case, run.history)?.name);
+            return Some(
+                Self::result(Verdict::Valid)
+                    .skipped_if(true, &format!("the system may need an operator after {name}")),
+            );
+        };
+        // The final reads of a simulated protocol do not wait for this deadline.
+        let state = run.final_state.as_ref().filter(|_| !case.runs_in_memory());
+        Some(run.of_outages(expected.check(run.claims.target, run.history, state)))
     }
 }
 

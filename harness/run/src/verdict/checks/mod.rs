@@ -60,6 +60,16 @@ trait Check {
 
     /// Nothing if it does not apply to this kind of run.
     fn judge(run: &Run<'_>) -> Option<Judgement>;
+
+    /// A result without figures.
+    fn result(verdict: Verdict) -> Judgement {
+        Judgement {
+            checker: Self::NAME.to_owned(),
+            claim: Self::ABOUT.to_owned(),
+            verdict,
+            figures: Vec::new(),
+        }
+    }
 }
 
 struct Entry {

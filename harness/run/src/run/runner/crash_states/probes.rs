@@ -5,7 +5,7 @@ use crate::case::TestCase;
 use crate::exit::Failure;
 use checkers::final_state::EVERY_NODE_NOTE;
 use checkers::history::notes::Phase;
-use checkers::history::{Event, EventType, History, Op};
+use checkers::history::{EventType, History, Op};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -34,14 +34,17 @@ impl<'a> Probes<'a> {
                 (EventType::Invoke, _) => _ = open.insert(event.process, event),
                 (EventType::Ok, Some(Phase::FinalReads)) => {
                     reads.extend(
-                        open.get(&event.process).and_then(|it| operation(case, history, it)),
+                        open.get(&event.process)
+                            .and_then(|it| case.workload.operation(history, it)),
                     );
                 }
                 (EventType::Ok, Some(Phase::Main)) => {
                     first_response_ns = first_response_ns.min(event.time_ns);
                     let invoked = open.get(&event.process);
                     writes.extend(
-                        invoked.and_then(|it| Some((it.time_ns, operation(case, history, it)?))),
+                        invoked.and_then(|it| {
+                            Some((it.time_ns, case.workload.operation(history, it)?))
+                        }),
                     );
                 }
                 _ => {}
@@ -66,14 +69,4 @@ impl<'a> Probes<'a> {
             has_teardown: file.is_some_and(|it| !it.cluster.teardown.is_empty()),
         })
     }
-}
-
-/// What an invocation has asked for.
-fn operation(case: &TestCase, history: &History, event: &Event) -> Option<Op> {
-    let mut functions = case.workload.functions.iter().chain(case.workload.looks);
-    Some(Op {
-        f: functions.find(|f| **f == history.text(event.f))?,
-        key: event.key.and_then(|key| history.text(key).parse().ok()),
-        value: history.datum(event.value),
-    })
 }

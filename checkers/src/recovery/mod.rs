@@ -1,13 +1,22 @@
-//! Recovery: a system that served before its faults serves again once they are all healed.
+//! Recovery: once all faults are healed, everything works on as many nodes as before them.
 //!
 //! ```text
 //!   faults     [--kill--]
-//!   writes   ok x x x x x x x x x x x x x x x x x   the history ends
+//!   writes   ok x x x x x x x x x x x x x x x x x | final reads | probes
 //!                        '------- stalled -------'
 //! ```
 //!
-//! Reads and writes are judged separately, since a system may stay read-only. A single node that
-//! does not rejoin shows in the final reads.
+//! An outage of the workload or a node without final reads can already miss the deadline, and they
+//! are all the evidence that earlier releases stored. Otherwise the probes decide.
+
+mod probes;
+mod service;
+
+#[doc(hidden)]
+pub use {
+    probes::{Availability, Capability, Probes},
+    service::ServedFunction,
+};
 
 use crate::evidence_ops::evidence_at;
 use crate::final_state::FinalState;
@@ -16,6 +25,7 @@ use crate::history::{Event, EventType, History, Process, Symbol};
 use crate::progress::has_write_step;
 use crate::reason::Reason;
 use crate::roll_call::RollCall;
+use crate::service::{Record, record_evidence};
 use crate::timeline::Timeline;
 use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
 use crate::words::{quoted, seconds};
@@ -164,11 +174,18 @@ impl Expectation {
         let missed = outages.filter(|outage| outage.exceeds(self.deadline));
         let of_system = missed.map(|outage| self.judge_outage(target, history, &outage));
         let of_node = state.and_then(|state| self.judge_absent_node(history, state));
+        let probes = Probes::all_in(history).next();
+        let of_probes = probes
+            .as_ref()
+            .and_then(|(index, it)| Some(self.judge_shortfall(*index, it.shortfall.as_ref()?)));
+        let requests =
+            probes.as_ref().map(|(_, it)| ("probes".to_owned(), it.requests.to_string()));
+        let allowed = ("s allowed".to_owned(), self.deadline.as_secs().to_string());
         let judgement = Judgement {
             checker: CHECKER.to_owned(),
             claim: format!("{target} serves again after its faults are healed"),
-            verdict: of_system.chain(of_node).fold(Verdict::Valid, Verdict::merge),
-            figures: vec![("s allowed".to_owned(), self.deadline.as_secs().to_string())],
+            verdict: of_system.chain(of_node).chain(of_probes).fold(Verdict::Valid, Verdict::merge),
+            figures: [allowed].into_iter().chain(requests).collect(),
         };
         let healed_ns = Timeline::of(history).last_heal_ns();
         let last_success = history.events().iter().rfind(|event| event.kind == EventType::Ok);
@@ -176,9 +193,18 @@ impl Expectation {
             .with_reason(self.reason())
             .skipped_if(healed_ns.is_none(), "the run has no faults, or did not heal them all")
             .skipped_if(
-                last_success.map(|event| event.time_ns) < healed_ns,
+                probes.is_none() && last_success.map(|event| event.time_ns) < healed_ns,
                 "no operation succeeded after the last fault",
             )
+    }
+
+    fn judge_shortfall(&self, index: usize, shortfall: &Availability) -> Verdict {
+        let span = shortfall.failed_ns.unwrap_or_default();
+        let attempts = shortfall.errors.iter().map(|(node, error)| EvidenceOp {
+            node: Some(quoted(node, ERROR_CHARS_MAX)),
+            ..record_evidence::<Probes>(index, span, quoted(error, ERROR_CHARS_MAX))
+        });
+        self.verdict(shortfall.describe(), attempts.collect(), None)
     }
 
     fn judge_outage(&self, target: &str, history: &History, outage: &Outage) -> Verdict {

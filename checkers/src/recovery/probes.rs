@@ -1,0 +1,96 @@
+//! What the probes at the end of a run have found. They are no operations of the history, because a
+//! write after the final reads must not count for the other checks.
+
+use crate::service::Record;
+use crate::words::{quoted, seconds};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+const TEXT_CHARS_MAX: usize = 250;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Probes {
+    pub requests: u64,
+    /// What did not work on enough nodes by the deadline. The probes end there.
+    pub shortfall: Option<Availability>,
+}
+
+impl Record for Probes {
+    const NAME: &str = "probes";
+}
+
+/// Something that worked before the faults.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum Capability {
+    Function(String),
+    /// A function with a certain key, or with the keys in a certain argument.
+    Key(String, String),
+    /// The calls that the workers of a role make.
+    Work(String),
+}
+
+/// Where a capability works after the faults.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Availability {
+    pub capability: Capability,
+    /// On how many nodes it worked before them.
+    pub required: usize,
+    pub serving: BTreeSet<String>,
+    /// The last error of each other node that was tried.
+    pub errors: BTreeMap<String, String>,
+    /// How many attempts have failed since it last gained a node.
+    pub failures: u64,
+    /// When the first and the last failed attempt began.
+    pub failed_ns: Option<(u64, u64)>,
+}
+
+impl Availability {
+    pub fn new(capability: Capability, required: usize) -> Self {
+        let (serving, errors) = Default::default();
+        Self { capability, required, serving, errors, failures: 0, failed_ns: None }
+    }
+
+    pub fn is_restored(&self) -> bool {
+        self.serving.len() >= self.required
+    }
+
+    pub fn add_attempt(&mut self, node: &str, began_ns: u64, error: Option<&str>) {
+        if self.serving.contains(node) {
+            return;
+        }
+        if let Some(error) = error {
+            self.errors.insert(node.to_owned(), error.chars().take(TEXT_CHARS_MAX).collect());
+            self.failed_ns.get_or_insert((began_ns, began_ns)).1 = began_ns;
+            self.failures += 1;
+        } else {
+            self.errors.remove(node);
+            self.serving.insert(node.to_owned());
+            self.failures = 0;
+        }
+    }
+
+    pub fn failed_for_ns(&self) -> u64 {
+        self.failed_ns.map_or(0, crate::timeline::length)
+    }
+
+    pub(super) fn describe(&self) -> String {
+        let what = match &self.capability {
+            Capability::Function(f) => format!("`{f}` worked"),
+            Capability::Key(f, key) => format!("`{f}` of {key} worked"),
+            Capability::Work(role) => format!("the role {role} made calls"),
+        };
+        let errors = self.errors.iter().map(|(node, error)| format!("{node}: {error:.80}"));
+        format!(
+            "{} on {} of the nodes before the faults, but only on {} for {} after they were healed ({})",
+            quoted(&what, TEXT_CHARS_MAX),
+            self.required,
+            self.serving.len(),
+            seconds(self.failed_for_ns()),
+            quoted(&Vec::from_iter(errors).join("; "), TEXT_CHARS_MAX)
+        )
+    }
+}

@@ -1,0 +1,163 @@
+//! Which node served which function and key, before the first fault and after the final heal.
+
+use super::Expectation;
+use crate::history::model::adapter::errors::ErrorKind;
+use crate::history::notes::Phase;
+use crate::history::{EventType, History, Symbol, Value};
+use crate::roll_call::RollCall;
+use crate::sorting::SharedSort;
+use rustc_hash::FxHashMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// So many keys of each function are probed.
+const KEYS_MAX: usize = 16;
+
+/// A function that has succeeded in a run. Transactions that only read are one of their own.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct ServedFunction {
+    pub is_read: bool,
+    /// The index of a successful invocation.
+    pub example: usize,
+    /// How many nodes served it before the faults: in all, and for one key.
+    pub nodes: usize,
+    pub nodes_per_key: usize,
+    pub serving_again: BTreeSet<String>,
+    /// A successful invocation for some of the keys that have not been served again.
+    pub unconfirmed_keys: Vec<usize>,
+}
+
+#[derive(Default)]
+struct Usage {
+    /// By node: its successes and its attempts before the faults.
+    before: BTreeMap<Symbol, (u64, u64)>,
+    keys: FxHashMap<(Option<Symbol>, usize), KeyUsage>,
+}
+
+#[derive(Default)]
+struct KeyUsage {
+    example: Option<usize>,
+    /// The nodes that have served it.
+    before: BTreeSet<Symbol>,
+    after: BTreeSet<Symbol>,
+    has_failed_last: bool,
+}
+
+impl Expectation {
+    /// What has to work again after the faults of a history.
+    #[doc(hidden)]
+    pub fn served_functions(&self, history: &History) -> Vec<ServedFunction> {
+        let readers = RollCall::baseline(history).map_or(0, |it| it.serving.len());
+        let summarize = |((f, is_read), Usage { mut before, keys }): (_, Usage)| {
+            // A shard refuses the keys of the others, and a standby serves only after a failover.
+            before.retain(|_, (successes, attempts)| 4 * *successes >= 3 * *attempts);
+            let least = if is_read && self.reads.first() == Some(&history.text(f)) {
+                readers.max(1)
+            } else {
+                1
+            };
+            let nodes_per_key = keys
+                .iter()
+                .map(|((key, _), usage)| {
+                    before
+                        .keys()
+                        .filter(|node| key.is_none() || usage.before.contains(node))
+                        .count()
+                })
+                .fold(least, usize::max);
+            let unconfirmed = keys.values().filter(|it| it.after.len() < nodes_per_key);
+            let mut unconfirmed = Vec::from_iter(
+                unconfirmed.filter_map(|it| Some((it.example?, it.has_failed_last))),
+            );
+            // Scattered, since every second key could be the same shard.
+            unconfirmed.shared_sort_by_key(|(index, has_failed)| {
+                (!has_failed, (*index as u32).wrapping_mul(0x9e37_79b9))
+            });
+            let again = BTreeSet::from_iter(keys.values().flat_map(|it| &it.after));
+            Some(ServedFunction {
+                is_read,
+                example: keys.values().filter_map(|it| it.example).min()?,
+                nodes: before.len().max(least),
+                nodes_per_key,
+                serving_again: again.into_iter().map(|it| history.text(*it).to_owned()).collect(),
+                unconfirmed_keys: unconfirmed.iter().take(KEYS_MAX).map(|it| it.0).collect(),
+            })
+        };
+        self.usage(history).into_iter().filter_map(summarize).collect()
+    }
+
+    fn usage(&self, history: &History) -> BTreeMap<(Symbol, bool), Usage> {
+        let (model, events) = (history.model(), history.events());
+        let [first_fault, healed] = [model.first_fault(), model.phase_start(Phase::Heal)]
+            .map(|at| at.map_or(usize::MAX, |at| at.index));
+        // Two leaders in turn are not two nodes that serve.
+        let failover = model
+            .leaders
+            .windows(2)
+            .rfind(|it| it[0].node != it[1].node && it[1].at.index < first_fault);
+        let baseline = failover.map_or(0, |it| it[1].at.index)..first_fault;
+        let mut functions = BTreeMap::<_, Usage>::new();
+        for (number, operation) in history.operations().iter().enumerate() {
+            let (invoked, Some(completed)) = (operation.invoke_index(), operation.complete_index())
+            else {
+                continue;
+            };
+            let (invoke, complete) = (&events[invoked], &events[completed]);
+            let is_contended = complete.error.is_some_and(|it| {
+                matches!(
+                    ErrorKind::of(history.text(it)),
+                    ErrorKind::Conflict | ErrorKind::LockHeld | ErrorKind::Mismatch
+                )
+            });
+            let Some(node) = complete.node.filter(|_| !is_contended) else { continue };
+            let (is_read, is_ok) = (self.is_read(history, invoke), complete.kind == EventType::Ok);
+            let usage = functions.entry((invoke.f, is_read)).or_default();
+            // A transaction has its keys in its argument, so parts of the run stand in for them.
+            let is_update_of_many =
+                !is_read && invoke.key.is_none() && matches!(invoke.value, Value::Interned(_));
+            let part =
+                if is_update_of_many { number * KEYS_MAX / history.operations().len() } else { 0 };
+            let key = usage.keys.entry((invoke.key, part)).or_default();
+            (key.example, key.has_failed_last) = (key.example.or(is_ok.then_some(invoked)), !is_ok);
+            if baseline.contains(&invoked) && baseline.contains(&completed) {
+                let (successes, attempts) = usage.before.entry(node).or_default();
+                (*successes, *attempts) = (*successes + u64::from(is_ok), *attempts + 1);
+                key.before.extend(is_ok.then_some(node));
+            } else if is_ok && invoked > healed {
+                key.after.insert(node);
+            }
+        }
+        functions
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Expectation;
+    use crate::history::notes::FaultStep;
+    use crate::test_history::Builder;
+
+    /// On how many nodes writes have to work, in all and for each key. `accepts` gets a node, a key
+    /// and a round.
+    fn required(accepts: fn(i64, i64, i64) -> bool) -> (usize, usize) {
+        let mut run = Builder::default();
+        for (node, key, round) in (0..108).map(|it| (it % 3, it / 3 % 3, it / 9)) {
+            match accepts(node, key, round) {
+                true => run.ok(&format!("n{node}"), "write", key, "1", "1"),
+                false => run.fail(&format!("n{node}"), "write", key, "1"),
+            }
+        }
+        run.fault(1, FaultStep::Asked);
+        run.ok("n2", "write", 0, "1", "1");
+        let write = Expectation::default().served_functions(&run.history).remove(0);
+        (write.nodes, write.nodes_per_key)
+    }
+
+    #[test]
+    fn only_nodes_that_served_side_by_side_are_required() {
+        assert_eq!(required(|_, _, round| round != 5), (3, 3), "a short outage");
+        assert_eq!(required(|node, _, _| node == 0), (1, 1), "standbys");
+        assert_eq!(required(|node, _, round| node == round / 6), (1, 1), "a failover");
+        assert_eq!(required(|node, key, _| node == key), (1, 1), "shards");
+    }
+}

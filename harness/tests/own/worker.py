@@ -1,0 +1,28 @@
+"""worker.py MODE HOST [KEY]: polls latent.py. The mode says what it does when a call fails."""
+
+import socket
+import sys
+import threading
+import time
+
+mode, host, key = (*sys.argv[1:], "0")[:3]
+
+
+def poll():
+    with socket.create_connection((host, 8080), 1) as connection:
+        connection.sendall(f"POST /{key} HTTP/1.1\r\n\r\n".encode())
+        connection.recv(4096)
+
+
+for _ in range({"once": 1, "recycles": 10, "idles": 10}.get(mode, 10**9)):
+    try:
+        poll()
+    except OSError:
+        assert mode != "asserts", "no connection"
+        if mode == "exits":
+            raise
+        if mode == "logs":
+            threading.Thread(target=poll).start()
+        time.sleep(1e6 if mode == "wedges" else 0)
+    time.sleep(0.1)
+time.sleep(1e6 if mode == "idles" else 0.5)
