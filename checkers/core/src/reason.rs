@@ -102,6 +102,7 @@ reasons! {
     // New reasons come last, so that released ones keep their discriminants.
     CredentialsRejected = "credentials-rejected": "A node rejected the credentials of the clients."
     UncaughtException = "uncaught-exception": "A node logged an exception that is no violation."
+    DamagedHistory = "damaged-history": "A record that a check needs is missing or unreadable."
 }
 
 impl Reason {
@@ -149,6 +150,10 @@ impl Reason {
                 "Check the credentials with `tribunal try`. If a token expires, give the client a \
                  login. If a fault made the node forget its users, that is a bug in the system."
             }
+            Self::DamagedHistory => {
+                "Check the run with the version that recorded it, or repeat it."
+            }
+            Self::CleanupFailed => "Follow the message, and run `tribunal heal`.",
             Self::OutOfTime => "Increase `--time`, or request fewer kinds of fault.",
             Self::Unsupported => {
                 "Run `tribunal doctor`, or exclude the fault with `--faults default,-NAME`."

@@ -6,6 +6,8 @@ use crate::store::history_file::{self, ReadAs};
 use crate::store::{RunDir, RunRecord};
 use crate::verdict::judge::{HistoryVerdict, Spend, judge_recorded};
 use checkers::history::History;
+use checkers::service::Record;
+use harness_run::run::runner::doubt_about_disks;
 
 /// A stored run with its history.
 #[derive(Debug)]
@@ -25,10 +27,18 @@ pub fn load(run: &RunDir, spend: impl FnOnce(usize) -> Spend) -> Result<StoredRu
     let (record, spec) = run.record_and_case()?;
     let loaded = history_file::load(&run.history()?, ReadAs::default())?;
     let damage = loaded.notes.into_iter().next();
-    let history = loaded.reading.history;
+    let mut history = loaded.reading.history;
     // The earliest records do not say how the run was asked for.
     let case =
         (!record.arguments.is_empty()).then(|| TestCase::of_stored(&record, spec)).transpose()?;
+    // Earlier releases kept this doubt only beside the history.
+    if let Some(doubt) =
+        case.as_ref().filter(|_| record.predates_probes()).and_then(|it| doubt_about_disks(it, run))
+    {
+        let time_ns = history.events().last().map_or(0, |event| event.time_ns);
+        let event = doubt.to_event(time_ns, &mut history.symbols);
+        history.push(event);
+    }
     let (judged, _) =
         judge_recorded(case.as_ref(), &record, &history, spend(history.len()), &|| false)?;
     Ok(StoredRun { record, history, damage, judged })

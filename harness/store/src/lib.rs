@@ -95,6 +95,12 @@ impl RunRecord {
         terminal::screen::opening_with(&self.facts, &path, &self.claim, is_imposed)
     }
 
+    /// Whether a release made it that recorded neither probes nor doubts.
+    #[doc(hidden)]
+    pub fn predates_probes(&self) -> bool {
+        ["0.1.", "0.2."].iter().any(|release| self.facts.version.starts_with(release))
+    }
+
     /// Whether a release made it that checked only the consistency model. It keeps its verdict.
     #[doc(hidden)]
     pub fn predates_checks(&self) -> bool {

@@ -177,3 +177,28 @@ fn every_command_has_a_man_page() {
         assert!(page.contains(".SH SYNOPSIS") || page.contains(".SH NAME"), "{page}");
     }
 }
+
+#[test]
+fn a_missing_or_unknown_record_makes_the_checks_that_need_it_unknown() {
+    let directory = tempfile::tempdir().unwrap();
+    let run = |line| tribunal(directory.path(), &crate::support::words(line));
+    assert_eq!(run("run raft --on sim --time 10s --faults kill-one --rate 20").0, 0);
+    let file = directory.path().join("store/latest/history.jsonl");
+    let whole = fs::read_to_string(&file).unwrap();
+    for (old, new, check, why) in [
+        ("probes", "read-every-node", "recovery", "lacks a `probes` record"),
+        ("requests", "other", "recovery", "a `probes` record that this version cannot read"),
+        ("roll-call", "read-every-node", "convergence", "lacks a `roll-call` record"),
+        ("healed", "installed", "recovery", "lacks a `fault` record"),
+        ("healed", "postponed", "crashes", "a `fault` record that"),
+        ("leader", "resignation", "evidence", "a `resignation` record that"),
+    ] {
+        fs::write(&file, whole.replace(&format!("{old:?}"), &format!("{new:?}"))).unwrap();
+        let (code, text) = run("check latest --json");
+        let document: Value = serde_json::from_str(&text).unwrap();
+        let results = document["judgements"].as_array().unwrap();
+        let result = results.iter().find(|it| it["checker"] == check).unwrap();
+        assert!(code == 2 && result["why"].as_str().is_some_and(|it| it.contains(why)), "{text}");
+        assert_eq!(results[0]["verdict"], "valid", "the consistency model needs no record");
+    }
+}

@@ -43,6 +43,16 @@ pub struct HistoryVerdict {
     pub stats: Stats,
 }
 
+impl HistoryVerdict {
+    /// Adds the result of a doubt that was recorded after the other checks.
+    pub(crate) fn with_late_doubt(mut self, history: &History) -> Self {
+        let is_new = |new: &Judgement| self.judgements.iter().all(|it| it.checker != new.checker);
+        let late = super::checks::judge_doubts(history).filter(is_new);
+        self.judgements.extend(late);
+        merged(self.judgements, self.stats)
+    }
+}
+
 /// Judges a history. Each checker may spend so much; `cancelled` ends the checking early, as an
 /// `unknown`.
 pub fn judge(
@@ -303,6 +313,9 @@ pub fn judge_recorded(
         case.filter(|_| !record.predates_checks()).map_or_else(Checks::none, TestCase::checks);
     let mut run = Run::new(history, &claims, case, checks);
     run.faults = faults;
+    let is_current = !record.predates_probes();
+    run.defects
+        .extend(case.into_iter().flat_map(|it| super::records::defects(it, history, is_current)));
     let results = run.judge(&|check| judge_within(spend, &cancelled, check));
     Ok((merged(results, stats::stats(history)), run.faults.unwrap_or_default()))
 }

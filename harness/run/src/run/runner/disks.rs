@@ -8,6 +8,7 @@ use crate::store::RunDir;
 use crate::store::crash_states::{CrashStatesFile, IMAGES, UNKNOWN_SYNC_RANGE, image_path};
 use crate::terminal::progress::Progress;
 use crate::terminal::screen::harmless_sentence;
+use crate::verdict::records::Doubt;
 use checkers::history::jsonl::Writer;
 use checkers::reason::Reason;
 use checkers::verdict::Verdict;
@@ -177,16 +178,11 @@ fn explain(title: &str, report: &CrashReport, run: &RunDir, image: &str) -> Vec<
     lines.iter().map(|line| harmless_sentence(line)).collect()
 }
 
-/// Adds what a judged run says about its disks, and says why it cannot pass, if it cannot.
-pub(crate) fn conclude(
-    case: &TestCase,
-    run: &RunDir,
-    verdict: &Verdict,
-    warnings: &mut Warnings,
-) -> Option<String> {
-    let CrashStatesFile {
-        model, counts, doubt, limits, has_unknown_sync_range, explanation, ..
-    } = CrashStatesFile::read(run)?;
+/// Adds what a judged run says about its disks.
+pub(crate) fn conclude(case: &TestCase, run: &RunDir, verdict: &Verdict, warnings: &mut Warnings) {
+    let Some(file) = CrashStatesFile::read(run) else { return };
+    let inconclusive = describe_inconclusive(&file);
+    let CrashStatesFile { model, counts, limits, explanation, .. } = file;
     let tried = if counts.tried > 0 || explanation.is_empty() {
         counts.to_string()
     } else {
@@ -198,20 +194,26 @@ pub(crate) fn conclude(
         // Which of many random faults matters is for the shrinker to find out.
         let is_scripted = case.plan.is_empty() && !explanation.is_empty();
         warnings.note(Reason::CrashState, is_scripted.then(|| explanation.join("\n")));
-        return None;
+        return;
     }
     let _ = std::fs::remove_dir_all(run.file(IMAGES));
-    if has_unknown_sync_range {
-        return Some(UNKNOWN_SYNC_RANGE.to_owned());
-    }
-    if case.spec.crash_states.is_some() && counts.tried == 0 {
-        return Some("no crash state was checked; see docs/guides/crash-consistency.md".to_owned());
-    }
-    let doubt =
-        format!("{} crash states have no verdict; the first: {}", counts.inconclusive, doubt?);
-    if 2 * counts.inconclusive > counts.tried {
-        return Some(doubt);
-    }
-    warnings.warn(Reason::CrashStates, [doubt]);
-    None
+    warnings.warn(Reason::CrashStates, inconclusive);
+}
+
+fn describe_inconclusive(file: &CrashStatesFile) -> Option<String> {
+    let (count, first) = (file.counts.inconclusive, file.doubt.as_ref()?);
+    Some(format!("{count} crash states have no verdict; the first: {first}"))
+}
+
+/// Why the power failures of a run have tested too little for it to pass.
+pub fn doubt(case: &TestCase, run: &RunDir) -> Option<Doubt> {
+    let file = CrashStatesFile::read(run)?;
+    let why = if file.has_unknown_sync_range {
+        UNKNOWN_SYNC_RANGE.to_owned()
+    } else if case.spec.crash_states.is_some() && file.counts.tried == 0 {
+        "no crash state was checked; see docs/guides/crash-consistency.md".to_owned()
+    } else {
+        describe_inconclusive(&file).filter(|_| 2 * file.counts.inconclusive > file.counts.tried)?
+    };
+    Some(Doubt { reason: Reason::DiskLimit, why })
 }

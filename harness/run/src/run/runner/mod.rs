@@ -43,6 +43,9 @@ pub(crate) mod session;
 pub mod simulated;
 mod test_turns;
 
+#[doc(hidden)]
+pub use disks::doubt as doubt_about_disks;
+
 use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::terminal::progress::Progress;

@@ -4,6 +4,7 @@ use crate::run::runner::Recorded;
 use crate::store::RunDir;
 use crate::verdict::fault_coverage::ClientAssertion;
 use crate::verdict::log_search::LogSearch;
+use crate::verdict::records::Doubt;
 use crate::verdict::report_page::StoredContext;
 use checkers::crashes::{FailureKind, LOG_GAP_NOTE, LOG_MATCH_NOTE, LoggedPanic};
 use checkers::history::jsonl::Writer;
@@ -41,6 +42,10 @@ pub(super) fn append<T>(
     if !items.is_empty() && recorded.file.is_ok() {
         recorded.file = write();
     }
+}
+
+pub(super) fn append_doubt(run: &RunDir, recorded: &mut Recorded, doubt: Option<Doubt>) {
+    append(run, recorded, &Vec::from_iter(doubt), Doubt::to_event);
 }
 
 /// The first line in which a client program has reported a failed assertion.

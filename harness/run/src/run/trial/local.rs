@@ -235,6 +235,7 @@ pub(super) fn take_place(
     }
     stopping.update("checking the history".to_owned());
     super::user_checker::record(case, run, &mut recorded, &|| interrupts.impatient());
+    late_notes::append_doubt(run, &mut recorded, disks::doubt(case, run));
     let left = ledger::replay(&run.file("faults.jsonl"), Mode::Check);
     recorded.healed &= left.is_ok_and(|replay| !replay.leaves_faults());
     cluster::remove_data(case, run);

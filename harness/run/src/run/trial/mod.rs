@@ -37,6 +37,7 @@ use crate::terminal::screen::{self, say};
 use crate::terminal::{preferences, shell};
 use crate::verdict::describe;
 use crate::verdict::judge::{self, HistoryVerdict, Spend};
+use crate::verdict::records::Doubt;
 use crate::verdict::report_page::Page;
 use checkers::history::trace::Trace;
 use checkers::linearizable::Violation;
@@ -229,7 +230,7 @@ impl Trial<'_> {
             later.warn(Reason::CleanupFailed, masked.err().map(|failure| failure.to_string()));
         }
         later.warn(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict, run));
-        let untested = super::runner::disks::conclude(case, run, &judged.verdict, &mut later);
+        super::runner::disks::conclude(case, run, &judged.verdict, &mut later);
         later.note(
             Reason::EnvironmentLimit,
             programs.as_ref().map(super::runner::simulated::Programs::differences),
@@ -274,6 +275,13 @@ impl Trial<'_> {
         // A breach is no wish of the user's, so a suite must not take the run for skipped.
         recorded.interrupted &= interrupts.breach().is_none();
         later.warn(Reason::StoppedEarly, interrupts.breach().and(failure.clone()));
+        let reason = interrupts.breach().map_or(Reason::CleanupFailed, |_| Reason::StoppedEarly);
+        late_notes::append_doubt(
+            run,
+            &mut recorded,
+            failure.clone().map(|why| Doubt { reason, why }),
+        );
+        let judged = judged.with_late_doubt(&recorded.history);
         let is_brief =
             judged.verdict == checkers::verdict::Verdict::Valid && !preferences::is_verbose();
         let shown =
@@ -293,7 +301,7 @@ impl Trial<'_> {
             &recorded,
             (&judged, trace.as_ref()),
             &warnings,
-            failure.or(untested).or(denial),
+            failure.or(denial),
             case,
         )
     }

@@ -15,6 +15,7 @@ impl Check for Liveness {
     const NAME: &str = "liveness";
     const ABOUT: &str = "a healed cluster elects a leader and responds within a virtual-time bound (only in \
         simulation, where a slow machine cannot be the cause)";
+    const NEEDS: &[&str] = &["phase", "fault", "died"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         let bound_ms = run.claims.answers_within_ms?;
@@ -28,6 +29,7 @@ impl Check for Progress {
     const NAME: &str = "progress";
     const ABOUT: &str = "reads and writes succeed for most of the fault-free time, and recover within the \
         deadline if one is set";
+    const NEEDS: &[&str] = &["phase", "fault"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         // Test commands run for as long as they like.
@@ -52,6 +54,7 @@ impl Check for Recovery {
     const NAME: &str = "recovery";
     const ABOUT: &str = "after healing, every function works on as many nodes and for the same \
         keys as before the faults, and so do workers";
+    const NEEDS: &[&str] = &["phase", "fault", "roll-call", "probes"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         if run.case?.is_exec() {
@@ -76,6 +79,7 @@ pub(super) struct Majority;
 impl Check for Majority {
     const NAME: &str = "majority";
     const ABOUT: &str = "a connected majority serves, if the system claims that";
+    const NEEDS: &[&str] = &["fault", "died", "supervised"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         recovery::judge_majority(run.case?, run.history).map(|it| run.of_outages(it))
@@ -87,6 +91,7 @@ pub(super) struct Audit;
 impl Check for Audit {
     const NAME: &str = "audit";
     const ABOUT: &str = "as many nodes serve after the faults as before them";
+    const NEEDS: &[&str] = &["roll-call", "audit"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         let excused = stopped_by_damage(run.case?, run.history);

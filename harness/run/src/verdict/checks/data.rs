@@ -76,6 +76,7 @@ impl Check for Durability {
     const NAME: &str = "durability";
     const ABOUT: &str = "every acknowledged write appears in the final reads, regardless of the consistency \
         model";
+    const NEEDS: &[&str] = &["phase"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         Some(run.of_answers(run.final_state.as_ref()?.durability(run.claims.target, run.history)))
@@ -89,6 +90,7 @@ impl Check for Convergence {
     const ABOUT: &str = "after the faults are healed, all nodes that serve reads agree; as a consistency \
         model for registers, they must also agree on a write that no later write has \
         overwritten";
+    const NEEDS: &[&str] = &["phase", "roll-call"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         Some(run.of_answers(run.final_state.as_ref()?.convergence(run.claims.target, run.history)))
@@ -100,6 +102,7 @@ pub(super) struct Verify;
 impl Check for Verify {
     const NAME: &str = "verify";
     const ABOUT: &str = "the commands of `verify` and of `assert` steps succeed";
+    const NEEDS: &[&str] = &["invariant"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         let commands = &run.case?.system.configuration?.description.cluster.verify;

@@ -3,7 +3,10 @@
 use super::{Check, Run};
 use crate::verdict::claims::{RunClaims, served_functions};
 use crate::verdict::fault_coverage::FaultCoverage;
+use crate::verdict::records::Doubt;
 use checkers::history::History;
+use checkers::reason::Reason;
+use checkers::service::Record;
 use checkers::vacuity::{self, Expected};
 use checkers::verdict::Judgement;
 
@@ -13,6 +16,7 @@ impl Check for Vacuity {
     const NAME: &str = "vacuity";
     const ABOUT: &str = "the run was not vacuous: operations were acknowledged, faults took effect and \
         final reads completed; otherwise the verdict is unknown";
+    const NEEDS: &[&str] = &["phase", "fault"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         let result = judge_vacuity(run.history, run.claims, run.faults.clone());
@@ -42,4 +46,24 @@ pub(crate) fn judge_vacuity(
         }
         None => vacuity::check_looks(history, &expected, looks),
     }
+}
+
+/// It has a result only if it has a doubt.
+pub(super) struct Evidence;
+
+impl Check for Evidence {
+    const NAME: &str = "evidence";
+    const ABOUT: &str = "the history is complete and readable, and the environment did all that \
+        the run relies on";
+
+    fn judge(run: &Run<'_>) -> Option<Judgement> {
+        let defect = run.defects.values().next().cloned();
+        defect
+            .map(|why| Self::doubt(Reason::DamagedHistory, why))
+            .or_else(|| judge_doubts(run.history))
+    }
+}
+
+pub(crate) fn judge_doubts(history: &History) -> Option<Judgement> {
+    Doubt::all_in(history).next().map(|(_, it)| Evidence::doubt(it.reason, it.why))
 }

@@ -6,7 +6,7 @@ mod evidence;
 mod nodes;
 
 pub(super) use data::judge_model;
-pub(super) use evidence::judge_vacuity;
+pub(super) use evidence::{judge_doubts, judge_vacuity};
 
 use super::claims::{CheckerInfo, MODEL_CHECKERS, RunClaims};
 use super::fault_coverage::FaultCoverage;
@@ -18,6 +18,7 @@ use checkers::final_state::FinalState;
 use checkers::history::{EventType, History};
 use checkers::reason::Reason;
 use checkers::verdict::{Judgement, Verdict};
+use std::collections::BTreeMap;
 
 /// The checks that follow those of the workload, in the order of their results.
 const CHECKS: &[Entry] = &[
@@ -35,6 +36,7 @@ const CHECKS: &[Entry] = &[
     entry::<availability::Recovery>(),
     entry::<availability::Majority>(),
     entry::<availability::Audit>(),
+    entry::<evidence::Evidence>(),
 ];
 
 /// Every checker that there is.
@@ -57,9 +59,23 @@ trait Check {
     const NAME: &str;
     /// Completes "decides whether" in the manual.
     const ABOUT: &str;
+    /// The records without which it cannot decide.
+    const NEEDS: &[&str] = &[];
 
     /// Nothing if it does not apply to this kind of run.
     fn judge(run: &Run<'_>) -> Option<Judgement>;
+
+    /// As [`Self::judge`], unless a record that it needs has a defect.
+    fn judge_if_intact(run: &Run<'_>) -> Option<Judgement> {
+        let Some(why) = Self::NEEDS.iter().find_map(|name| run.defects.get(name)) else {
+            return Self::judge(run);
+        };
+        Self::judge(run).map(|_| Self::doubt(Reason::DamagedHistory, why.clone()))
+    }
+
+    fn doubt(reason: Reason, why: String) -> Judgement {
+        Self::result(Verdict::Unknown { why }).with_reason(reason)
+    }
 
     /// A result without figures.
     fn result(verdict: Verdict) -> Judgement {
@@ -78,7 +94,7 @@ struct Entry {
 }
 
 const fn entry<C: Check>() -> Entry {
-    Entry { info: CheckerInfo { name: C::NAME, about: C::ABOUT }, judge: C::judge }
+    Entry { info: CheckerInfo { name: C::NAME, about: C::ABOUT }, judge: C::judge_if_intact }
 }
 
 /// Runs a search within the budget of its run.
@@ -93,6 +109,8 @@ pub(super) struct Run<'a> {
     settings: Checks,
     final_state: Option<FinalState>,
     pub(super) faults: Option<FaultCoverage>,
+    /// See [`super::records::defects`].
+    pub(super) defects: BTreeMap<&'a str, String>,
 }
 
 impl<'a> Run<'a> {
@@ -107,7 +125,15 @@ impl<'a> Run<'a> {
         let required =
             case.and_then(|it| run_checks::requirements_after(it, &plan, &settings, history));
         let final_state = required.map(|it| FinalState::of(history, it));
-        Self { history, claims, case, settings, final_state, faults: None }
+        Self {
+            history,
+            claims,
+            case,
+            settings,
+            final_state,
+            faults: None,
+            defects: BTreeMap::new(),
+        }
     }
 
     /// The result of every check that applies.

@@ -11,6 +11,7 @@ impl Check for Elections {
     const NAME: &str = "elections";
     const ABOUT: &str = "each term has at most one leader, for systems that report their leaders; also \
         measures the time without a leader";
+    const NEEDS: &[&str] = &["leader"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         targets::catalogue::target(run.claims.target).filter(|target| target.elects)?;
@@ -39,6 +40,7 @@ impl Check for Crashes {
     const NAME: &str = "crashes";
     const ABOUT: &str = "no node crashes without an injected fault, fails to restart, or logs a configured \
         pattern";
+    const NEEDS: &[&str] = &["fault", "died", "panic", "reached", "supervised"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         let disk_faults = disk_faults(&run.case?.plan, run.history, &run.case?.node_names());

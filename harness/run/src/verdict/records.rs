@@ -1,0 +1,92 @@
+//! The records that a history lacks, or that this version cannot read.
+
+use super::recovery::probed_expectation;
+use crate::case::TestCase;
+use checkers::audit::RollCall;
+use checkers::crashes::LoggedPanic;
+use checkers::history::History;
+use checkers::history::notes::Phase;
+use checkers::reason::Reason;
+use checkers::recovery::Probes;
+use checkers::service::supervision::Supervised;
+use checkers::service::verify::Evaluation;
+use checkers::service::{AuditStep, Record};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Why a run cannot pass, if only its environment knows that.
+#[derive(Debug, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Doubt {
+    pub reason: Reason,
+    pub why: String,
+}
+
+impl Record for Doubt {
+    const NAME: &str = "doubt";
+}
+
+/// A sentence for each kind of record with a defect. Earlier releases wrote fewer kinds.
+pub(super) fn defects<'a>(
+    case: &TestCase,
+    history: &'a History,
+    is_current: bool,
+) -> BTreeMap<&'a str, String> {
+    let model = history.model();
+    let typed = [
+        unreadable::<AuditStep>,
+        unreadable::<Doubt>,
+        unreadable::<Evaluation>,
+        unreadable::<LoggedPanic>,
+        unreadable::<Probes>,
+        unreadable::<RollCall>,
+        unreadable::<Supervised>,
+    ];
+    let mut defects = BTreeMap::new();
+    for index in
+        model.unknown_notes.iter().copied().chain(typed.iter().filter_map(|find| find(history)))
+    {
+        let name = history.text(history.events()[index].f);
+        defects.entry(name).or_insert_with(|| {
+            let name = crate::terminal::screen::harmless(name);
+            format!("event {index} is a `{name}` record that this version cannot read")
+        });
+    }
+    if is_current && model.phase_start(Phase::Done).is_some() {
+        let is_audited = case.checks().enforces(checkers::audit::CHECKER)
+            && !workloads::catalogue::runs_test_commands(case.workload);
+        let missing = [
+            ("fault", model.observed_faults().any(|it| !it.is_requested || it.undos.is_empty())),
+            (
+                Probes::NAME,
+                is_absent::<Probes>(history) && probed_expectation(case, history).is_some(),
+            ),
+            // A script cannot generate the requests of a baseline.
+            (
+                RollCall::NAME,
+                is_absent::<RollCall>(history) && is_audited && case.operations.is_none(),
+            ),
+            (
+                Supervised::NAME,
+                is_absent::<Supervised>(history)
+                    && case.spec.crash_states.is_none()
+                    && case.supervised(&Default::default()).is_some(),
+            ),
+        ];
+        for (name, _) in missing.into_iter().filter(|(_, is_missing)| *is_missing) {
+            defects.entry(name).or_insert(format!("the history lacks a `{name}` record"));
+        }
+    }
+    defects
+}
+
+fn is_absent<R: Record>(history: &History) -> bool {
+    R::all_in(history).next().is_none()
+}
+
+fn unreadable<R: Record>(history: &History) -> Option<usize> {
+    let name = history.symbols.get(R::NAME)?;
+    let readable = BTreeSet::from_iter(R::all_in(history).map(|(index, _)| index));
+    let mut records = history.model().records.iter().copied();
+    records.find(|index| history.events()[*index].f == name && !readable.contains(index))
+}
