@@ -18,6 +18,8 @@ mod pages;
 mod seam;
 #[path = "tidy/skips.rs"]
 mod skips;
+#[path = "tidy/typed_facts.rs"]
+mod typed_facts;
 
 use circles::circles;
 use crates::{ARROWS, crate_directories};
