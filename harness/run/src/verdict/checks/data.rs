@@ -17,7 +17,7 @@ pub(super) fn judge_workload(run: &Run<'_>, with_budget: WithBudget<'_>) -> Vec<
     {
         return Vec::new();
     }
-    let may_lag = [EVENTUAL, "convergence"].contains(&run.claims.claim);
+    let may_lag = run.tolerates_backlog && [EVENTUAL, "convergence"].contains(&run.claims.claim);
     let conclude = |mut result| {
         if let Some(state) = run.final_state.as_ref().filter(|_| may_lag) {
             state.excuse_backlog(&mut result);

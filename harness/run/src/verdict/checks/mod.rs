@@ -109,6 +109,8 @@ pub(super) struct Run<'a> {
     settings: Checks,
     final_state: Option<FinalState>,
     pub(super) faults: Option<FaultCoverage>,
+    /// Whether a backlog withdraws the violation of an eventual model, as it does in stored runs.
+    pub(super) tolerates_backlog: bool,
     /// See [`super::records::defects`].
     pub(super) defects: BTreeMap<&'a str, String>,
 }
@@ -132,6 +134,7 @@ impl<'a> Run<'a> {
             settings,
             final_state,
             faults: None,
+            tolerates_backlog: false,
             defects: BTreeMap::new(),
         }
     }

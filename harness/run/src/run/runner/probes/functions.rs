@@ -20,10 +20,10 @@ const PAUSE_NS: u64 = 100_000_000;
 const REPEATED_ATTEMPTS_MIN: u64 = 3;
 const GENERATED_ATTEMPTS_MIN: u64 = 20;
 
-/// A function that the generator has not chosen among so many operations is left out. One that
-/// has failed is awaited for longer.
-const MISSES_MAX: u32 = 50;
-const MISSES_AFTER_FAILURE_MAX: u32 = 1000;
+/// A function that the generator does not choose in the time of so many operations, or in a second,
+/// is left out. One that has failed is awaited for much longer.
+const MISSES_MAX: u64 = 50;
+const PATIENCE_AFTER_FAILURE: u64 = 20;
 
 /// A compare-and-set takes three requests, and the writes have tested the other keys.
 const PREPARED_KEYS_MAX: usize = 2;
@@ -45,7 +45,8 @@ pub(super) struct FunctionProbes {
     /// The node that is being asked, and the remaining operations of that attempt.
     node: usize,
     attempt: VecDeque<Op>,
-    misses: u32,
+    missed_since_ns: Option<u64>,
+    patience_ns: u64,
 }
 
 impl FunctionProbes {
@@ -100,7 +101,9 @@ impl FunctionProbes {
             deadline: expected.deadline,
             node: 0,
             attempt: VecDeque::new(),
-            misses: 0,
+            missed_since_ns: None,
+            patience_ns: 1_000_000_000
+                * MISSES_MAX.checked_div(case.rate_per_s().into()).unwrap_or(0).max(1),
         }
     }
 
@@ -110,20 +113,23 @@ impl FunctionProbes {
         now_ns: u64,
         scheduler: &mut Scheduler,
     ) -> Progress {
+        let is_exhausted = finished.as_ref().is_some_and(|sweep| sweep.outcomes.is_empty());
         let has_failed =
             finished.is_some_and(|sweep| self.attempt.is_empty() && self.observe(&sweep));
         while let Some(Subject { availability, function, is_read, examples, .. }) =
             self.subjects.front()
         {
             let is_generated = examples.is_empty();
-            let misses_max =
-                if availability.failures > 1 { MISSES_AFTER_FAILURE_MAX } else { MISSES_MAX };
+            let factor = if availability.failures > 1 { PATIENCE_AFTER_FAILURE } else { 1 };
+            let is_rare = self
+                .missed_since_ns
+                .is_some_and(|ns| now_ns.saturating_sub(ns) > factor * self.patience_ns);
             if availability.is_restored()
                 || is_generated
-                    && (self.misses >= misses_max || !scheduler.resume_main(self.deadline))
+                    && (is_rare || is_exhausted || !scheduler.resume_main(self.deadline))
             {
                 self.subjects.pop_front();
-                self.misses = 0;
+                self.missed_since_ns = None;
                 continue;
             }
             let others = (self.nodes.len() - availability.serving.len()) as u64;
@@ -162,7 +168,7 @@ impl FunctionProbes {
     fn observe(&mut self, sweep: &Sweep) -> bool {
         let Some(subject) = self.subjects.front_mut() else { return false };
         let Some(outcome) = sweep.outcomes.first().filter(|_| !sweep.has_missed) else {
-            self.misses += 1;
+            self.missed_since_ns.get_or_insert(sweep.start_ns);
             return false;
         };
         let is_answer = |error| {
@@ -176,8 +182,8 @@ impl FunctionProbes {
             Outcome::Fail(error) | Outcome::Info(error) => Some(&**error),
         };
         subject.availability.add_attempt(&self.nodes[self.node], sweep.start_ns, error);
-        (self.node, self.misses) =
-            ((self.node + usize::from(error.is_some())) % self.nodes.len(), 0);
+        (self.node, self.missed_since_ns) =
+            ((self.node + usize::from(error.is_some())) % self.nodes.len(), None);
         error.is_some()
     }
 }
