@@ -31,7 +31,8 @@ pub(super) struct Start {
 
 const STARTS: &[(&str, Option<FailureKind>, ReadLine)] = &[
     (r"^(\S.*)?thread '[^']*' (\(\d+\) )?(panicked at |has overflowed its)", Some(Uncaught), rust),
-    (r"^panic: |^fatal error: |^(\S.*)?http2?: panic serving ", Some(Uncaught), go),
+    (r"^panic: |^(\S.*)?http2?: panic serving ", Some(Uncaught), go),
+    (r"^fatal error: ", Some(Assertion), go),
     (r"^WARNING: DATA RACE$", Some(Sanitizer), go),
     (r"^goroutine .*\[running\]:$", None, go),
     (r#"^Exception in thread ""#, Some(Uncaught), java),
@@ -47,7 +48,8 @@ const STARTS: &[(&str, Option<FailureKind>, ReadLine)] = &[
     (r"^    at .*:\d+:\d+\)?( \{)?$", None, node),
     (r"^\S.*: Assertion [`'].*' failed\.$|^Assertion failed: ", Some(Assertion), single_line),
     (r"^terminate called |^\*\*\* .* detected \*\*\*", Some(Assertion), single_line),
-    (r"^(==\d+== ?)?(ERROR|WARNING): \w+Sanitizer: [a-zA-Z]", Some(Sanitizer), sanitizer),
+    (r"^==\d+== ?(ERROR: \w+|WARNING: Memory)Sanitizer", Some(Sanitizer), sanitizer),
+    (r"^WARNING: ThreadSanitizer: .* \(pid=\d+\)", Some(Sanitizer), sanitizer),
     (r"^\S+:\d+:\d+: runtime error: ", Some(Sanitizer), undefined_behavior),
 ];
 
