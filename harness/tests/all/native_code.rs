@@ -106,6 +106,17 @@ fn a_thread_of_a_c_program_is_held_and_a_dead_tracer_is_not_blamed_on_it() {
 }
 
 #[test]
+fn attaching_and_detaching_interrupt_no_system_call() {
+    let Some(shop) = shop() else { return };
+    shop.write("waits.c", include_str!("../own/crashes/waits.c"));
+    assert!(Command::new("cc").arg("waits.c").current_dir(&shop.0).status().unwrap().success());
+    let role = "[roles.timer]\nstart = './a.out'\nclients = false\nsupervised = false\n[vary]";
+    shop.edit("tribunal.toml", "[vary]", role);
+    let steps = r#"drop a reply from api to clients; slow "tick" by 1ms on timer; wait 3s"#;
+    expect(&shop, "--check duplicates-within=1s", steps, (0, "0 crashes"));
+}
+
+#[test]
 fn what_cannot_be_traced_is_refused_with_the_reason() {
     let (Some(system), Some(shop)) = (go_server(), shop()) else { return };
     expect(&shop, "", "slow-code on api", (2, "interpreter"));

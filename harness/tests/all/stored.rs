@@ -196,7 +196,7 @@ fn a_missing_or_unknown_record_makes_the_checks_that_need_it_unknown() {
         fs::write(&file, whole.replace(&format!("{old:?}"), &format!("{new:?}"))).unwrap();
         let (code, text) = run("check latest --json");
         let document: Value = serde_json::from_str(&text).unwrap();
-        let results = document["judgements"].as_array().unwrap();
+        let results = document[0]["judgements"].as_array().unwrap();
         let result = results.iter().find(|it| it["checker"] == check).unwrap();
         assert!(code == 2 && result["why"].as_str().is_some_and(|it| it.contains(why)), "{text}");
         assert_eq!(results[0]["verdict"], "valid", "the consistency model needs no record");

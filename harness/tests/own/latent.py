@@ -13,6 +13,11 @@ if not os.path.exists("keys"):
     os.mkdir("keys")
     bug = "none"
 lock = threading.Lock()
+# A file for the faults that damage one.
+with open("starts", "a") as starts:
+    for _ in range(4):
+        print(os.urandom(4096).hex(), file=starts, flush=True)
+        os.fsync(starts)
 
 
 def answer(path):

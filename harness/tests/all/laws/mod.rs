@@ -8,13 +8,14 @@ mod slow;
 
 use crate::support::tribunal;
 use checkers::history::{Event, EventType, History, Process};
+use checkers::reason::Reason;
 use checkers::verdict::{Judgement, Verdict};
 use harness::progress::Progress;
 use harness_case::case::{CaseDraft, TestCase};
 use harness_run::run::runner::recorder::Recorder;
 use harness_run::run::runner::simulated::play;
 use harness_run::verdict::judge::judge_in_memory;
-use nemesis::registry::Hunted;
+use nemesis::registry::{FaultType, Hunted};
 use sabotage::Sabotage;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -23,7 +24,8 @@ use targets::seed::Seed;
 use workloads::catalogue::{WORKLOADS, Workload, that_fit};
 use workloads::question::Question;
 
-/// A hunt draws no shorter case, and no lower rate.
+/// A hunt draws no lower rate, and no shorter case.
+const SLOWEST_CASE: &str = "--rate 16 --settle 500ms --scenario 'wait 12s; kill n3 for 20ms; wait 20ms; heal; wait 280ms; end'";
 const SHORTEST_CASE: &str = "--rate 40 --settle 500ms --scenario 'wait 150ms; kill n3 for 20ms; wait 20ms; heal; wait 280ms; end'";
 const ORDINARY_RUN: &str = "--clients 4 --scenario 'wait 4s; kill n3 for 1s; wait 4s; end'";
 
@@ -118,9 +120,7 @@ fn a_correct_system_is_never_invalid_wherever_it_is_stopped() {
         "--link-delay 1ms..20ms --sync-delay 1ms..30ms",
         "--scenario 'sluggish-node; wait 2s; audit quiet for 3s; audit restart'",
     ]);
-    let faults = nemesis::registry::all()
-        .iter()
-        .filter(|it| it.hunted != Hunted::Never && !it.may_need_repair);
+    let faults = nemesis::registry::all().iter().filter(|it| it.hunted != Hunted::Never);
     let faults = Vec::from_iter(faults.map(|fault| fault.name));
     let (mut breaches, mut covered) = (Vec::new(), BTreeSet::new());
     let mut turns = options.iter().cycle();
@@ -131,21 +131,23 @@ fn a_correct_system_is_never_invalid_wherever_it_is_stopped() {
         let relies_on_clocks =
             target.system.interface_relies_on_clocks(workload.interface, &|_| None);
         for pair in turns.by_ref().take(4) {
-            let fault = *random.pick(&faults).unwrap();
-            let fault = if relies_on_clocks && fault.contains("clock") { "kill" } else { fault };
-            let with = |faults| {
+            let candidates = faults.iter().cycle().skip(random.below(faults.len() as u64) as usize);
+            let mut candidates = candidates
+                .take(faults.len())
+                .filter(|it| !(relies_on_clocks && it.contains("clock")));
+            let with = |fault: &str| {
                 case(
                     target,
                     workload,
                     seed,
-                    &format!("--time 8s --faults {faults} {}", pair.join(" ")),
+                    &format!("--time 8s --faults partition-node,{fault} {}", pair.join(" ")),
                 )
             };
-            let Some(case) =
-                with(format!("partition-node,{fault}")).or_else(|| with("partition".into()))
-            else {
+            // The workload may refuse the options, and the system some of the faults.
+            if with("kill").is_none() {
                 continue;
-            };
+            }
+            let case = candidates.find_map(|fault| with(fault)).unwrap();
             // Even `eventual` claims more than a system does that may lose writes.
             if case.spec.claim.is_some() && !case.checks().enforces("durability") {
                 continue;
@@ -174,6 +176,36 @@ fn a_correct_system_is_never_invalid_wherever_it_is_stopped() {
     assert_eq!(covered, BTreeSet::<&str>::from_iter(options.concat()));
 }
 
+/// The faults that a protocol in memory cannot have, which [`slow`] injects into a program.
+fn faults_of_programs() -> impl Iterator<Item = &'static FaultType> {
+    nemesis::registry::all().iter().filter(|fault| case_with_fault(fault, 0).is_none())
+}
+
+fn case_with_fault(fault: &FaultType, seed: u64) -> Option<TestCase> {
+    let (target, workload) =
+        correct_systems().find(|it| (it.0.name, it.1.name) == ("raft", "register")).unwrap();
+    case(target, workload, seed, &format!("--time 30s --rate 30 --faults {}", fault.name))
+}
+
+#[test]
+fn every_fault_takes_effect_and_leaves_a_correct_protocol_valid() {
+    let mut breaches = Vec::new();
+    for (seed, fault) in
+        seeds().flat_map(|seed| nemesis::registry::all().iter().map(move |it| (seed, it)))
+    {
+        let Some(case) = case_with_fault(fault, seed) else { continue };
+        let history = history_of(&case);
+        let judged = judge_in_memory(&case, &history);
+        let has_run = history.model().observed_faults().any(|it| it.name == fault.name);
+        let destroys_data = fault.may_need_repair && fault.hunted == Hunted::Never;
+        if !has_run || !destroys_data && judged.verdict != Verdict::Valid {
+            breaches
+                .push(format!("took effect: {has_run}: {}", describe(&case, &judged.judgements)));
+        }
+    }
+    assert_none(&breaches);
+}
+
 #[test]
 fn a_correct_majority_passes_its_audit() {
     let systems = || correct_systems().filter(|(target, _)| target.system.majority_serves());
@@ -198,7 +230,10 @@ fn a_correct_majority_passes_its_audit() {
 #[test]
 fn a_sabotaged_system_is_never_valid() {
     let mut breaches = Vec::new();
-    for (seed, flags) in seeds().flat_map(|seed| [(seed, ORDINARY_RUN), (seed, SHORTEST_CASE)]) {
+    for (seed, flags) in
+        seeds().flat_map(|seed| [ORDINARY_RUN, SLOWEST_CASE, SHORTEST_CASE].map(|it| (seed, it)))
+    {
+        let (is_shortest, must_strike) = (flags == SHORTEST_CASE, flags == ORDINARY_RUN);
         for sabotage in Sabotage::ALL {
             let flags = match sabotage {
                 Sabotage::NeedsEveryNode => format!(
@@ -211,17 +246,22 @@ fn a_sabotaged_system_is_never_valid() {
                 Sabotage::StartsLateAndStops => {
                     flags.replace("wait 150ms", "wait 4s") + " --ask random"
                 }
+                Sabotage::BecomesReadOnly => format!("{flags} --ask round-robin"),
                 _ => flags.to_owned(),
             };
             for case in sabotaged_cases(sabotage, seed, &flags) {
                 let judged = judge_in_memory(&case, &history_of(&case));
                 let has_struck = sabotage::take_has_struck();
+                // So short a case may lack a function by chance, which is no detection.
+                let is_valid = judged.judgements.iter().all(|it| {
+                    it.verdict == Verdict::Valid
+                        || is_shortest && it.reasons() == [Reason::TooFewOperations]
+                });
                 let is_right = match sabotage {
                     // The control shows that the other cases fail because of their sabotage.
-                    Sabotage::None if flags == ORDINARY_RUN => judged.verdict == Verdict::Valid,
-                    Sabotage::None => !matches!(judged.verdict, Verdict::Invalid { .. }),
-                    _ if has_struck => judged.verdict != Verdict::Valid,
-                    _ => flags == SHORTEST_CASE,
+                    Sabotage::None => is_valid,
+                    _ if has_struck => !is_valid,
+                    _ => !must_strike,
                 };
                 breaches.extend((!is_right).then(|| {
                     format!(

@@ -7,7 +7,7 @@ use checkers::history::trace::Trace;
 use checkers::history::{Datum, Op, Outcome};
 use serde_json::{Value, json};
 use std::cell::Cell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use targets::catalogue::{Interface, Target};
 use targets::environment::{
@@ -32,6 +32,12 @@ pub(super) enum Sabotage {
     StartsLateAndStops,
     /// Every request is refused while that node is down.
     NeedsEveryNode,
+    /// Every node refuses the function that was the last to have its first success.
+    RefusesOneFunction,
+    /// That node refuses updates, and serves reads.
+    BecomesReadOnly,
+    /// Every node refuses the updates of every second key.
+    RefusesSomeKeys,
     /// That node answers reads from its first state.
     Freezes,
     /// Early updates are gone.
@@ -52,11 +58,14 @@ pub(super) fn take_has_struck() -> bool {
 }
 
 impl Sabotage {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 11] = [
         Self::None,
         Self::StopsServing,
         Self::StartsLateAndStops,
         Self::NeedsEveryNode,
+        Self::RefusesOneFunction,
+        Self::BecomesReadOnly,
+        Self::RefusesSomeKeys,
         Self::Freezes,
         Self::Forgets,
         Self::Repeats,
@@ -65,12 +74,20 @@ impl Sabotage {
 
     /// Whether it breaks what the workload checks.
     pub(super) fn applies_to(self, target: &Target, workload: &Workload) -> bool {
-        use Interface::{Bank, Counter, Ids, Lock, Log, Queue};
+        use Interface::{Bank, Consensus, Counter, Ids, Kv, Lock, Log, Queue, Set};
         match self {
             Self::None | Self::StopsServing => true,
             // The others have too few reads to show that it has started.
             Self::StartsLateAndStops => workload.name == "register",
             Self::NeedsEveryNode => target.system.majority_serves(),
+            // A lock may refuse anything but a read.
+            Self::RefusesOneFunction => workload.interface != Lock,
+            Self::BecomesReadOnly => !matches!(workload.interface, Lock | Ids),
+            // The others have no keys, or their probes come from the workload.
+            Self::RefusesSomeKeys => {
+                matches!(workload.interface, Consensus | Counter | Kv | Log | Queue | Set)
+                    && !workload.uses_revisions()
+            }
             // A queue is drained, and a generator of ids has no reads.
             Self::Freezes => !matches!(workload.interface, Ids | Queue),
             // Locks expire, and ids may be unique without any state.
@@ -154,6 +171,11 @@ struct State {
     is_victim_down: bool,
     has_started: bool,
     operations: usize,
+    /// The functions in the order of their first success, and the first key that was updated.
+    functions: Vec<&'static str>,
+    first_key: Option<i64>,
+    /// The nodes that have acknowledged each kind of update before the kill.
+    updaters: BTreeMap<&'static str, BTreeSet<NodeId>>,
     running: BTreeMap<u32, (NodeId, Op)>,
     answered: VecDeque<Completion>,
     /// No bundled system has revisions, so these are the changes of the system and of its shadow.
@@ -209,6 +231,13 @@ impl World {
         match self.of.sabotage {
             Sabotage::StopsServing if is_victim => Some(refusal),
             Sabotage::NeedsEveryNode if self.state.is_victim_down => Some(refusal),
+            Sabotage::RefusesOneFunction if self.state.functions.last() == Some(&op.f) => {
+                Some(refusal)
+            }
+            Sabotage::BecomesReadOnly if is_victim && self.is_update(op) => Some(refusal),
+            Sabotage::RefusesSomeKeys if self.is_update(op) => {
+                (op.key? % 2 == self.state.first_key? % 2).then_some(refusal)
+            }
             Sabotage::Freezes if is_victim && !self.is_update(op) => {
                 Some(self.ask_shadow(client, node, op))
             }
@@ -233,6 +262,15 @@ impl World {
             _ => self.is_update(op),
         };
         self.state.operations += 1;
+        if self.state.victim.is_none() && self.of.workload.functions.contains(&op.f) {
+            if !self.state.functions.contains(&op.f) {
+                self.state.functions.push(op.f);
+            }
+            if is_update {
+                self.state.first_key = self.state.first_key.or(op.key);
+                self.state.updaters.entry(op.f).or_default().insert(node);
+            }
+        }
         let is_affected = is_update && self.state.operations <= AFFECTED_OPERATIONS;
         let (copies, strikes) = match self.of.sabotage {
             // Without any vote the shadow commits, which only an abort contradicts.
@@ -248,6 +286,13 @@ impl World {
                 let is_watched = self.state.subscriptions.values().any(|it| it.key == op.key);
                 (0, self.state.victim.is_some() && op.f == "put" && is_watched)
             }
+            Sabotage::RefusesOneFunction => (0, !self.state.functions.is_empty()),
+            Sabotage::RefusesSomeKeys => (0, self.state.first_key.is_some()),
+            // Otherwise a node that nobody had asked takes its place.
+            Sabotage::BecomesReadOnly => (
+                0,
+                self.state.updaters.values().any(|it| it.len() == usize::from(self.world.nodes())),
+            ),
             _ => (0, true),
         };
         HAS_STRUCK.set(HAS_STRUCK.get() || strikes);

@@ -1,6 +1,6 @@
 //! The laws for what only programs have: retries, crash states, logs, and services.
 
-use super::{assert_none, check_exports, pairs_of, seeds};
+use super::{assert_none, check_exports, faults_of_programs, pairs_of, seeds};
 use crate::events::crash_store;
 use crate::support::machine::require_python_servers;
 use crate::support::tribunal;
@@ -131,14 +131,76 @@ fn edit(directory: &TempDir, old: &str, new: &str) {
     fs::write(&file, fs::read_to_string(&file).unwrap().replace(old, new)).unwrap();
 }
 
-/// Three nodes `db`, and two workers in this mode that call the first.
-fn describe_workers(client: &str, mode: &str) -> Option<TempDir> {
-    let workers = format!("start = 'python3 -S worker.py {mode} db-1'\ncount = 2\nclients = false");
-    let directory =
-        describe(&format!("{client}\n[roles.worker]\n{workers}\nafter = 'db'"), "none")?;
+/// The correct store, with its nodes as the role `db`.
+fn describe_role(client: &str) -> Option<TempDir> {
+    let directory = describe(client, "none")?;
     edit(&directory, "name = 'latent'", "name = 'latent'\n[roles.db]\ncount = 3");
     edit(&directory, "n1", "db-1");
     Some(directory)
+}
+
+/// Adds two workers in this mode, which call the first node.
+fn describe_workers(client: &str, mode: &str) -> Option<TempDir> {
+    let workers = format!("start = 'python3 -S worker.py {mode} db-1'\ncount = 2\nclients = false");
+    describe_role(&format!("{client}\n[roles.worker]\n{workers}\nafter = 'db'"))
+}
+
+#[test]
+#[cfg(target_arch = "x86_64")]
+fn every_other_fault_takes_effect_and_leaves_a_correct_program_valid() {
+    // These need Kubernetes and native code, whose own tests have controls.
+    for fault in faults_of_programs().filter(|it| !["delete", "slow-code"].contains(&it.name)) {
+        let client = format!("{REGISTERS}\n[membership]\nleave = 'true'\njoin = 'true'");
+        let Some(store) = describe_role(&client) else { return };
+        edit(
+            &store,
+            "[test]",
+            "upgrade.start = 'python3 -S latent.py none {data} {ip} {nodes.db-1:{ip}}'\n[test]",
+        );
+        // Only the first node needs its data, and has replies that matter.
+        let node = if fault.feature == Some(nemesis::registry::Feature::Connections) {
+            "db-1"
+        } else {
+            "db-3"
+        };
+        let steps = format!("wait 4s; {} on {node}; wait 3s; heal; wait 4s", fault.name);
+        expect(&store, &steps, (0, "1 requested, 1 observed, 1 healed"));
+    }
+}
+
+#[test]
+fn a_doubt_about_the_disks_is_stored_as_a_result() {
+    let Some(store) = describe(REGISTERS, "none") else { return };
+    edit(&store, "{data}", ".");
+    edit(&store, "[test]", "nodes = 1\nenvironment.UNUSED = '{data}'\n[test]");
+    for command in ["run --time 2s --crash-states 5", "check latest"] {
+        let (code, said) = run(&store, command);
+        assert!(code == 2 && said.contains("UNKNOWN: no crash state"), "{said}");
+    }
+}
+
+#[test]
+fn a_known_error_of_a_sanitizer_excuses_no_other() {
+    let Some(store) = describe(REGISTERS, "none") else { return };
+    let mut build = std::process::Command::new("cc");
+    build.args(["-w", "-pthread", "-fsanitize=address", &format!("{SERVERS}/crashes/crash.c")]);
+    assert!(build.current_dir(&store).status().unwrap().success());
+    edit(&store, "start = '", "nodes = 1\nstart = 'sh start.sh {data} ");
+    let hunt = |bug: &str, flags: &str| {
+        let script = format!(
+            "rmdir \"$1/lock\" && exec ./a.out {bug}\nmkdir \"$1/lock\"; shift; exec \"$@\""
+        );
+        fs::write(store.path().join("start.sh"), script).unwrap();
+        run(&store, &format!("hunt --faults kill --seeds 2 --run-time 2s --threads 1 {flags}"))
+    };
+    let known = "[[finding]]\nname = 'overflow'\nsystem = 'latent'\ncheck = 'crashes'\n\
+        causes = [{ fault = 'kill' }]\n[finding.signature]\nanomaly = 'crash'\nexit = 'exit code 1'\n\
+        name = 'AddressSanitizer: heap-buffer-overflow'\nframes = ['read_past_end', 'main']";
+    fs::write(store.path().join("known.toml"), known).unwrap();
+    for (bug, code, text) in [("overflow", 0, "overflow"), ("freed", 1, "heap-use-after-free")] {
+        let said = hunt(bug, "--known known.toml --stop-on violation");
+        assert!(said.0 == code && said.1.contains(text), "{said:?}");
+    }
 }
 
 #[test]
