@@ -227,7 +227,7 @@ impl Observation {
 
     /// Whether the system stayed down after its faults, which no check has called a violation.
     pub(super) fn has_not_recovered(&self) -> bool {
-        // A simulated bundled system has no recovery check, and no excuse for a silent node.
+        // A simulated bundled system has no excuse for a silent node.
         let is_node_silent =
             self.case.runs_in_memory() && self.has_reason(Reason::NodeUnresponsive);
         !self.has_failed() && (is_node_silent || self.has_reason(Reason::NotRecovered))
