@@ -116,6 +116,14 @@ fn neither_a_run_nor_a_hunt_passes_if_the_range_of_msync_is_hidden() {
         let text = said(&output);
         assert_eq!(output.status.code(), Some(expected), "{mode}, {command}: {text}");
         assert_eq!(text.contains("allow ptrace"), expected == 2, "{text}");
+        if command.starts_with("run") {
+            let (code, again) = tribunal(directory.path(), &["check", "latest"]);
+            assert_eq!(
+                (code, text.contains("UNKNOWN: ")),
+                (expected, expected == 2),
+                "{text}{again}"
+            );
+        }
     }
 }
 

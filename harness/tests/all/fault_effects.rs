@@ -57,7 +57,10 @@ fn a_system_that_stays_down_is_invalid_in_simulation_unless_it_is_excused() {
     expect(&down, "run --on sim --scenario 'wait 3s; kill any; end'", 1, headline);
     expect(&down, "check latest", 1, headline);
     expect(&down, &format!("run {CRASH} --check recovery=false"), 2, "final reads succeeded");
-    let Some(sabotaged) = system("down", "[faults.sabotage]\nrun = 'true'") else { return };
+    let Some(sabotaged) = system("down", "[faults.sabotage]\nrun = 'true'\ndestructive = true")
+    else {
+        return;
+    };
     let steps = "wait 3s; sabotage on store; kill any; end";
     expect(&sabotaged, &format!("run --on sim --scenario '{steps}'"), 2, "final reads succeeded");
 }

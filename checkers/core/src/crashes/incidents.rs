@@ -33,6 +33,9 @@ pub fn incidents<'a>(history: &'a History, disk_faults: &[DiskFault]) -> Vec<Inc
     let context = Context { model: history.model(), disk_faults, supervised };
     let mut all = context.exits();
     for (index, LoggedPanic { node, time_ns, lines, kind }) in LoggedPanic::all_in(history) {
+        if kind.is_none() && adapter::was_handled(&lines) {
+            continue;
+        }
         let is_assertion = || lines.iter().any(|line| adapter::is_logged_assertion(line));
         let kind = kind.or_else(|| is_assertion().then_some(FailureKind::Assertion));
         let facts = Facts {
@@ -46,17 +49,11 @@ pub fn incidents<'a>(history: &'a History, disk_faults: &[DiskFault]) -> Vec<Inc
         // A report and the exit that follows it are one incident, unless the report is worse.
         let distance =
             |it: &Incident<'_>| time_ns.zip(it.time_ns).map(|(one, other)| one.abs_diff(other));
-        let exit = all
-            .iter_mut()
-            .filter(|it| it.exit.is_some() && it.node == node)
-            .min_by_key(|it| distance(it));
         let covers =
             |it: &Incident<'_>| it.ruling >= ruling || matches!(it.ruling, Ruling::Doubt(_));
-        match exit.filter(|it| distance(it) <= Some(EXIT_DELAY_NS) && covers(it)) {
-            // The last lines of a sanitizer's report are only its legend.
-            Some(exit) if kind == Some(FailureKind::Sanitizer) => exit.log = lines,
-            Some(_) => {}
-            None => all.push(Incident {
+        let mut exits = all.iter().filter(|it| it.exit.is_some() && it.node == node);
+        if !exits.any(|it| distance(it) <= Some(EXIT_DELAY_NS) && covers(it)) {
+            all.push(Incident {
                 index,
                 time_ns,
                 node,
@@ -64,7 +61,7 @@ pub fn incidents<'a>(history: &'a History, disk_faults: &[DiskFault]) -> Vec<Inc
                 log: lines,
                 ruling,
                 has_faulty_disk,
-            }),
+            });
         }
     }
     all

@@ -1,7 +1,7 @@
 //! Searches the output of all nodes for panics, and for the user's patterns.
 
-use super::crash_reports::{CrashReport, Located, ReportReader};
-use super::node_logs::{LINE_CHARS_MAX, logs_of, shorten};
+use super::crash_reports::{CrashReport, LINE_CHARS_MAX, Located, ReportReader};
+use super::node_logs::{logs_of, shorten};
 use crate::config::checks::Checks;
 use checkers::crashes::FailureKind;
 use jiff::Timestamp;

@@ -1,5 +1,7 @@
 //! What the logs of nodes add to a history: the lines before a crash.
 
+use super::crash_reports::{LINE_CHARS_MAX, ReportReader};
+use checkers::crashes::FailureKind;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
@@ -11,9 +13,11 @@ use targets::vec_map::VecMap;
 /// So much of the end of a log is searched for the cause of a crash.
 const TAIL_BYTES: u64 = 256 << 10;
 
-/// So many of its last lines are quoted, each up to so many characters.
+/// So many of its last lines are quoted.
 const TAIL_LINES: usize = 3;
-pub(super) const LINE_CHARS_MAX: usize = 190;
+
+/// A sanitizer prints up to 256 frames for each stack.
+const REPORT_LINES_MAX: usize = 1000;
 
 /// Words of the line that says why a program ends. A stack trace often follows it.
 const FATAL_WORDS: [&str; 6] =
@@ -100,6 +104,19 @@ fn excerpt(tail: &str, is_thorough: bool) -> Vec<String> {
         lines.truncate(start);
     }
     let (earlier, last) = lines.split_at(lines.len().saturating_sub(TAIL_LINES));
+    // The last lines of a sanitizer's report are only its legend.
+    let recent = lines
+        .iter()
+        .map(|line| line.as_bytes())
+        .enumerate()
+        .skip(lines.len().saturating_sub(REPORT_LINES_MAX));
+    if let Some(([_, end], report)) = ReportReader::read(recent).pop()
+        && report.kind == Some(FailureKind::Sanitizer)
+        && end >= earlier.len()
+    {
+        let later = lines[end + 1..].iter().map(|line| shorten(line));
+        return report.lines.into_iter().chain(later).collect();
+    }
     // Frames of a stack trace are indented or end in an argument list, and may say `panic` too.
     let is_fatal = |line: &&str| {
         let lower = line.to_lowercase();

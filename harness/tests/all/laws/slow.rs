@@ -169,17 +169,6 @@ fn every_other_fault_takes_effect_and_leaves_a_correct_program_valid() {
 }
 
 #[test]
-fn a_doubt_about_the_disks_is_stored_as_a_result() {
-    let Some(store) = describe(REGISTERS, "none") else { return };
-    edit(&store, "{data}", ".");
-    edit(&store, "[test]", "nodes = 1\nenvironment.UNUSED = '{data}'\n[test]");
-    for command in ["run --time 2s --crash-states 5", "check latest"] {
-        let (code, said) = run(&store, command);
-        assert!(code == 2 && said.contains("UNKNOWN: no crash state"), "{said}");
-    }
-}
-
-#[test]
 fn a_known_error_of_a_sanitizer_excuses_no_other() {
     let Some(store) = describe(REGISTERS, "none") else { return };
     let mut build = std::process::Command::new("cc");
@@ -194,7 +183,8 @@ fn a_known_error_of_a_sanitizer_excuses_no_other() {
         run(&store, &format!("hunt --faults kill --seeds 2 --run-time 2s --threads 1 {flags}"))
     };
     let known = "[[finding]]\nname = 'overflow'\nsystem = 'latent'\ncheck = 'crashes'\n\
-        causes = [{ fault = 'kill' }]\n[finding.signature]\nanomaly = 'crash'\nexit = 'exit code 1'\n\
+        causes = [{ fault = 'kill' }]\n[finding.signature]\n\
+        anomaly = 'crash'\nexit = 'exit code 1'\n\
         name = 'AddressSanitizer: heap-buffer-overflow'\nframes = ['read_past_end', 'main']";
     fs::write(store.path().join("known.toml"), known).unwrap();
     for (bug, code, text) in [("overflow", 0, "overflow"), ("freed", 1, "heap-use-after-free")] {

@@ -9,6 +9,9 @@ use runtimes::{Part, ReadLine};
 /// Only the start of a line is looked at.
 const LINE_BYTES_MAX: usize = 2048;
 
+/// The most that is quoted of one.
+pub(super) const LINE_CHARS_MAX: usize = 190;
+
 /// Other threads may log so many lines in the middle of a report.
 const FOREIGN_LINES_MAX: usize = 7;
 
@@ -107,7 +110,7 @@ impl<P: Copy + Default> ReportReader<P> {
 }
 
 fn quote(text: &str) -> String {
-    targets::secrets::mask_quoted(text).chars().take(super::node_logs::LINE_CHARS_MAX).collect()
+    targets::secrets::mask_quoted(text).chars().take(LINE_CHARS_MAX).collect()
 }
 
 #[cfg(test)]

@@ -190,6 +190,10 @@ fn node(report: &mut CrashReport, line: &str) -> Part {
 
 /// The first stack is that of the error. Later ones show allocations and other threads.
 fn sanitizer(report: &mut CrashReport, line: &str) -> Part {
+    // A dump of shadow memory may follow the summary.
+    if report.lines.len() > 1 {
+        return find!(r"^(  |=>|Shadow byte|==\d+==)", line).map_or(Part::After, |_| Part::Inner);
+    }
     if let Some(frame) = find!(r"^ +#\d+ (?:0x\w+ (?:in)? )?(?:\(\S*/)?([^\s()]+)", line) {
         return report.add_frame(&frame);
     }
@@ -198,7 +202,6 @@ fn sanitizer(report: &mut CrashReport, line: &str) -> Part {
         report.message = vec![quote(&error)];
     } else if line.starts_with("SUMMARY: ") {
         report.lines.push(quote(line));
-        return Part::Last;
     }
     Part::Inner
 }

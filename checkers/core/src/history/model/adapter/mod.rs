@@ -93,6 +93,11 @@ pub fn is_logged_assertion(line: &str) -> bool {
     line.contains("ssertion") || line.contains("Sanitizer")
 }
 
+/// Those releases also recorded an assertion that was caught, which has no headline.
+pub fn was_handled(lines: &[String]) -> bool {
+    matches!(lines, [line] if line.trim_start_matches("java.lang.").starts_with("AssertionError"))
+}
+
 impl RunModel {
     pub(super) fn add_note(&mut self, history: &History, index: usize) {
         let event = &history.events()[index];
