@@ -8,3 +8,4 @@ mod plans;
 mod registry;
 mod removal;
 mod support;
+mod undo;

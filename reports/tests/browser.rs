@@ -1,11 +1,8 @@
 //! The page in a real browser: it opens from a disk, draws, and complains of nothing.
 
-#[path = "../../checkers/tests/support/prerequisite.rs"]
-mod prerequisite;
-mod synthetic;
-
+use crate::prerequisite::{Prerequisite, require, why_command_fails};
+use crate::synthetic;
 use checkers::verdict::Verdict;
-use prerequisite::{Prerequisite, require, why_command_fails};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;

@@ -129,8 +129,8 @@ fn run_all(arguments: &Arguments) -> ExitCode {
         let applies = |name: &&str| *name != NOT_FOR_ROOT || !is_root || user.is_some();
         for name in names.iter().copied().filter(applies) {
             let (title, program) = match user {
-                Some(_) => (format!("slow::unprivileged::{name}"), copy.clone()),
-                None => (format!("slow::{name}"), std::env::current_exe().unwrap()),
+                Some(_) => (format!("slow::local::unprivileged::{name}"), copy.clone()),
+                None => (format!("slow::local::{name}"), std::env::current_exe().unwrap()),
             };
             tests.push(Trial::test(title.clone(), move || {
                 run_in_child(&program, name, user, &title)
