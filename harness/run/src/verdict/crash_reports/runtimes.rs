@@ -124,7 +124,15 @@ fn rust(report: &mut CrashReport, line: &str) -> Part {
 
 fn go(report: &mut CrashReport, line: &str) -> Part {
     match find!(r"^(?:  )?(?:\S*/)?(\S+\.\S+|panic)\([^()]*\)$", line) {
-        Some(frame) => report.add_frame(&frame),
+        Some(frame) => {
+            report.add_frame(&frame);
+            // The headline of a race says nothing about it.
+            if report.kind == Some(Sanitizer) && (report.lines.len(), report.frames.len()) == (1, 1)
+            {
+                report.lines.push(quote(line.trim()));
+            }
+            Part::Inner
+        }
         None if line.starts_with("goroutine ") && !report.has_stack => Part::Inner,
         None => report.part_beside_frames(line),
     }
