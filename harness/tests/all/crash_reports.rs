@@ -40,6 +40,19 @@ fn c_and_its_sanitizers() {
             ("assert", Some(Assertion), "strcmp", ""),
         ],
     );
+    expect(
+        &build("address"),
+        "ASAN_OPTIONS=color=always:log_exe_name=1 ./a.out",
+        &[("overflow", Some(Sanitizer), "heap-buffer-overflow", "read_past_end")],
+    );
+    expect(
+        "cc -w -pthread crash.c",
+        "./a.out",
+        &[
+            ("twice", Some(Assertion), "double free", ""),
+            ("null; true", Some(Assertion), "Segmentation fault", ""),
+        ],
+    );
     expect(&build("thread"), "./a.out", &[("race", Some(Sanitizer), "data race", "bump_term")]);
     expect(
         &build("undefined"),
@@ -117,6 +130,7 @@ mod slow {
                 "node crash.js",
                 &[
                     ("throw", Some(Uncaught), "RangeError", "apply"),
+                    ("string", Some(Uncaught), "no term", ""),
                     ("assert", Some(Assertion), "no term", "apply"),
                     ("handled", None, "no term", "apply"),
                 ],

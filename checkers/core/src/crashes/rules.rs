@@ -104,7 +104,7 @@ pub const RULES: &[Rule] = &[
         ruling: Ruling::Warning,
     },
     Rule {
-        condition: "the role is not supervised, or the process ends without an exit code",
+        condition: "the role is not supervised, or any other signal ends the process",
         applies: |it| !it.is_supervised || !matches!(it.exit, None | Some(Exit::Code(_))),
         ruling: Ruling::Violation,
     },

@@ -25,6 +25,11 @@ int main(int count, char **arguments) {
     assert(strcmp(mode, "assert"));
     if (!strcmp(mode, "overflow")) return read_past_end(malloc(8));
     if (!strcmp(mode, "freed")) return read_after_free(malloc(8));
+    if (!strcmp(mode, "null")) return read_past_end(NULL);
+    if (!strcmp(mode, "twice")) {
+        char *buffer = malloc(8);
+        return read_after_free(buffer) + read_after_free(buffer);
+    }
     if (!strcmp(mode, "signed")) term = INT_MAX;
     pthread_t thread;
     pthread_create(&thread, NULL, bump_term, NULL);

@@ -56,7 +56,11 @@ impl<P: Copy + Default> ReportReader<P> {
 
     /// Returns the report that ends with this line, or has ended before it.
     pub fn line(&mut self, position: P, line: &[u8]) -> Option<Located<P>> {
-        let line = String::from_utf8_lossy(line[..line.len().min(LINE_BYTES_MAX)].trim_ascii_end());
+        let mut line =
+            String::from_utf8_lossy(line[..line.len().min(LINE_BYTES_MAX)].trim_ascii_end());
+        if line.contains('\x1b') {
+            line = anstream::adapter::strip_str(&line).to_string().into();
+        }
         let start = runtimes::start(&line);
         let part = match &mut self.open {
             Some(((span, report), read)) if start.is_none_or(|it| it.kind.is_none()) => {
@@ -122,6 +126,13 @@ mod tests {
         let log = "log level: panic\nassertions: on\nERROR no panic: fine\nAssertionError: seen\n\
                    main.go:12: runtime error: index out of range\nProcess 7:";
         assert_eq!(ReportReader::read(log.lines().map(|it| ((), it.as_bytes()))), []);
+    }
+
+    #[test]
+    fn words_of_a_runtime_without_its_report_are_no_failure() {
+        let log = "fatal error: no route\nError: x\n    at f (/a.js:1:2)\nNode.js v20.1.0 is up";
+        let reports = ReportReader::read(log.lines().map(|it| ((), it.as_bytes())));
+        assert_eq!(Vec::from_iter(reports.iter().map(|it| it.1.kind)), [None, None]);
     }
 
     #[test]

@@ -46,11 +46,23 @@ const STARTS: &[(&str, Option<FailureKind>, ReadLine)] = &[
     (r"^Fatal Python error: ", Some(Assertion), single_line),
     (r"^Traceback \(most recent call last\)", None, python),
     (r"^    at .*:\d+:\d+\)?( \{)?$", None, node),
+    (r"^\(Use `node --trace-uncaught ", None, node),
+    (r"^FATAL ERROR: .* JavaScript heap out of memory$", Some(Assertion), single_line),
     (r"^\S.*: Assertion [`'].*' failed\.$|^Assertion failed: ", Some(Assertion), single_line),
     (r"^terminate called |^\*\*\* .* detected \*\*\*", Some(Assertion), single_line),
-    (r"^==\d+== ?(ERROR: \w+|WARNING: Memory)Sanitizer", Some(Sanitizer), sanitizer),
+    (
+        r"^(free|malloc|realloc|munmap_chunk)\(\): (invalid|double|corrupted|unaligned) |^double free or ",
+        Some(Assertion),
+        single_line,
+    ),
+    (
+        r"^(\S+: line \d+: +\d+ Segmentation fault |Segmentation fault( \(core dumped\))?$)",
+        Some(Assertion),
+        single_line,
+    ),
+    (r"^(==\S+)?==\d+== ?(ERROR: \w+|WARNING: Memory)Sanitizer", Some(Sanitizer), sanitizer),
     (r"^WARNING: ThreadSanitizer: .* \(pid=\d+\)", Some(Sanitizer), sanitizer),
-    (r"^\S+:\d+:\d+: runtime error: ", Some(Sanitizer), undefined_behavior),
+    (r"^\S[^:]*:\d+:\d+: runtime error: ", Some(Sanitizer), undefined_behavior),
 ];
 
 pub(super) fn start(line: &str) -> Option<Start> {
@@ -123,6 +135,10 @@ fn rust(report: &mut CrashReport, line: &str) -> Part {
 }
 
 fn go(report: &mut CrashReport, line: &str) -> Part {
+    // Other programs use these words too, but only the runtime adds a stack.
+    if report.lines[0].starts_with("fatal error: ") {
+        report.kind = report.has_stack.then_some(Assertion);
+    }
     match find!(r"^(?:  )?(?:\S*/)?(\S+\.\S+|panic)\([^()]*\)$", line) {
         Some(frame) => {
             report.add_frame(&frame);
@@ -134,6 +150,7 @@ fn go(report: &mut CrashReport, line: &str) -> Part {
             Part::Inner
         }
         None if line.starts_with("goroutine ") && !report.has_stack => Part::Inner,
+        None if report.kind.is_none() && !report.has_stack => Part::Foreign,
         None => report.part_beside_frames(line),
     }
 }
@@ -187,7 +204,7 @@ fn node(report: &mut CrashReport, line: &str) -> Part {
         || line == "  code: 'ERR_ASSERTION',";
     match find!(r"^    at (?:async |new )?(\S+) .*\((?:file:)?/", line) {
         Some(frame) => report.add_frame(&frame),
-        None if line.starts_with("Node.js v") => {
+        None if find!(r"^Node\.js v\S+$", line).is_some() => {
             report.kind = Some(Uncaught);
             Part::Last
         }
