@@ -26,6 +26,14 @@ impl Record for Doubt {
     const NAME: &str = "doubt";
 }
 
+/// Follows what was found in the logs of real nodes, so that a lost finding is noticed.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct LogsSearched {}
+
+impl Record for LogsSearched {
+    const NAME: &str = "logs-searched";
+}
+
 /// A sentence for each kind of record with a defect. Earlier releases wrote fewer kinds.
 pub(super) fn defects<'a>(
     case: &TestCase,
@@ -60,6 +68,12 @@ pub(super) fn defects<'a>(
             (
                 Probes::NAME,
                 is_absent::<Probes>(history) && probed_expectation(case, history).is_some(),
+            ),
+            (
+                LogsSearched::NAME,
+                is_absent::<LogsSearched>(history)
+                    && !case.is_simulated()
+                    && case.spec.crash_states.is_none(),
             ),
             // A script cannot generate the requests of a baseline.
             (

@@ -22,10 +22,12 @@ use crate::store::RunDir;
 use crate::terminal::activity::Activity;
 use crate::terminal::progress::Progress;
 use crate::verdict::log_search::LogSearch;
+use crate::verdict::records::LogsSearched;
 use crate::verdict::report_page::StoredContext;
 use crate::verdict::watch::Watch;
 use checkers::history::notes::Note;
 use checkers::reason::Reason;
+use checkers::service::Record;
 use nemesis::engine::{Adaptation, Engine, EngineOptions};
 use nemesis::fault::Need;
 use nemesis::ledger::{self, Ledger, Mode};
@@ -225,6 +227,7 @@ pub(super) fn take_place(
     drop(environment);
     code_coverage::report(run, &mut warnings);
     late_notes::append_from_logs(search, run, &mut recorded);
+    late_notes::append(run, &mut recorded, &[LogsSearched {}], Record::to_event);
     if let Some(doubts) = probes.map(|probes| probes.doubts(&recorded.history)) {
         // A test often heals before a probe can time out, and has seen the effect itself.
         if !case.is_exec() || deployment.outlives_run() {

@@ -40,7 +40,7 @@ impl Check for Crashes {
     const NAME: &str = "crashes";
     const ABOUT: &str = "no node crashes without an injected fault, fails to restart, or logs a configured \
         pattern";
-    const NEEDS: &[&str] = &["fault", "died", "panic", "reached", "supervised"];
+    const NEEDS: &[&str] = &["fault", "died", "logs-searched", "panic", "reached", "supervised"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         let disk_faults = disk_faults(&run.case?.plan, run.history, &run.case?.node_names());

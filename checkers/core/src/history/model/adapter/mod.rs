@@ -62,6 +62,7 @@ const RECORDS: &[&str] = &[
     "exec",
     "exploration",
     "invariant",
+    "logs-searched",
     "panic",
     "probes",
     "roll-call",
