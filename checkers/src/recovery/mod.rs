@@ -42,6 +42,8 @@ const ERROR_CHARS_MAX: usize = 80;
 
 const MAY_BE_SLOW: &str =
     "it may only be slow: to wait longer and then fail, use --check recover-within=90s";
+const LACKS_BASELINE: &str =
+    "to learn which nodes serve without faults, begin the scenario with `wait 1s`";
 const MAY_HAVE_LOST_SETUP: &str = "with durability = false, a crash may have erased its schema: \
     create that at every start, or require recovery with --check recover-within=90s";
 
@@ -204,7 +206,9 @@ impl Expectation {
             node: Some(quoted(node, ERROR_CHARS_MAX)),
             ..record_evidence::<Probes>(index, span, quoted(error, ERROR_CHARS_MAX))
         });
-        self.verdict(shortfall.describe(), attempts.collect(), None)
+        let doubt =
+            (shortfall.is_presumed && !shortfall.serving.is_empty()).then_some(LACKS_BASELINE);
+        self.verdict(shortfall.describe(), attempts.collect(), doubt)
     }
 
     fn judge_outage(&self, target: &str, history: &History, outage: &Outage) -> Verdict {

@@ -39,6 +39,9 @@ pub struct Availability {
     pub capability: Capability,
     /// On how many nodes it worked before them.
     pub required: usize,
+    /// Whether that is only presumed, because the run began with a fault.
+    #[serde(default)]
+    pub is_presumed: bool,
     pub serving: BTreeSet<String>,
     /// The last error of each other node that was tried.
     pub errors: BTreeMap<String, String>,
@@ -51,7 +54,15 @@ pub struct Availability {
 impl Availability {
     pub fn new(capability: Capability, required: usize) -> Self {
         let (serving, errors) = Default::default();
-        Self { capability, required, serving, errors, failures: 0, failed_ns: None }
+        Self {
+            capability,
+            required,
+            is_presumed: false,
+            serving,
+            errors,
+            failures: 0,
+            failed_ns: None,
+        }
     }
 
     pub fn is_restored(&self) -> bool {
@@ -79,15 +90,15 @@ impl Availability {
 
     pub(super) fn describe(&self) -> String {
         let what = match &self.capability {
-            Capability::Function(f) => format!("`{f}` worked"),
-            Capability::Key(f, key) => format!("`{f}` of {key} worked"),
-            Capability::Work(role) => format!("the role {role} made calls"),
+            Capability::Function(f) => format!("serve `{f}`"),
+            Capability::Key(f, key) => format!("serve `{f}` of {key}"),
+            Capability::Work(role) => format!("do the work of the role {role}"),
         };
         let errors = self.errors.iter().map(|(node, error)| format!("{node}: {error:.80}"));
         format!(
-            "{} on {} of the nodes before the faults, but only on {} for {} after they were healed ({})",
-            quoted(&what, TEXT_CHARS_MAX),
+            "{} of the nodes should {} after the faults, but only {} did within {} ({})",
             self.required,
+            quoted(&what, TEXT_CHARS_MAX),
             self.serving.len(),
             seconds(self.failed_for_ns()),
             quoted(&Vec::from_iter(errors).join("; "), TEXT_CHARS_MAX)

@@ -12,6 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 /// So many keys of each function are probed.
 const KEYS_MAX: usize = 16;
 
+/// A function that needs more attempts for a success has never worked.
+const ATTEMPTS_PER_SUCCESS_MAX: u64 = 20;
+
+/// Fewer changes of the node that serves a key may be failovers.
+const HANDOVERS_MIN: u64 = 20;
+
 /// A function that has succeeded in a run. Transactions that only read are one of their own.
 #[derive(Debug)]
 #[doc(hidden)]
@@ -22,8 +28,13 @@ pub struct ServedFunction {
     /// How many nodes served it before the faults: in all, and for one key.
     pub nodes: usize,
     pub nodes_per_key: usize,
+    /// See [`super::Availability::is_presumed`].
+    pub is_presumed: bool,
+    pub attempts_per_success: u64,
+    /// The mean time between its invocations.
+    pub interval_ns: u64,
     pub serving_again: BTreeSet<String>,
-    /// A successful invocation for some of the keys that have not been served again.
+    /// An invocation for some of the keys that have not been served again.
     pub unconfirmed_keys: Vec<usize>,
 }
 
@@ -32,6 +43,11 @@ struct Usage {
     /// By node: its successes and its attempts before the faults.
     before: BTreeMap<Symbol, (u64, u64)>,
     keys: FxHashMap<(Option<Symbol>, usize), KeyUsage>,
+    /// The successes and the attempts until the final heal, and the time that they span.
+    total: (u64, u64),
+    span_ns: Option<(u64, u64)>,
+    /// How often a key was served by another node than the time before.
+    handovers: u64,
 }
 
 #[derive(Default)]
@@ -41,6 +57,8 @@ struct KeyUsage {
     before: BTreeSet<Symbol>,
     after: BTreeSet<Symbol>,
     has_failed_last: bool,
+    first_attempt: Option<usize>,
+    last_server: Option<Symbol>,
 }
 
 impl Expectation {
@@ -48,14 +66,20 @@ impl Expectation {
     #[doc(hidden)]
     pub fn served_functions(&self, history: &History) -> Vec<ServedFunction> {
         let readers = RollCall::baseline(history).map_or(0, |it| it.serving.len());
-        let summarize = |((f, is_read), Usage { mut before, keys }): (_, Usage)| {
+        let first_fault = history.model().first_fault().map(|at| at.index);
+        let summarize = |((f, is_read), usage): (_, Usage)| {
+            let Usage { mut before, keys, total, span_ns, handovers } = usage;
+            let early = before.values().fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1));
+            let ratios =
+                [early, total].map(|(successes, attempts)| attempts.checked_div(successes));
+            let attempts_per_success = ratios.into_iter().flatten().min().unwrap_or(1);
+            let is_side_by_side = handovers >= HANDOVERS_MIN.max(total.0 / 8);
+            let is_main_read = is_read && self.reads.first() == Some(&history.text(f));
+            let is_presumed = !is_main_read && before.is_empty() && is_side_by_side;
+
             // A shard refuses the keys of the others, and a standby serves only after a failover.
             before.retain(|_, (successes, attempts)| 4 * *successes >= 3 * *attempts);
-            let least = if is_read && self.reads.first() == Some(&history.text(f)) {
-                readers.max(1)
-            } else {
-                1
-            };
+            let least = if is_main_read || is_presumed { readers.max(1) } else { 1 };
             let nodes_per_key = keys
                 .iter()
                 .map(|((key, _), usage)| {
@@ -65,10 +89,13 @@ impl Expectation {
                         .count()
                 })
                 .fold(least, usize::max);
-            let unconfirmed = keys.values().filter(|it| it.after.len() < nodes_per_key);
-            let mut unconfirmed = Vec::from_iter(
-                unconfirmed.filter_map(|it| Some((it.example?, it.has_failed_last))),
-            );
+            let unconfirmed = keys.iter().filter(|(_, it)| it.after.len() < nodes_per_key);
+            let mut unconfirmed = Vec::from_iter(unconfirmed.filter_map(|((key, _), it)| {
+                // A store may have lost the ability to create keys.
+                let of_new_key =
+                    key.and(it.first_attempt).filter(|at| !is_read && Some(*at) > first_fault);
+                Some((it.example.or(of_new_key)?, it.has_failed_last))
+            }));
             // Scattered, since every second key could be the same shard.
             unconfirmed.shared_sort_by_key(|(index, has_failed)| {
                 (!has_failed, (*index as u32).wrapping_mul(0x9e37_79b9))
@@ -79,11 +106,15 @@ impl Expectation {
                 example: keys.values().filter_map(|it| it.example).min()?,
                 nodes: before.len().max(least),
                 nodes_per_key,
+                is_presumed,
+                attempts_per_success,
+                interval_ns: span_ns.map_or(0, crate::timeline::length) / total.1.max(1),
                 serving_again: again.into_iter().map(|it| history.text(*it).to_owned()).collect(),
                 unconfirmed_keys: unconfirmed.iter().take(KEYS_MAX).map(|it| it.0).collect(),
             })
         };
-        self.usage(history).into_iter().filter_map(summarize).collect()
+        let all = self.usage(history).into_iter().filter_map(summarize);
+        all.filter(|it| it.attempts_per_success <= ATTEMPTS_PER_SUCCESS_MAX).collect()
     }
 
     fn usage(&self, history: &History) -> BTreeMap<(Symbol, bool), Usage> {
@@ -119,6 +150,13 @@ impl Expectation {
                 if is_update_of_many { number * KEYS_MAX / history.operations().len() } else { 0 };
             let key = usage.keys.entry((invoke.key, part)).or_default();
             (key.example, key.has_failed_last) = (key.example.or(is_ok.then_some(invoked)), !is_ok);
+            key.first_attempt.get_or_insert(invoked);
+            if invoked < healed {
+                usage.total = (usage.total.0 + u64::from(is_ok), usage.total.1 + 1);
+                usage.span_ns.get_or_insert((invoke.time_ns, 0)).1 = invoke.time_ns;
+                usage.handovers +=
+                    u64::from(is_ok && key.last_server.replace(node).is_some_and(|it| it != node));
+            }
             if baseline.contains(&invoked) && baseline.contains(&completed) {
                 let (successes, attempts) = usage.before.entry(node).or_default();
                 (*successes, *attempts) = (*successes + u64::from(is_ok), *attempts + 1);
@@ -159,5 +197,26 @@ mod tests {
         assert_eq!(required(|node, _, _| node == 0), (1, 1), "standbys");
         assert_eq!(required(|node, _, round| node == round / 6), (1, 1), "a failover");
         assert_eq!(required(|node, key, _| node == key), (1, 1), "shards");
+    }
+
+    #[test]
+    fn a_function_that_hardly_ever_succeeded_is_not_required() {
+        let mut run = Builder::default();
+        (0..30).for_each(|_| run.fail("n1", "write", 0, "1"));
+        run.fault(1, FaultStep::Asked);
+        run.ok("n1", "write", 0, "1", "1");
+        assert!(Expectation::default().served_functions(&run.history).is_empty());
+    }
+
+    #[test]
+    fn a_key_that_could_not_be_created_after_a_fault_is_probed_first() {
+        let mut run = Builder::default();
+        run.ok("n1", "write", 0, "1", "1");
+        run.fail("n1", "write", 1, "1");
+        run.fault(1, FaultStep::Asked);
+        run.fail("n1", "write", 2, "1");
+        let write = Expectation::default().served_functions(&run.history).remove(0);
+        let key = |at: &usize| run.history.text(run.history.events()[*at].key.unwrap());
+        assert_eq!(Vec::from_iter(write.unconfirmed_keys.iter().map(key)), ["2", "0"]);
     }
 }

@@ -2,7 +2,10 @@
 
 use super::Engine;
 use crate::scenario::Roster;
-use targets::connections::{Call, ConnectionEffect, ConnectionFault, OBSERVER_ID, Replies};
+use std::collections::BTreeMap;
+use targets::connections::{
+    Call, CallActivity, ConnectionEffect, ConnectionFault, OBSERVER_ID, Replies,
+};
 use targets::environment::Environment;
 use targets::links::{Endpoint, NodeId};
 
@@ -14,16 +17,16 @@ pub(super) enum CallCount {
     Ended(Option<Vec<Call>>),
 }
 
-/// The calls of a start come in a burst. A worker whose calls span this long is at work.
-const WORKING_MS_MIN: u64 = 500;
+/// The calls that each supervised node has made, by name.
+#[doc(hidden)]
+pub type WorkerCalls = BTreeMap<NodeId, BTreeMap<String, CallActivity>>;
 
-/// The supervised nodes that have called other nodes.
 #[derive(Debug, Default)]
 #[doc(hidden)]
 pub struct WorkerActivity {
-    pub before_faults: Vec<NodeId>,
+    pub before_faults: WorkerCalls,
     /// Since the previous report.
-    pub recent: Vec<NodeId>,
+    pub recent: WorkerCalls,
     pub are_all_running: bool,
 }
 
@@ -65,22 +68,22 @@ impl<E: Environment> Engine<E> {
         let _ = self.environment.begin_connection_fault(observer_of(node), &observer);
     }
 
-    /// The workers whose calls since the last look span at least this long.
-    fn take_callers(&mut self, span_ms: u64) -> Vec<NodeId> {
-        let mut workers = self.roster.supervised.clone();
-        workers.retain(|node| {
-            self.roster.counts_calls
-                && self.environment.end_interception(observer_of(*node)).is_ok_and(|seen| {
-                    self.observe_activity(*node);
-                    seen.active_ms >= Some(span_ms)
-                })
-        });
-        workers
+    fn take_worker_calls(&mut self) -> WorkerCalls {
+        let mut calls = WorkerCalls::new();
+        for node in self.roster.supervised.clone() {
+            if self.roster.counts_calls
+                && let Ok(seen) = self.environment.end_interception(observer_of(node))
+            {
+                self.observe_activity(node);
+                calls.insert(node, seen.activity);
+            }
+        }
+        calls
     }
 
     pub(super) fn note_workers_before_faults(&mut self) {
         if self.workers_before_faults.is_none() {
-            self.workers_before_faults = Some(self.take_callers(WORKING_MS_MIN));
+            self.workers_before_faults = Some(self.take_worker_calls());
         }
     }
 
@@ -88,7 +91,7 @@ impl<E: Environment> Engine<E> {
     pub fn take_worker_activity(&mut self) -> WorkerActivity {
         let are_all_running = !self.is_replacing_workers() && self.strays().is_empty();
         let before_faults = self.workers_before_faults.clone().unwrap_or_default();
-        WorkerActivity { before_faults, recent: self.take_callers(0), are_all_running }
+        WorkerActivity { before_faults, recent: self.take_worker_calls(), are_all_running }
     }
 
     #[doc(hidden)]

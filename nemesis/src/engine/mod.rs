@@ -72,7 +72,7 @@ pub use at_event::FiredTrigger;
 #[doc(hidden)]
 pub use audit::ServiceReport;
 #[doc(hidden)]
-pub use calls::WorkerActivity;
+pub use calls::{WorkerActivity, WorkerCalls};
 pub use commands::CommandRunner;
 pub use crashed::NOT_RESTARTED;
 pub use requests::ClusterStatus;
@@ -346,7 +346,7 @@ pub struct Engine<E> {
     evaluations: Vec<targets::inspection::Evaluation>,
     audits: Vec<targets::inspection::AuditStep>,
     calls: calls::CallCount,
-    workers_before_faults: Option<Vec<NodeId>>,
+    workers_before_faults: Option<WorkerCalls>,
     service: Option<ServiceReport>,
     active: Vec<Active>,
     nodes: Vec<NodeState>,

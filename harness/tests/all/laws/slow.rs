@@ -84,16 +84,16 @@ fn bugs_that_leave_no_evidence_by_chance_do_not_pass() {
             "read-only",
             "wait 3s; kill n2 n3 for 100ms; wait 2s",
             1,
-            "`write` worked on 3",
+            "3 of the nodes should serve `write`",
         ),
-        (REGISTERS, "hangs", "wait 3s; kill n3 for 100ms; wait 2s", 1, "`write` worked on 3"),
         (
             REGISTERS,
-            "odd-keys",
-            "kill n3 for 100ms; wait 8s",
+            "hangs",
+            "wait 3s; kill n3 for 100ms; wait 2s",
             1,
-            "before the faults, but only on 2",
+            "3 of the nodes should serve `write`",
         ),
+        (REGISTERS, "odd-keys", "kill n3 for 100ms; wait 8s", 1, "only 2 did"),
         (REGISTERS, "none", "pause n1; audit quorum", 1, "only lacked n1"),
         (SERVICE, "none", "kill n3 for 100ms; wait 2s", 0, "audit valid"),
         (SERVICE, "zombie", "kill n3 for 100ms; wait 2s", 1, "n3 did not serve"),
@@ -198,7 +198,7 @@ fn writes_have_to_work_after_a_command_unless_that_is_destructive() {
     let backup = "[faults.backup]\nrun = 'python3 -S worker.py once n1 freeze'";
     for (setting, result) in [
         ("", (1, "did not recover")),
-        ("undo = 'true'", (1, "`write` worked")),
+        ("undo = 'true'", (1, "should serve `write`")),
         ("destructive = true", (0, "recovery skipped")),
     ] {
         let Some(store) = describe(&format!("{REGISTERS}\n{backup}\n{setting}"), "none") else {
@@ -220,6 +220,19 @@ fn a_worker_may_exit_log_or_idle_but_not_get_stuck() {
     ] {
         let Some(service) = describe_workers(SERVICE, mode) else { return };
         expect(&service, "wait 3s; isolate worker-1 for 3s; wait 5s", result);
+    }
+}
+
+#[test]
+fn no_heartbeat_stale_lock_or_early_fault_hides_a_stuck_worker() {
+    for (mode, steps) in [
+        ("beats", "wait 2s; isolate worker-1 for 2s"),
+        ("{data}/worker.lock", "wait 2s; kill worker-1 for 1s"),
+        ("wedges", "isolate worker-1 for 3s"),
+    ] {
+        let Some(service) = describe_workers(SERVICE, mode) else { return };
+        edit(&service, "count = 2", "count = 2\nsupervised = true");
+        expect(&service, &format!("{steps}; wait 4s"), (1, "worker-1: silent"));
     }
 }
 

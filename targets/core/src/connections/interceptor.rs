@@ -10,8 +10,8 @@ use super::http2::RequestReader;
 use super::requests::{self, REQUEST_BYTES_MAX, UNNAMED, contains, is_handshake, is_http2_control};
 use super::responses::ErrorResponse;
 use super::{
-    Call, ConnectionEffect, ConnectionFault, Hit, Hits, InterceptionState, OBSERVER_ID, Replies,
-    VARIANTS_MAX,
+    Call, CallActivity, ConnectionEffect, ConnectionFault, Hit, Hits, InterceptionState,
+    OBSERVER_ID, Replies, VARIANTS_MAX,
 };
 use crate::links::Endpoint;
 use crate::seed::{Seed, Stream};
@@ -159,8 +159,7 @@ struct ActiveFault {
     last_hit_ns: Option<u64>,
     count: u64,
     hits: Vec<(u64, String)>,
-    /// When an observer has seen its first and its last request.
-    requests_ns: Option<[u64; 2]>,
+    activity: BTreeMap<String, CallActivity>,
 }
 
 #[derive(Debug, Default)]
@@ -221,7 +220,7 @@ impl Interceptor {
                 last_hit_ns,
                 count,
                 hits,
-                requests_ns: None,
+                activity: BTreeMap::new(),
             },
         );
     }
@@ -254,9 +253,8 @@ impl Interceptor {
             unreadable_age_ms: call.unreadable_ns.map(|it| now_ns.saturating_sub(it) / 1_000_000),
             ..call
         });
-        let active_ms =
-            ended.requests_ns.map(|[first, last]| last.saturating_sub(first) / 1_000_000);
-        Hits { count: ended.count, first, calls: calls.collect(), active_ms, ..Hits::default() }
+        let activity = ended.activity;
+        Hits { count: ended.count, first, calls: calls.collect(), activity, ..Hits::default() }
     }
 
     pub fn state(&self, id: u32) -> InterceptionState {
@@ -409,8 +407,14 @@ impl ActiveFault {
     ) -> Option<Decision> {
         let (decision, text) = match self.fault.effect {
             ConnectionEffect::Observe => {
-                if !exchange?.is_delivered && self.fault.links.contains(&(link.1, link.0)) {
-                    self.requests_ns.get_or_insert([now_ns; 2])[1] = now_ns;
+                let Exchange { name, is_delivered, .. } = exchange?;
+                if !is_delivered && self.fault.links.contains(&(link.1, link.0)) {
+                    let has_room =
+                        self.activity.len() < CALLS_MAX || self.activity.contains_key(name);
+                    let name = if has_room { name } else { "" };
+                    let new = CallActivity { count: 0, first_ns: now_ns, last_ns: now_ns };
+                    let seen = self.activity.entry(name.to_owned()).or_insert(new);
+                    (seen.count, seen.last_ns) = (seen.count + 1, now_ns);
                 }
                 return None;
             }

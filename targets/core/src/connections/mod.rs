@@ -129,9 +129,9 @@ pub struct Hits {
     /// What an observer has seen.
     #[doc(hidden)]
     pub calls: Vec<Call>,
-    /// The time from the first to the last request that it saw.
+    /// The requests on its own links, by name.
     #[doc(hidden)]
-    pub active_ms: Option<u64>,
+    pub activity: BTreeMap<String, CallActivity>,
     /// Of a slowdown.
     #[doc(hidden)]
     pub slowed_functions: BTreeSet<String>,
@@ -166,6 +166,15 @@ pub struct Call {
     /// How long before the end of the observation its last new unreadable request was sent.
     pub unreadable_age_ms: Option<u64>,
     unreadable_ns: Option<u64>,
+}
+
+/// How often and when a call was made.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct CallActivity {
+    pub count: u64,
+    pub first_ns: u64,
+    pub last_ns: u64,
 }
 
 impl Hits {

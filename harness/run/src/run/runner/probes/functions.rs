@@ -25,6 +25,10 @@ const GENERATED_ATTEMPTS_MIN: u64 = 20;
 const MISSES_MAX: u64 = 50;
 const PATIENCE_AFTER_FAILURE: u64 = 20;
 
+/// A rare function is awaited for so many of its usual intervals, and a minute at most.
+const INTERVALS_MAX: u64 = 15;
+const INTERVAL_NS_MAX: u64 = 4_000_000_000;
+
 /// A compare-and-set takes three requests, and the writes have tested the other keys.
 const PREPARED_KEYS_MAX: usize = 2;
 
@@ -35,6 +39,8 @@ struct Subject {
     is_read: bool,
     accepts_refusals: bool,
     examples: Vec<Op>,
+    attempts_per_success: u64,
+    interval_ns: u64,
 }
 
 pub(super) struct FunctionProbes {
@@ -64,7 +70,12 @@ impl FunctionProbes {
                 && !is_read
                 && !errors.any(|it| ErrorKind::of(history.text(it)) == ErrorKind::LockHeld);
             let subject = |capability, required: usize, examples| Subject {
-                availability: Availability::new(capability, required.min(most)),
+                availability: Availability {
+                    is_presumed: served.is_presumed,
+                    ..Availability::new(capability, required.min(most))
+                },
+                attempts_per_success: served.attempts_per_success,
+                interval_ns: served.interval_ns.min(INTERVAL_NS_MAX),
                 function: function.to_owned(),
                 is_read,
                 accepts_refusals,
@@ -116,14 +127,13 @@ impl FunctionProbes {
         let is_exhausted = finished.as_ref().is_some_and(|sweep| sweep.outcomes.is_empty());
         let has_failed =
             finished.is_some_and(|sweep| self.attempt.is_empty() && self.observe(&sweep));
-        while let Some(Subject { availability, function, is_read, examples, .. }) =
-            self.subjects.front()
-        {
+        while let Some(subject) = self.subjects.front() {
+            let Subject { availability, function, is_read, examples, .. } = subject;
             let is_generated = examples.is_empty();
             let factor = if availability.failures > 1 { PATIENCE_AFTER_FAILURE } else { 1 };
-            let is_rare = self
-                .missed_since_ns
-                .is_some_and(|ns| now_ns.saturating_sub(ns) > factor * self.patience_ns);
+            let patience_ns = (factor * self.patience_ns).max(INTERVALS_MAX * subject.interval_ns);
+            let is_rare =
+                self.missed_since_ns.is_some_and(|ns| now_ns.saturating_sub(ns) > patience_ns);
             if availability.is_restored()
                 || is_generated
                     && (is_rare || is_exhausted || !scheduler.resume_main(self.deadline))
@@ -134,8 +144,12 @@ impl FunctionProbes {
             }
             let others = (self.nodes.len() - availability.serving.len()) as u64;
             let rounds = availability.failures / others;
-            let rounds_min =
-                if is_generated { GENERATED_ATTEMPTS_MIN } else { REPEATED_ATTEMPTS_MIN };
+            let rounds_min = if is_generated {
+                GENERATED_ATTEMPTS_MIN
+                    * subject.attempts_per_success.div_ceil(self.nodes.len() as u64)
+            } else {
+                REPEATED_ATTEMPTS_MIN
+            };
             if rounds >= rounds_min
                 && Duration::from_nanos(availability.failed_for_ns()) >= self.deadline
             {
