@@ -12,14 +12,14 @@ mod compat;
 pub mod environments;
 pub mod external;
 
-#[doc(hidden)]
-pub use self::core::threads;
 #[doc(inline)]
 pub use self::core::{
     address_book, client, connections, environment, events, fresh_keys, inspection, interfaces,
     kv_client, links, node, node_names, persistence, protocol, remote_client, secrets, seed,
     service, sys, tap, user_input, vec_map,
 };
+#[doc(hidden)]
+pub use self::core::{child_exits, threads};
 #[doc(hidden)]
 pub use checkers::fault_names;
 use targets_core as core;

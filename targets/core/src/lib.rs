@@ -19,6 +19,7 @@
 //! ```
 
 pub mod address_book;
+pub mod child_exits;
 pub mod client;
 pub mod connections;
 pub mod environment;

@@ -29,6 +29,8 @@ pub struct ProgramOutput {
     /// The assertion records of each node, and last those of the clients.
     #[doc(hidden)]
     pub assertions: Vec<Vec<u8>>,
+    /// How the child processes of the nodes have ended.
+    pub child_exits: crate::child_exits::ChildExits,
 }
 
 impl ProgramOutput {

@@ -54,7 +54,7 @@ impl DiskFault {
     }
 }
 
-/// A panic, a failed assertion or a sanitizer's error in the log of a node.
+/// A panic, a failed assertion or a sanitizer's error in the log of a node, or a child's crash.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct LoggedPanic {
@@ -372,6 +372,9 @@ mod tests {
             ("worker", &[5, 40, 41, 42], "uncaught", "warning"),
             ("worker", &[15], "assertion, exit code 1", "invalid"),
             ("worker", &[15], "sanitizer", "invalid"),
+            ("worker", &[15], "child-crashed", "invalid"),
+            ("worker", &[15], "child-aborted", "warning"),
+            ("worker", &[40], "child-aborted", "invalid"),
             ("mailer", &[15, 16, 17], "exit code 1", "warning"),
             ("silent", &[15], "exit code 1", "note"),
             ("db", &[15], "exit code 0", "invalid"),

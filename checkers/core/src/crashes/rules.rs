@@ -10,7 +10,7 @@ pub(super) const DISK_GRACE_NS: u64 = 5_000_000_000;
 /// The same for a supervised node and a fault of what it calls.
 pub(super) const SUPERVISED_GRACE_NS: u64 = 10_000_000_000;
 
-/// What a runtime has reported in a log.
+/// What a runtime has reported in a log, or the kernel about a child process. The mildest is first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[doc(hidden)]
@@ -19,6 +19,10 @@ pub enum FailureKind {
     InRequest,
     /// A panic or an exception that ended a thread, a task or a process.
     Uncaught,
+    /// SIGABRT has ended a child process, which has not said why.
+    ChildAborted,
+    /// Another signal of [`Exit::is_program_error`] has.
+    ChildCrashed,
     /// Of the program, or of its runtime.
     Assertion,
     Sanitizer,
@@ -86,9 +90,16 @@ pub const RULES: &[Rule] = &[
         ruling: Ruling::Note(Reason::NodeDied),
     },
     Rule {
-        condition: "an assertion fails, or it dies of SIGSEGV, SIGABRT, SIGBUS, SIGFPE or SIGILL",
+        condition: "a child process dies of SIGABRT, which watchdogs send, during or up to 10 s \
+                    after a fault",
+        applies: |it| it.logged == Some(FailureKind::ChildAborted) && it.is_hindered_by_fault,
+        ruling: Ruling::Warning,
+    },
+    Rule {
+        condition: "an assertion fails, or a process dies of SIGSEGV, SIGABRT, SIGBUS, SIGFPE or \
+                    SIGILL",
         applies: |it| {
-            it.logged == Some(FailureKind::Assertion) || it.exit.is_some_and(Exit::is_program_error)
+            it.logged > Some(FailureKind::Uncaught) || it.exit.is_some_and(Exit::is_program_error)
         },
         ruling: Ruling::Violation,
     },

@@ -22,6 +22,7 @@ use targets::environments::cluster::{
     ClientsNetwork, ClusterSpec, Deployment, NodeFile, NodeSpec, RealCluster,
 };
 use targets::environments::code::protocol::AWAITS_TRACER;
+use targets::environments::linux::child_watch::ChildWatch;
 use targets::external::{CONFIG_DIRECTORY, TopologyNode};
 use targets::fresh_keys::FreshKeys;
 use targets::links::NodeId;
@@ -86,6 +87,7 @@ pub fn start_with(
     if !deployment.outlives_run() && case.roster().counts_calls {
         case.roster().observe_calls(&mut environment);
     }
+    watch_children(case, &mut environment)?;
     environment.ask_for_members(case.target.system);
     if let Some(beside) = case.target.system.beside(environment.address_book()) {
         let network = environment.clients_network();
@@ -121,6 +123,15 @@ pub fn start_with(
     let addresses = environment.addresses().into();
     let network = environment.clients_network();
     Ok((Cluster { environment, addresses, network, news }, steps))
+}
+
+/// The observer of the nodes' child processes. Bundled systems start none.
+pub(crate) fn watch_children(
+    case: &TestCase,
+    cluster: &mut RealCluster,
+) -> Result<Option<ChildWatch>, Failure> {
+    let watch = case.target.system.is_a_program().then(|| cluster.watch_children()).transpose();
+    watch.map_err(|error| Failure::SetUp(format!("cannot observe child processes: {error}")))
 }
 
 /// Refuses steps that the environment cannot take, before anything starts.

@@ -4,14 +4,16 @@ use super::crash_reports::{CrashReport, LINE_CHARS_MAX, Located, ReportReader};
 use super::node_logs::{logs_of, shorten};
 use crate::config::checks::Checks;
 use checkers::crashes::FailureKind;
+use checkers::history::model::Exit;
 use jiff::Timestamp;
 use regex::bytes::Regex;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use targets::child_exits::ChildExit;
 use targets::environments::cluster::{LOG_GAP, LogWatch, without_stamp};
 use targets::links::NodeId;
 
@@ -30,6 +32,9 @@ const FAILURES_MAX: usize = 32;
 /// A burst of equal failures, as under a disk fault, must not crowd out the others.
 const REPEATED_AFTER: Duration = Duration::from_secs(1);
 
+/// A report and the exit of a child process belong together if they are so close.
+const CHILD_EXIT_WITHIN_US: u64 = 2_000_000;
+
 type TimedReport = (Option<Timestamp>, CrashReport);
 
 pub(crate) struct LogSearch {
@@ -43,6 +48,8 @@ pub(crate) struct NodeOutput {
     checks: Checks,
     reader: ReportReader<Option<Timestamp>>,
     has_lines: bool,
+    /// The second of each report of a fatal error, including the ignored ones.
+    fatal_reports_us: BTreeSet<Option<i64>>,
     /// Whether output is missing that a pattern of the user's might have matched.
     pub(crate) has_gap: bool,
     pub(crate) matches: Vec<String>,
@@ -94,6 +101,36 @@ impl LogSearch {
 }
 
 impl NodeOutput {
+    /// Adds what the exit of one of the node's child processes shows.
+    pub(crate) fn add_child_exit(&mut self, ChildExit { program, exit, unix_us }: &ChildExit) {
+        let is_near =
+            |us: Option<i64>| us.is_none_or(|us| us.abs_diff(*unix_us) <= CHILD_EXIT_WITHIN_US);
+        match *exit {
+            // A report says more about the same crash.
+            Exit::Signal(_) if self.fatal_reports_us.iter().copied().any(is_near) => {}
+            Exit::Signal(signal) if exit.is_program_error() => {
+                let mut report = CrashReport::default();
+                report.kind = Some(if signal == nix::libc::SIGABRT {
+                    FailureKind::ChildAborted
+                } else {
+                    FailureKind::ChildCrashed
+                });
+                report.lines =
+                    vec![shorten(&format!("the child process {program} died of signal {signal}"))];
+                self.add_failure(Some(([Timestamp::from_microsecond(*unix_us).ok(); 2], report)));
+            }
+            // Python prints an assertion that ends its main thread like one that was handled.
+            Exit::Code(1) | Exit::Unknown if program.starts_with("python") => {
+                for (time, report) in self.failures.get_mut(&None).into_iter().flatten() {
+                    if report.is_top_level && is_near(time.map(Timestamp::as_microsecond)) {
+                        report.kind = Some(FailureKind::Assertion);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
     fn read(&mut self, mut log: impl BufRead) -> io::Result<()> {
         let mut line = Vec::new();
         while log.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line)? > 0 {
@@ -128,6 +165,9 @@ impl NodeOutput {
         else {
             return;
         };
+        if report.kind >= Some(FailureKind::Assertion) {
+            self.fatal_reports_us.insert(time.map(|it| it.as_second() * 1_000_000));
+        }
         let (failures, lines) = (self.failures.entry(report.kind).or_default(), &report.lines);
         let is_ignored = |line: &String| {
             self.checks.ignored_panics.iter().any(|it| it.is_match(line.as_bytes()))

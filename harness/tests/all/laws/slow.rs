@@ -298,3 +298,31 @@ fn an_audit_step_needs_its_claim_and_its_faults() {
         assert!(said.0 == 64 && said.1.contains(text), "{flags}: {said:?}");
     }
 }
+
+#[test]
+fn the_crash_of_a_child_process_does_not_pass() {
+    const SEGFAULT: &str = "import os; os.kill(os.getpid(), 11)";
+    const HANDLED: &str =
+        "import traceback\ntry: assert 0\nexcept Exception: traceback.print_exc()";
+    for on in [ON, "--on=local"] {
+        for (child, flags, code, text) in [
+            (SEGFAULT, "", 1, "died of signal 11"),
+            (SEGFAULT, "--check ignore-panic=python", 0, "VALID"),
+            ("assert 0", "", 1, "AssertionError"),
+            (HANDLED, "", 0, "VALID"),
+            ("raise SystemExit(139)", "", 0, "VALID"),
+        ] {
+            let Some(directory) = describe(REGISTERS, "none") else { return };
+            // The server starts once the child has closed the pipe, and never waits for it.
+            let wrapper = "import os, sys\nreader, writer = os.pipe()\nos.set_inheritable(writer, True)\n\
+                os.spawnlp(os.P_NOWAIT, 'python3', 'python3', '-S', 'child.py')\nos.close(writer)\n\
+                os.read(reader, 1)\nos.execvp('python3', ['python3', '-S', *sys.argv[1:]])";
+            fs::write(directory.path().join("wrapper.py"), wrapper).unwrap();
+            fs::write(directory.path().join("child.py"), child).unwrap();
+            edit(&directory, "latent.py", "wrapper.py latent.py");
+            let said = run(&directory, &format!("run {on} --faults none --time 2s {flags}"));
+            assert!(said.0 == code && said.1.contains(text), "{on}, {child}: {said:?}");
+            assert_eq!(run(&directory, "check latest").0, code);
+        }
+    }
+}

@@ -46,6 +46,7 @@ use crate::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, MemberChange,
     NodeEvent, NodeNews, ProcessSeen,
 };
+use crate::environments::linux::child_watch::ChildWatch;
 use crate::environments::linux::clock::Which;
 use crate::environments::linux::nursery::{self, Nursery};
 use crate::events::{Event, EventHub, FileDamage};
@@ -206,6 +207,7 @@ pub struct RealCluster {
     stopping: VecMap<NodeId, Option<String>>,
     events: Option<(Arc<EventHub>, Vec<LogWatch>)>,
     code: code::CodeTracing,
+    child_watch: Option<ChildWatch>,
 }
 
 /// Reports what was found out about nodes as if they had said it.
@@ -288,6 +290,7 @@ impl RealCluster {
             stopping: VecMap::new(),
             events: None,
             code: code::CodeTracing::default(),
+            child_watch: None,
         }
     }
 
@@ -350,12 +353,24 @@ impl RealCluster {
         self.events = Some((hub, logs));
     }
 
+    /// Observes how the child processes of nodes end. To be called before the first start.
+    #[doc(hidden)]
+    pub fn watch_children(&mut self) -> std::io::Result<ChildWatch> {
+        let watch = self.child_watch.take().map_or_else(ChildWatch::start, Ok)?;
+        Ok(self.child_watch.insert(watch).clone())
+    }
+
+    fn forget_children(&self, node: NodeId) {
+        self.child_watch.iter().for_each(|watch| watch.forget(node));
+    }
+
     fn hub(&self) -> Option<&EventHub> {
         self.events.as_ref().map(|(hub, _)| &**hub)
     }
 
     /// To be called right before a node is killed, since that may end its process.
     fn abandon_held_operation(&self, node: NodeId) {
+        self.forget_children(node);
         // The thread waits for the disk, so its id is still its own.
         let end = |thread| _ = kill(Pid::from_raw(thread), Signal::SIGKILL);
         self.hub().into_iter().for_each(|hub| hub.abandon(node, end));
@@ -418,6 +433,10 @@ impl RealCluster {
     /// Finds out where a node that has been started is, if nodes can move.
     fn locate(&mut self, node: NodeId) -> Result<(), EnvironmentError> {
         let position = usize::from(node.0);
+        if let (Some(watch), Some(pid)) = (&self.child_watch, self.nodes[position].local_process())
+        {
+            watch.follow(node, &[pid]);
+        }
         let (desk, generation) = (Arc::clone(&self.desk), self.nodes[position].generation());
         let serves = Box::new(move || desk.add(node, generation, NodeEvent::Serving));
         let failed = |reason| EnvironmentError::Failed { what: format!("find {node}"), reason };
@@ -442,8 +461,11 @@ impl RealCluster {
     fn notice_deaths(&mut self) {
         let mut lost = Vec::new();
         for (number, node) in self.nodes.iter_mut().enumerate() {
+            let id = NodeId(number as u8);
+            if let (exits, Some(watch)) = (node.take_child_exits(), &self.child_watch) {
+                exits.into_iter().for_each(|exit| watch.add_exit(id, exit));
+            }
             if let Some(death) = node.death() {
-                let id = NodeId(number as u8);
                 lost.push(id);
                 if let (Some(ended @ None), NodeEvent::Died { how }) =
                     (self.stopping.get_mut(&id), &death)
@@ -703,6 +725,7 @@ impl Environment for RealCluster {
         survivors: &Survivors,
     ) -> Result<ProcessSeen, EnvironmentError> {
         self.notice_deaths();
+        self.forget_children(node);
         self.node(node)?.node_disks().into_iter().for_each(|disk| disk.set_power(false));
         self.abandon_held_operation(node);
         let seen = self.node(node)?.power_off(survivors);

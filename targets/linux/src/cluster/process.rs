@@ -39,6 +39,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use targets_core::child_exits::ChildExit;
 
 /// How long the kernel may take to stop, continue or bury a process: a thread that waits for a slow
 /// disk cannot be stopped before the disk has answered.
@@ -219,6 +220,16 @@ pub trait Place: std::fmt::Debug + Send {
     fn let_go(&mut self) {
         // A node that cannot be killed dies with the nursery, or with the process namespace.
         let _ = self.kill();
+    }
+
+    /// Its first process, if that runs on this machine.
+    fn local_process(&self) -> Option<i32> {
+        self.child().map(Pid::as_raw)
+    }
+
+    /// What an agent has seen of its children since the last call, if it runs on another machine.
+    fn take_child_exits(&mut self) -> Vec<ChildExit> {
+        Vec::new()
     }
 
     /// The process, if it is a child of ours.

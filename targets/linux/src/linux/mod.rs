@@ -9,9 +9,12 @@
 //!   clock       clock skew for a process
 //!   disk        a file system that loses what was not synced
 //!   nursery     the thread that forks nodes; relatives: the processes that they start
+//!   child_watch how those processes end
 //!   refusal     why the machine refuses a mechanism, and how to allow it
 //! ```
 
+#[doc(hidden)]
+pub mod child_watch;
 #[doc(hidden)]
 pub mod clock;
 #[doc(hidden)]
@@ -27,6 +30,8 @@ pub mod netlink;
 pub mod nursery;
 #[doc(hidden)]
 pub mod probe;
+#[doc(hidden)]
+pub mod process_stat;
 pub mod refusal;
 pub(crate) mod relatives;
 #[doc(hidden)]

@@ -41,6 +41,18 @@ pub(crate) fn parent_namespace(of: &File) -> Result<File, Errno> {
     }
 }
 
+/// The status of a process that its parent has waited for. Linux keeps it since 6.15.
+pub(super) fn wait_status_of(process: BorrowedFd<'_>) -> Option<c_int> {
+    let wanted = u64::from(libc::PIDFD_INFO_EXIT);
+    // SAFETY: the struct holds only integers, and the request encodes its size.
+    unsafe {
+        let mut info: libc::pidfd_info = std::mem::zeroed();
+        info.mask = wanted;
+        let result = libc::ioctl(process.as_raw_fd(), libc::PIDFD_GET_INFO, &raw mut info);
+        (result == 0 && info.mask & wanted != 0).then_some(info.exit_code)
+    }
+}
+
 /// Forks a process that has one thread.
 ///
 /// # Errors

@@ -498,6 +498,10 @@ impl Place for Container {
         }
     }
 
+    fn local_process(&self) -> Option<i32> {
+        Some(self.pid).filter(|pid| *pid > 0)
+    }
+
     fn let_go(&mut self) {
         // Whoever started this process looks after it, too, and says what could not be done.
         let _ = match self.origin {

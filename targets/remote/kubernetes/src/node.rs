@@ -18,6 +18,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
+use targets_core::child_exits::ChildExit;
 
 /// How long after a pause the pod's status may still lack a probe that the pause has failed.
 const READINESS_LAG: Duration = Duration::from_secs(3);
@@ -205,6 +206,10 @@ impl Place for PodPlace {
 
     fn clock_remark(&self) -> Option<String> {
         Some("wall clock only".to_owned())
+    }
+
+    fn take_child_exits(&mut self) -> Vec<ChildExit> {
+        self.agent().map(|it| it.agent.take_child_exits()).unwrap_or_default()
     }
 
     fn let_go(&mut self) {

@@ -12,6 +12,8 @@ use crate::events::{Event, HeldOperation};
 use crate::links::NodeId;
 use checkers::history::model::Exit;
 use std::collections::VecDeque;
+use targets_core::child_exits::{ChildExit, decode_wait_status};
+use targets_core::program_output::ProgramOutput;
 
 /// A machine runs at most this far ahead of the world, whatever its clock does.
 const AHEAD_NS_MAX: u64 = 1_000_000;
@@ -140,6 +142,11 @@ impl ServerWorld {
         self.hosts[at].disk_reply = report.disk_reply.take();
         self.output.files.extend(report.files.drain(..));
         self.output.refusals.extend(report.refusals.drain(..));
+        for (program, status) in report.child_exits.drain(..) {
+            let unix_us = (ProgramOutput::EPOCH_SECONDS * 1_000_000 + now_ns / 1000).cast_signed();
+            let exit = ChildExit { program, exit: decode_wait_status(status), unix_us };
+            self.output.child_exits.add(NodeId(at as u8), exit);
+        }
         self.watch_refusal(at, report.failed_call.take());
         self.output.assertions[at].append(&mut report.assertions);
         if self.output.assertions[at].len() > ASSERTION_BYTES_MAX {

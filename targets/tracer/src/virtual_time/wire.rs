@@ -180,6 +180,8 @@ pub(crate) struct Report {
     pub(crate) end: Option<String>,
     /// Commands that have ended: their ids, how, and the end of their output.
     pub(crate) commands: Vec<(u64, String, String)>,
+    /// Descendants of the program that have ended: their executables and wait statuses.
+    pub(crate) child_exits: Vec<(String, i32)>,
     /// The path and the offset of the damage that was asked for.
     pub(crate) damaged: Option<(String, u64)>,
     pub(crate) disk_reply: Option<DiskReply>,

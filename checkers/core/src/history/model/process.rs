@@ -1,8 +1,9 @@
 //! How the processes of a run ended, unless a fault ended them.
 
 use super::Moment;
+use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
 pub enum Exit {
     Code(i32),

@@ -14,6 +14,7 @@ use checkers::history::{Event, Symbols};
 use checkers::service::{Record, output_excerpt};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
+use targets::child_exits::ChildExits;
 use targets::external::clients::PROGRAM_HAS_EXITED;
 use targets::external::names_failed_assertion;
 
@@ -58,9 +59,14 @@ fn failed_client_assertion(run: &RunDir) -> Option<String> {
     })
 }
 
-/// Appends the panics in the nodes' logs, the lines that match the user's patterns, and a failed
-/// assertion of a client program.
-pub(super) fn append_from_logs(search: LogSearch, run: &RunDir, recorded: &mut Recorded) {
+/// Appends the panics in the nodes' logs, the crashes of their children, the lines that match the
+/// user's patterns, and a failed assertion of a client program.
+pub(super) fn append_from_logs(
+    search: LogSearch,
+    children: &ChildExits,
+    run: &RunDir,
+    recorded: &mut Recorded,
+) {
     let has_exited = recorded.history.symbols.get(PROGRAM_HAS_EXITED).is_some();
     let assertion = has_exited.then(|| failed_client_assertion(run)).flatten();
     let assertion = assertion.map(|line| ClientAssertion { line });
@@ -72,7 +78,8 @@ pub(super) fn append_from_logs(search: LogSearch, run: &RunDir, recorded: &mut R
     });
     let origin_us = StoredContext::read(run).map(|context| context.origin_unix_us);
     let end_ns = recorded.history.events().last().map(|event| event.time_ns);
-    for (node, output) in outputs {
+    for (node, mut output) in outputs {
+        children.iter().filter(|it| it.0 == node).for_each(|it| output.add_child_exit(it.1));
         let node = &node.to_string();
         let matches = output.matches.iter().map(|line| (LOG_MATCH_NOTE, line.as_str()));
         let notes = Vec::from_iter(matches.chain(output.has_gap.then_some((LOG_GAP_NOTE, ""))));

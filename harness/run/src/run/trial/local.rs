@@ -73,6 +73,7 @@ pub(super) fn take_place(
     // Configuration files may hold secrets.
     let (Cluster { mut environment, addresses, network, news }, steps) =
         started.inspect_err(|_| cluster::remove_data(case, run))?;
+    let children = cluster::watch_children(case, &mut environment)?;
     let events = environment.events();
     let why_not_traced = events.as_ref().and_then(|_| environment.check_code(None).err());
     let session = case.is_exec().then(|| Session {
@@ -171,6 +172,7 @@ pub(super) fn take_place(
     });
     let stopping = Activity::begin(case.spec.progress, "collecting logs and cleaning up");
     drop(health);
+    let children = children.map(|watch| watch.take_exits()).unwrap_or_default();
     let mut environment: Option<Box<dyn Environment>> = nemesis.join();
     let mut warnings = reports::Warnings::default();
     let mut seen = super::events::EventsFile::new(of_setup, site, events.as_deref());
@@ -226,7 +228,8 @@ pub(super) fn take_place(
     super::assertions::record(assertions, run, &mut recorded);
     drop(environment);
     code_coverage::report(run, &mut warnings);
-    late_notes::append_from_logs(search, run, &mut recorded);
+    late_notes::append_from_logs(search, &children, run, &mut recorded);
+    warnings.note(Reason::EnvironmentLimit, super::warnings::unknown_child_exits(&children));
     late_notes::append(run, &mut recorded, &[LogsSearched {}], Record::to_event);
     if let Some(doubts) = probes.map(|probes| probes.doubts(&recorded.history)) {
         // A test often heals before a probe can time out, and has seen the effect itself.

@@ -67,7 +67,7 @@ pub(super) fn take_place(
         super::assertions::record_simulated(&programs.output, run, &mut simulated.recorded);
         let recorded = &mut simulated.recorded;
         let search = LogSearch::start(run.file("nodes"), case.spec.nodes, &case.checks());
-        super::late_notes::append_from_logs(search, run, recorded);
+        super::late_notes::append_from_logs(search, &programs.output.child_exits, run, recorded);
         super::user_checker::record(case, run, recorded, &|| false);
         super::late_notes::append_doubt(run, recorded, crate::run::runner::disks::doubt(case, run));
     }

@@ -14,6 +14,7 @@ use crate::store::crash_states::CrashStatesFile;
 use crate::verdict::fault_coverage::FaultCoverage;
 use crate::verdict::watch::Watch;
 use checkers::crashes::{Incident, Ruling};
+use checkers::history::model::Exit;
 use checkers::history::model::FaultSpan;
 use checkers::logins::Rejection;
 use checkers::reason::Reason;
@@ -26,6 +27,7 @@ use nemesis::plan::{longest_mean_ms, main_phase_for_ms};
 use nemesis::registry::display_name;
 use reports::Warnings;
 use std::collections::{BTreeMap, BTreeSet};
+use targets::child_exits::ChildExits;
 use targets::environments::linux::may_have_missed_syncs;
 use targets::external::clients::SqlForms;
 
@@ -272,9 +274,10 @@ fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers::hist
                 "exits of supervised nodes, clean or explained by a fault",
             ),
             (Some(_), _) => (Reason::NodeDied, "nodes that exited by themselves or were lost"),
-            (None, Ruling::Warning) => {
-                (Reason::UncaughtException, "uncaught exceptions, which ignore-panic can accept")
-            }
+            (None, Ruling::Warning) => (
+                Reason::UncaughtException,
+                "uncaught exceptions or aborts, which ignore-panic can accept",
+            ),
             (None, Ruling::Note(_)) => {
                 (Reason::UncaughtException, "uncaught exceptions that a fault explains")
             }
@@ -290,6 +293,13 @@ fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers::hist
         let add = if is_warning { Warnings::warn } else { Warnings::note };
         add(found, reason, [format!("{what}: {} ({example})", all.len())]);
     }
+}
+
+pub(super) fn unknown_child_exits(children: &ChildExits) -> Option<String> {
+    let unknown = children.iter().filter(|(_, it)| it.exit == Exit::Unknown);
+    let programs = unknown.map(|(_, it)| crate::terminal::screen::harmless(&it.program));
+    let what = "child processes whose exit status is unknown, because that needs Linux 6.15";
+    tally(what, &Vec::from_iter(programs))
 }
 
 fn tally(what: &str, faults: &[String]) -> Option<String> {

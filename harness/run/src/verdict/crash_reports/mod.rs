@@ -21,6 +21,8 @@ pub struct CrashReport {
     /// Nothing for the stack trace of an error that the program may have handled.
     pub kind: Option<FailureKind>,
     pub is_assertion: bool,
+    /// Whether it is a traceback of Python that reaches the top level of its program.
+    pub(super) is_top_level: bool,
     /// Its headline and its message, without secrets.
     pub lines: Vec<String>,
     /// The parts of those that say what went wrong.

@@ -167,6 +167,8 @@ fn java(report: &mut CrashReport, line: &str) -> Part {
 /// that has caught its exception.
 fn python(report: &mut CrashReport, line: &str) -> Part {
     if let Some(frame) = find!(r#"^ +File "(?:.*/)?(.*)", line \d+, in (\S+)"#, line) {
+        report.is_top_level |= !report.has_stack
+            && (frame.ends_with(":<module>") || frame.ends_with(":_run_module_as_main"));
         if !std::mem::replace(&mut report.has_stack, true)
             && frame == "process.py:_bootstrap"
             && line.contains("/multiprocessing/")

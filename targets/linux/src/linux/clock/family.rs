@@ -48,6 +48,19 @@ pub(crate) fn thread_directory(thread: i32) -> io::Result<PathBuf> {
     Process::of_thread(thread).map(|it| it.folder)
 }
 
+/// A pidfd of the process that has this id in our PID namespace, and its id in `/proc`.
+pub(crate) fn open_process(pid: i32) -> io::Result<(OwnedFd, i32)> {
+    let descriptor = sys::open_process(pid, false)?;
+    id_in_proc(&descriptor).map(|id| (descriptor, id))
+}
+
+/// See "fdinfo" in pidfd_open(2).
+fn id_in_proc(descriptor: &OwnedFd) -> io::Result<i32> {
+    let text = std::fs::read_to_string(format!("/proc/self/fdinfo/{}", descriptor.as_raw_fd()))?;
+    let id = text.lines().find_map(|line| line.strip_prefix("Pid:")?.trim().parse().ok());
+    id.filter(|id| *id > 0).ok_or_else(|| io::Error::other("it is not visible in /proc"))
+}
+
 impl Process {
     /// The process of this number, as we count.
     pub(super) fn new(pid: i32) -> io::Result<Self> {
@@ -72,14 +85,7 @@ impl Process {
     }
 
     fn of_descriptor(pid: i32, descriptor: &OwnedFd) -> io::Result<Self> {
-        // It tells the number of the process there (pidfd_open(2), "fdinfo").
-        let path = format!("/proc/self/fdinfo/{}", descriptor.as_raw_fd());
-        let text = std::fs::read_to_string(path)?;
-        let number = text.lines().find_map(|line| line.strip_prefix("Pid:"));
-        let number = number.and_then(|number| number.trim().parse::<u32>().ok());
-        let number = number.filter(|number| *number > 0);
-        let number = number.ok_or_else(|| io::Error::other("it is not visible in /proc"))?;
-        Ok(Self { pid, folder: Path::new("/proc").join(number.to_string()) })
+        Ok(Self { pid, folder: Path::new("/proc").join(id_in_proc(descriptor)?.to_string()) })
     }
 
     /// A descriptor of the process that this thread belongs to.

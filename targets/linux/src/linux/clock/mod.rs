@@ -46,7 +46,7 @@ mod warden;
 
 pub(crate) use unnamed_files::UNNAMED_PREFIX;
 
-pub(crate) use family::thread_directory;
+pub(crate) use family::{open_process, thread_directory};
 pub use handover::report_syncs;
 pub use handover::{accept_syncs, note_container_command};
 pub(crate) use syncs::SyncTarget;

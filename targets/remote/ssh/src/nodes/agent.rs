@@ -19,6 +19,7 @@ use crate::environments::cluster::output::NewsDesk;
 use crate::environments::cluster::port_probe::reacts_to_close;
 use crate::environments::cluster::process::{self, Node, Place, Program};
 use crate::environments::cluster::shell::{NodeCommand, PortCheck};
+use crate::environments::linux::child_watch::ChildWatch;
 use crate::environments::linux::clock::{self, Which};
 use crate::environments::linux::nursery::Nursery;
 use crate::environments::ssh::{self as hosts, Facts, LEASE, Ready};
@@ -250,6 +251,9 @@ struct Seat {
     probes: Probes,
     log: NodeLog,
     closed_by_kill: BTreeSet<u16>,
+    children: ChildWatch,
+    /// The start of the node whose children are observed.
+    followed_generation: Option<u64>,
 }
 
 enum Occupant {
@@ -362,6 +366,7 @@ impl Agent {
                 // Its own nodes a run may end at any time.
                 granted(grants.kill || matches!(seat.node, Occupant::Own(_)), "\"kill\"")?;
                 let before = Listeners::now();
+                seat.children.forget(seat.part.node);
                 let seen = seat.node.place().kill().map_err(failed)?;
                 seat.closed_by_kill.extend(before.closed_ports());
                 Ok(Answer::Process(seen))
@@ -530,7 +535,17 @@ impl Agent {
             helper.guard(&part)?;
         }
         let desk = Arc::new(NewsDesk::new(nodes, parse_status));
-        self.seat = Some(Seat { part, node, desk, probes, log, closed_by_kill: BTreeSet::new() });
+        let children = ChildWatch::start().map_err(failed("/proc".to_owned()))?;
+        self.seat = Some(Seat {
+            part,
+            node,
+            desk,
+            probes,
+            log,
+            closed_by_kill: BTreeSet::new(),
+            children,
+            followed_generation: None,
+        });
         Ok(folder.join("data").to_string_lossy().into_owned())
     }
 
@@ -540,6 +555,15 @@ impl Agent {
             seat.desk.add(seat.part.node, seat.node.place().generation(), death);
         }
         seat.node.place().look_after(&seat.desk);
+        let generation = seat.node.place().generation();
+        if seat.followed_generation.replace(generation) != Some(generation)
+            && !matches!(seat.part.pod, Some(PodPart::Network))
+        {
+            seat.children.follow(seat.part.node, &seat.node.pids());
+        }
+        for (_, exit) in seat.children.take_exits().iter() {
+            say(&Said::ChildExit(exit.clone()));
+        }
         seat.log.poll();
         for news in seat.desk.take() {
             if let NodeEvent::Died { .. } = news.what {

@@ -18,6 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
+use targets_core::child_exits::ChildExit;
 
 /// The longest line of a host: the end of a log in it is shorter.
 const LINE_BYTES_MAX: u64 = 64 << 20;
@@ -46,6 +47,7 @@ struct State {
     lost: Option<String>,
     /// While the node shuts down as it was told: its death, once that has come.
     stopping: Option<Vec<NodeEvent>>,
+    child_exits: Vec<ChildExit>,
     power: PowerState,
 }
 
@@ -88,6 +90,7 @@ impl Line {
             heard: Instant::now(),
             lost: None,
             stopping: None,
+            child_exits: Vec::new(),
             power: PowerState::default(),
         };
         let (out, state, next) = (Mutex::new(wire), Mutex::new(state), AtomicU64::new(0));
@@ -206,6 +209,10 @@ impl Line {
 
     pub(super) fn take_stop(&self) -> Option<NodeEvent> {
         self.lock().stopping.take_if(|deaths| !deaths.is_empty())?.pop()
+    }
+
+    pub(super) fn take_child_exits(&self) -> Vec<ChildExit> {
+        std::mem::take(&mut self.lock().child_exits)
     }
 
     pub(super) fn hear(&self, event: NodeEvent) {
@@ -346,6 +353,7 @@ fn listen(mut ear: BufReader<UnixStream>, line: &Weak<Line>, connection: u64) {
                 }
             }
             Ok(Said::News(event)) => line.hear(event),
+            Ok(Said::ChildExit(exit)) => line.lock().child_exits.push(exit),
             Ok(Said::Log(text)) => drop(line.store_log(&text)),
             Ok(Said::Here) | Err(_) => {}
         }

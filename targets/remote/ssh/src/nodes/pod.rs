@@ -12,6 +12,7 @@ use crate::seed::Seed;
 use std::net::Ipv4Addr;
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
+use targets_core::child_exits::ChildExit;
 
 /// The UDP port of probes between pods.
 const PROBE_PORT: u16 = 7077;
@@ -72,6 +73,10 @@ impl PodAgent {
             pod: Some(pod),
         };
         self.line.ask(Order::Begin(Box::new(part))).map(drop)
+    }
+
+    pub fn take_child_exits(&self) -> Vec<ChildExit> {
+        self.line.take_child_exits()
     }
 
     pub fn is_lost(&self) -> bool {

@@ -14,6 +14,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
+use targets_core::child_exits::ChildExit;
 use targets_core::persistence::Survivors;
 
 #[derive(Debug)]
@@ -234,6 +235,10 @@ impl Place for Remote {
 
     fn follow_clocks(&mut self) {
         self.part.follows_clocks = true;
+    }
+
+    fn take_child_exits(&mut self) -> Vec<ChildExit> {
+        self.line.take_child_exits()
     }
 
     fn let_go(&mut self) {

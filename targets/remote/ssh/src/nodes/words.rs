@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
+use targets_core::child_exits::ChildExit;
 
 /// Signs of life of each side in the time of a lease.
 pub(super) const BEATS: u32 = 20;
@@ -255,6 +256,7 @@ pub(super) enum Said {
         answer: Result<Answer, String>,
     },
     News(NodeEvent),
+    ChildExit(ChildExit),
     /// A sign of life.
     Here,
     /// The end of a node's log, before it is said that the node has died.

@@ -104,6 +104,7 @@ impl Program {
         while matches!(sys::wait_for_any(), Ok(_) | Err(Errno::EINTR)) {}
         self.udp_sockets.clear();
         self.process_cpu_ns.clear();
+        self.children.clear();
         self.signal_descriptors.clear();
         self.in_process.stops.clear();
         (self.sockets, self.timers, self.io_contexts) = Default::default();

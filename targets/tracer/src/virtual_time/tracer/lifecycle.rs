@@ -9,6 +9,7 @@ use nix::errno::Errno;
 use std::fs;
 use std::os::unix::fs::FileExt;
 use syscalls::Sysno;
+use targets_linux::linux::child_watch::program_name;
 
 /// So long a thread may compute, or block in the kernel, between two stops.
 const STUCK_SECONDS: u64 = 10;
@@ -47,6 +48,7 @@ impl Program {
             self.process_cpu_ns.remove(&thread);
             self.forget_program(thread);
             self.end_command(thread, &end);
+            self.report.child_exits.extend(self.children.remove(&thread).map(|it| (it, status)));
             if let Some(at) = self.node_pids.iter().position(|pid| *pid == thread) {
                 self.node_pids.remove(at);
                 if !self.is_terminating || self.node_pids.is_empty() || end != "exit code 0" {
@@ -92,6 +94,9 @@ impl Program {
         if !is_thread {
             let process = sys::open_process(id).map_err(MachineError::refused("pidfd_open"))?;
             self.processes.insert(id, process);
+            if self.node_pids.contains(&creator_pid) || self.children.contains_key(&creator_pid) {
+                self.children.insert(id, program_name(id).unwrap_or_default());
+            }
         }
         let pid = if is_thread { creator_pid } else { id };
         self.threads.insert(id, Thread::new(pid, sys::registers(id)?));
@@ -138,6 +143,7 @@ impl Program {
     pub(super) fn after_exec(&mut self, id: i32) -> Result<(), MachineError> {
         self.execute_call(id)?.ok_or(MachineError::Lost("it was killed during exec".to_owned()))?;
         self.forget_program(id);
+        self.children.entry(id).and_modify(|it| *it = program_name(id).unwrap_or_default());
         self.map_vdso(id)?;
         let (memory, stack) = (Memory(id), self.thread(id).registers.rsp);
         // The stack holds argc, argv, the environment, and then the auxiliary vector.

@@ -259,6 +259,8 @@ pub(super) struct Program {
     pub(super) directory: String,
     /// Ordered by id, because choices among them must be repeatable.
     pub(super) threads: BTreeMap<i32, Thread>,
+    /// The executable of each descendant of the node's own processes.
+    pub(super) children: BTreeMap<i32, String>,
     /// A pidfd for each process.
     pub(super) processes: BTreeMap<i32, OwnedFd>,
     /// New threads whose first stop came before their creator's.
@@ -295,6 +297,7 @@ impl Program {
             orders: BufReader::new(io::stdin().as_fd().try_clone_to_owned()?.into()),
             replies,
             node_pids,
+            children: BTreeMap::new(),
             is_terminating,
             commands,
             alarms,

@@ -1,0 +1,242 @@
+//! Observes how the descendants of nodes end, without privileges and without tracing them.
+//!
+//! Process ids are handed out in order, so new processes are found without a search of `/proc`. A
+//! pidfd then signals the end of each. Before Linux 6.15, its status can be read only until its
+//! parent has waited for it.
+
+use super::clock::open_process;
+use super::process_stat::ProcessStat;
+use super::sys;
+use crate::links::NodeId;
+use checkers::history::model::Exit;
+use nix::poll::{PollFd, PollFlags, poll};
+use nix::sys::resource::{Resource, getrlimit};
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::fs::FileExt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use targets_core::child_exits::{ChildExit, ChildExits, decode_wait_status};
+
+/// A process that lives for less than this may be missed.
+const SCAN_INTERVAL_MS: u8 = 5;
+
+/// One scan tries so many new ids at most. That also bounds it when the ids wrap around.
+const NEW_IDS_MAX: i32 = 4096;
+
+/// A new process usually executes another program soon. Its name is read in so many scans, and
+/// later once in as many.
+const SCANS_OF_NEW_PROCESS: u64 = 200;
+
+/// A handle of the observing thread, which ends with the last one.
+#[derive(Clone, Debug)]
+pub struct ChildWatch(Arc<Mutex<State>>);
+
+#[derive(Debug)]
+struct State {
+    /// By their ids in `/proc`, which may be of an outer namespace.
+    processes: BTreeMap<i32, Watched>,
+    /// Leaves most file descriptors to the run.
+    processes_max: usize,
+    load_average: File,
+    /// The last id at each of the previous two scans. Each id is tried twice, because it exists a
+    /// moment before its process.
+    scanned: [i32; 2],
+    exits: ChildExits,
+}
+
+#[derive(Debug)]
+struct Watched {
+    node: NodeId,
+    descriptor: Arc<OwnedFd>,
+    is_child: bool,
+    program: String,
+    scans: u64,
+    /// When it ended, and its status as a zombie.
+    end: Option<(i64, Option<i32>)>,
+}
+
+impl ChildWatch {
+    /// Starts the thread.
+    pub fn start() -> io::Result<Self> {
+        let mut state = State {
+            processes: BTreeMap::new(),
+            processes_max: (getrlimit(Resource::RLIMIT_NOFILE)?.0 / 4) as usize,
+            load_average: File::open("/proc/loadavg")?,
+            scanned: [0; 2],
+            exits: ChildExits::default(),
+        };
+        state.scanned = [state.last_id().ok_or(io::ErrorKind::InvalidData)?; 2];
+        let state = Arc::new(Mutex::new(state));
+        let weak = Arc::downgrade(&state);
+        crate::threads::try_spawn("children", move || {
+            while let Some(state) = weak.upgrade() {
+                Self(state).observe_once();
+            }
+        })?;
+        Ok(Self(state))
+    }
+
+    /// Observes the present and future descendants of these processes of a node.
+    pub fn follow(&self, node: NodeId, pids: &[i32]) {
+        let mut state = self.lock();
+        for &pid in pids {
+            state.adopt(pid, Some(node));
+        }
+        // In a namespace of the run's own, they are among the ids since then.
+        let last = state.last_id().unwrap_or(0);
+        let first = pids.iter().min().map_or(last, |first| (last - NEW_IDS_MAX).max(*first));
+        let is_own_proc =
+            || fs::read_link("/proc/self").is_ok_and(|it| *it == *std::process::id().to_string());
+        let listed =
+            fs::read_dir("/proc").into_iter().filter(|_| is_own_proc()).flatten().flatten();
+        let listed = listed.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+        listed.chain(first..=last).for_each(|pid| state.adopt(pid, None));
+    }
+
+    /// To be called before a node is killed, which ends its processes in no particular way.
+    pub fn forget(&self, node: NodeId) {
+        self.lock().processes.retain(|_, process| process.node != node);
+    }
+
+    /// Adds an exit that was observed on another host.
+    pub(crate) fn add_exit(&self, node: NodeId, exit: ChildExit) {
+        self.lock().exits.add(node, exit);
+    }
+
+    /// The exits since the last call.
+    pub fn take_exits(&self) -> ChildExits {
+        std::mem::take(&mut self.lock().exits)
+    }
+
+    fn observe_once(&self) {
+        let living = self.lock().living_processes();
+        let mut polled =
+            Vec::from_iter(living.iter().map(|(_, it)| PollFd::new(it.as_fd(), PollFlags::POLLIN)));
+        // An interrupted wait only makes this scan early.
+        let _ = poll(&mut polled, SCAN_INTERVAL_MS);
+        let mut state = self.lock();
+        for ((id, _), _) in living.iter().zip(&polled).filter(|(_, it)| it.any() == Some(true)) {
+            if let Some(process) = state.processes.get_mut(id) {
+                process.end = Some((jiff::Timestamp::now().as_microsecond(), None));
+            }
+        }
+        let State { processes, exits, .. } = &mut *state;
+        processes.retain(|id, process| match process.update(*id) {
+            Some(exit) if process.is_child => {
+                exits.add(process.node, exit);
+                false
+            }
+            exit => exit.is_none(),
+        });
+        state.adopt_new_processes();
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn living_processes(&self) -> Vec<(i32, Arc<OwnedFd>)> {
+        let living = self.processes.iter().filter(|(_, it)| it.end.is_none());
+        living.map(|(id, it)| (*id, Arc::clone(&it.descriptor))).collect()
+    }
+
+    /// The id that our namespace has handed out last (proc_loadavg(5)).
+    fn last_id(&self) -> Option<i32> {
+        let mut bytes = [0; 128];
+        let length = self.load_average.read_at(&mut bytes, 0).ok()?;
+        str::from_utf8(&bytes[..length]).ok()?.split_whitespace().last()?.parse().ok()
+    }
+
+    fn adopt_new_processes(&mut self) {
+        let Some(last) = self.last_id() else { return };
+        let [earlier, previous] = self.scanned;
+        self.scanned = [previous, last];
+        let scanned = if earlier > last { 0 } else { earlier };
+        if !self.processes.is_empty() {
+            (scanned.max(last - NEW_IDS_MAX) + 1..=last).for_each(|pid| self.adopt(pid, None));
+        }
+    }
+
+    /// Without a node, a process is adopted only if its parent or its session's leader is known.
+    fn adopt(&mut self, pid: i32, node: Option<NodeId>) {
+        // This fails for the id of a thread.
+        let Ok((descriptor, id)) = open_process(pid) else { return };
+        if self.processes.contains_key(&id) || self.processes.len() >= self.processes_max {
+            return;
+        }
+        let Some(stat) = ProcessStat::of(id) else { return };
+        let ancestor = self.processes.get(&stat.parent).or(self.processes.get(&stat.session));
+        let Some(node) = node.or(ancestor.map(|it| it.node)) else { return };
+        let (descriptor, is_child) = (Arc::new(descriptor), ancestor.is_some());
+        let program = program_name(id).unwrap_or(stat.name);
+        self.processes
+            .insert(id, Watched { node, descriptor, is_child, program, scans: 0, end: None });
+    }
+}
+
+impl Watched {
+    /// Returns its exit, once no more can be learned about that.
+    fn update(&mut self, id: i32) -> Option<ChildExit> {
+        self.scans += 1;
+        let Some((unix_us, status)) = &mut self.end else {
+            if self.is_child
+                && (self.scans < SCANS_OF_NEW_PROCESS
+                    || self.scans.is_multiple_of(SCANS_OF_NEW_PROCESS))
+                && let Some(program) = program_name(id)
+            {
+                self.program = program;
+            }
+            return None;
+        };
+        match ProcessStat::of(id).filter(ProcessStat::is_dead) {
+            // The zombies of other users show a status of 0, so that waits for their parent.
+            Some(zombie) if *status.insert(zombie.wait_status) == 0 => return None,
+            Some(_) => {}
+            None => *status = sys::wait_status_of(self.descriptor.as_fd()).or(*status),
+        }
+        let exit = status.map_or(Exit::Unknown, decode_wait_status);
+        Some(ChildExit { program: std::mem::take(&mut self.program), exit, unix_us: *unix_us })
+    }
+}
+
+/// The file name of the executable of the process with this id in `/proc`.
+pub fn program_name(id: i32) -> Option<String> {
+    match fs::read_link(format!("/proc/{id}/exe")) {
+        Ok(path) => Some(path.file_name()?.to_string_lossy().into_owned()),
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            ProcessStat::of(id).map(|stat| stat.name)
+        }
+        Err(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ChildWatch, Exit, NodeId};
+    use std::process::{Command, Stdio};
+    use std::time::Duration;
+
+    #[test]
+    fn only_the_children_of_a_followed_process_are_reported() {
+        // Nothing waits for the child, so every kernel keeps its status.
+        let [mut stranger, mut node] = ["BUS", "SEGV"].map(|signal| {
+            let script = format!("ulimit -c 0; sh -c 'sleep 0.1; kill -{signal} $$' & exec cat");
+            Command::new("sh").args(["-c", &script]).stdin(Stdio::piped()).spawn().unwrap()
+        });
+        let watch = ChildWatch::start().unwrap();
+        watch.follow(NodeId(2), &[node.id().cast_signed()]);
+        let crashes = (0..100).find_map(|_| {
+            std::thread::sleep(Duration::from_millis(200));
+            let mut exits =
+                Vec::from_iter(watch.take_exits().iter().map(|(node, it)| (node, it.exit)));
+            exits.retain(|(_, exit)| *exit != Exit::Unknown);
+            (!exits.is_empty()).then_some(exits)
+        });
+        assert!(stranger.wait().unwrap().success() && node.wait().unwrap().success());
+        assert_eq!(crashes.unwrap(), [(NodeId(2), Exit::Signal(11))]);
+    }
+}

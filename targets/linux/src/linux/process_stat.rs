@@ -1,0 +1,77 @@
+//! Reads `/proc/PID/stat`, as proc_pid_stat(5) describes it.
+
+use std::path::Path;
+
+/// The state of a process or a thread. Its ids are those of the namespace of `/proc`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProcessStat {
+    /// The first 15 bytes of its name.
+    pub name: String,
+    /// `R`, `S`, `T`, `Z` and so on.
+    pub state: char,
+    /// The id of its parent, or 0.
+    pub parent: i32,
+    /// The id of its session's leader.
+    pub session: i32,
+    /// Its user and system time, in clock ticks.
+    pub cpu_ticks: u64,
+    /// The same for the children that it has waited for.
+    pub children_cpu_ticks: u64,
+    /// When it started, in clock ticks since boot.
+    pub start_ticks: u64,
+    /// How a zombie has ended. It is 0 for a reader that may not trace the process.
+    pub wait_status: i32,
+}
+
+impl ProcessStat {
+    /// Nothing if there is no such process.
+    pub fn of(pid: impl std::fmt::Display) -> Option<Self> {
+        Self::read(format!("/proc/{pid}").as_ref())
+    }
+
+    /// Reads the file in this directory of `/proc`.
+    pub fn read(directory: &Path) -> Option<Self> {
+        Self::parse(&String::from_utf8_lossy(&std::fs::read(directory.join("stat")).ok()?))
+    }
+
+    /// Whether it has exited, and only waits for its parent.
+    pub fn is_dead(&self) -> bool {
+        matches!(self.state, 'Z' | 'X')
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        // The name may contain spaces and parentheses.
+        let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
+        let fields = Vec::from_iter(rest.split_ascii_whitespace());
+        // By their numbers in the manual page.
+        let signed = |number: usize| fields.get(number - 3)?.parse::<i32>().ok();
+        let ticks = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
+        Some(Self {
+            name: name.to_owned(),
+            state: fields.first()?.chars().next()?,
+            parent: signed(4)?,
+            session: signed(6)?,
+            cpu_ticks: ticks(14)?.checked_add(ticks(15)?)?,
+            children_cpu_ticks: ticks(16)?.checked_add(ticks(17)?)?,
+            start_ticks: ticks(22)?,
+            wait_status: signed(52).unwrap_or(0),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ProcessStat;
+
+    proptest::proptest! {
+        #[test]
+        fn no_name_shifts_the_fields(name in "[() 1Z\n]{0,15}", length in 0_usize..40) {
+            let numbers = String::from_iter((4..=52).map(|number| format!(" {number}")));
+            let text = format!("7 ({name}) S{numbers}\n");
+            let stat = ProcessStat::parse(&text).unwrap();
+            assert_eq!((stat.name, stat.state, stat.parent, stat.session), (name, 'S', 4, 6));
+            assert_eq!((stat.cpu_ticks, stat.start_ticks, stat.wait_status), (29, 22, 52));
+            assert_eq!(ProcessStat::parse(&text[..length]), None);
+        }
+    }
+}
