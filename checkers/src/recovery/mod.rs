@@ -42,6 +42,7 @@ const ERROR_CHARS_MAX: usize = 80;
 
 const MAY_BE_SLOW: &str =
     "it may only be slow: to wait longer and then fail, use --check recover-within=90s";
+const IS_TOO_RARE: &str = "the workload chose it too rarely to decide: increase --rate";
 const LACKS_BASELINE: &str =
     "to learn which nodes serve without faults, begin the scenario with `wait 1s`";
 const MAY_HAVE_LOST_SETUP: &str = "with durability = false, a crash may have erased its schema: \
@@ -180,15 +181,24 @@ impl Expectation {
         let of_probes = probes
             .as_ref()
             .and_then(|(index, it)| Some(self.judge_shortfall(*index, it.shortfall.as_ref()?)));
+        let unconfirmed = probes.iter().flat_map(|(_, it)| &it.unconfirmed);
+        let of_rare = unconfirmed
+            .filter(|it| it.serving.is_empty() && it.failures > self.nodes as u64)
+            .map(|it| self.verdict(it.describe(), Vec::new(), Some(IS_TOO_RARE)));
         let requests =
             probes.as_ref().map(|(_, it)| ("probes".to_owned(), it.requests.to_string()));
         let allowed = ("s allowed".to_owned(), self.deadline.as_secs().to_string());
         let judgement = Judgement {
             checker: CHECKER.to_owned(),
             claim: format!("{target} serves again after its faults are healed"),
-            verdict: of_system.chain(of_node).chain(of_probes).fold(Verdict::Valid, Verdict::merge),
+            verdict: of_system
+                .chain(of_node)
+                .chain(of_probes)
+                .chain(of_rare)
+                .fold(Verdict::Valid, Verdict::merge),
             figures: [allowed].into_iter().chain(requests).collect(),
         };
+        let has_phase = |phase| history.model().phase_start(phase).is_some();
         let healed_ns = Timeline::of(history).last_heal_ns();
         let last_success = history.events().iter().rfind(|event| event.kind == EventType::Ok);
         judgement
@@ -197,6 +207,10 @@ impl Expectation {
             .skipped_if(
                 probes.is_none() && last_success.map(|event| event.time_ns) < healed_ns,
                 "no operation succeeded after the last fault",
+            )
+            .skipped_if(
+                probes.is_none() && has_phase(Phase::FinalReads) && !has_phase(Phase::Done),
+                "the run ended before its probes",
             )
     }
 

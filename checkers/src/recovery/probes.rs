@@ -14,6 +14,9 @@ pub struct Probes {
     pub requests: u64,
     /// What did not work on enough nodes by the deadline. The probes end there.
     pub shortfall: Option<Availability>,
+    /// The functions that the resumed workload did not choose often enough.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unconfirmed: Vec<Availability>,
 }
 
 impl Record for Probes {

@@ -26,12 +26,12 @@ impl Record for Doubt {
     const NAME: &str = "doubt";
 }
 
-/// Follows what was found in the logs of real nodes, so that a lost finding is noticed.
+/// Follows the evidence that is collected after the last phase, so that its loss is noticed.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct LogsSearched {}
+pub(crate) struct EvidenceComplete {}
 
-impl Record for LogsSearched {
-    const NAME: &str = "logs-searched";
+impl Record for EvidenceComplete {
+    const NAME: &str = "evidence-complete";
 }
 
 /// A sentence for each kind of record with a defect. Earlier releases wrote fewer kinds.
@@ -70,9 +70,9 @@ pub(super) fn defects<'a>(
                 is_absent::<Probes>(history) && probed_expectation(case, history).is_some(),
             ),
             (
-                LogsSearched::NAME,
-                is_absent::<LogsSearched>(history)
-                    && !case.is_simulated()
+                EvidenceComplete::NAME,
+                is_absent::<EvidenceComplete>(history)
+                    && !case.runs_in_memory()
                     && case.spec.crash_states.is_none(),
             ),
             // A script cannot generate the requests of a baseline.

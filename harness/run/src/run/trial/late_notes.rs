@@ -1,10 +1,11 @@
 //! Notes that are known only when the nodes are gone, added to the end of a finished history.
 
-use crate::run::runner::Recorded;
+use crate::case::TestCase;
+use crate::run::runner::{Recorded, disks};
 use crate::store::RunDir;
 use crate::verdict::fault_coverage::ClientAssertion;
 use crate::verdict::log_search::LogSearch;
-use crate::verdict::records::Doubt;
+use crate::verdict::records::{Doubt, EvidenceComplete};
 use crate::verdict::report_page::StoredContext;
 use checkers::crashes::{FailureKind, LOG_GAP_NOTE, LOG_MATCH_NOTE, LoggedPanic};
 use checkers::history::jsonl::Writer;
@@ -47,6 +48,12 @@ pub(super) fn append<T>(
 
 pub(super) fn append_doubt(run: &RunDir, recorded: &mut Recorded, doubt: Option<Doubt>) {
     append(run, recorded, &Vec::from_iter(doubt), Doubt::to_event);
+}
+
+/// Appends the last records before the checks.
+pub(super) fn complete_evidence(case: &TestCase, run: &RunDir, recorded: &mut Recorded) {
+    append_doubt(run, recorded, disks::doubt(case, run));
+    append(run, recorded, &[EvidenceComplete {}], Record::to_event);
 }
 
 /// The first line in which a client program has reported a failed assertion.

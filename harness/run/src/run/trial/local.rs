@@ -22,12 +22,10 @@ use crate::store::RunDir;
 use crate::terminal::activity::Activity;
 use crate::terminal::progress::Progress;
 use crate::verdict::log_search::LogSearch;
-use crate::verdict::records::LogsSearched;
 use crate::verdict::report_page::StoredContext;
 use crate::verdict::watch::Watch;
 use checkers::history::notes::Note;
 use checkers::reason::Reason;
-use checkers::service::Record;
 use nemesis::engine::{Adaptation, Engine, EngineOptions};
 use nemesis::fault::Need;
 use nemesis::ledger::{self, Ledger, Mode};
@@ -230,7 +228,6 @@ pub(super) fn take_place(
     code_coverage::report(run, &mut warnings);
     late_notes::append_from_logs(search, &children, run, &mut recorded);
     warnings.note(Reason::EnvironmentLimit, super::warnings::unknown_child_exits(&children));
-    late_notes::append(run, &mut recorded, &[LogsSearched {}], Record::to_event);
     if let Some(doubts) = probes.map(|probes| probes.doubts(&recorded.history)) {
         // A test often heals before a probe can time out, and has seen the effect itself.
         if !case.is_exec() || deployment.outlives_run() {
@@ -241,7 +238,7 @@ pub(super) fn take_place(
     }
     stopping.update("checking the history".to_owned());
     super::user_checker::record(case, run, &mut recorded, &|| interrupts.impatient());
-    late_notes::append_doubt(run, &mut recorded, disks::doubt(case, run));
+    late_notes::complete_evidence(case, run, &mut recorded);
     let left = ledger::replay(&run.file("faults.jsonl"), Mode::Check);
     recorded.healed &= left.is_ok_and(|replay| !replay.leaves_faults());
     cluster::remove_data(case, run);

@@ -18,6 +18,7 @@ use checkers::history::model::Exit;
 use checkers::history::model::FaultSpan;
 use checkers::logins::Rejection;
 use checkers::reason::Reason;
+use checkers::recovery::{Capability, Probes};
 use checkers::service::Record;
 use checkers::service::listing::Listing;
 use checkers::verdict::Verdict;
@@ -252,6 +253,13 @@ pub(super) fn of_history(
                 as observed";
     found.note(Reason::MissedLeader, tally(what, &missed));
     add_incidents(&mut found, case, history);
+    let unconfirmed = Probes::all_in(history).flat_map(|(_, it)| it.unconfirmed);
+    let functions = unconfirmed.filter_map(|it| match it.capability {
+        Capability::Function(name) => Some(name),
+        _ => None,
+    });
+    let what = "functions that were too rare to confirm their recovery";
+    found.note(Reason::TooFewOperations, tally(what, &Vec::from_iter(functions)));
     let listing = Listing::all_in(history).last();
     let what = "values that stayed in the broker until the workers were restarted";
     let redelivered = listing.and_then(|(_, it)| it.after_restart);

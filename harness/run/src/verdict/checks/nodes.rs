@@ -28,6 +28,7 @@ impl Check for Assertions {
     const NAME: &str = "assertions";
     const ABOUT: &str =
         "no Antithesis SDK assertion fails in a node, and no Maelstrom client check fails";
+    const NEEDS: &[&str] = &["assertion", "evidence-complete"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         checkers::assertions::check(run.claims.target, run.history)
@@ -40,7 +41,8 @@ impl Check for Crashes {
     const NAME: &str = "crashes";
     const ABOUT: &str = "no node crashes without an injected fault, fails to restart, or logs a configured \
         pattern";
-    const NEEDS: &[&str] = &["fault", "died", "logs-searched", "panic", "reached", "supervised"];
+    const NEEDS: &[&str] =
+        &["fault", "died", "evidence-complete", "panic", "reached", "supervised"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         let disk_faults = disk_faults(&run.case?.plan, run.history, &run.case?.node_names());

@@ -53,6 +53,7 @@ pub(super) struct FunctionProbes {
     attempt: VecDeque<Op>,
     missed_since_ns: Option<u64>,
     patience_ns: u64,
+    pub(super) unconfirmed: Vec<Availability>,
 }
 
 impl FunctionProbes {
@@ -113,6 +114,7 @@ impl FunctionProbes {
             node: 0,
             attempt: VecDeque::new(),
             missed_since_ns: None,
+            unconfirmed: Vec::new(),
             patience_ns: 1_000_000_000
                 * MISSES_MAX.checked_div(case.rate_per_s().into()).unwrap_or(0).max(1),
         }
@@ -138,7 +140,8 @@ impl FunctionProbes {
                 || is_generated
                     && (is_rare || is_exhausted || !scheduler.resume_main(self.deadline))
             {
-                self.subjects.pop_front();
+                let left = self.subjects.pop_front().map(|it| it.availability);
+                self.unconfirmed.extend(left.filter(|it| is_rare && !it.is_restored()));
                 self.missed_since_ns = None;
                 continue;
             }
