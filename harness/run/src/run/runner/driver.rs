@@ -16,14 +16,11 @@
 #[doc(no_inline)]
 pub use self::NemesisReport as Report;
 
-use super::every_node::EveryNode;
 use super::recorder::Recorder;
-use super::recovery_wait::RecoveryWait;
 use super::retries::Retries;
-use super::roll_call::RollCaller;
 use super::scheduler::{NextStep, Scheduler};
 use checkers::history::notes::Note;
-use checkers::history::{History, Op, Outcome};
+use checkers::history::{Op, Outcome};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -194,52 +191,6 @@ impl<C: Client> Driver<C> {
                 Wake::Time => {}
             }
         }
-    }
-
-    /// Carries out the rounds of reads of one phase. `are_final` says that it is the last one.
-    pub(super) async fn read_every_node(
-        &mut self,
-        rounds: &mut EveryNode,
-        scheduler: &mut Scheduler,
-        are_final: bool,
-        mut observe: impl FnMut(&Recorder, u64),
-    ) {
-        while rounds.begin_round(self.recorder.history(), self.clock.now_ns(), scheduler) {
-            if are_final && rounds.is_in_first_round() {
-                self.recorder.note_every_node(self.clock.now_ns());
-            }
-            self.run(scheduler, &mut observe).await;
-        }
-    }
-
-    /// Asks every node whether it serves.
-    pub(super) async fn call_roll(
-        &mut self,
-        caller: Option<RollCaller<'_>>,
-        scheduler: &mut Scheduler,
-    ) {
-        let Some(mut caller) = caller else { return };
-        while caller.begin_sweep(self.clock.now_ns(), scheduler) {
-            self.run(scheduler, |_, _| {}).await;
-        }
-        caller.finish().iter().for_each(|it| self.recorder.record(self.clock.now_ns(), it));
-    }
-
-    /// Keeps asking a system that has not recovered.
-    pub(super) async fn await_recovery(
-        &mut self,
-        wait: Option<RecoveryWait<'_>>,
-        scheduler: &mut Scheduler,
-        mut observe: impl FnMut(&Recorder, u64),
-    ) {
-        let Some(wait) = wait else { return };
-        while wait.begin_burst(self.recorder.history(), self.clock.now_ns(), scheduler) {
-            self.run(scheduler, &mut observe).await;
-        }
-    }
-
-    pub(super) fn history(&self) -> &History {
-        self.recorder.history()
     }
 
     /// Waits, and records what the nemesis reports meanwhile, until this future is ready.

@@ -27,16 +27,21 @@ pub(super) struct FirstQueries {
 }
 
 impl FirstQueries {
-    pub(super) fn new(case: &TestCase, is_fresh_cluster: bool) -> Self {
+    pub(super) fn new(
+        case: &TestCase,
+        is_fresh_cluster: bool,
+        may_hold_earlier_data: bool,
+    ) -> Self {
         let file = case.system.configuration.map(|it| &it.description);
         let Some(file) = file.filter(|_| case.checks().enforces(checkers::audit::CHECKER)) else {
-            return Self::default();
+            return Self { may_hold_earlier_data, ..Self::default() };
         };
         let effects = case.checked_effects();
         let verify = (!file.cluster.verify.is_empty()).then_some(VERIFY);
         Self {
             due: verify.into_iter().chain(effects.map(|_| Query::Effects)).collect(),
             is_fresh_cluster,
+            may_hold_earlier_data,
             is_exclusive: is_fresh_cluster && effects.is_some_and(|it| !it.allows_other_values),
             ..Self::default()
         }

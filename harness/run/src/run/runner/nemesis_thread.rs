@@ -6,6 +6,7 @@
 
 use super::driver::NemesisReport;
 use super::interrupt::Interrupts;
+use super::phases::Overtime;
 use crate::verdict::node_logs;
 use checkers::history::notes::{FaultNote, FaultStep, Note};
 use checkers::service::AuditStep;
@@ -122,20 +123,19 @@ impl NemesisThread {
         self.signals.is_near_fault.load(Ordering::Relaxed)
     }
 
-    /// See [`Engine::needs_more_time`].
-    pub(super) fn needs_more_time(&self) -> bool {
-        self.signals.needs_more_time.load(Ordering::Relaxed) && !self.is_ended()
-    }
-
     /// See [`Engine::set_outage`].
     pub(super) fn set_outage(&self, is_in_outage: bool) {
         self.signals.is_in_outage.store(is_in_outage, Ordering::Relaxed);
     }
 
-    /// Whether an audit step or the boot of a host extends the main phase.
-    pub(super) fn is_in_overtime(&self) -> bool {
-        self.is_auditing()
-            || self.signals.makes_up_for_boots.load(Ordering::Relaxed) && !self.is_ended()
+    pub(super) fn needs_overtime(&self, overtime: Overtime) -> bool {
+        let is_set = |signal: &AtomicBool| signal.load(Ordering::Relaxed) && !self.is_ended();
+        match overtime {
+            Overtime::UnfinishedStep => {
+                self.is_auditing() || is_set(&self.signals.makes_up_for_boots)
+            }
+            Overtime::UntriedFaults => is_set(&self.signals.needs_more_time),
+        }
     }
 
     /// See [`Engine::is_auditing`].

@@ -15,18 +15,14 @@ use super::branches::Branches;
 use super::crash_states::SimulatedNodes;
 use super::disks;
 use super::driver::NemesisReport;
-use super::every_node::EveryNode;
-use super::final_queries::{FinalQueries, RedeliveryTrigger};
 use super::first_queries::FirstQueries;
 use super::nemesis_thread::translate;
-use super::probes::{ProbeStep, Prober};
+use super::phases::{Overtime, PhaseDriver, run_phases};
 use super::recorder::Recorder;
-use super::recovery_wait::RecoveryWait;
 use super::retries::Retries;
-use super::roll_call::RollCaller;
 use super::scheduler::{NextStep, Scheduler};
 use super::servers::{SimulatedCommands, server_options};
-use super::service_watch::{AUDIT_OVERTIME, ServiceWatch};
+use super::service_watch::ServiceWatch;
 use crate::case::TestCase;
 use crate::exit::Failure;
 use crate::store::RunDir;
@@ -34,12 +30,11 @@ use crate::terminal::progress::Progress;
 use crate::terminal::screen::harmless_lines;
 use crate::verdict::node_logs;
 use crate::verdict::watch::Watch;
-use checkers::audit::RollCall;
-use checkers::crashes;
 use checkers::history::Op;
-use checkers::history::notes::{FaultStep, Note, Phase};
+use checkers::history::notes::{FaultStep, Note};
 use checkers::history::trace::Trace;
-use nemesis::engine::{Engine, EngineOptions, Happened};
+use futures_util::FutureExt;
+use nemesis::engine::{Engine, EngineOptions, Happened, WorkerActivity};
 use nemesis::ledger::Ledger;
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
@@ -222,7 +217,8 @@ fn simulate(
         running: vec![None; args.clients as usize],
         retries: Retries::of(case),
         paused: BTreeSet::new(),
-        first_queries: FirstQueries::new(case, true),
+        case,
+        inspection,
         service: ServiceWatch::new(case),
         is_in_overtime: false,
         branches: Branches::of(case)?,
@@ -232,17 +228,9 @@ fn simulate(
         stop,
         progress,
     };
-    stage.prepare(case);
-    let start_ns = stage.start_ns;
-    stage.until_ns = inspection.until_ns.unwrap_or(u64::MAX);
-    if let Some((from_ns, to_ns)) = inspection.trace_ns {
-        stage
-            .engine
-            .environment_mut()
-            .keep_trace((start_ns + from_ns, start_ns.saturating_add(to_ns)));
-    }
-    let final_reads = stage.phases(case);
-    let has_halted = stage.is_halted();
+    let phases = run_phases(case, &mut stage, FirstQueries::new(case, true, false));
+    let final_reads = phases.now_or_never().expect("nothing waits for real time");
+    let (start_ns, has_halted) = (stage.start_ns, stage.is_halted());
     let (mut simulated, mut world) = stage.finish(final_reads);
     if let (Some(wanted), Some(hub)) = (inspection.events, world.events()) {
         wanted.get_or_init(|| hub);
@@ -301,6 +289,8 @@ fn bring_up(world: &mut dyn Simulation, elects: bool) -> Result<Vec<NodeNews>, F
 
 /// A run in progress.
 struct Stage<'a> {
+    case: &'a TestCase,
+    inspection: &'a Inspection<'a>,
     engine: Engine<Box<dyn Simulation>>,
     /// When the engine wants to be polled. That changes far less often than it is needed.
     wake_ms: Option<u64>,
@@ -316,7 +306,6 @@ struct Stage<'a> {
     retries: Retries,
     /// When each thread that pauses before a retry sends it.
     paused: BTreeSet<(u64, u32)>,
-    first_queries: FirstQueries,
     service: ServiceWatch,
     /// Whether the main phase goes on only for an audit step.
     is_in_overtime: bool,
@@ -334,143 +323,35 @@ struct Stage<'a> {
     progress: &'a mut Progress,
 }
 
-impl Stage<'_> {
-    /// What comes before the main phase.
-    fn prepare(&mut self, case: &TestCase) {
-        while let Some(results) = self.first_queries.next().and_then(|it| self.run_query(it)) {
-            self.first_queries.observe(&results);
-        }
-        if self.scheduler.is_prepared() {
-            self.progress.phase("preparation", self.now_ns());
-            self.operate(None);
-            self.scheduler.begin_main();
-        }
-        let baseline = self.call_roll(RollCaller::baseline(case, self.now_ns()));
-        if self.recorder.history().is_empty() {
-            self.start_ns += self.now_ns();
-        }
-        self.main_ns = self.now_ns();
-        baseline.iter().for_each(|it| self.recorder.record(self.main_ns, it));
-        case.supervised(&Default::default())
-            .iter()
-            .for_each(|it| self.recorder.record(self.main_ns, it));
+impl PhaseDriver for Stage<'_> {
+    fn now_ns(&self) -> u64 {
+        self.engine.environment().now_ns() - self.start_ns
     }
 
-    /// The rest of the run; says whether it got to its end.
-    fn phases(&mut self, case: &TestCase) -> bool {
-        let args = &case.spec;
-        let length = args.time;
-        self.phase(Phase::Main, "main");
-        self.poll();
-        self.operate(Some(length));
-        if self.engine.is_auditing() && self.scheduler.extend_main(0, AUDIT_OVERTIME) {
-            self.is_in_overtime = true;
-            self.operate(Some(length));
-        }
-        if let Some(end_ms) = case.script_ends_ms().filter(|_| !self.recorder.is_over()) {
-            while self.now_ns() < end_ms * MS && !self.is_stopped() && !self.engine.is_ended() {
-                self.advance(end_ms * MS);
-            }
-        }
-        if self.is_stopped() {
-            self.heal();
-            return false;
-        }
-        self.phase(Phase::Heal, "heal");
-        self.heal();
-        super::calls::record(case, self.engine.take_calls(), self.now_ns(), &mut self.recorder);
-        if case.audits_after_violation() {
-            self.recorder.stop_only_at_crash();
-            self.scheduler.set_stopped(self.recorder.is_over());
-        }
-        let roll_call = RollCaller::after_heal(case, self.recorder.history(), self.now_ns());
-        self.await_recovery(RecoveryWait::after_heal(case, self.recorder.history()));
-        if let Some(result) = self.call_roll(roll_call) {
-            self.recorder.record(self.now_ns(), &result);
-        }
-        // After a violation nothing that comes would change the verdict.
-        if self.recorder.is_over() {
-            return false;
-        }
-        self.phase(Phase::Settle, "settle");
-        self.wait_until(self.now_ns() + args.settle.as_nanos() as u64);
-        self.watch_for_repeated_exits();
-        let mut rounds = EveryNode::new(case, self.recorder.history());
-        if rounds.waits_while_settling() {
-            self.read_every_node(&mut rounds, false);
-        }
-        if self.is_stopped() {
-            return false;
-        }
-        self.phase(Phase::FinalReads, "final reads");
-        self.scheduler.begin_final_reads();
-        self.operate(None);
-        self.read_every_node(&mut rounds, true);
-        self.run_final_queries(case);
-        if let Some(prober) = Prober::new(case, self.recorder.history(), rounds.state()) {
-            self.run_probes(prober);
-        }
-        self.watch_for_repeated_exits();
-        if self.is_stopped() {
-            return false;
-        }
-        self.note(&Note::Phase(Phase::Done));
-        true
+    fn parts(&mut self) -> (&mut Scheduler, &mut Recorder) {
+        (&mut self.scheduler, &mut self.recorder)
     }
 
-    fn run_probes(&mut self, mut prober: Prober) {
-        while let Some(step) = prober.next(self.now_ns(), &mut self.scheduler) {
-            match step {
-                _ if self.is_halted() => return,
-                ProbeStep::Operate => self.operate(None),
-                ProbeStep::ObserveWorkers => {
-                    self.operate(None);
-                    prober.workers.observe(&self.engine.take_worker_activity(), self.now_ns());
-                }
-                ProbeStep::RestartWorkers => self.replace_workers(),
-            }
-        }
-        prober
-            .finish(&self.scheduler)
-            .iter()
-            .for_each(|it| self.recorder.record(self.now_ns(), it));
+    fn is_stopped(&self) -> bool {
+        (self.stop)() || self.engine.environment().has_failed() || self.is_halted()
     }
 
-    fn replace_workers(&mut self) {
-        // The engine knows the time only from its last poll.
-        self.poll();
-        self.engine.replace_workers();
-        self.poll();
+    fn show_progress(&mut self, activity: &'static str) {
+        self.progress.phase(activity, self.now_ns());
     }
 
-    fn watch_for_repeated_exits(&mut self) {
-        while let until_ns = crashes::watched_until_ns(self.recorder.history())
-            && self.now_ns() < until_ns
-            && !self.is_stopped()
-        {
-            self.wait_until(until_ns);
+    async fn operate(&mut self) {
+        self.run_clients(None);
+    }
+
+    async fn wait(&mut self, length: Duration) {
+        let until_ns = self.now_ns() + length.as_nanos() as u64;
+        while self.now_ns() < until_ns && !self.is_stopped() {
+            self.advance(until_ns);
         }
     }
 
-    fn run_final_queries(&mut self, case: &TestCase) {
-        let first = std::mem::take(&mut self.first_queries);
-        let mut queries = FinalQueries::new(case, self.recorder.history(), first);
-        while let Some((pause, query)) = queries.next() {
-            self.wait_until(self.now_ns() + pause.as_nanos() as u64);
-            let Some(results) = self.run_query(query) else { return };
-            match queries.observe(&results, self.now_ns(), &mut self.recorder) {
-                Some(RedeliveryTrigger::RestartWorkers) => self.replace_workers(),
-                Some(RedeliveryTrigger::Load(length)) if self.scheduler.resume_main(length) => {
-                    self.operate(None);
-                    queries.update_submissions(self.recorder.history());
-                }
-                _ => {}
-            }
-        }
-    }
-
-    /// Nothing if the run is stopped, or its nodes run no commands.
-    fn run_query(&mut self, query: Query) -> Option<Vec<CommandResult>> {
+    async fn query(&mut self, query: Query) -> Option<Vec<CommandResult>> {
         let running = self.engine.environment_mut().servers()?.queries()?(query);
         loop {
             match running.try_recv() {
@@ -481,47 +362,81 @@ impl Stage<'_> {
         }
     }
 
-    fn is_stopped(&self) -> bool {
-        (self.stop)() || self.engine.environment().has_failed() || self.is_halted()
+    fn end_baseline(&mut self) {
+        if self.recorder.history().is_empty() {
+            self.start_ns += self.now_ns();
+        }
+        self.main_ns = self.now_ns();
+        self.until_ns = self.inspection.until_ns.unwrap_or(u64::MAX);
+        if let Some((from_ns, to_ns)) = self.inspection.trace_ns {
+            let window_ns = (self.start_ns + from_ns, self.start_ns.saturating_add(to_ns));
+            self.engine.environment_mut().keep_trace(window_ns);
+        }
     }
 
+    async fn start_faults(&mut self, _: &FirstQueries) {
+        self.poll();
+    }
+
+    async fn operate_under_faults(&mut self, overtime: Option<Overtime>) {
+        self.is_in_overtime = overtime.is_some();
+        self.run_clients(Some(self.case.spec.time));
+    }
+
+    fn needs_overtime(&self, overtime: Overtime) -> bool {
+        // Simulated plans do not adapt, so that a seed keeps its run.
+        overtime == Overtime::UnfinishedStep && self.engine.is_auditing()
+    }
+
+    async fn wait_for_faults(&mut self, until_ms: u64) {
+        while self.now_ns() < until_ms * MS && !self.is_stopped() && !self.engine.is_ended() {
+            self.advance(until_ms * MS);
+        }
+    }
+
+    async fn heal(&mut self) {
+        if self.is_halted() {
+            return;
+        }
+        // A fault that could not be undone at its end has one more chance now.
+        self.healed = true;
+        self.branches.end_steps(&mut self.engine);
+        // Runs of earlier releases replay with their own wording.
+        if self.has_baseline && self.scheduler.is_stopped() {
+            self.engine.note_stop();
+        }
+        self.engine.begin_heal();
+        self.poll();
+        while !self.engine.is_healed() && !self.is_halted() {
+            self.advance(u64::MAX);
+        }
+        super::calls::record(
+            self.case,
+            self.engine.take_calls(),
+            self.now_ns(),
+            &mut self.recorder,
+        );
+    }
+
+    fn replace_workers(&mut self) {
+        // The engine knows the time only from its last poll.
+        self.poll();
+        self.engine.replace_workers();
+        self.poll();
+    }
+
+    async fn take_worker_activity(&mut self) -> WorkerActivity {
+        self.engine.take_worker_activity()
+    }
+}
+
+impl Stage<'_> {
     fn is_halted(&self) -> bool {
         self.until_ns < u64::MAX && self.now_ns() >= self.until_ns
     }
 
-    /// Carries out the rounds of reads of one phase. `are_final` says that it is the last one.
-    fn read_every_node(&mut self, rounds: &mut EveryNode, are_final: bool) {
-        while !self.is_halted()
-            && rounds.begin_round(self.recorder.history(), self.now_ns(), &mut self.scheduler)
-        {
-            if are_final && rounds.is_in_first_round() {
-                self.recorder.note_every_node(self.now_ns());
-            }
-            self.operate(None);
-        }
-    }
-
-    /// Asks every node whether it serves.
-    fn call_roll(&mut self, caller: Option<RollCaller<'_>>) -> Option<RollCall> {
-        let mut caller = caller?;
-        while !self.is_halted() && caller.begin_sweep(self.now_ns(), &mut self.scheduler) {
-            self.operate(None);
-        }
-        caller.finish()
-    }
-
-    /// Keeps asking a system that has not recovered.
-    fn await_recovery(&mut self, wait: Option<RecoveryWait<'_>>) {
-        let Some(wait) = wait else { return };
-        while !self.is_halted()
-            && wait.begin_burst(self.recorder.history(), self.now_ns(), &mut self.scheduler)
-        {
-            self.operate(None);
-        }
-    }
-
     /// Lets clients work until the scheduler has nothing more for them.
-    fn operate(&mut self, length: Option<Duration>) {
+    fn run_clients(&mut self, length: Option<Duration>) {
         for turn in 0_u32.. {
             if turn & (self.turns_between_looks - 1) == 0 {
                 if self.is_halted() {
@@ -588,30 +503,6 @@ impl Stage<'_> {
         }
     }
 
-    fn wait_until(&mut self, until_ns: u64) {
-        while self.now_ns() < until_ns && !self.is_stopped() {
-            self.advance(until_ns);
-        }
-    }
-
-    fn heal(&mut self) {
-        if self.is_halted() {
-            return;
-        }
-        // A fault that could not be undone at its end has one more chance now.
-        self.healed = true;
-        self.branches.end_steps(&mut self.engine);
-        // Runs of earlier releases replay with their own wording.
-        if self.has_baseline && self.scheduler.is_stopped() {
-            self.engine.note_stop();
-        }
-        self.engine.begin_heal();
-        self.poll();
-        while !self.engine.is_healed() && !self.is_halted() {
-            self.advance(u64::MAX);
-        }
-    }
-
     fn complete(&mut self, completion: Completion) {
         let Completion { client, mut outcome } = completion;
         let running = self.running[client as usize].take();
@@ -670,20 +561,6 @@ impl Stage<'_> {
         }
         self.engine.take_audits().iter().for_each(|audit| self.recorder.record(now_ns, audit));
         self.wake_ms = self.branches.wake_ms(&self.engine);
-    }
-
-    fn phase(&mut self, phase: Phase, name: &'static str) {
-        self.note(&Note::Phase(phase));
-        self.progress.phase(name, self.now_ns());
-    }
-
-    fn note(&mut self, note: &Note) {
-        let now_ns = self.now_ns();
-        self.recorder.note(now_ns, note);
-    }
-
-    fn now_ns(&self) -> u64 {
-        self.engine.environment().now_ns() - self.start_ns
     }
 
     fn finish(mut self, final_reads: bool) -> (Simulated, Box<dyn Simulation>) {
