@@ -10,7 +10,10 @@
 //!   smaller    faults of which less is left, for shrinking
 //!   plan       which faults, when: drawn from the seed before the run begins (pure)
 //!   scenario   faults as steps that a person writes (pure)
-//!   engine     applies a plan to an environment, watches the effect, undoes it
+//!   engine     follows the plan and the scenarios: decides when a fault begins
+//!   cluster    the one list of active faults, what they share, and their undo
+//!   mechanisms the active faults of the catalogue, and of steps without an entry in the registry
+//!   roster     the nodes of a run, and their limits
 //!   script     faults in several steps that react to who leads (pure)
 //!   ledger     undo records, synced to disk before a fault is applied
 //!   agent      the watchdog that replays the ledger when the controller is gone
@@ -19,14 +22,17 @@
 
 pub mod agent;
 pub mod catalogue;
+mod cluster;
 mod compat;
 mod draw;
 pub mod engine;
 pub mod fault;
 pub mod ledger;
 pub mod machine;
+mod mechanisms;
 pub mod plan;
 pub mod registry;
+mod roster;
 pub mod scenario;
 mod script;
 pub mod shape;

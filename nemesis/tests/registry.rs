@@ -5,15 +5,16 @@
 use crate::removal::MemberCommands;
 use crate::support::{Cluster, Lie};
 use nemesis::engine::{Engine, EngineOptions, Happened, Step};
+use nemesis::fault::{Fault, NodeClock, Victims};
 use nemesis::ledger::Ledger;
-use nemesis::plan::{PlanOptions, plan};
+use nemesis::plan::{PlanOptions, PlannedFault, plan};
 use nemesis::registry;
 use nemesis::scenario::{Roster, Scenario, schedule};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use targets::environment::{Capabilities, NodeEvent};
+use targets::environment::{Capabilities, Clock, NodeEvent};
 use targets::events::{Event, EventHub};
 use targets::links::NodeId;
 use targets::node_names::NodeLabel;
@@ -124,6 +125,30 @@ fn a_step_can_refer_to_earlier_victims_and_to_the_leader() {
         let nodes = String::from_iter(calls.iter().filter_map(|it| it.strip_prefix("kill ")));
         assert_eq!(nodes, killed, "{steps}");
     }
+}
+
+#[test]
+fn a_clock_fault_that_takes_another_node_records_it() {
+    let (cluster, node) = (Cluster::new(2), NodeId(0));
+    cluster.with(|state| state.lies.insert(Lie::StartSilent));
+    let clocks = vec![NodeClock { node, clock: Clock { offset_ms: 500, ..Clock::default() } }];
+    let planned = |id, start_ms, does| PlannedFault {
+        id,
+        start_ms,
+        stop_ms: start_ms + 500,
+        fault: String::new(),
+        does,
+    };
+    let kill = Fault::Kill { on: Victims::Nodes(vec![node]) };
+    let plan = vec![planned(1, 0, kill), planned(2, 1000, Fault::Clocks { clocks })];
+    let (ledger, options) = (Ledger::in_memory(), EngineOptions::default());
+    let mut engine = Engine::new(cluster, plan, ledger, Seed(1).stream("engine"), options).unwrap();
+    let mut reports = (0..2000).flat_map(|ms| engine.poll(Duration::from_millis(ms)));
+    let seen = reports.find_map(|it| match it {
+        Happened::Fault { id: 2, step: Step::Installed, seen, .. } => Some(seen),
+        _ => None,
+    });
+    assert_eq!(seen.unwrap()["fault_action"]["nodes"][0], "n2");
 }
 
 #[test]

@@ -1,8 +1,9 @@
-//! A fault is added with one file (`toy.rs`) and one table line. With a command this program is
-//! `tribunal` with that fault; without one it tests itself.
+//! A fault is added with one file (`toy.rs`, or `hiccup.rs` for a new kind) and one table line.
+//! With a command this program is `tribunal` with those faults; without one it tests itself.
 
 #[path = "../all/support/fault_table.rs"]
 mod fault_table;
+mod hiccup;
 mod toy;
 
 use libtest_mimic::{Arguments, Trial};
@@ -11,7 +12,7 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 
 fn main() -> ExitCode {
-    nemesis::registry::add(&[toy::NAP]);
+    nemesis::registry::add(&[&[toy::NAP, hiccup::HICCUP][..], &hiccup::BROKEN].concat());
     // Nodes and the runs of a hunt are this program too, and get a subcommand.
     if std::env::args().nth(1).is_some_and(|it| harness::parser().find_subcommand(it).is_some()) {
         return harness::main_with(&[]);
@@ -28,6 +29,11 @@ fn main() -> ExitCode {
             "it_is_a_random_fault_a_step_and_an_action",
             it_is_a_random_fault_a_step_and_an_action,
         ),
+        trial("a_new_kind_applies_observes_and_undoes_itself", a_new_kind_runs),
+        trial("a_fault_that_panics_is_healed", |it| a_panic_is_healed(it, "sim", 2)),
+        trial("slow::a_fault_that_panics_is_healed_on_real_nodes", |it| {
+            a_panic_is_healed(it, "local", 12);
+        }),
         trial("slow::both_hunts_inject_it", both_hunts_inject_it),
     ];
     libtest_mimic::run(&Arguments::from_args(), tests).exit_code()
@@ -35,11 +41,15 @@ fn main() -> ExitCode {
 
 /// The output of a command that has to succeed.
 fn tribunal(directory: &Path, words: &str, more: &[&str]) -> String {
+    exiting_with(0, directory, words, more)
+}
+
+fn exiting_with(code: i32, directory: &Path, words: &str, more: &[&str]) -> String {
     let mut command = Command::new(std::env::current_exe().expect("this program has a path"));
     command.args(words.split(' ')).args(more).current_dir(directory).env_remove("TRIBUNAL_STORE");
     let output = command.output().expect("this program starts");
     let [text, errors] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
-    assert!(output.status.success(), "{words} {more:?}: {text}{errors}");
+    assert_eq!(output.status.code(), Some(code), "{words} {more:?}: {text}{errors}");
     text.into_owned()
 }
 
@@ -67,6 +77,46 @@ fn it_is_a_random_fault_a_step_and_an_action(directory: &Path) {
             ["\"nap\"", "\"installed\"", "\"stopped\""].iter().all(|it| line.contains(it))
         };
         assert!(history.expect("the run is stored").lines().any(is_nap), "{value}");
+    }
+}
+
+/// The notes of the latest run about this fault, and what its marker says.
+fn traces(directory: &Path, name: &str) -> (Vec<Value>, String) {
+    let read = |path| std::fs::read_to_string(directory.join(path)).expect("the run writes it");
+    let history = read("store/latest/history.jsonl");
+    let events = history.lines().map(|it| serde_json::from_str::<Value>(it).expect("JSON"));
+    let notes = events.filter(|it| it["value"]["fault"] == name).map(|it| it["value"].clone());
+    (notes.collect(), read(hiccup::MARKER))
+}
+
+fn a_new_kind_runs(directory: &Path) {
+    for flags in [["--faults", "hiccup"], ["--scenario", "wait 1s; hiccup the leader; heal"]] {
+        tribunal(directory, "run raft --on sim", &flags);
+        let (notes, marker) = traces(directory, "hiccup");
+        let steps = Vec::from_iter(notes[..3].iter().map(|it| &it["step"]));
+        assert_eq!(steps, ["asked", "installed", "healed"]);
+        assert!(notes[1]["seen"].to_string().contains("gone") && marker == "undone", "{notes:?}");
+    }
+    // It ends before it has taken effect, so the run has tested nothing.
+    exiting_with(2, directory, "run raft --on sim --scenario", &["wait 1s; hiccup n1 for 10ms"]);
+}
+
+/// Only a real run exits with the code for faults that may remain.
+fn a_panic_is_healed(directory: &Path, environment: &str, unhealed_code: i32) {
+    for (method, code, last_step, last_marker) in [
+        ("apply", 2, "healed", "undone"),
+        ("observe", 2, "healed", "undone"),
+        ("undo", unhealed_code, "heal-failed", "applied"),
+    ] {
+        let words = format!("run raft --on {environment} --nodes 3 --rate 50 --time 3m --scenario");
+        let steps = format!("wait 1s; broken-{method} n2; wait 1s; end");
+        exiting_with(code, directory, &words, &[&steps]);
+        let (notes, marker) = traces(directory, &format!("broken-{method}"));
+        let says = |note: &Value, words: &str| note["text"].to_string().contains(words);
+        assert!(notes.iter().any(|it| says(it, &format!("it panicked: in {method}"))), "{notes:?}");
+        let last = notes.last().expect("one has the panic");
+        assert!(says(last, "0 links silent") && says(last, "back: n2"), "{last}");
+        assert!(last["step"] == last_step && marker == last_marker, "{last} {marker}");
     }
 }
 

@@ -1,78 +1,61 @@
-//! Describes a fault as data, for the history.
+//! Turns the action of a step into an active fault.
 
-use crate::fault::{Fault, MemberPlay, Scope};
-use crate::registry::{self, FaultType};
+use crate::cluster::{ActiveFault, Cluster, Injection};
+use crate::fault::{Fault, Victims};
+use crate::mechanisms::catalogued::Catalogued;
+use crate::mechanisms::command::Command;
+use crate::mechanisms::directed::{DirectedLinks, Route};
+use crate::registry::{Connections, slow_function};
+use crate::scenario::directed::Effect;
+use crate::scenario::{Action, Target};
 use crate::shape::Shape;
-use serde_json::{Value, json};
-use targets::environment::{FaultAction, FaultKind};
+use serde_json::Value;
 use targets::links::NodeId;
 
-/// What the fault of this name does in a cluster of so many nodes.
-pub(super) fn of_fault(name: &str, fault: &Fault, nodes: u8) -> FaultAction {
-    let names = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>();
-    let mut action = FaultAction::default();
-    (action.kind, action.nodes) = (kind_of(fault), names(&fault.named_nodes()));
-    match fault {
-        Fault::Partition(Shape::Split { one, other }) => {
-            action.sides = Some([names(one), names(other)]);
+/// `seen` is what the history says about the step. Returns the id of its fault.
+pub(super) fn begin_action(
+    cluster: &mut Cluster,
+    mut injection: Injection,
+    action: &Action,
+    nodes: Vec<NodeId>,
+    seen: Value,
+) -> u32 {
+    let other_side = match action {
+        Action::Isolate(Some(Target::Nodes(other)))
+        | Action::Directed(_, Some(Target::Nodes(other))) => Some(other.clone()),
+        Action::Exact(_, fault) => Some(fault.named_nodes()),
+        _ => None,
+    };
+    injection.involved.extend(nodes.iter().chain(other_side.iter().flatten()));
+    let fault: Box<dyn ActiveFault> = match action {
+        Action::Named(fault, pattern) => fault.create(cluster, nodes, pattern),
+        Action::Command(_) => Command::new(nodes[0]),
+        Action::Directed(directed, _) => {
+            let route =
+                Route { text: directed.text.0.clone(), senders: nodes, receivers: other_side };
+            match directed.effect.clone() {
+                Effect::Link(link) => Box::new(DirectedLinks(route, link)),
+                Effect::Connections(fault) => Box::new(Connections { route, fault }),
+            }
         }
-        Fault::Partition(shape) => {
-            let cuts = shape.cuts(nodes).into_iter();
-            action.cuts = cuts.map(|(from, to)| [from.to_string(), to.to_string()]).collect();
+        Action::Slow { function, delay_ms } => {
+            slow_function(action.leading_words(), nodes, Some(function.clone()), *delay_ms)
         }
-        Fault::Links { on: Scope::Everywhere, .. }
-        | Fault::AnswersLost { on: Scope::Everywhere, .. } => {
-            action.nodes = (0..nodes).map(|node| NodeId(node).to_string()).collect();
+        Action::FailOperation | Action::Hold => unreachable!("these follow only an event"),
+        Action::Isolate(_) => {
+            let mut other = other_side.unwrap_or_else(|| cluster.roster.victims());
+            other.retain(|node| !nodes.contains(node));
+            Catalogued::new(Fault::Partition(Shape::Split { one: nodes, other }))
         }
-        Fault::Rejoin { .. } | Fault::ElectionStorm { .. } | Fault::DeposedLeaders { .. } => {
-            action.has_unrecorded_steps = true;
+        Action::Kill => Catalogued::new(Fault::Kill { on: Victims::Nodes(nodes) }),
+        Action::Pause => Catalogued::new(Fault::Pause { on: Victims::Nodes(nodes) }),
+        Action::PowerOff(survivors) => {
+            let mut fault = Catalogued::new(Fault::Power { on: Victims::Nodes(nodes), torn: None });
+            fault.survivors.clone_from(survivors);
+            fault
         }
-        // The engine undoes these as kills.
-        Fault::Kill { .. } if registry::find(name).is_some_and(FaultType::damages_files) => {
-            (action.kind, action.stops_nodes) = (FaultKind::Disk, true);
-        }
-        Fault::Kill { .. } if registry::find(name).is_some_and(FaultType::is_shutdown) => {
-            (action.kind, action.stops_nodes, action.is_gradual) = (FaultKind::Other, true, true);
-        }
-        _ => {}
-    }
-    action
-}
-
-/// A user's command, whose effect is unknown.
-pub(super) fn of_command(node: NodeId) -> FaultAction {
-    let mut action = FaultAction::default();
-    (action.nodes, action.is_gradual) = (vec![node.to_string()], true);
-    action
-}
-
-/// An operation that is held at an event.
-pub(super) fn of_hold(node: NodeId) -> FaultAction {
-    let mut action = FaultAction::default();
-    (action.nodes, action.kind) = (vec![node.to_string()], FaultKind::Disk);
-    action
-}
-
-fn kind_of(fault: &Fault) -> FaultKind {
-    match fault {
-        Fault::Partition(_)
-        | Fault::DeposedLeaders { .. }
-        | Fault::Members { play: MemberPlay::Minority, .. } => FaultKind::Partition,
-        Fault::ClientsCut { .. } | Fault::AnswersLost { .. } | Fault::Links { .. } => {
-            FaultKind::Network
-        }
-        Fault::Kill { .. } | Fault::Rejoin { .. } | Fault::ElectionStorm { .. } => FaultKind::Crash,
-        Fault::Pause { .. } => FaultKind::Pause,
-        Fault::Power { .. } => FaultKind::Power,
-        Fault::Wipe { .. } | Fault::Disks { .. } => FaultKind::Disk,
-        Fault::Clocks { .. } | Fault::WallClocks { .. } => FaultKind::Clock,
-        Fault::Pace { .. } | Fault::Members { .. } => FaultKind::Other,
-    }
-}
-
-/// Adds an action to the evidence of a report.
-pub(super) fn record(action: &FaultAction, seen: &mut Value) {
-    if seen.is_object() || seen.is_null() {
-        seen[FaultAction::KEY] = json!(action);
-    }
+        Action::Wipe => Catalogued::new(Fault::Wipe { on: nodes }),
+        Action::Exact(_, fault) => Catalogued::new(fault.clone()),
+    };
+    cluster.inject(injection, fault, seen)
 }

@@ -2,25 +2,15 @@
 //! were served, and holds them back during a quiet period.
 
 use super::scenarios::{AuditPart, Progress};
-use super::{Engine, Stage};
-use crate::fault::{Fault, Victims};
+use super::{Engine, ServiceReport};
+use crate::cluster::{Cluster, Effect, Stage, UNTIL_HEALED_MS};
 use crate::scenario::{Action, Audit, StepKind, Target};
-use crate::shape::{Shape, list};
+use crate::shape::list;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use targets::environment::Environment;
 use targets::inspection::AuditStep;
 use targets::links::NodeId;
-
-/// What the runner knows of the clients.
-#[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
-pub struct ServiceReport {
-    /// Reads and writes have succeeded that began at this time of the main phase or later.
-    pub served_ms: u64,
-    /// How long an audit waits for that.
-    pub patience: Duration,
-}
 
 impl<E: Environment> Engine<E> {
     /// Whether an audit step is under way, which `--time` does not cut short.
@@ -37,81 +27,57 @@ impl<E: Environment> Engine<E> {
 
     #[doc(hidden)]
     pub fn report_service(&mut self, report: ServiceReport) {
-        self.service = Some(report);
+        for progress in self.scenarios.iter_mut().chain(self.requests.progress_mut()) {
+            progress.service = Some(report);
+        }
     }
 
     /// The audits for the history. A restart is left out, since its kills are recorded as faults.
     #[doc(hidden)]
     pub fn take_audits(&mut self) -> Vec<AuditStep> {
-        std::mem::take(&mut self.audits)
+        std::mem::take(&mut self.cluster.outbox.audits)
     }
+}
 
+impl Progress {
     /// Works on an audit step, and says whether it is done.
     pub(super) fn take_audit(
         &mut self,
-        progress: &mut Progress,
+        cluster: &mut Cluster,
         audit: Audit,
         fault: Option<&(Action, Target)>,
     ) -> Result<bool, String> {
-        if progress.audit.is_empty() {
-            progress.audit = self.parts_of(audit, fault);
+        if self.audit.is_empty() {
+            self.audit = parts_of(cluster, audit, fault);
         }
-        while let Some(part) = progress.audit.pop_front() {
-            if !self.take_audit_part(progress, &part)? {
-                progress.audit.push_front(part);
+        while let Some(part) = self.audit.pop_front() {
+            if !self.take_audit_part(cluster, &part)? {
+                self.audit.push_front(part);
                 return Ok(false);
             }
-            progress.begin_again(self.now_ms);
+            self.begin_again(cluster.now_ms);
         }
         Ok(true)
     }
 
-    fn parts_of(&self, audit: Audit, fault: Option<&(Action, Target)>) -> VecDeque<AuditPart> {
-        let heal = || AuditPart::Step(StepKind::Heal.into());
-        let serve = || AuditPart::AwaitService { kept: Vec::new(), away: Vec::new() };
-        let inject = |(action, target)| {
-            AuditPart::Step(StepKind::Inject { action, target, length_ms: None }.into())
-        };
-        match audit {
-            Audit::Quorum { is_optional } => {
-                let rest = [AuditPart::KeepMinorityAway { is_optional }, heal()];
-                fault.cloned().map(inject).into_iter().chain(rest).collect()
-            }
-            Audit::Quiet { ms } => [heal(), serve(), AuditPart::Quiet { ms }, serve()].into(),
-            Audit::Restart => {
-                let nodes = self.roster.victims();
-                let is_shared = self.roster.is_existing_service || self.roster.max_down.is_some();
-                let groups = nodes.chunks(if is_shared { 1 } else { usize::MAX });
-                let restart = |group: &[NodeId]| {
-                    [inject((Action::Kill, Target::Nodes(group.to_vec()))), heal(), serve()]
-                };
-                [heal(), serve()].into_iter().chain(groups.flat_map(restart)).collect()
-            }
-        }
-    }
-
-    fn take_audit_part(
-        &mut self,
-        progress: &mut Progress,
-        part: &AuditPart,
-    ) -> Result<bool, String> {
-        let (start_ms, end_ms) = (progress.since_ms, self.now_ms);
+    fn take_audit_part(&mut self, cluster: &mut Cluster, part: &AuditPart) -> Result<bool, String> {
+        let (start_ms, end_ms) = (self.since_ms, cluster.now_ms);
         match part {
-            AuditPart::Step(step) => self.take_step(progress, step),
+            AuditPart::Step(step) => self.take_step(cluster, step),
             AuditPart::KeepMinorityAway { is_optional } => {
-                let (kept, away) = self.keep_minority_away(&progress.injected);
+                let (kept, away) = keep_minority_away(cluster, &self.injected);
                 if !kept.is_empty() {
                     let step = "audit quorum or skip".to_owned();
-                    self.audits.push(AuditStep { step, start_ms, end_ms, failure: None });
-                    progress.audit.push_front(AuditPart::AwaitService { kept, away });
+                    cluster.outbox.audits.push(AuditStep { step, start_ms, end_ms, failure: None });
+                    self.audit.push_front(AuditPart::AwaitService { kept, away });
                 } else if !is_optional {
                     return Err("no active fault keeps only a minority away".to_owned());
                 }
                 Ok(true)
             }
             AuditPart::AwaitService { kept, away } => {
-                if progress.injected.iter().any(|id| !kept.contains(id) && self.is_in_force(*id)) {
-                    progress.since_ms = self.now_ms;
+                if self.injected.iter().any(|id| !kept.contains(id) && cluster.is_in_force(*id)) {
+                    self.since_ms = cluster.now_ms;
                     return Ok(false);
                 }
                 let Some(ServiceReport { served_ms, patience }) = self.service else {
@@ -120,18 +86,23 @@ impl<E: Environment> Engine<E> {
                 if served_ms > start_ms || Duration::from_millis(end_ms - start_ms) <= patience {
                     return Ok(served_ms > start_ms);
                 }
-                let mut present = self.roster.candidates.clone();
+                let mut present = cluster.roster.candidates.clone();
                 present.retain(|node| !away.contains(node));
                 let why =
                     format!("{} did not serve within {} s", list(&present), patience.as_secs());
-                let step = progress.step().map(|step| step.text.clone()).unwrap_or_default();
-                self.audits.push(AuditStep { step, start_ms, end_ms, failure: Some(why.clone()) });
+                let step = self.step().map(|step| step.text.clone()).unwrap_or_default();
+                cluster.outbox.audits.push(AuditStep {
+                    step,
+                    start_ms,
+                    end_ms,
+                    failure: Some(why.clone()),
+                });
                 Err(why)
             }
             AuditPart::Quiet { ms } => {
                 let is_over = end_ms - start_ms >= *ms;
                 let step = || format!("audit quiet for {}s", *ms as f64 / 1e3);
-                self.audits.extend(is_over.then(|| AuditStep {
+                cluster.outbox.audits.extend(is_over.then(|| AuditStep {
                     step: step(),
                     start_ms,
                     end_ms,
@@ -141,43 +112,57 @@ impl<E: Environment> Engine<E> {
             }
         }
     }
+}
 
-    /// Prefers the latest faults. Returns those that stay, and their nodes.
-    fn keep_minority_away(&mut self, injected: &[u32]) -> (Vec<u32>, Vec<NodeId>) {
-        let (mut kept, mut away) = (Vec::new(), BTreeSet::new());
-        for &id in injected.iter().rev() {
-            let members = &self.roster.candidates;
-            let holding =
-                self.index_of(id).filter(|at| matches!(self.active[*at].stage, Stage::Holding));
-            let nodes =
-                holding.and_then(|at| nodes_taken_away(&self.active[at].planned.does, members));
-            let all = nodes.map(|nodes| BTreeSet::from_iter(away.iter().chain(nodes).copied()));
-            match holding.zip(all) {
-                Some((at, all))
-                    if 2 * all.len() < members.len()
-                        && all.iter().all(|it| members.contains(it)) =>
-                {
-                    self.active[at].planned.stop_ms = self.stop_after(None);
-                    kept.push(id);
-                    away = all;
-                }
-                _ => self.end_fault(id),
-            }
+fn parts_of(
+    cluster: &Cluster,
+    audit: Audit,
+    fault: Option<&(Action, Target)>,
+) -> VecDeque<AuditPart> {
+    let heal = || AuditPart::Step(StepKind::Heal.into());
+    let serve = || AuditPart::AwaitService { kept: Vec::new(), away: Vec::new() };
+    let inject = |(action, target)| {
+        AuditPart::Step(StepKind::Inject { action, target, length_ms: None }.into())
+    };
+    match audit {
+        Audit::Quorum { is_optional } => {
+            let rest = [AuditPart::KeepMinorityAway { is_optional }, heal()];
+            fault.cloned().map(inject).into_iter().chain(rest).collect()
         }
-        (kept, away.into_iter().collect())
+        Audit::Quiet { ms } => [heal(), serve(), AuditPart::Quiet { ms }, serve()].into(),
+        Audit::Restart => {
+            let nodes = cluster.roster.victims();
+            let is_shared = cluster.roster.is_existing_service || cluster.roster.max_down.is_some();
+            let groups = nodes.chunks(if is_shared { 1 } else { usize::MAX });
+            let restart = |group: &[NodeId]| {
+                [inject((Action::Kill, Target::Nodes(group.to_vec()))), heal(), serve()]
+            };
+            [heal(), serve()].into_iter().chain(groups.flat_map(restart)).collect()
+        }
     }
 }
 
-fn nodes_taken_away<'a>(fault: &'a Fault, members: &[NodeId]) -> Option<&'a Vec<NodeId>> {
-    match fault {
-        Fault::Kill { on: Victims::Nodes(nodes) }
-        | Fault::Pause { on: Victims::Nodes(nodes) }
-        | Fault::Power { on: Victims::Nodes(nodes), .. } => Some(nodes),
-        Fault::Partition(Shape::Split { one, other })
-            if members.iter().all(|it| one.contains(it) || other.contains(it)) =>
-        {
-            [one, other].into_iter().min_by_key(|side| side.len())
+/// Prefers the latest faults. Returns those that stay, and their nodes.
+fn keep_minority_away(cluster: &mut Cluster, injected: &[u32]) -> (Vec<u32>, Vec<NodeId>) {
+    let (mut kept, mut away) = (Vec::new(), BTreeSet::new());
+    for &id in injected.iter().rev() {
+        let members = &cluster.roster.candidates;
+        let holding = cluster.find(id).filter(|it| it.stage == Stage::Holding);
+        let nodes = holding.into_iter().flat_map(|it| &it.effects).find_map(|it| match it {
+            Effect::KeepsAway(nodes) => Some(nodes),
+            _ => None,
+        });
+        let all = nodes.map(|nodes| BTreeSet::from_iter(away.iter().chain(nodes).copied()));
+        match all {
+            Some(all)
+                if 2 * all.len() < members.len() && all.iter().all(|it| members.contains(it)) =>
+            {
+                cluster[id].stop_ms = UNTIL_HEALED_MS;
+                kept.push(id);
+                away = all;
+            }
+            _ => cluster.end_fault(id),
         }
-        _ => None,
     }
+    (kept, away.into_iter().collect())
 }

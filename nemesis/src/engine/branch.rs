@@ -9,15 +9,13 @@ use targets::seed::Stream;
 impl<E: Environment> Engine<E> {
     /// Draws all further random choices from this stream.
     pub fn reseed(&mut self, stream: Stream) {
-        self.stream = stream;
+        self.cluster.stream = stream;
     }
 
     /// Drops the faults that have not begun. The others end as they would have.
     pub fn drop_later_faults(&mut self) {
-        self.waiting.clear();
-        let mut scenarios = std::mem::take(&mut self.scenarios);
-        scenarios.iter_mut().for_each(|progress| self.drop_faults_of(progress));
-        self.scenarios = scenarios;
+        self.timetable.waiting.clear();
+        self.scenarios.iter_mut().for_each(|progress| progress.drop_faults(&mut self.cluster));
     }
 
     /// Takes these steps in place of all that are left. Their `heal` also undoes earlier faults.

@@ -1,6 +1,7 @@
 //! `assert` steps. Their commands run beside the engine, and a failure does not end the scenario.
 
 use super::Engine;
+use crate::cluster::Cluster;
 use std::sync::mpsc::{Receiver, TryRecvError};
 use std::sync::{Mutex, PoisonError};
 use targets::environment::Environment;
@@ -17,30 +18,35 @@ pub(super) struct Running {
 impl<E: Environment> Engine<E> {
     /// The results of the `assert` steps since the last call, with times of the main phase.
     pub fn take_evaluations(&mut self) -> Vec<Evaluation> {
-        std::mem::take(&mut self.evaluations)
+        std::mem::take(&mut self.cluster.outbox.evaluations)
     }
+}
 
-    pub(super) fn begin_assertion(
-        &self,
-        name: Option<String>,
-        nodes: Option<Vec<NodeId>>,
-    ) -> Result<Running, String> {
-        let results =
-            self.runner.as_ref().and_then(|it| it.query(Query::Invariant { name, nodes }));
-        Ok(Running {
-            since_ns: self.now_ns,
-            results: results.ok_or("commands cannot run here")?.into(),
-        })
-    }
+pub(super) fn begin_assertion(
+    cluster: &Cluster,
+    name: Option<String>,
+    nodes: Option<Vec<NodeId>>,
+) -> Result<Running, String> {
+    let results = cluster.runner.as_ref().and_then(|it| it.query(Query::Invariant { name, nodes }));
+    Ok(Running {
+        since_ns: cluster.now_ns,
+        results: results.ok_or("commands cannot run here")?.into(),
+    })
+}
 
+impl Running {
     /// Records its result, if it has one.
-    pub(super) fn finish_assertion(&mut self, running: &mut Running, step: &str) -> bool {
+    pub(super) fn finish_assertion(&mut self, cluster: &mut Cluster, step: &str) -> bool {
         let results =
-            match running.results.get_mut().unwrap_or_else(PoisonError::into_inner).try_recv() {
+            match self.results.get_mut().unwrap_or_else(PoisonError::into_inner).try_recv() {
                 Err(TryRecvError::Empty) => return false,
                 results => results.unwrap_or_default(),
             };
-        self.evaluations.push(Evaluation::new(Some(step.to_owned()), running.since_ns, &results));
+        cluster.outbox.evaluations.push(Evaluation::new(
+            Some(step.to_owned()),
+            self.since_ns,
+            &results,
+        ));
         true
     }
 }

@@ -3,9 +3,9 @@
 //! Together they act as one scenario: `heal` undoes the faults of all earlier requests. Unlike in a
 //! scenario, a step is done only when its fault is confirmed, and fails if it is not.
 
-use super::nodes::NodeState;
 use super::scenarios::Progress;
 use super::{Engine, Happened, Step};
+use crate::cluster::{Cluster, Effect, NodeState};
 use crate::scenario::{Scenario, StepKind};
 use std::collections::BTreeMap;
 use targets::connections::InterceptionState;
@@ -58,18 +58,26 @@ impl Requests {
         !self.running.is_empty() || self.shared.idle_until_ms() == 0
     }
 
-    pub(super) fn observe(&mut self, happened: &Happened) {
-        let (true, Happened::Fault { id, name, step, text, .. }) = (self.is_open, happened) else {
+    pub(super) fn progress_mut(&mut self) -> impl Iterator<Item = &mut Progress> {
+        self.running.iter_mut().map(|it| &mut it.progress)
+    }
+
+    /// Takes in the reports of this poll so far. Seeing them again changes nothing.
+    pub(super) fn observe(&mut self, reports: &[Happened]) {
+        if !self.is_open {
             return;
-        };
-        match step {
-            Step::Asked => drop(self.active.insert(*id, (name.clone(), text.clone()))),
-            Step::HealFailed => drop(self.heal_failures.insert(*id, text.clone())),
-            Step::Installed => _ = self.installations.entry(*id).or_insert(Ok(())),
-            _ => _ = self.installations.entry(*id).or_insert_with(|| Err(text.clone())),
         }
-        if matches!(step, Step::Skipped | Step::Healed) {
-            self.active.remove(id);
+        for happened in reports {
+            let Happened::Fault { id, name, step, text, .. } = happened else { continue };
+            match step {
+                Step::Asked => drop(self.active.insert(*id, (name.clone(), text.clone()))),
+                Step::HealFailed => drop(self.heal_failures.insert(*id, text.clone())),
+                Step::Installed => _ = self.installations.entry(*id).or_insert(Ok(())),
+                _ => _ = self.installations.entry(*id).or_insert_with(|| Err(text.clone())),
+            }
+            if matches!(step, Step::Skipped | Step::Healed) {
+                self.active.remove(id);
+            }
         }
     }
 }
@@ -90,7 +98,7 @@ impl<E: Environment> Engine<E> {
             taken_ms: None,
         });
         if !self.requests.is_open {
-            self.end_requests();
+            self.requests.end(&mut self.cluster);
         }
     }
 
@@ -101,63 +109,71 @@ impl<E: Environment> Engine<E> {
 
     /// It has the faults only of an engine that accepts requests.
     pub fn status(&self) -> ClusterStatus {
-        let word = |state: &NodeState| match state {
+        let cluster = self.cluster();
+        let word = |node| match cluster.state(node) {
             NodeState::Up => "up",
             NodeState::Paused { .. } => "paused",
             NodeState::Dead { .. } => "down",
             NodeState::Starting { .. } => "starting",
         };
-        let intercepting = self.active.iter().filter(|it| it.intercepts).map(|it| it.planned.id);
+        let intercepting =
+            cluster.active.iter().filter(|it| it.has(&Effect::Interception)).map(|it| it.id);
         ClusterStatus {
-            states: self.nodes.iter().map(word).collect(),
-            leader: self.running_leader().map(|(leader, _)| leader),
+            states: cluster.all_nodes().map(word).collect(),
+            leader: cluster.running_leader().map(|(leader, _)| leader),
             faults: self.requests.active.clone(),
             interceptions: intercepting
-                .map(|id| (id, self.environment.interception_state(id)))
+                .map(|id| (id, cluster.environment.interception_state(id)))
                 .collect(),
         }
     }
+}
 
-    pub(super) fn progress_requests(&mut self) {
-        if !self.requests.is_open {
+impl Requests {
+    pub(super) fn advance(&mut self, cluster: &mut Cluster) {
+        if !self.is_open {
             return;
         }
-        let mut shared = std::mem::take(&mut self.requests.shared);
-        self.progress_background(&mut shared);
-        for mut request in std::mem::take(&mut self.requests.running) {
+        let mut shared = std::mem::take(&mut self.shared);
+        shared.progress_background(cluster);
+        for mut request in std::mem::take(&mut self.running) {
             request.progress.swap_history(&mut shared);
-            let result = self.advance_request(&mut request);
+            let result = self.advance_request(cluster, &mut request);
             request.progress.swap_history(&mut shared);
             match result {
-                Ok(false) => self.requests.running.push(request),
-                ended => self.requests.finished.push((request.number, ended.map(drop))),
+                Ok(false) => self.running.push(request),
+                ended => self.finished.push((request.number, ended.map(drop))),
             }
         }
-        self.requests.shared = shared;
+        self.shared = shared;
     }
 
-    pub(super) fn end_requests(&mut self) {
-        let Requests { running, mut shared, mut finished, .. } = std::mem::take(&mut self.requests);
-        self.disarm(&mut shared);
+    pub(super) fn end(&mut self, cluster: &mut Cluster) {
+        let Requests { running, mut shared, mut finished, .. } = std::mem::take(self);
+        shared.disarm(cluster);
         for mut request in running {
-            self.disarm(&mut request.progress);
+            request.progress.disarm(cluster);
             finished.push((request.number, Err("the run has ended".to_owned())));
         }
-        self.requests.finished = finished;
+        self.finished = finished;
     }
 
     /// Says whether all its steps are done.
-    fn advance_request(&mut self, request: &mut Request) -> Result<bool, String> {
+    fn advance_request(
+        &mut self,
+        cluster: &mut Cluster,
+        request: &mut Request,
+    ) -> Result<bool, String> {
         // The engine knows the time only during a poll, so a new request begins here.
-        request.progress.since_ms = request.progress.since_ms.min(self.now_ms);
+        request.progress.since_ms = request.progress.since_ms.min(cluster.now_ms);
         while let Some(step) = request.progress.step().cloned() {
             if !self
-                .take_confirmed_step(request, &step.kind)
+                .take_confirmed_step(cluster, request, &step.kind)
                 .map_err(|why| format!("`{}`: {why}", step.text))?
             {
                 return Ok(false);
             }
-            request.progress.finish_step(self.now_ms);
+            request.progress.finish_step(cluster.now_ms);
             (request.faults, request.taken_ms) = (Vec::new(), None);
         }
         Ok(true)
@@ -165,6 +181,7 @@ impl<E: Environment> Engine<E> {
 
     fn take_confirmed_step(
         &mut self,
+        cluster: &mut Cluster,
         request: &mut Request,
         step: &StepKind,
     ) -> Result<bool, String> {
@@ -173,38 +190,47 @@ impl<E: Environment> Engine<E> {
         if taken_ms.is_none() {
             if is_heal {
                 // A step that still waits for its event must not hit the next test.
-                self.disarm(progress);
+                progress.disarm(cluster);
             }
             if let (StepKind::HealOnly(selector), true) = (step, faults.is_empty()) {
-                *faults = self.select_faults(selector, progress);
+                *faults = progress.select_faults(cluster, selector);
             }
             let before = progress.injected.clone();
-            *taken_ms = self.take_step(progress, step)?.then_some(self.now_ms);
+            *taken_ms = progress.take_step(cluster, step)?.then_some(cluster.now_ms);
             let (more, fewer) =
                 if is_heal { (&before, &progress.injected) } else { (&progress.injected, &before) };
             faults.extend(more.iter().filter(|id| !fewer.contains(id)));
         }
         let Some(taken_ms) = *taken_ms else { return Ok(false) };
+        self.observe(&cluster.outbox.happened);
         let failure = match step {
             StepKind::Heal | StepKind::HealOnly(_) => {
-                faults.iter().find_map(|id| self.requests.heal_failures.get(id))
+                faults.iter().find_map(|id| self.heal_failures.get(id))
             }
-            StepKind::Assert { .. } => self.evaluations.last().and_then(|it| it.failure.as_ref()),
+            StepKind::Assert { .. } => {
+                cluster.outbox.evaluations.last().and_then(|it| it.failure.as_ref())
+            }
             _ => {
-                return faults
-                    .iter()
-                    .try_fold(true, |all, id| Ok(self.is_confirmed(*id, taken_ms)? && all));
+                return faults.iter().try_fold(true, |all, id| {
+                    Ok(self.is_confirmed(cluster, *id, taken_ms)? && all)
+                });
             }
         };
         failure.cloned().map_or(Ok(true), Err)
     }
 
-    fn is_confirmed(&mut self, id: u32, taken_ms: u64) -> Result<bool, String> {
-        let result = self.requests.installations.get(&id).cloned();
-        let is_late = self.now_ms > taken_ms + CONFIRMED_WITHIN_MS && !self.is_being_applied(id);
+    fn is_confirmed(
+        &mut self,
+        cluster: &mut Cluster,
+        id: u32,
+        taken_ms: u64,
+    ) -> Result<bool, String> {
+        let result = self.installations.get(&id).cloned();
+        let is_late =
+            cluster.now_ms > taken_ms + CONFIRMED_WITHIN_MS && !cluster.is_being_applied(id);
         // Its end also makes a fault report what was seen instead of its effect.
         if result.as_ref().map_or(is_late, Result::is_err) {
-            self.end_fault(id);
+            cluster.end_fault(id);
         }
         Ok(result.transpose()?.is_some())
     }

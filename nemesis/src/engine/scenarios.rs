@@ -3,22 +3,19 @@
 //! A step that cannot be finished is reported as a skipped fault called `scenario`, which makes the
 //! run `unknown`. The scenario's faults are then undone, and it ends.
 
-use super::at_event::{Outcome, Waiting};
-use super::nodes::NodeState;
-use super::relative::EarlierVictims;
-use super::{CommandRunner, Engine, Stage, Step as FaultStep};
-use crate::fault::{Fault, Victims};
-use crate::plan::PlannedFault;
-use crate::registry::{FaultType, Mechanism};
+use super::action::begin_action;
+use super::at_event::{Outcome, Waiting, arm};
+use super::invariants::begin_assertion;
+use super::relative::{EarlierVictims, choose, choose_other_side, remember_victims, resolve};
+use super::{CommandRunner, Engine, ServiceReport, Step as FaultStep};
+use crate::cluster::{Cluster, NodeState, Origin, Stage};
+use crate::fault::Victims;
+use crate::registry::{self, FaultType, Hunted};
 use crate::scenario::step::FaultSelector;
 use crate::scenario::{Action, EventStep, Roster, Scenario, Step, StepKind, Target};
-use crate::shape::Shape;
 use serde_json::{Value, json};
 use targets::environment::Environment;
 use targets::links::NodeId;
-
-/// The end of a fault that lasts until it is healed.
-const UNTIL_HEALED_MS: u64 = u64::MAX / 4;
 
 /// How long a step waits for its target.
 const TARGET_WITHIN_MS: u64 = 60_000;
@@ -54,6 +51,7 @@ pub(super) struct Progress {
     assertion: Option<super::invariants::Running>,
     /// What is left of the current step, if it is an `audit`.
     pub(super) audit: std::collections::VecDeque<AuditPart>,
+    pub(super) service: Option<ServiceReport>,
 }
 
 /// A part of an `audit` step.
@@ -121,14 +119,18 @@ impl<E: Environment> Engine<E> {
         roster: Roster,
         runner: Option<Box<dyn CommandRunner>>,
     ) {
-        self.removals.note_other_faults(&self.waiting, &scenarios);
+        let planned = self.timetable.waiting.iter().filter_map(|it| registry::find(&it.fault));
+        let scripted = scenarios.iter().flat_map(Scenario::faults).map(|(_, fault)| fault);
+        let destroys_data = |it: &FaultType| it.may_need_repair && it.hunted == Hunted::Never;
+        self.cluster.membership.needs_all_replicas = planned.chain(scripted).any(destroys_data);
         self.scenarios = scenarios.into_iter().map(|it| Progress::new(it, 0)).collect();
-        (self.roster, self.runner) = (roster, runner.map(std::panic::AssertUnwindSafe));
+        (self.cluster.roster, self.cluster.runner) =
+            (roster, runner.map(std::panic::AssertUnwindSafe));
     }
 
     /// Whether a fault is imminent, or has just begun or ended, or a leader was just elected.
     pub fn is_near_fault(&self) -> bool {
-        let soon_ms = self.now_ms + BURST_BEFORE_MS;
+        let soon_ms = self.cluster.now_ms + BURST_BEFORE_MS;
         let is_imminent = |progress: &Progress| {
             let mut steps = progress.scenario.steps[progress.position..].iter().map(|it| &it.kind);
             let due_ms = match steps.next() {
@@ -140,37 +142,9 @@ impl<E: Environment> Engine<E> {
             due_ms <= soon_ms
                 && matches!(steps.next(), Some(StepKind::Inject { .. } | StepKind::AtEvent(_)))
         };
-        self.now_ms < self.last_change_ms + BURST_AFTER_MS
-            || self.waiting.front().is_some_and(|planned| planned.start_ms <= soon_ms)
+        self.cluster.now_ms < self.cluster.outbox.last_change_ms + BURST_AFTER_MS
+            || self.timetable.waiting.front().is_some_and(|planned| planned.start_ms <= soon_ms)
             || self.scenarios.iter().any(is_imminent)
-    }
-
-    /// Whether a scenario, a command or a graceful stop is under way.
-    pub(super) fn follows_steps(&self) -> bool {
-        !(self.scenarios.is_empty()
-            && self.commands.is_empty()
-            && self.caller_kills.is_empty()
-            && self.stopping.is_empty()
-            && self.removals.is_empty())
-    }
-
-    /// Whether this fault was drawn for `--faults`, and is not a step that the user wrote.
-    pub(super) fn is_drawn_step(&self, id: u32) -> bool {
-        let mut drawn = self.scenarios.iter().filter(|it| it.scenario.latest_fault_ms.is_some());
-        drawn.any(|it| it.awaited == Some(id))
-    }
-
-    pub(super) fn progress_scenarios(&mut self) {
-        if !self.follows_steps() {
-            return;
-        }
-        self.progress_stops();
-        self.kill_callers();
-        self.progress_commands();
-        self.progress_removals();
-        let mut scenarios = std::mem::take(&mut self.scenarios);
-        scenarios.retain_mut(|progress| self.advance(progress));
-        self.scenarios = scenarios;
     }
 
     /// A violation or the user has ended the main phase, and not its time limit.
@@ -178,110 +152,110 @@ impl<E: Environment> Engine<E> {
     pub fn note_stop(&mut self) {
         self.was_stopped = true;
     }
+}
 
-    /// The main phase is over: no further step is taken, and commands are undone.
-    pub(super) fn end_scenarios(&mut self) {
-        for mut progress in std::mem::take(&mut self.scenarios) {
-            let is_begun = progress.queue.as_ref().is_some_and(Vec::is_empty);
-            let next = progress.position + usize::from(is_begun);
-            let mut rest = progress.scenario.steps[next..].iter();
-            let matters = |step: &Step| {
-                matches!(
-                    step.kind,
-                    StepKind::Inject { .. }
-                        | StepKind::Assert { .. }
-                        | StepKind::Audit { .. }
-                        | StepKind::AwaitLeader { is_optional: false, .. }
-                        | StepKind::AtEvent(EventStep { is_optional: false, .. })
-                )
-            };
-            let is_required = progress.scenario.latest_fault_ms.is_none()
-                || !progress.has_injected
-                || next < progress.scenario.required_steps;
-            if is_required && rest.any(matters) {
-                self.give_up(
-                    &mut progress,
-                    if self.was_stopped { "the run was stopped" } else { "--time was over" },
-                );
-            } else {
-                self.require_an_event(&mut progress);
+impl Progress {
+    /// `heal` also undoes the faults that those of the scenario have begun.
+    pub(super) fn adopt_parts(&mut self, cluster: &Cluster) {
+        for active in &cluster.active {
+            if let Origin::PartOf(whole) = active.origin
+                && self.injected.contains(&whole)
+                && !self.injected.contains(&active.id)
+            {
+                self.injected.push(active.id);
             }
-            self.disarm(&mut progress);
-        }
-        let ids = self
-            .commands
-            .iter()
-            .map(|it| it.id)
-            .chain(self.stopping.iter().map(|it| it.planned.id));
-        for id in ids.collect::<Vec<_>>() {
-            self.end_fault(id);
         }
     }
 
-    pub(super) fn progress_background(&mut self, progress: &mut Progress) {
-        progress.background.retain_mut(|waiting| match self.progress_event(waiting) {
+    /// The main phase is over: no further step is taken.
+    pub(super) fn end(&mut self, cluster: &mut Cluster, was_stopped: bool) {
+        let is_begun = self.queue.as_ref().is_some_and(Vec::is_empty);
+        let next = self.position + usize::from(is_begun);
+        let mut rest = self.scenario.steps[next..].iter();
+        let matters = |step: &Step| {
+            matches!(
+                step.kind,
+                StepKind::Inject { .. }
+                    | StepKind::Assert { .. }
+                    | StepKind::Audit { .. }
+                    | StepKind::AwaitLeader { is_optional: false, .. }
+                    | StepKind::AtEvent(EventStep { is_optional: false, .. })
+            )
+        };
+        let is_required = self.scenario.latest_fault_ms.is_none()
+            || !self.has_injected
+            || next < self.scenario.required_steps;
+        if is_required && rest.any(matters) {
+            self.give_up(
+                cluster,
+                if was_stopped { "the run was stopped" } else { "--time was over" },
+            );
+        } else {
+            self.require_an_event(cluster);
+        }
+        self.disarm(cluster);
+    }
+
+    pub(super) fn progress_background(&mut self, cluster: &mut Cluster) {
+        self.background.retain_mut(|waiting| match waiting.progress_event(cluster) {
             Outcome::Pending => true,
             Outcome::Missed => false,
             Outcome::Injected(id) => {
-                progress.injected.push(id);
-                progress.has_injected = true;
+                self.injected.push(id);
+                self.has_injected = true;
                 false
             }
         });
     }
 
     /// Takes the steps that can be taken now, and says whether any are left.
-    fn advance(&mut self, progress: &mut Progress) -> bool {
-        self.progress_background(progress);
-        while let Some(kind) =
-            progress.scenario.steps.get(progress.position).map(|it| it.kind.clone())
-        {
-            let is_late = progress.scenario.latest_fault_ms.is_some_and(|ms| self.now_ms > ms);
+    pub(super) fn advance(&mut self, cluster: &mut Cluster) -> bool {
+        self.adopt_parts(cluster);
+        self.progress_background(cluster);
+        while let Some(kind) = self.scenario.steps.get(self.position).map(|it| it.kind.clone()) {
+            let is_late = self.scenario.latest_fault_ms.is_some_and(|ms| cluster.now_ms > ms);
             let is_fault = matches!(kind, StepKind::Inject { .. });
             if is_late
                 && is_fault
-                && progress.has_injected
-                && progress.queue.is_none()
-                && progress.position >= progress.scenario.required_steps
+                && self.has_injected
+                && self.queue.is_none()
+                && self.position >= self.scenario.required_steps
             {
                 return false;
             }
-            match self.take_step(progress, &kind) {
+            match self.take_step(cluster, &kind) {
                 Ok(false) => return true,
-                Ok(true) => progress.finish_step(self.now_ms),
+                Ok(true) => self.finish_step(cluster.now_ms),
                 Err(why) => {
-                    self.give_up(progress, &why);
+                    self.give_up(cluster, &why);
                     return false;
                 }
             }
         }
-        if progress.background.is_empty() {
-            self.require_an_event(progress);
+        if self.background.is_empty() {
+            self.require_an_event(cluster);
         }
-        !progress.background.is_empty()
+        !self.background.is_empty()
     }
 
     /// Each optional event may fail to come, but a scenario without any fault has tested nothing.
-    fn require_an_event(&mut self, progress: &mut Progress) {
+    fn require_an_event(&mut self, cluster: &mut Cluster) {
         let is_event = |step: &Step| matches!(step.kind, StepKind::AtEvent(_));
-        let first = progress.scenario.steps.iter().position(is_event);
-        if let Some(position) = first.filter(|_| !progress.has_injected) {
-            progress.position = position;
-            self.give_up(progress, "none of the scenario's events came");
+        let first = self.scenario.steps.iter().position(is_event);
+        if let Some(position) = first.filter(|_| !self.has_injected) {
+            self.position = position;
+            self.give_up(cluster, "none of the scenario's events came");
         }
     }
 
     /// Leaves a scenario only its waits, heals and assertions.
-    pub(super) fn drop_faults_of(&mut self, progress: &mut Progress) {
-        self.disarm(progress);
+    pub(super) fn drop_faults(&mut self, cluster: &mut Cluster) {
+        self.disarm(cluster);
         // A step that has begun goes on, but to no further node.
-        progress.queue.iter_mut().for_each(Vec::clear);
-        let (next, mut has_dropped) = (
-            progress.position
-                + usize::from(progress.awaited.is_some() || !progress.audit.is_empty()),
-            false,
-        );
-        for step in &mut progress.scenario.steps[next..] {
+        self.queue.iter_mut().for_each(Vec::clear);
+        let (next, mut has_dropped) =
+            (self.position + usize::from(self.awaited.is_some() || !self.audit.is_empty()), false);
+        for step in &mut self.scenario.steps[next..] {
             match &mut step.kind {
                 StepKind::Inject { .. }
                 | StepKind::AtEvent(_)
@@ -294,29 +268,29 @@ impl<E: Environment> Engine<E> {
         }
     }
 
-    pub(super) fn disarm(&mut self, progress: &mut Progress) {
-        for mut waiting in progress.background.drain(..).chain(progress.waiting.take()) {
-            self.end_hold(&mut waiting);
+    pub(super) fn disarm(&mut self, cluster: &mut Cluster) {
+        for mut waiting in self.background.drain(..).chain(self.waiting.take()) {
+            waiting.end_hold(cluster);
         }
     }
 
-    fn await_event(&mut self, progress: &mut Progress, step: &EventStep) -> Result<bool, String> {
-        let mut waiting = match (progress.waiting.take(), &step.target) {
+    fn await_event(&mut self, cluster: &mut Cluster, step: &EventStep) -> Result<bool, String> {
+        let mut waiting = match (self.waiting.take(), &step.target) {
             (Some(waiting), _) => waiting,
             (None, Target::Relative(relative)) => {
-                let nodes = self.resolve(*relative, &progress.victims).unwrap_or_default();
-                self.arm(&EventStep { target: Target::Nodes(nodes), ..step.clone() })?
+                let nodes = resolve(cluster, *relative, &self.victims).unwrap_or_default();
+                arm(cluster, &EventStep { target: Target::Nodes(nodes), ..step.clone() })?
             }
-            (None, _) => self.arm(step)?,
+            (None, _) => arm(cluster, step)?,
         };
         if step.is_in_background {
-            progress.background.push(waiting);
+            self.background.push(waiting);
             return Ok(true);
         }
-        let leader = self.running_leader().map(|(leader, _)| leader);
-        match self.progress_event(&mut waiting) {
+        let leader = cluster.running_leader().map(|(leader, _)| leader);
+        match waiting.progress_event(cluster) {
             Outcome::Pending => {
-                progress.waiting = Some(waiting);
+                self.waiting = Some(waiting);
                 return Ok(false);
             }
             Outcome::Missed if step.is_optional => {}
@@ -324,135 +298,138 @@ impl<E: Environment> Engine<E> {
                 return Err(format!("no such event within {} s", step.within_ms as f64 / 1000.0));
             }
             Outcome::Injected(id) => {
-                progress.injected.push(id);
-                progress.has_injected = true;
-                self.remember_victims(&mut progress.victims, id, waiting.victim().as_slice());
-                progress.last_leader = leader.or(progress.last_leader);
+                self.injected.push(id);
+                self.has_injected = true;
+                remember_victims(cluster, &mut self.victims, id, waiting.victim().as_slice());
+                self.last_leader = leader.or(self.last_leader);
             }
         }
         Ok(true)
     }
 
-    fn give_up(&mut self, progress: &mut Progress, why: &str) {
-        self.disarm(progress);
-        self.is_ended |= progress.scenario.has_end();
-        let (id, step) = (self.next_id(), &progress.scenario.steps[progress.position].text);
-        let text = format!("step {} ({step})", progress.position + 1);
-        self.report_command(id, "scenario", FaultStep::Asked, text.clone(), Value::Null);
-        self.report_command(
+    fn give_up(&mut self, cluster: &mut Cluster, why: &str) {
+        self.disarm(cluster);
+        cluster.outbox.is_ended |= self.scenario.has_end();
+        let (id, step) = (cluster.next_id(), &self.scenario.steps[self.position].text);
+        let text = format!("step {} ({step})", self.position + 1);
+        cluster.report_note(id, "scenario", FaultStep::Asked, text.clone(), Value::Null);
+        cluster.report_note(
             id,
             "scenario",
             FaultStep::Skipped,
             format!("{text}: {why}"),
             Value::Null,
         );
-        for id in std::mem::take(&mut progress.injected) {
-            self.end_fault(id);
+        for id in std::mem::take(&mut self.injected) {
+            cluster.end_fault(id);
         }
     }
 
     /// Works on a step, and says whether it is done.
     pub(super) fn take_step(
         &mut self,
-        progress: &mut Progress,
+        cluster: &mut Cluster,
         step: &StepKind,
     ) -> Result<bool, String> {
-        let waited_ms = self.now_ms - progress.since_ms;
+        let waited_ms = cluster.now_ms - self.since_ms;
         match step {
             StepKind::Wait { ms } => Ok(waited_ms >= *ms),
-            StepKind::At { ms } => Ok(self.now_ms >= *ms),
-            StepKind::AwaitLeader { is_new, within_ms, is_optional } => match self.running_leader()
-            {
-                Some((leader, _)) if !is_new || Some(leader) != progress.last_leader => Ok(true),
-                _ if *is_optional => Ok(waited_ms > *within_ms),
-                _ if waited_ms > *within_ms => {
-                    Err(format!("none within {} s", *within_ms as f64 / 1000.0))
+            StepKind::At { ms } => Ok(cluster.now_ms >= *ms),
+            StepKind::AwaitLeader { is_new, within_ms, is_optional } => {
+                match cluster.running_leader() {
+                    Some((leader, _)) if !is_new || Some(leader) != self.last_leader => Ok(true),
+                    _ if *is_optional => Ok(waited_ms > *within_ms),
+                    _ if waited_ms > *within_ms => {
+                        Err(format!("none within {} s", *within_ms as f64 / 1000.0))
+                    }
+                    _ => Ok(false),
                 }
-                _ => Ok(false),
-            },
+            }
             StepKind::Heal => {
-                for id in &progress.injected {
-                    self.end_fault(*id);
+                for id in &self.injected {
+                    cluster.end_fault(*id);
                 }
-                progress.injected.retain(|id| self.is_in_force(*id));
-                Ok(progress.injected.is_empty())
+                self.injected.retain(|id| cluster.is_in_force(*id));
+                Ok(self.injected.is_empty())
             }
             StepKind::HealOnly(selector) => {
-                let ids = self.select_faults(selector, progress);
-                ids.iter().for_each(|id| self.end_fault(*id));
+                let ids = self.select_faults(cluster, selector);
+                ids.iter().for_each(|id| cluster.end_fault(*id));
                 Ok(ids.is_empty())
             }
             StepKind::Inject { action, target, length_ms } => {
-                self.inject(progress, action, target, *length_ms)
+                self.inject(cluster, action, target, *length_ms)
             }
-            StepKind::AtEvent(step) => self.await_event(progress, step),
+            StepKind::AtEvent(step) => self.await_event(cluster, step),
             StepKind::Assert { name, target } => {
-                if progress.assertion.is_none() {
-                    let nodes = match target.as_ref().map(|it| self.choose(it, &progress.victims)) {
+                if self.assertion.is_none() {
+                    let nodes = match target.as_ref().map(|it| choose(cluster, it, &self.victims)) {
                         Some(None) if waited_ms > TARGET_WITHIN_MS => {
                             return Err("its target is unknown or down".to_owned());
                         }
                         Some(None) => return Ok(false),
                         nodes => nodes.flatten(),
                     };
-                    progress.assertion = Some(self.begin_assertion(name.clone(), nodes)?);
+                    self.assertion = Some(begin_assertion(cluster, name.clone(), nodes)?);
                 }
-                let text = &progress.scenario.steps[progress.position].text;
-                Ok(progress.assertion.take_if(|it| self.finish_assertion(it, text)).is_some())
+                let text = &self.scenario.steps[self.position].text;
+                Ok(self.assertion.take_if(|it| it.finish_assertion(cluster, text)).is_some())
             }
-            StepKind::Audit { audit, fault } => self.take_audit(progress, *audit, fault.as_ref()),
+            StepKind::Audit { audit, fault } => self.take_audit(cluster, *audit, fault.as_ref()),
             StepKind::End => {
-                self.disarm(progress);
-                self.is_ended = true;
+                self.disarm(cluster);
+                cluster.outbox.is_ended = true;
                 Ok(true)
             }
         }
     }
 
     /// Only those that are in force.
-    pub(super) fn select_faults(&self, selector: &FaultSelector, progress: &Progress) -> Vec<u32> {
+    pub(super) fn select_faults(&self, cluster: &Cluster, selector: &FaultSelector) -> Vec<u32> {
         let mut ids = match selector {
             FaultSelector::Number(id) => vec![*id],
             FaultSelector::Nodes(nodes) => {
-                let involves =
-                    |id: &u32| nodes.iter().any(|it| self.involved.contains(&(*id, *it)));
-                progress.injected.iter().copied().filter(involves).collect()
+                let involves = |id: &u32| {
+                    cluster
+                        .find(*id)
+                        .is_some_and(|it| it.involved.iter().any(|it| nodes.contains(it)))
+                };
+                self.injected.iter().copied().filter(involves).collect()
             }
         };
-        ids.retain(|id| self.is_in_force(*id));
+        ids.retain(|id| cluster.is_in_force(*id));
         ids
     }
 
     fn inject(
         &mut self,
-        progress: &mut Progress,
+        cluster: &mut Cluster,
         action: &Action,
         target: &Target,
         length_ms: Option<u64>,
     ) -> Result<bool, String> {
         let is_rolling = action.is(FaultType::is_rolling);
-        let has_begun = progress.awaited.is_some();
-        if let Some(id) = progress.awaited {
-            let has_failed =
-                self.index_of(id).is_some_and(|at| matches!(self.active[at].stage, Stage::Failed));
+        let has_begun = self.awaited.is_some();
+        if let Some(id) = self.awaited {
+            let has_failed = cluster.find(id).is_some_and(|it| it.stage == Stage::Failed);
             match is_rolling {
                 true if has_failed => return Err("a node did not come back".to_owned()),
-                true if self.is_in_force(id) => return Ok(false),
-                false if self.is_being_applied(id) => return Ok(false),
-                _ => (progress.awaited, progress.since_ms) = (None, self.now_ms),
+                true if cluster.is_in_force(id) => return Ok(false),
+                false if cluster.is_being_applied(id) => return Ok(false),
+                _ => (self.awaited, self.since_ms) = (None, cluster.now_ms),
             }
         }
         // The clients are a target without nodes.
         let is_new = matches!(action, Action::Directed(..)) && !has_begun;
-        if progress.queue.is_none() {
-            progress.queue = self.choose(target, &progress.victims);
-            progress.chosen = progress.queue.clone().unwrap_or_default();
-            progress.last_leader =
-                self.running_leader().map(|(leader, _)| leader).or(progress.last_leader);
+        if self.queue.is_none() {
+            self.queue = choose(cluster, target, &self.victims);
+            self.chosen = self.queue.clone().unwrap_or_default();
+            self.last_leader =
+                cluster.running_leader().map(|(leader, _)| leader).or(self.last_leader);
         }
         let is_one_by_one =
             action.is(FaultType::is_shutdown) || matches!(action, Action::Command(_));
-        let nodes = match &progress.queue {
+        let nodes = match &self.queue {
             Some(queue) if queue.is_empty() && !is_new && !matches!(action, Action::Exact(..)) => {
                 return Ok(true);
             }
@@ -460,33 +437,34 @@ impl<E: Environment> Engine<E> {
             None => None,
         };
         // A node that is on its way back is worth waiting for.
-        let is_starting = |node: &NodeId| matches!(self.state(*node), NodeState::Starting { .. });
-        let is_away = |node: &NodeId| is_one_by_one && self.state(*node) != NodeState::Up;
+        let is_starting =
+            |node: &NodeId| matches!(cluster.state(*node), NodeState::Starting { .. });
+        let is_away = |node: &NodeId| is_one_by_one && cluster.state(*node) != NodeState::Up;
         let takes_processes = !matches!(action, Action::Isolate(_) | Action::Directed(..));
-        let lacks_room = |node: &NodeId| is_rolling && !self.has_room_to_stop(*node);
+        let lacks_room = |node: &NodeId| is_rolling && !cluster.has_room_to_stop(*node);
         let is_ready = |nodes: &&[NodeId]| {
             !takes_processes
                 || !nodes.iter().any(|it| is_starting(it) || is_away(it) || lacks_room(it))
         };
         let nodes = nodes.filter(is_ready).map(<[NodeId]>::to_vec);
         let aimed = nodes
-            .and_then(|it| Some((self.choose_other_side(action, &it, &progress.victims)?, it)));
+            .and_then(|it| Some((choose_other_side(cluster, action, &it, &self.victims)?, it)));
         let Some((aimed, nodes)) = aimed else {
             let patience_ms =
-                TARGET_WITHIN_MS.max(self.options.serving_deadline.as_millis() as u64);
-            if self.is_any_booting() {
-                progress.since_ms = self.now_ms;
+                TARGET_WITHIN_MS.max(cluster.options.serving_deadline.as_millis() as u64);
+            if cluster.is_any_booting() {
+                self.since_ms = cluster.now_ms;
             }
-            let is_over = self.now_ms - progress.since_ms > patience_ms;
+            let is_over = cluster.now_ms - self.since_ms > patience_ms;
             return if is_over {
                 Err("its target is unknown or down".to_owned())
             } else {
                 Ok(false)
             };
         };
-        progress.queue.iter_mut().for_each(|queue| drop(queue.drain(..nodes.len())));
-        let id = self.next_id();
-        let stop_ms = self.stop_after(length_ms);
+        self.queue.iter_mut().for_each(|queue| drop(queue.drain(..nodes.len())));
+        let origin = self.scenario.latest_fault_ms.map_or(Origin::Step, |_| Origin::DrawnStep);
+        let injection = cluster.new_injection(action.name(), origin, length_ms);
         let mut seen = json!({ "length_ms": length_ms });
         if let Some(text) = symbolic_step(action, target) {
             seen["step"] = text.into();
@@ -494,196 +472,23 @@ impl<E: Environment> Engine<E> {
             seen["step"] =
                 format!("power-off {}{}", Victims::Nodes(nodes.clone()), action.keeping()).into();
         }
-        let first_report = self.happened.len();
-        self.begin_action(id, &aimed, nodes, stop_ms, seen);
-        self.remember_victims(&mut progress.victims, id, &progress.chosen);
+        let first_report = cluster.outbox.happened.len();
+        let id = begin_action(cluster, injection, &aimed, nodes, seen);
+        remember_victims(cluster, &mut self.victims, id, &self.chosen);
         // A step of a random schedule has to take effect only once.
-        if progress.scenario.latest_fault_ms.is_some()
-            && let Some(super::Happened::Fault { seen, .. }) = self.happened.get_mut(first_report)
+        if self.scenario.latest_fault_ms.is_some()
+            && let Some(super::Happened::Fault { seen, .. }) =
+                cluster.outbox.happened.get_mut(first_report)
         {
-            seen["schedule"] = progress.scenario.steps[progress.position].text.as_str().into();
+            seen["schedule"] = self.scenario.steps[self.position].text.as_str().into();
         }
-        progress.injected.push(id);
-        progress.has_injected = true;
+        self.injected.push(id);
+        self.has_injected = true;
         // A fault with a length lets the next step overlap it at once.
         let is_done =
             !is_one_by_one && (length_ms.is_some() || matches!(action, Action::Exact(..)));
-        progress.awaited = (!is_done).then_some(id);
+        self.awaited = (!is_done).then_some(id);
         Ok(is_done)
-    }
-
-    /// The action, with the nodes after `from` if it is a cut; nothing while they are not known.
-    fn choose_other_side(
-        &mut self,
-        action: &Action,
-        nodes: &[NodeId],
-        earlier: &EarlierVictims,
-    ) -> Option<Action> {
-        match action {
-            Action::Isolate(Some(from)) if !matches!(from, Target::Nodes(_)) => {
-                let mut other = self.choose(from, earlier)?;
-                other.retain(|node| !nodes.contains(node));
-                (!other.is_empty()).then_some(Action::Isolate(Some(Target::Nodes(other))))
-            }
-            Action::Directed(directed, Some(to)) => {
-                let mut receivers = self.choose(to, earlier)?;
-                let are_clients = *to == Target::Nodes(Vec::new());
-                receivers.retain(|node| nodes != [*node]);
-                (are_clients || !receivers.is_empty())
-                    .then(|| Action::Directed(directed.clone(), Some(Target::Nodes(receivers))))
-            }
-            _ => Some(action.clone()),
-        }
-    }
-
-    /// The nodes of a target; nothing while they are not known.
-    fn choose(&mut self, target: &Target, earlier: &EarlierVictims) -> Option<Vec<NodeId>> {
-        let leader = self.running_leader().map(|(leader, _)| leader);
-        let mut pool = match target {
-            Target::Nodes(nodes) => return Some(nodes.clone()),
-            Target::Leader => return Some(vec![leader?]),
-            Target::Relative(relative) => return self.resolve(*relative, earlier),
-            Target::OneOf(nodes) => nodes.clone(),
-            Target::Follower => {
-                let leader = leader?;
-                self.roster.candidates.iter().copied().filter(|node| *node != leader).collect()
-            }
-        };
-        // Waiting would not bring these back, and the step reports why it is skipped.
-        if !pool.iter().all(|node| self.is_beyond_repair(*node)) {
-            pool.retain(|node| self.state(*node) == NodeState::Up);
-        }
-        Some(vec![*self.stream.pick(&pool)?])
-    }
-
-    /// The end of a fault that begins now.
-    pub(super) fn stop_after(&self, length_ms: Option<u64>) -> u64 {
-        length_ms.map_or(UNTIL_HEALED_MS, |ms| self.now_ms + ms.max(1))
-    }
-
-    /// `seen` is what the history says about the step.
-    pub(super) fn begin_action(
-        &mut self,
-        id: u32,
-        action: &Action,
-        nodes: Vec<NodeId>,
-        stop_ms: u64,
-        mut seen: Value,
-    ) {
-        let other_side = match action {
-            Action::Isolate(Some(Target::Nodes(other)))
-            | Action::Directed(_, Some(Target::Nodes(other))) => other.clone(),
-            Action::Exact(_, fault) => fault.named_nodes(),
-            _ => Vec::new(),
-        };
-        self.involved.extend(nodes.iter().chain(&other_side).map(|node| (id, *node)));
-        let mut others = self.roster.victims();
-        others.retain(|node| !nodes.contains(node));
-        let does = match action {
-            Action::Command(name) => {
-                return self.begin_command((id, stop_ms), name, nodes[0], seen);
-            }
-            Action::Named(fault, pattern) => match fault.mechanism {
-                Mechanism::Planned(entry) => entry.draw_among(&nodes, &others, &mut self.stream),
-                Mechanism::Drawn(draw) => draw(&nodes, &mut self.stream),
-                Mechanism::Shutdown { is_rolling } => {
-                    let stop_ms = if is_rolling { 0 } else { stop_ms };
-                    return self.begin_stop((id, stop_ms), fault, nodes[0], seen);
-                }
-                Mechanism::SlowCode => {
-                    return self.begin_slowdown((id, stop_ms), action, &nodes, seen);
-                }
-                Mechanism::Stalls => {
-                    return self.begin_stalls((id, stop_ms), fault.name, &nodes, seen);
-                }
-                Mechanism::Connections(effect) => {
-                    let directed = self.sweep(fault.name, effect, &nodes);
-                    return self.begin_directed((id, stop_ms), &directed, (&nodes, None), seen);
-                }
-                Mechanism::Removal => {
-                    return self.begin_removal((id, stop_ms), fault.name, &nodes, seen);
-                }
-                Mechanism::Damage(damage) => {
-                    return self.begin_damage(
-                        (id, stop_ms),
-                        fault.name,
-                        nodes[0],
-                        (damage, pattern),
-                        seen,
-                    );
-                }
-            },
-            Action::Directed(directed, to) => {
-                let to = if let Some(Target::Nodes(to)) = to { Some(&to[..]) } else { None };
-                return self.begin_directed((id, stop_ms), directed, (&nodes, to), seen);
-            }
-            Action::Slow { .. } => return self.begin_slowdown((id, stop_ms), action, &nodes, seen),
-            Action::FailOperation | Action::Hold => unreachable!("these follow only an event"),
-            Action::Isolate(from) => {
-                let mut other =
-                    if let Some(Target::Nodes(from)) = from { from.clone() } else { others };
-                other.retain(|node| !nodes.contains(node));
-                Fault::Partition(Shape::Split { one: nodes, other })
-            }
-            Action::Kill => Fault::Kill { on: Victims::Nodes(nodes) },
-            Action::Pause => Fault::Pause { on: Victims::Nodes(nodes) },
-            Action::PowerOff(survivors) => {
-                self.survivors.extend(survivors.clone().map(|survivors| (id, survivors)));
-                Fault::Power { on: Victims::Nodes(nodes), torn: None }
-            }
-            Action::Wipe => Fault::Wipe { on: nodes },
-            Action::Exact(_, fault) => fault.clone(),
-        };
-        // No plan has this fault, so the history says what it is.
-        seen["does"] = json!(does);
-        self.begin(
-            PlannedFault {
-                id,
-                start_ms: self.now_ms,
-                stop_ms,
-                fault: action.name().to_owned(),
-                does,
-            },
-            seen,
-        );
-    }
-
-    pub(super) fn next_id(&mut self) -> u32 {
-        self.last_id += 1;
-        self.last_id
-    }
-
-    /// Lets a fault end now.
-    pub(super) fn end_fault(&mut self, id: u32) {
-        self.removals.end(id);
-        let now_ms = self.now_ms;
-        let planned = self.active.iter_mut().map(|it| &mut it.planned);
-        let planned = planned.chain(self.stopping.iter_mut().map(|it| &mut it.planned));
-        let commands = self.commands.iter_mut().filter(|it| it.id == id).map(|it| &mut it.stop_ms);
-        for stop_ms in planned.filter(|it| it.id == id).map(|it| &mut it.stop_ms).chain(commands) {
-            *stop_ms = now_ms.min(*stop_ms);
-        }
-    }
-
-    /// Whether it is still worth waiting for its effect to be seen.
-    pub(super) fn is_being_applied(&self, id: u32) -> bool {
-        let is_unseen = |at: usize| {
-            let active = &self.active[at];
-            matches!(active.stage, Stage::Aiming(_))
-                || !active.reported && self.now_ms < active.planned.start_ms + super::SEEN_WITHIN_MS
-        };
-        self.index_of(id).is_some_and(is_unseen)
-            || self.stopping.iter().any(|it| it.planned.id == id)
-            || self.commands.iter().any(|it| it.id == id && it.is_running())
-            || self.removals.is_leaving(id, self.now_ms)
-    }
-
-    /// Whether it is neither healed nor given up.
-    pub(super) fn is_in_force(&self, id: u32) -> bool {
-        self.index_of(id).is_some_and(|at| !matches!(self.active[at].stage, Stage::Failed))
-            || self.stopping.iter().any(|it| it.planned.id == id)
-            || self.commands.iter().any(|it| it.id == id)
-            || self.awaits_rejoin(id)
     }
 }
 

@@ -1,14 +1,16 @@
 //! Faults of single TCP connections.
 
-use super::{FaultType, Feature, Hunted, Mechanism};
-use crate::fault::Need;
-use targets::connections::ConnectionEffect;
+use super::{Create, DefaultTarget, FaultType, Feature, Hunted, Mechanism, Request, Verb};
+use crate::cluster::{ActiveFault, Cluster, Observation, Origin, Skip, Turn};
+use crate::fault::{Fault, Need, Victims};
+use crate::mechanisms::catalogued::Catalogued;
+use crate::mechanisms::directed::{Route, end_interception, report_armed};
+use crate::shape::list;
+use serde_json::{Value, json};
+use targets::connections::{ConnectionEffect, ConnectionFault, Replies};
+use targets::links::Endpoint;
 
-const fn of_connections(
-    name: &'static str,
-    effect: ConnectionEffect,
-    about: &'static str,
-) -> FaultType {
+const fn of_connections(name: &'static str, create: Create, about: &'static str) -> FaultType {
     FaultType {
         needs: &[Need::Links],
         feature: Some(Feature::Connections),
@@ -16,33 +18,43 @@ const fn of_connections(
         hunted: Hunted::Never,
         observed_by: "the number of connections that it has hit",
         undone_by: "packets pass again, and held replies are delivered",
-        ..FaultType::with_mechanism(name, about, Mechanism::Connections(effect))
+        default_target: |roster| DefaultTarget::All(roster.callees()),
+        ..FaultType::with_mechanism(name, about, Mechanism::BuiltIn(create))
     }
 }
 
 pub(super) const LOST_REPLIES: FaultType = of_connections(
     "lost-replies",
-    ConnectionEffect::DropReply,
+    |request| sweep(request, ConnectionEffect::DropReply),
     "For each kind of request in turn, delivers one and resets the connection before its reply.",
 );
 
 pub(super) const LATE_REPLIES: FaultType = of_connections(
     "late-replies",
-    ConnectionEffect::HoldReply,
+    |request| sweep(request, ConnectionEffect::HoldReply),
     "For each kind of request in turn, holds one reply until the fault ends.",
 );
 
-pub(super) const RESET_CONNECTIONS: FaultType = of_connections(
-    "reset-connections",
-    ConnectionEffect::Reset,
-    "Resets every connection of a node that carries data.",
-);
+pub(super) const RESET_CONNECTIONS: FaultType = FaultType {
+    default_target: |roster| DefaultTarget::OneOf(roster.victims()),
+    ..of_connections(
+        "reset-connections",
+        |request| sweep(request, ConnectionEffect::Reset),
+        "Resets every connection of a node that carries data.",
+    )
+};
 
-pub(super) const ERROR_RESPONSES: FaultType = of_connections(
-    "error-responses",
-    ConnectionEffect::ReplaceReply,
-    "For each kind of HTTP request in turn, responds with 503, before or after its delivery.",
-);
+pub(super) const ERROR_RESPONSES: FaultType = FaultType {
+    default_target: |it| {
+        DefaultTarget::All(if it.mocks.is_empty() { it.callees() } else { it.mocks.clone() })
+    },
+    ..of_connections(
+        "error-responses",
+        |request| sweep(request, ConnectionEffect::ReplaceReply),
+        "For each kind of HTTP request in turn, responds with 503, before or after its \
+         delivery.",
+    )
+};
 
 /// What histories call a fault with this effect.
 #[doc(hidden)]
@@ -67,6 +79,52 @@ impl FaultType {
     /// Whether it answers calls with errors, which needs unencrypted HTTP.
     #[doc(hidden)]
     pub fn responds_with_errors(&self) -> bool {
-        matches!(self.mechanism, Mechanism::Connections(effect) if effect.is_error_response())
+        *self == ERROR_RESPONSES
+    }
+}
+
+/// Hits each kind of request to these nodes in turn.
+fn sweep(request: Request<'_>, effect: ConnectionEffect) -> Box<Connections> {
+    let seed = request.stream.draw();
+    let is_early = effect.is_error_response() && seed.is_multiple_of(2);
+    let effect = if is_early { ConnectionEffect::RejectRequest } else { effect };
+    let text = format!("{} on {}", request.fault.name, list(&request.nodes));
+    let route = Route { text, senders: request.nodes, receivers: None };
+    Box::new(Connections { route, fault: ConnectionFault::new(effect, Replies::EachKind(seed)) })
+}
+
+pub(crate) struct Connections {
+    pub(crate) route: Route,
+    pub(crate) fault: ConnectionFault,
+}
+
+impl ActiveFault for Connections {
+    fn apply(&mut self, cluster: &mut Cluster, id: u32, seen: Value) -> Result<(), Skip> {
+        self.fault.links = self.route.open(cluster, id, false, seen)?;
+        let kills_caller = self.fault.effect == ConnectionEffect::KillCaller;
+        cluster[id].turn = kills_caller.then_some(Turn::Regular);
+        let armed = cluster.environment.begin_connection_fault(id, &self.fault);
+        report_armed(cluster, id, &self.route.text, armed)
+    }
+
+    /// Kills the caller whose reply is held for that purpose, and starts it again at once.
+    fn observe(&mut self, cluster: &mut Cluster, id: u32) -> Result<(), Skip> {
+        if let Some(Endpoint::Node(caller)) =
+            cluster.environment.interception_state(id).first_caller
+        {
+            let mut injection = cluster.new_injection(Verb::KILL.name, Origin::PartOf(id), Some(0));
+            injection.involved.push(caller);
+            let kill = Catalogued::new(Fault::Kill { on: Victims::Nodes(vec![caller]) });
+            cluster.inject(injection, kill, json!({ "part_of": id }));
+            cluster[id].turn = None;
+            cluster.end_fault(id);
+        }
+        Ok(())
+    }
+
+    fn undo(&mut self, cluster: &mut Cluster, id: u32) -> Result<Option<Observation>, Skip> {
+        let reads_http = self.fault.effect.is_error_response();
+        let hint = if reads_http { "; it cannot read encrypted traffic" } else { "" };
+        Ok(Some(end_interception(cluster, id, hint)))
     }
 }

@@ -1,15 +1,17 @@
-//! Every fault by name, with the properties that commands, scenarios and hunts need. Pure.
+//! Every fault by name, with the properties that commands, scenarios and hunts need.
 //!
 //! ```text
 //!   planned     the faults of the released catalogue     selection   the parser of `--faults`
 //!   shutdown    graceful stops and deletions             verbs       `kill TARGET` and its like
 //!   damage      damaged files                            removal     membership changes
 //!   connections resets, and lost or late replies         threads     stalled or slow threads
+//!   custom      faults that a program implements itself
 //! ```
 //!
 //! To add a fault, write a [`FaultType`] in a file of this directory, and list it in `TABLE`.
 
 mod connections;
+mod custom;
 mod damage;
 mod planned;
 mod removal;
@@ -18,18 +20,23 @@ mod shutdown;
 mod threads;
 mod verbs;
 
+pub(crate) use connections::Connections;
 #[doc(hidden)]
 pub use connections::{name_of_connection_fault, service_faults};
+pub use custom::{CustomFault, FaultContext, FaultResult};
 pub use selection::{DEFAULT, FaultSelection, SelectionError, expand_default};
+pub(crate) use threads::slow_function;
 #[doc(hidden)]
 pub use threads::{CALL_DELAY_MS_MAX, SLOW_CODE, draw_call_delay_ms};
 pub use verbs::{VERBS, Verb, verb};
 
 use crate::catalogue::{self, Entry};
+use crate::cluster::{ActiveFault, Cluster};
 use crate::fault::{self, Fault, Need};
+use crate::mechanisms::catalogued::Catalogued;
+use crate::roster::Roster;
 use std::sync::OnceLock;
 use targets::environment::Capabilities;
-use targets::events::FileDamage;
 use targets::fault_names;
 use targets::links::NodeId;
 use targets::seed::Stream;
@@ -88,7 +95,9 @@ pub struct FaultType {
     pub is_script: bool,
     /// Whether a correct system may refuse service after it, until an operator repairs it.
     pub may_need_repair: bool,
-    pub(crate) mechanism: Mechanism,
+    mechanism: Mechanism,
+    /// Its target in a step that gives it none.
+    pub(crate) default_target: fn(&Roster) -> DefaultTarget,
 }
 
 /// An ability of an environment that the released [`Need`] cannot express.
@@ -127,26 +136,31 @@ pub enum Hunted {
     Always,
 }
 
-/// How the engine injects a fault.
+/// Where the active fault of a type comes from.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Mechanism {
+enum Mechanism {
     /// A plan can hold it. The others are scheduled as scenarios.
     Planned(&'static Entry),
     Drawn(DrawFault),
-    /// A rolling shutdown starts each node again before it stops the next.
-    Shutdown {
-        is_rolling: bool,
-    },
-    /// Kills a node, and damages one of its files.
-    Damage(FileDamage),
-    /// Runs the commands of `[membership]`.
-    Removal,
-    /// Hits the connections that the nodes serve.
-    Connections(targets::connections::ConnectionEffect),
-    /// Stalls threads of the nodes.
-    Stalls,
-    /// Finds the frequent functions of the nodes, and slows one.
-    SlowCode,
+    BuiltIn(Create),
+    Custom(fn() -> Box<dyn CustomFault>),
+}
+
+type Create = fn(Request<'_>) -> Box<dyn ActiveFault>;
+
+/// What a step asks of a type of fault.
+struct Request<'a> {
+    fault: &'static FaultType,
+    nodes: Vec<NodeId>,
+    /// The files that it may choose.
+    pattern: &'a str,
+    roster: &'a Roster,
+    stream: &'a mut Stream,
+}
+
+pub(crate) enum DefaultTarget {
+    All(Vec<NodeId>),
+    OneOf(Vec<NodeId>),
 }
 
 /// Names are unique in the registry.
@@ -183,7 +197,35 @@ impl FaultType {
             is_script: false,
             may_need_repair: false,
             mechanism,
+            default_target: |roster| DefaultTarget::OneOf(roster.victims()),
         }
+    }
+
+    /// Draws a fault of this type for these nodes.
+    pub(crate) fn create(
+        &'static self,
+        cluster: &mut Cluster,
+        nodes: Vec<NodeId>,
+        pattern: &str,
+    ) -> Box<dyn ActiveFault> {
+        let (roster, stream) = (&cluster.roster, &mut cluster.stream);
+        match self.mechanism {
+            Mechanism::Planned(entry) => {
+                let mut others = roster.victims();
+                others.retain(|node| !nodes.contains(node));
+                Catalogued::new(entry.draw_among(&nodes, &others, stream))
+            }
+            Mechanism::Drawn(draw) => Catalogued::new(draw(&nodes, stream)),
+            Mechanism::BuiltIn(create) => {
+                create(Request { fault: self, nodes, pattern, roster, stream })
+            }
+            Mechanism::Custom(create) => custom::Guarded::new(create, nodes),
+        }
+    }
+
+    /// A program's own fault may need a feature without being the fault that it was made for.
+    fn built_in_feature(&self) -> Option<Feature> {
+        self.feature.filter(|_| matches!(self.mechanism, Mechanism::BuiltIn(_)))
     }
 
     /// Its entry in the released catalogue, if it has one.
@@ -213,17 +255,20 @@ impl FaultType {
 
     /// Whether it damages files. Random damage must always hit the same node of a run.
     pub fn damages_files(&self) -> bool {
-        matches!(self.mechanism, Mechanism::Damage(_))
+        self.built_in_feature() == Some(Feature::Files)
     }
 
     /// Whether it lets nodes shut down by themselves.
     pub fn is_shutdown(&self) -> bool {
-        matches!(self.mechanism, Mechanism::Shutdown { .. })
+        matches!(
+            self.built_in_feature(),
+            Some(Feature::GracefulStop | Feature::Upgrade | Feature::Deletion)
+        )
     }
 
     /// Whether it ends when its nodes are back, and so takes no length.
     pub fn is_rolling(&self) -> bool {
-        matches!(self.mechanism, Mechanism::Shutdown { is_rolling: true })
+        self.is_shutdown() && *self != shutdown::STOP
     }
 
     /// Whether this stored name is its own, or that of a group with it.

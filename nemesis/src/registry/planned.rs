@@ -1,6 +1,6 @@
 //! The faults of the released catalogue as entries of the registry, and their newer names.
 
-use super::{FaultType, Hunted, Mechanism};
+use super::{DefaultTarget, FaultType, Hunted, Mechanism};
 use crate::catalogue::{Class, Entry, Kind, Who};
 use crate::fault::MemberPlay;
 
@@ -33,6 +33,7 @@ pub(super) fn fault_type(entry: &'static Entry) -> FaultType {
         is_script: matches!(class, Class::Script | Class::Rejoin | Class::Members),
         may_need_repair: matches!(class, Class::Corrupt | Class::Disk | Class::Wipe)
             && !matches!(entry.kind, Kind::DiskSlow(_)),
+        default_target: |roster| DefaultTarget::All(roster.victims()),
         ..FaultType::with_mechanism(entry.name, entry.about, Mechanism::Planned(entry))
     }
 }

@@ -1,31 +1,41 @@
-//! Faults that let a node shut down by itself.
+//! Faults that let a node shut down by itself. Once it is gone, the end of the fault starts it.
 
 use super::{FaultType, Feature, Hunted, Mechanism};
+use crate::cluster::{
+    ActiveFault, Cluster, Effect, NodeState, Origin, STOP_WITHIN_MS, Skip, Stage, Turn, action_on,
+    step_evidence,
+};
 use crate::fault::Need;
+use serde_json::{Value, json};
+use targets::environment::FaultKind;
+use targets::links::NodeId;
 
-const fn rolling(name: &'static str, feature: Feature, about: &'static str) -> FaultType {
+const fn shutdown(name: &'static str, feature: Feature, about: &'static str) -> FaultType {
     FaultType {
         needs: &[Need::Process],
         feature: Some(feature),
         observed_by: "the exit of the process",
         undone_by: "the node is started again and reports that it is ready",
-        ..FaultType::with_mechanism(name, about, Mechanism::Shutdown { is_rolling: true })
+        ..FaultType::with_mechanism(
+            name,
+            about,
+            Mechanism::BuiltIn(|it| Box::new(Shutdown { fault: it.fault, node: it.nodes[0] })),
+        )
     }
 }
 
 pub(super) const STOP: FaultType = FaultType {
-    mechanism: Mechanism::Shutdown { is_rolling: false },
     hunted: Hunted::Never,
-    ..rolling("stop", Feature::GracefulStop, "Shuts a node down gracefully and restarts it later.")
+    ..shutdown("stop", Feature::GracefulStop, "Shuts a node down gracefully and restarts it later.")
 };
 
-pub(super) const RESTART: FaultType = rolling(
+pub(super) const RESTART: FaultType = shutdown(
     "restart",
     Feature::GracefulStop,
     "Shuts a node down gracefully and restarts it at once.",
 );
 
-pub(super) const UPGRADE: FaultType = rolling(
+pub(super) const UPGRADE: FaultType = shutdown(
     "upgrade",
     Feature::Upgrade,
     "Restarts the nodes one at a time with the second version of their role.",
@@ -35,5 +45,85 @@ pub(super) const DELETE: FaultType = FaultType {
     needs: &[],
     hunted: Hunted::Never,
     undone_by: "its controller replaces the pod, which becomes ready",
-    ..rolling("delete", Feature::Deletion, "Deletes a pod and waits for its replacement.")
+    ..shutdown("delete", Feature::Deletion, "Deletes a pod and waits for its replacement.")
 };
+
+struct Shutdown {
+    fault: &'static FaultType,
+    node: NodeId,
+}
+
+impl ActiveFault for Shutdown {
+    fn apply(&mut self, cluster: &mut Cluster, id: u32, seen: Value) -> Result<(), Skip> {
+        let Self { fault, node } = *self;
+        let text = format!("{} {node}", fault.name);
+        let mut action = action_on(FaultKind::Other, &[node]);
+        (action.stops_nodes, action.is_gradual) = (true, true);
+        cluster.announce(id, &text, &action, step_evidence(&text, seen));
+        if !cluster.has_room_to_stop(node) {
+            return Err(Skip::without_reason("more nodes would be down than max-down allows"));
+        }
+        let asked = match cluster.state(node) {
+            NodeState::Up if *fault == DELETE => cluster.environment.begin_delete(node),
+            // A simulated node has nothing to do before it ends.
+            NodeState::Up if !cluster.environment.is_in_real_time() => Ok(()),
+            NodeState::Up => cluster.environment.begin_stop(node),
+            _ => return Err(Skip::without_reason(format!("{node} does not run"))),
+        };
+        asked.map_err(|error| Skip::without_reason(error.to_string()))?;
+        // Other faults leave such a node alone.
+        cluster.set_state(node, NodeState::Starting { by: Some(id) });
+        cluster[id].pace_itself(Turn::Shutdown, Effect::ShuttingDown(node));
+        if fault.is_rolling() {
+            cluster.end_fault(id);
+        }
+        Ok(())
+    }
+
+    fn observe(&mut self, cluster: &mut Cluster, id: u32) -> Result<(), Skip> {
+        let node = self.node;
+        if let Some(text) = cluster.environment.take_delete_refusal(node) {
+            let has_died = cluster.state(node).is_dead();
+            let state = if has_died { NodeState::Dead { by: None } } else { NodeState::Up };
+            cluster.set_state(node, state);
+            let is_optional = cluster[id].origin == Origin::DrawnStep;
+            let seen = if is_optional { json!({ "left_out": true }) } else { Value::Null };
+            return Err(Skip { text, seen });
+        }
+        let Some(mut ended) = self.await_exit(cluster, id) else { return Ok(()) };
+        cluster.gone(node, Some(id));
+        if *self.fault == UPGRADE
+            && let Err(error) = cluster.environment.upgrade(node)
+        {
+            ended = ended.and(Err(error.to_string()));
+        }
+        (cluster[id].stage, cluster[id].turn) = (Stage::Holding, None);
+        cluster[id].effects = vec![Effect::KeepsAway(vec![node])];
+        cluster.report_result(id, ended.map(|how| format!("{node} has shut down: {how}")));
+        Ok(())
+    }
+}
+
+impl Shutdown {
+    /// How the node has ended, or why that was not graceful; nothing while it may still run.
+    fn await_exit(&self, cluster: &mut Cluster, id: u32) -> Option<Result<String, String>> {
+        let (node, mut within_ms) = (self.node, STOP_WITHIN_MS);
+        if let Some(how) = cluster.environment.has_stopped(node) {
+            return Some(Ok(how));
+        }
+        // The kubelet kills a pod itself, after a grace period of the pod's own.
+        if *self.fault == DELETE && cluster.lost.is_none() {
+            within_ms += cluster.options.serving_deadline.as_millis() as u64;
+        }
+        let is_simulated = !cluster.environment.is_in_real_time();
+        let is_due = is_simulated || cluster.now_ms > cluster[id].start_ms + within_ms;
+        is_due.then(|| match cluster.environment.kill(node) {
+            Err(error) => Err(error.to_string()),
+            Ok(_) if is_simulated => Ok("stopped".to_owned()),
+            Ok(_) => Err(format!(
+                "{node} was killed, because it did not shut down within {} s",
+                within_ms / 1000
+            )),
+        })
+    }
+}

@@ -4,7 +4,7 @@ pub use super::directed::{Directed, Effect, Wording};
 
 use super::Roster;
 use crate::fault::{Fault, Need};
-use crate::registry::{self, FaultType, Feature, Mechanism, Verb};
+use crate::registry::{self, DefaultTarget, FaultType, Feature, Verb};
 use targets::events::{Context, Event};
 use targets::links::NodeId;
 use targets::persistence::Survivors;
@@ -301,21 +301,10 @@ impl Action {
 
 /// The target of a fault of the registry that is given none.
 pub fn implicit_target(fault: &FaultType, roster: &Roster) -> Target {
-    match fault.mechanism {
-        Mechanism::Planned(_) | Mechanism::Stalls => Target::Nodes(roster.victims()),
-        Mechanism::Connections(effect)
-            if effect.is_error_response() && !roster.mocks.is_empty() =>
-        {
-            Target::Nodes(roster.mocks.clone())
-        }
-        Mechanism::Connections(effect)
-            if effect != targets::connections::ConnectionEffect::Reset =>
-        {
-            Target::Nodes(roster.callees())
-        }
-        Mechanism::Removal => Target::OneOf(roster.members.clone()),
+    match (fault.default_target)(roster) {
         _ if fault.feature == Some(Feature::Upgrade) => Target::Nodes(roster.upgradable.clone()),
-        _ => Target::OneOf(roster.victims()),
+        DefaultTarget::All(nodes) => Target::Nodes(nodes),
+        DefaultTarget::OneOf(nodes) => Target::OneOf(nodes),
     }
 }
 

@@ -10,10 +10,12 @@
 mod pace;
 mod target;
 
-use super::{Engine, Happened, Stage, Step};
+use super::timetable::begin_planned;
+use super::{Engine, Happened, Step};
 use crate::catalogue::{self, Class, Entry};
+use crate::cluster::{Cluster, Skip, Speed, Stage};
 use crate::plan::PlannedFault;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use target::Obstacle;
 use targets::environment::Environment;
@@ -83,7 +85,8 @@ pub(super) struct Schedule {
     idle_links: BTreeSet<(Endpoint, Endpoint)>,
     has_seen_leader: bool,
     is_in_outage: bool,
-    pub(super) speed: pace::Speed,
+    /// For how long hosts have been booting.
+    boot_ms: u64,
 }
 
 impl Schedule {
@@ -100,10 +103,6 @@ impl Schedule {
         let kind = self.kind(entry);
         self.misses.get(kind).is_none_or(|misses| *misses < ATTEMPTS_MAX)
             && !self.effective.values().any(|it| it.name == kind || it.class.name() == kind)
-    }
-
-    pub(super) fn is_random(&self, id: u32) -> bool {
-        self.attempts.contains_key(&id)
     }
 
     pub(super) fn has_queued_faults(&self) -> bool {
@@ -135,7 +134,7 @@ impl<E: Environment> Engine<E> {
     pub fn adapt(&mut self, settings: Adaptation) {
         let mut schedule = Schedule { settings, ..Schedule::default() };
         let mut stops_ms = BTreeMap::new();
-        self.waiting.retain(|planned| {
+        self.timetable.waiting.retain(|planned| {
             let Some(entry) = catalogue::fault(&planned.fault) else { return true };
             let previous_ms = stops_ms.insert(entry.class, planned.stop_ms);
             schedule.queue.push(Queued {
@@ -147,7 +146,7 @@ impl<E: Environment> Engine<E> {
             });
             false
         });
-        self.schedule = Some(schedule);
+        (self.schedule, self.cluster.speed) = (Some(schedule), Some(Speed::default()));
     }
 
     /// Says whether clients have been failing for a while. An adaptive plan then lets the system
@@ -163,9 +162,8 @@ impl<E: Environment> Engine<E> {
     pub fn needs_more_time(&self) -> bool {
         let Some(schedule) = &self.schedule else { return false };
         let is_unfinished = |(id, attempt): (&u32, &Attempt)| {
-            let holds = |at: usize| matches!(self.active[at].stage, Stage::Holding);
-            attempt.is_first
-                && (self.index_of(*id).is_some_and(holds) || !schedule.effective.contains_key(id))
+            let holds = self.cluster().find(*id).is_some_and(|it| it.stage == Stage::Holding);
+            attempt.is_first && (holds || !schedule.effective.contains_key(id))
         };
         schedule.attempts.iter().any(is_unfinished)
             || schedule.queue.iter().any(|it| schedule.is_outstanding(it.entry))
@@ -174,33 +172,39 @@ impl<E: Environment> Engine<E> {
     /// Whether the main phase should go on, because the boots of hosts do not count as its time.
     #[doc(hidden)]
     pub fn makes_up_for_boots(&self) -> bool {
-        let is_due = |it: &Schedule| self.now_ms < it.settings.main_phase_ms + self.boot_ms;
-        self.boot_ms > 0 && self.schedule.as_ref().is_some_and(is_due)
+        let is_due = |it: &Schedule| self.cluster.now_ms < it.settings.main_phase_ms + it.boot_ms;
+        self.schedule.as_ref().is_some_and(|it| it.boot_ms > 0 && is_due(it))
+    }
+}
+
+impl Schedule {
+    pub(super) fn begin_poll(&mut self, cluster: &mut Cluster, now_ms: u64) {
+        let gap_ms = now_ms.saturating_sub(cluster.now_ms);
+        cluster.speed.iter_mut().for_each(|speed| speed.begin_poll(gap_ms));
+        self.boot_ms += if cluster.is_any_booting() { gap_ms } else { 0 };
     }
 
     /// Begins at most one fault: the environment may block, which makes this poll's time stale.
-    pub(super) fn start_queued(&mut self) {
-        let Some(mut schedule) = self.schedule.take() else { return };
-        for position in self.due_faults(&mut schedule) {
-            if self.try_to_begin(&mut schedule, position) {
+    pub(super) fn start_queued(&mut self, cluster: &mut Cluster) {
+        for position in self.due_faults(cluster) {
+            if self.try_to_begin(cluster, position) {
                 break;
             }
         }
-        self.schedule = Some(schedule);
     }
 
     /// Begins a queued fault or its replacement, or gives it up. False if it keeps waiting.
-    fn try_to_begin(&mut self, schedule: &mut Schedule, position: usize) -> bool {
-        let mut fault = schedule.queue[position].clone();
+    fn try_to_begin(&mut self, cluster: &mut Cluster, position: usize) -> bool {
+        let mut fault = self.queue[position].clone();
         let mut is_replaced = fault.is_retry;
-        if let Some(obstacle) = self.obstacle(schedule, fault.entry, &fault.planned.does) {
-            let since_ms = fault.obstacle.map_or(self.now_ms, |(_, since_ms)| since_ms);
-            schedule.queue[position].obstacle = Some((obstacle, since_ms));
-            let (waited_ms, patience) = (self.now_ms - since_ms, obstacle.patience(schedule));
+        if let Some(obstacle) = self.obstacle(cluster, fault.entry, &fault.planned.does) {
+            let since_ms = fault.obstacle.map_or(cluster.now_ms, |(_, since_ms)| since_ms);
+            self.queue[position].obstacle = Some((obstacle, since_ms));
+            let (waited_ms, patience) = (cluster.now_ms - since_ms, obstacle.patience(self));
             if waited_ms < patience.before_replacing_ms {
                 return false;
             }
-            match self.replacement(schedule, fault.entry) {
+            match self.replacement(cluster, fault.entry) {
                 Some((entry, does)) => {
                     (fault.entry, fault.planned.does, is_replaced) = (entry, does, true);
                     entry.name.clone_into(&mut fault.planned.fault);
@@ -209,73 +213,68 @@ impl<E: Environment> Engine<E> {
                 None if obstacle == Obstacle::NoTraffic => {}
                 None if waited_ms < patience.before_giving_up_ms => return false,
                 None => {
-                    schedule.queue.remove(position);
-                    schedule.misses.insert(schedule.kind(fault.entry), ATTEMPTS_MAX);
-                    self.give_up_queued(fault, obstacle);
+                    self.queue.remove(position);
+                    self.misses.insert(self.kind(fault.entry), ATTEMPTS_MAX);
+                    give_up_queued(cluster, fault, obstacle);
                     return true;
                 }
             }
         }
-        schedule.queue.remove(position);
-        let (is_first, length_ms) = (schedule.is_outstanding(fault.entry), fault.length_ms());
+        self.queue.remove(position);
+        let (is_first, length_ms) = (self.is_outstanding(fault.entry), fault.length_ms());
         let planned = &mut fault.planned;
-        (planned.start_ms, planned.stop_ms) = (self.now_ms, self.now_ms + length_ms);
-        let mut seen = json!({ "window_ms": [planned.start_ms, planned.stop_ms] });
+        (planned.start_ms, planned.stop_ms) = (cluster.now_ms, cluster.now_ms + length_ms);
+        let mut seen = Value::Null;
         if is_replaced {
             (seen["does"], seen["length_ms"]) = (json!(planned.does), length_ms.into());
-            seen["replaces"] = std::mem::replace(&mut planned.id, self.next_id()).into();
+            seen["replaces"] = std::mem::replace(&mut planned.id, cluster.next_id()).into();
         }
-        self.begin(planned.clone(), seen);
-        schedule.attempts.insert(fault.planned.id, Attempt { fault, is_first });
+        begin_planned(cluster, planned.clone(), seen, None);
+        self.attempts.insert(fault.planned.id, Attempt { fault, is_first });
         true
     }
 
-    fn give_up_queued(&mut self, fault: Queued, obstacle: Obstacle) {
-        let Queued { planned, is_retry, .. } = fault;
-        // The history has the outcome of the first attempt.
-        if !is_retry {
-            let window = json!({ "window_ms": [planned.start_ms, planned.stop_ms] });
-            self.report_step(&planned, Step::Asked, planned.does.to_string(), window);
-            let seen =
-                json!({ "left_out": obstacle != Obstacle::Hidden, "reason": obstacle.reason() });
-            self.report_step(&planned, Step::Skipped, obstacle.to_string(), seen);
-        }
-    }
-
     /// The main phase is over: reports the faults that were waiting for something.
-    pub(super) fn drop_queued(&mut self) {
-        let queue = self.schedule.as_mut().map(|it| std::mem::take(&mut it.queue));
-        for fault in queue.into_iter().flatten() {
+    pub(super) fn drop_queued(&mut self, cluster: &mut Cluster) {
+        for fault in std::mem::take(&mut self.queue) {
             if let Some((obstacle, _)) = fault.obstacle {
-                self.give_up_queued(fault, obstacle);
+                give_up_queued(cluster, fault, obstacle);
             }
         }
     }
 
     /// Learns from the reports of this poll.
-    pub(super) fn update_schedule(&mut self) {
-        let Some(schedule) = &mut self.schedule else { return };
-        schedule.has_seen_leader |= self.leader.is_some();
-        for happened in &self.happened {
+    pub(super) fn learn(&mut self, cluster: &Cluster) {
+        self.has_seen_leader |= cluster.leaders.current.is_some();
+        for happened in &cluster.outbox.happened {
             let Happened::Fault { id, step, seen, .. } = happened else { continue };
-            let Some(Attempt { fault, .. }) = schedule.attempts.get(id) else { continue };
+            let Some(Attempt { fault, .. }) = self.attempts.get(id) else { continue };
             match step {
                 Step::Asked => {}
-                Step::Installed => _ = schedule.effective.insert(*id, fault.entry),
+                Step::Installed => _ = self.effective.insert(*id, fault.entry),
                 Step::Indeterminate => {
-                    schedule.effective.remove(id);
-                    let layer = fault.planned.does.layer(self.environment.nodes());
+                    self.effective.remove(id);
+                    let layer = fault.planned.does.layer(cluster.environment.nodes());
                     let idle = layer.iter().filter(|_| seen["system_packets"]["all"] == 0);
                     let links = idle.flat_map(targets::links::LinkMatrix::touched);
-                    schedule.idle_links.extend(links.map(|(from, to, _)| (from, to)));
+                    self.idle_links.extend(links.map(|(from, to, _)| (from, to)));
                 }
                 Step::Skipped | Step::Healed | Step::HealFailed => {
-                    schedule.finish_attempt(*id, self.now_ms);
+                    self.finish_attempt(*id, cluster.now_ms);
                 }
             }
         }
-        if self.healing.is_some() {
-            schedule.queue.clear();
+        if !cluster.is_in_main_phase() {
+            self.queue.clear();
         }
+    }
+}
+
+fn give_up_queued(cluster: &mut Cluster, fault: Queued, obstacle: Obstacle) {
+    // The history has the outcome of the first attempt.
+    if !fault.is_retry {
+        let seen = json!({ "left_out": obstacle != Obstacle::Hidden, "reason": obstacle.reason() });
+        let refusal = Skip { text: obstacle.to_string(), seen };
+        begin_planned(cluster, fault.planned, Value::Null, Some(refusal));
     }
 }

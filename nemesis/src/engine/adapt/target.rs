@@ -2,11 +2,11 @@
 
 use super::Schedule;
 use crate::catalogue::{Class, Entry};
-use crate::engine::nodes::NodeState;
-use crate::engine::{ELECTION_PATIENCE_MS, Engine};
+use crate::cluster::Cluster;
 use crate::fault::Fault;
-use targets::environment::{Environment, Reason};
-use targets::links::{Endpoint, LinkMatrix};
+use crate::mechanisms::catalogued::{ELECTION_PATIENCE_MS, would_not_be_felt, would_stop};
+use targets::environment::Reason;
+use targets::links::Endpoint;
 
 /// How often the nodes of each candidate are drawn.
 const DRAWS: usize = 4;
@@ -59,33 +59,33 @@ pub(super) fn is_replaceable(entry: &Entry) -> bool {
     !matches!(entry.class, Class::Disk | Class::Wipe)
 }
 
-impl<E: Environment> Engine<E> {
+impl Schedule {
     pub(super) fn obstacle(
         &self,
-        schedule: &Schedule,
+        cluster: &Cluster,
         entry: &Entry,
         fault: &Fault,
     ) -> Option<Obstacle> {
-        let nodes = self.environment.nodes();
-        let fault = match self.running_leader() {
+        let nodes = cluster.environment.nodes();
+        let fault = match cluster.running_leader() {
             Some((leader, _)) => fault.aimed_at(leader, nodes),
             None if !fault.needs_leader() => fault.clone(),
             // A bundled system may report its first leader only after a fault of a random node.
-            None if !self.roster.is_users_system && schedule.is_named(entry) => return None,
+            None if !cluster.roster.is_users_system && self.is_named(entry) => return None,
             None => return Some(Obstacle::NoLeader),
         };
-        let stops = self.would_stop(&fault);
-        if !self.has_room_for(stops) {
-            let never_fits = self.roster.max_down.is_some_and(|limit| stops > limit.into());
+        let stops = would_stop(cluster, &fault);
+        if !cluster.has_room_for(stops) {
+            let never_fits = cluster.roster.max_down.is_some_and(|limit| stops > limit.into());
             return Some(if never_fits { Obstacle::ExceedsLimit } else { Obstacle::NoRoom });
         }
-        if self.would_not_be_felt(&fault) {
+        if would_not_be_felt(cluster, &fault) {
             return Some(Obstacle::Hidden);
         }
-        let layer = self.spare_clients(fault.layer(nodes)?)?;
-        let links = self.visible_links(&layer);
+        let layer = cluster.spare_clients(fault.layer(nodes)?)?;
+        let links = cluster.visible_links(&layer);
         let is_idle = |link: &(Endpoint, Endpoint)| {
-            schedule.idle_links.contains(link) || !self.may_carry_traffic(link.0, link.1)
+            self.idle_links.contains(link) || !cluster.may_carry_traffic(link.0, link.1)
         };
         if links.is_empty() {
             return Some(Obstacle::Hidden);
@@ -93,42 +93,26 @@ impl<E: Environment> Engine<E> {
         links.iter().all(is_idle).then_some(Obstacle::NoTraffic)
     }
 
-    /// The links of a layer on which its effect can show: both ends exist, and no cut hides it.
-    pub(in crate::engine) fn visible_links(&self, layer: &LinkMatrix) -> Vec<(Endpoint, Endpoint)> {
-        let effective = self.effective();
-        let exists = |end: Endpoint| match end {
-            Endpoint::Node(node) => {
-                matches!(self.state(node), NodeState::Up | NodeState::Paused { .. })
-            }
-            Endpoint::Clients => true,
-        };
-        let visible = layer.touched().filter(|(from, to, link)| {
-            let all = effective.link(*from, *to);
-            exists(*from) && exists(*to) && (link.drop || link.hold || !(all.drop || all.hold))
-        });
-        visible.map(|(from, to, _)| (from, to)).collect()
-    }
-
     /// The same fault on other nodes, or else another of its class, that can take effect now.
     pub(super) fn replacement(
-        &mut self,
-        schedule: &Schedule,
+        &self,
+        cluster: &mut Cluster,
         entry: &'static Entry,
     ) -> Option<(&'static Entry, Fault)> {
         if !is_replaceable(entry) {
             return None;
         }
-        let mut others = schedule.settings.offered.clone();
-        others.retain(|other| other.class == entry.class && !schedule.is_named(entry));
-        self.stream.shuffle(&mut others);
-        let victims = self.roster.victims();
+        let mut others = self.settings.offered.clone();
+        others.retain(|other| other.class == entry.class && !self.is_named(entry));
+        cluster.stream.shuffle(&mut others);
+        let victims = cluster.roster.victims();
         let candidates = [entry].into_iter().chain(others);
         let mut draws = candidates
             .filter(|candidate| victims.len() >= candidate.min_nodes.into())
             .flat_map(|candidate| [candidate; DRAWS]);
         draws.find_map(|candidate| {
-            let fault = candidate.draw(&victims, &mut self.stream);
-            self.obstacle(schedule, candidate, &fault).is_none().then_some((candidate, fault))
+            let fault = candidate.draw(&victims, &mut cluster.stream);
+            self.obstacle(cluster, candidate, &fault).is_none().then_some((candidate, fault))
         })
     }
 }

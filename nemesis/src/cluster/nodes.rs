@@ -1,13 +1,15 @@
 //! Nodes as the engine knows them: who runs, and which fault a dead or paused one belongs to.
 
-use super::{Engine, Happened};
+use super::{Cluster, Happened, Skip};
 use crate::ledger::{LedgerError, Undo};
-use targets::environment::{Environment, EnvironmentError, ProcessSeen, adapter};
+use serde_json::{Map, Value, json};
+use targets::environment::{Environment, EnvironmentError, ProcessSeen, Reason, adapter};
 use targets::links::NodeId;
 
 /// What a node is doing, as far as the engine knows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum NodeState {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum NodeState {
+    #[default]
     Up,
     Paused {
         by: u32,
@@ -23,12 +25,16 @@ pub(super) enum NodeState {
 }
 
 impl NodeState {
-    pub(super) fn is_dead(self) -> bool {
+    pub(crate) fn is_dead(self) -> bool {
         matches!(self, Self::Dead { .. })
     }
 
+    pub(crate) fn is_alive(self) -> bool {
+        matches!(self, Self::Up | Self::Paused { .. })
+    }
+
     /// The fault that it belongs to.
-    pub(super) fn owner(self) -> Option<u32> {
+    pub(crate) fn owner(self) -> Option<u32> {
         match self {
             Self::Up => None,
             Self::Paused { by } => Some(by),
@@ -39,7 +45,7 @@ impl NodeState {
 
 /// What became of a node that a fault wanted.
 #[derive(Debug)]
-pub(super) enum Taken {
+pub(crate) enum Taken {
     /// The kernel confirms it.
     Confirmed(ProcessSeen),
     /// It was tried, and is not confirmed.
@@ -48,29 +54,50 @@ pub(super) enum Taken {
     Skipped(String),
 }
 
-impl<E: Environment> Engine<E> {
-    pub(super) fn state(&self, node: NodeId) -> NodeState {
-        self.nodes[usize::from(node.0)]
+impl Cluster<'_> {
+    pub(crate) fn state(&self, node: NodeId) -> NodeState {
+        self[node].state
     }
 
-    pub(super) fn set_state(&mut self, node: NodeId, state: NodeState) {
-        self.stirred = true;
-        let before = std::mem::replace(&mut self.nodes[usize::from(node.0)], state);
-        self.exits[usize::from(node.0)].leave_state(before, self.now_ms);
+    pub(crate) fn set_state(&mut self, node: NodeId, state: NodeState) {
+        self.outbox.is_stirred = true;
+        let before = std::mem::replace(&mut self[node].state, state);
+        self.nodes[usize::from(node.0)].exits.leave_state(before, self.now_ms);
         // The seeds of bundled systems keep their histories.
         if state == NodeState::Up
-            && std::mem::take(&mut self.has_exited[usize::from(node.0)])
+            && std::mem::take(&mut self[node].has_exited)
             && self.roster.is_users_system
         {
             self.report(Happened::Reached { node, place: adapter::READY_AGAIN.to_owned() });
         }
     }
 
-    pub(super) fn owned_by(&self, id: u32) -> Vec<NodeId> {
+    pub(crate) fn owned_by(&self, id: u32) -> Vec<NodeId> {
         self.all_nodes().filter(|node| self.state(*node).owner() == Some(id)).collect()
     }
 
-    pub(super) fn is_any_booting(&self) -> bool {
+    pub(crate) fn all_nodes(&self) -> impl Iterator<Item = NodeId> + use<> {
+        (0..self.nodes.len() as u8).map(NodeId)
+    }
+
+    pub(crate) fn is_any_up(&self) -> bool {
+        self.nodes.iter().any(|it| it.state == NodeState::Up)
+    }
+
+    pub(crate) fn has_dead(&self, id: u32) -> bool {
+        self.owned_by(id).into_iter().any(|node| self.state(node).is_dead())
+    }
+
+    pub(crate) fn by_lot(&mut self) -> NodeId {
+        let all: Vec<NodeId> =
+            self.all_nodes().filter(|it| !self.roster.spared.contains(it)).collect();
+        let running: Vec<NodeId> =
+            all.iter().copied().filter(|node| self.state(*node) == NodeState::Up).collect();
+        let chosen = self.stream.pick(if running.is_empty() { &all } else { &running });
+        *chosen.expect("a cluster has nodes")
+    }
+
+    pub(crate) fn is_any_booting(&self) -> bool {
         self.all_nodes().any(|node| self.environment.is_booting(node))
     }
 
@@ -85,35 +112,26 @@ impl<E: Environment> Engine<E> {
         self.count_exit(node);
     }
 
-    pub(super) fn gone(&mut self, node: NodeId, by: Option<u32>) {
+    pub(crate) fn gone(&mut self, node: NodeId, by: Option<u32>) {
         self.set_state(node, NodeState::Dead { by });
-        if self.leader.is_some_and(|(leader, _)| leader == node) {
-            self.leader = None;
+        if self.leaders.current.is_some_and(|(leader, _)| leader == node) {
+            self.leaders.current = None;
         }
-        if let Some(entry) = self.orphans[usize::from(node.0)].take() {
+        if let Some(entry) = self[node].orphan.take() {
             // Not written, the ledger names a process that is gone, and a replay finds nobody.
             let _ = self.ledger.undone(entry);
         }
     }
 
-    pub(super) fn take_by_kill(&mut self, id: u32, node: NodeId) -> Taken {
-        self.take_dead(id, node, E::kill)
+    pub(crate) fn take_by_kill(&mut self, id: u32, node: NodeId) -> Taken {
+        self.take_dead(id, node, |environment, node| environment.kill(node))
     }
 
-    /// Kills a node, and takes the power from its disk.
-    pub(super) fn take_by_power(&mut self, id: u32, node: NodeId, torn: Option<u64>) -> Taken {
-        let survivors = self.survivors.get(&id).cloned();
-        self.take_dead(id, node, |environment, node| match survivors {
-            Some(survivors) => environment.power_off_keeping(node, &survivors),
-            None => environment.power_off(node, torn),
-        })
-    }
-
-    fn take_dead(
+    pub(crate) fn take_dead(
         &mut self,
         id: u32,
         node: NodeId,
-        kill: impl FnOnce(&mut E, NodeId) -> Result<ProcessSeen, EnvironmentError>,
+        kill: impl FnOnce(&mut dyn Environment, NodeId) -> Result<ProcessSeen, EnvironmentError>,
     ) -> Taken {
         match self.state(node) {
             NodeState::Dead { .. } => Taken::Skipped(format!("{node} is dead already")),
@@ -124,7 +142,7 @@ impl<E: Environment> Engine<E> {
             NodeState::Up | NodeState::Paused { .. } => match kill(&mut self.environment, node) {
                 Ok(seen @ ProcessSeen::Gone { .. }) => {
                     // Its next exit follows this kill, and is no part of a crash loop.
-                    self.exits[usize::from(node.0)] = Default::default();
+                    self[node].exits = Default::default();
                     self.gone(node, Some(id));
                     Taken::Confirmed(seen)
                 }
@@ -135,7 +153,7 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Kills a node and empties its disk.
-    pub(super) fn take_by_wipe(&mut self, id: u32, node: NodeId) -> Taken {
+    pub(crate) fn take_by_wipe(&mut self, id: u32, node: NodeId) -> Taken {
         match self.take_by_kill(id, node) {
             Taken::Confirmed(seen) => match self.environment.wipe(node) {
                 Ok(()) => Taken::Confirmed(seen),
@@ -145,7 +163,7 @@ impl<E: Environment> Engine<E> {
         }
     }
 
-    pub(super) fn take_by_pause(&mut self, id: u32, node: NodeId) -> Taken {
+    pub(crate) fn take_by_pause(&mut self, id: u32, node: NodeId) -> Taken {
         match self.state(node) {
             NodeState::Dead { .. } => Taken::Skipped(format!("{node} is dead")),
             NodeState::Starting { .. } => Taken::Skipped(format!("{node} is still starting")),
@@ -167,8 +185,59 @@ impl<E: Environment> Engine<E> {
         }
     }
 
+    /// Lets the environment begin to kill several nodes at once.
+    pub(crate) fn announce_kills(
+        &mut self,
+        nodes: &[NodeId],
+        announce: fn(&mut dyn Environment, &[NodeId]),
+    ) {
+        let mut alive = nodes.to_vec();
+        alive.retain(|node| self.state(*node).is_alive());
+        if alive.len() > 1 {
+            announce(&mut self.environment, &alive);
+        }
+    }
+
+    pub(crate) fn report_taken(
+        &mut self,
+        id: u32,
+        taken: Vec<(NodeId, Taken)>,
+        words: &str,
+    ) -> Result<(), Skip> {
+        let (mut told, mut seen) = (Vec::new(), Map::new());
+        let (mut confirmed, mut tried) = (true, false);
+        for (node, taken) in taken {
+            let evidence = match taken {
+                Taken::Confirmed(evidence) => {
+                    tried = true;
+                    let container = self.environment.container_name(node);
+                    let container = container.map(|it| format!(" (container {it})"));
+                    let container = container.unwrap_or_default();
+                    told.push(format!("{node}{container} {}", describe(&evidence)));
+                    json!(evidence)
+                }
+                Taken::Unconfirmed(reason, evidence) => {
+                    (tried, confirmed) = (true, false);
+                    told.push(reason);
+                    json!(evidence)
+                }
+                Taken::Skipped(reason) => {
+                    told.push(reason.clone());
+                    json!({ "skipped": reason })
+                }
+            };
+            seen.insert(node.to_string(), evidence);
+        }
+        let text = format!("{words}{}", told.join(", "));
+        if !tried {
+            return Err(Skip::new(Reason::NoTarget, text));
+        }
+        self.report_effect(id, confirmed, text, Value::Object(seen));
+        Ok(())
+    }
+
     /// Lets a paused node go on, and says what went wrong.
-    pub(super) fn resume(&mut self, node: NodeId) -> Result<(), String> {
+    pub(crate) fn resume(&mut self, node: NodeId) -> Result<(), String> {
         match self.environment.resume(node) {
             Ok(ProcessSeen::Serving { .. } | ProcessSeen::Started { .. }) => {
                 self.set_state(node, NodeState::Up);
@@ -185,8 +254,8 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Starts dead nodes, and says what went wrong. They serve when their news say so.
-    pub(super) fn start(&mut self, nodes: &[NodeId]) -> Vec<String> {
-        self.stirred = true;
+    pub(crate) fn start(&mut self, nodes: &[NodeId]) -> Vec<String> {
+        self.outbox.is_stirred = true;
         let nodes = Vec::from_iter(nodes.iter().copied().filter(|node| self.may_start(*node)));
         // In virtual time nobody has to wait for the one before.
         let together = if self.environment.is_in_real_time() { nodes.len().max(1) } else { 1 };
@@ -222,8 +291,18 @@ impl<E: Environment> Engine<E> {
     pub(super) fn remember_orphan(&mut self, node: NodeId) -> Result<(), LedgerError> {
         if let Some(pid) = self.environment.orphan_pid(node) {
             let entry = self.ledger.before(0, &format!("start {node}"), Undo::kill(pid))?;
-            self.orphans[usize::from(node.0)] = Some(entry);
+            self[node].orphan = Some(entry);
         }
         Ok(())
+    }
+}
+
+/// What the kernel said, in words.
+fn describe(seen: &ProcessSeen) -> String {
+    match seen {
+        ProcessSeen::Serving { pid } => format!("serves as process {pid}"),
+        ProcessSeen::Started { pid } => format!("runs as process {pid}"),
+        ProcessSeen::Stopped { pid } => format!("is stopped (process {pid})"),
+        ProcessSeen::Gone { how } => format!("is gone: {how}"),
     }
 }

@@ -1,10 +1,7 @@
 //! Restarts nodes that crash, if the roster says so, and gives up on those that keep crashing.
 
 use super::nodes::NodeState;
-use super::restart::STOP_WITHIN_MS;
-use super::{Active, Engine, Happened, Stage};
-use crate::fault::Fault;
-use targets::environment::Environment;
+use super::{Cluster, Effect, Happened, Injection, Stage};
 use targets::links::NodeId;
 
 /// The text of the last death of a node that no fault has stopped, if it stays down.
@@ -25,9 +22,19 @@ const RESTART_DELAY_MS: u64 = 100;
 /// The longest pause before a supervised node is restarted. A life as long resets the pause.
 const BACKOFF_MS_MAX: u64 = 2000;
 
+/// How long a node may take to shut down before it is killed.
+pub(crate) const STOP_WITHIN_MS: u64 = 30_000;
+
+/// After so many exits, a damaged node is not started again.
+const EXITS_AFTER_DAMAGE_MAX: u8 = 3;
+
+pub(crate) fn refusal(node: NodeId) -> String {
+    format!("{node} refuses to run with its damaged files")
+}
+
 /// The recent exits of one node.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Exits {
+pub(crate) struct Exits {
     in_a_row: u8,
     /// Those before it last served. They count again only if it soon exits without a fault.
     before_serving: u8,
@@ -71,9 +78,8 @@ impl Exits {
     }
 }
 
-impl<E: Environment> Engine<E> {
-    /// Whether a node that crashes is started again before the final heal.
-    pub fn restarts_crashed(&self) -> bool {
+impl Cluster<'_> {
+    pub(crate) fn restarts_crashed(&self) -> bool {
         self.roster.restarts_crashed && self.owns_nodes()
     }
 
@@ -85,71 +91,68 @@ impl<E: Environment> Engine<E> {
         !self.roster.is_existing_service && self.lost.is_none()
     }
 
-    /// Restarts the supervised nodes gracefully, as a deployment does, unless faults spare them.
-    #[doc(hidden)]
-    pub fn replace_workers(&mut self) {
+    pub(crate) fn replace_workers(&mut self) {
         for node in self.roster.victims() {
             // Many workers take a second signal as the order to abandon their jobs.
             let index = usize::from(node.0);
             if self.state(node) == NodeState::Up
-                && self.exits[index].stop_deadline_ms.is_none()
+                && self.nodes[index].exits.stop_deadline_ms.is_none()
                 && self.is_supervised(node)
                 && self.environment.begin_stop(node).is_ok()
             {
-                self.exits[index].stop_deadline_ms = Some(self.now_ms + STOP_WITHIN_MS);
+                self.nodes[index].exits.stop_deadline_ms = Some(self.now_ms + STOP_WITHIN_MS);
             }
         }
     }
 
-    pub(super) fn is_replacing_workers(&self) -> bool {
-        self.exits.iter().any(|it| it.stop_deadline_ms.is_some())
+    pub(crate) fn is_replacing_workers(&self) -> bool {
+        self.nodes.iter().any(|it| it.exits.stop_deadline_ms.is_some())
     }
 
     /// Counts an exit, unless the node's disk is failing or has lost its data.
     pub(super) fn count_exit(&mut self, node: NodeId) {
-        let explains = |active: &Active| match &active.planned.does {
-            Fault::Wipe { on } => on.contains(&node),
-            Fault::Disks { on, .. } => on.contains(&node) && matches!(active.stage, Stage::Holding),
-            _ => false,
+        let explains = |active: &Injection| {
+            active.has(&Effect::Wiped(node))
+                || active.has(&Effect::FaultyDisk(node)) && active.stage == Stage::Holding
         };
         let index = usize::from(node.0);
         if self.is_supervised(node) {
-            return self.exits[index].back_off(self.now_ms);
+            return self.nodes[index].exits.back_off(self.now_ms);
         }
         if !self.restarts_crashed()
-            || self.exits_after_damage[index].is_some()
+            || self.nodes[index].exits_after_damage.is_some()
             || self.active.iter().any(explains)
         {
             return;
         }
         let follows_disk_error = self.deadly_disk(node).is_some();
         let is_healed = self.is_healed();
-        let exits = &mut self.exits[index];
+        let exits = &mut self.nodes[index].exits;
         exits.count(follows_disk_error);
         exits.needs_report = is_healed && exits.is_given_up;
         exits.restart_ms = self.now_ms + RESTART_DELAY_MS;
         // The next steps would only wait for it.
-        self.is_ended |= exits.is_given_up;
+        self.outbox.is_ended |= exits.is_given_up;
     }
 
     pub(super) fn keeps_crashing(&self, node: NodeId) -> bool {
-        self.exits[usize::from(node.0)].is_given_up
+        self[node].exits.is_given_up
     }
 
     /// Whether waiting for a node is futile. It may need one that keeps crashing to become ready.
     pub(super) fn is_hopeless(&self, node: NodeId) -> bool {
         let is_starting = matches!(self.state(node), NodeState::Starting { .. });
-        self.keeps_crashing(node) || is_starting && self.exits.iter().any(|it| it.is_given_up)
+        self.keeps_crashing(node) || is_starting && self.nodes.iter().any(|it| it.exits.is_given_up)
     }
 
     pub(super) fn may_start(&self, node: NodeId) -> bool {
-        let exits = self.exits[usize::from(node.0)];
+        let exits = self[node].exits;
         !exits.is_given_up && self.now_ms >= exits.restart_ms
     }
 
     /// When a crashed node that belongs to no fault is started again.
-    pub(super) fn restart_ms(&self, node: NodeId) -> Option<u64> {
-        let exits = self.exits[usize::from(node.0)];
+    pub(crate) fn restart_ms(&self, node: NodeId) -> Option<u64> {
+        let exits = self[node].exits;
         let is_waiting = exits.in_a_row > 0
             && !exits.is_given_up
             && self.state(node) == (NodeState::Dead { by: None });
@@ -157,14 +160,39 @@ impl<E: Environment> Engine<E> {
             .then_some(exits.restart_ms)
     }
 
-    pub(super) fn restart_crashed(&mut self) {
+    pub(crate) fn is_beyond_repair(&self, node: NodeId) -> bool {
+        self[node].exits_after_damage >= Some(EXITS_AFTER_DAMAGE_MAX)
+    }
+
+    pub(super) fn repair_after_exit(&mut self, node: NodeId) {
+        let has_other_cause = self.deadly_disk(node).is_some();
+        if let Some(exits) = &mut self[node].exits_after_damage {
+            *exits = exits.saturating_add(u8::from(!has_other_cause));
+            self.environment.restore_file(node);
+        }
+    }
+
+    /// A node may find the damage only after it has begun to serve, which ended its fault.
+    pub(crate) fn restart_damaged(&mut self) {
+        for node in self.all_nodes() {
+            if matches!(self[node].exits_after_damage, Some(1..EXITS_AFTER_DAMAGE_MAX))
+                && self.state(node) == (NodeState::Dead { by: None })
+                && self.healing.is_none()
+            {
+                // The heal reports a node that cannot be started.
+                let _ = self.start(&[node]);
+            }
+        }
+    }
+
+    pub(crate) fn restart_crashed(&mut self) {
         for node in self.all_nodes() {
             let index = usize::from(node.0);
-            if let Some(deadline_ms) = self.exits[index].stop_deadline_ms
+            if let Some(deadline_ms) = self.nodes[index].exits.stop_deadline_ms
                 && (self.environment.has_stopped(node).is_some()
                     || self.now_ms > deadline_ms && self.environment.kill(node).is_ok())
             {
-                self.exits[index].stop_deadline_ms = None;
+                self.nodes[index].exits.stop_deadline_ms = None;
                 self.gone(node, None);
                 self.count_exit(node);
             }
@@ -172,7 +200,7 @@ impl<E: Environment> Engine<E> {
             if is_due && !self.start(&[node]).is_empty() {
                 self.count_exit(node);
             }
-            if std::mem::take(&mut self.exits[index].needs_report) {
+            if std::mem::take(&mut self.nodes[index].exits.needs_report) {
                 self.report(Happened::Died { node, how: NOT_RESTARTED.to_owned() });
             }
         }

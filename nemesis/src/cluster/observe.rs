@@ -79,6 +79,12 @@ pub(crate) struct Observation {
     pub(crate) seen: Value,
 }
 
+impl Observation {
+    pub(crate) fn unconfirmed(text: String) -> Self {
+        Self { confirmed: false, text, seen: Value::Null }
+    }
+}
+
 /// Probes until the links do what they should, or have had their chances.
 pub(crate) fn observe(environment: &mut dyn Environment, focus: &Focus<'_>) -> Observation {
     let (count, wait) = (focus.probes(), focus.wait());

@@ -1,7 +1,7 @@
 //! Counts the calls between roles during the main phase, and observes those of supervised nodes.
 
-use super::Engine;
-use crate::scenario::Roster;
+use super::Cluster;
+use crate::roster::Roster;
 use std::collections::BTreeMap;
 use targets::connections::{
     Call, CallActivity, ConnectionEffect, ConnectionFault, OBSERVER_ID, Replies,
@@ -9,8 +9,14 @@ use targets::connections::{
 use targets::environment::Environment;
 use targets::links::{Endpoint, NodeId};
 
-#[derive(Debug, Default)]
-pub(super) enum CallCount {
+#[derive(Default)]
+pub(super) struct CallObserver {
+    count: CallCount,
+    before_faults: Option<WorkerCalls>,
+}
+
+#[derive(Default)]
+enum CallCount {
     #[default]
     NotBegun,
     Running,
@@ -48,12 +54,12 @@ impl Roster {
     }
 }
 
-impl<E: Environment> Engine<E> {
-    pub(super) fn begin_counting_calls(&mut self) {
-        if let CallCount::NotBegun = self.calls {
+impl Cluster<'_> {
+    pub(crate) fn begin_counting_calls(&mut self) {
+        if let CallCount::NotBegun = self.calls.count {
             let is_running =
                 self.roster.counts_calls && self.roster.observe_calls(&mut self.environment);
-            self.calls = if is_running { CallCount::Running } else { CallCount::Ended(None) };
+            self.calls.count = if is_running { CallCount::Running } else { CallCount::Ended(None) };
             for node in self.roster.supervised.clone().into_iter().filter(|_| is_running) {
                 self.observe_activity(node);
             }
@@ -82,30 +88,26 @@ impl<E: Environment> Engine<E> {
     }
 
     pub(super) fn note_workers_before_faults(&mut self) {
-        if self.workers_before_faults.is_none() {
-            self.workers_before_faults = Some(self.take_worker_calls());
+        if self.calls.before_faults.is_none() {
+            self.calls.before_faults = Some(self.take_worker_calls());
         }
     }
 
-    #[doc(hidden)]
-    pub fn take_worker_activity(&mut self) -> WorkerActivity {
+    pub(crate) fn take_worker_activity(&mut self) -> WorkerActivity {
         let are_all_running = !self.is_replacing_workers() && self.strays().is_empty();
-        let before_faults = self.workers_before_faults.clone().unwrap_or_default();
+        let before_faults = self.calls.before_faults.clone().unwrap_or_default();
         WorkerActivity { before_faults, recent: self.take_worker_calls(), are_all_running }
     }
 
-    #[doc(hidden)]
-    pub fn end_counting_calls(&mut self) {
-        if let CallCount::Running = self.calls {
+    pub(crate) fn end_counting_calls(&mut self) {
+        if let CallCount::Running = self.calls.count {
             let hits = self.environment.end_interception(OBSERVER_ID);
-            self.calls = CallCount::Ended(hits.ok().map(|it| it.calls));
+            self.calls.count = CallCount::Ended(hits.ok().map(|it| it.calls));
         }
     }
 
-    /// The calls between nodes, once their count has ended; nothing if they were not counted.
-    #[doc(hidden)]
-    pub fn take_calls(&mut self) -> Option<Vec<Call>> {
-        match &mut self.calls {
+    pub(crate) fn take_calls(&mut self) -> Option<Vec<Call>> {
+        match &mut self.calls.count {
             CallCount::Ended(calls) => calls.take(),
             CallCount::NotBegun | CallCount::Running => None,
         }

@@ -2,16 +2,30 @@
 //! supervisor does.
 
 use super::nodes::NodeState;
-use super::{Engine, Stage};
-use crate::fault::{Fault, Victims};
-use targets::environment::Environment;
+use super::{Cluster, Effect, Happened, Injection, Stage};
+use targets::environment::adapter;
 use targets::links::NodeId;
 
 const PATIENCE_WHEN_LOST: std::time::Duration = std::time::Duration::from_secs(20);
 
-impl<E: Environment> Engine<E> {
-    /// Why the run has to stop: nodes that no fault has stopped are down, beyond the limit.
-    pub fn breach(&self) -> Option<String> {
+/// How long the request of a failed command may still arrive after the last fault.
+const SETTLE_MS: u64 = 1000;
+
+/// Lets membership changes happen one at a time. It outlasts each of them.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct MembershipGuard {
+    /// The node that may not be a member, with its fault. It stays set if that is given up.
+    pub(crate) outside: Option<(NodeId, u32)>,
+    /// The last time at which another fault was active.
+    pub(crate) disturbed_ms: u64,
+    /// When a command last failed, as long as its request could overtake the opposite command.
+    pub(crate) unsettled_since_ms: Option<u64>,
+    /// Whether another fault of the run destroys data, and so relies on all other replicas.
+    pub(crate) needs_all_replicas: bool,
+}
+
+impl Cluster<'_> {
+    pub(crate) fn breach(&self) -> Option<String> {
         // A fault that had a node when its host was lost can no longer bring it back.
         let is_stray = |node: &NodeId| {
             self.state(*node) == NodeState::Dead { by: None }
@@ -21,8 +35,8 @@ impl<E: Environment> Engine<E> {
             self.all_nodes().filter(is_stray).map(|it| it.to_string()).collect();
         let strays = Some(strays.join(", ")).filter(|it| !it.is_empty())?;
         let is_off = |node| {
-            let owner = self.state(node).owner().and_then(|id| self.index_of(id));
-            owner.is_some_and(|at| matches!(self.active[at].planned.does, Fault::Power { .. }))
+            let owner = self.state(node).owner().and_then(|id| self.find(id));
+            owner.is_some_and(|it| it.has(&Effect::PowerOff))
         };
         match self.roster.max_down {
             // Its agent has lifted the faults that the run believes to be in force, or its host
@@ -53,14 +67,12 @@ impl<E: Environment> Engine<E> {
         self.options.serving_deadline = self.options.serving_deadline.min(PATIENCE_WHEN_LOST);
         let latest_ms = self.now_ms + PATIENCE_WHEN_LOST.as_millis() as u64;
         for active in &mut self.active {
-            if let Stage::Undoing { deadline_ms, .. } = &mut active.stage {
-                *deadline_ms = latest_ms.min(*deadline_ms);
-            }
+            active.undoing.deadline_ms = latest_ms.min(active.undoing.deadline_ms);
         }
     }
 
     fn nodes_down(&self) -> usize {
-        self.nodes.iter().filter(|state| **state != NodeState::Up).count()
+        self.nodes.iter().filter(|it| it.state != NodeState::Up).count()
     }
 
     /// What `max-down` limits: stopped nodes, and replicas that are unready for any reason.
@@ -68,7 +80,7 @@ impl<E: Environment> Engine<E> {
         let is_unavailable = |node: &NodeId| {
             self.state(*node) != NodeState::Up
                 || self.environment.is_unready(*node)
-                || self.is_outside(*node)
+                || self.membership.outside.is_some_and(|it| it.0 == *node)
         };
         self.all_nodes().filter(is_unavailable).count() + self.environment.other_replicas_down()
     }
@@ -81,28 +93,46 @@ impl<E: Environment> Engine<E> {
         usize::from(!is_counted)
     }
 
-    pub(super) fn has_room_to_stop(&self, node: NodeId) -> bool {
+    pub(crate) fn has_room_to_stop(&self, node: NodeId) -> bool {
         self.has_room_for(self.cost_of_stopping(node))
     }
 
     /// Whether so many more nodes may go down.
-    pub(super) fn has_room_for(&self, nodes: usize) -> bool {
+    pub(crate) fn has_room_for(&self, nodes: usize) -> bool {
         nodes == 0
             || self.roster.max_down.is_none_or(|limit| self.unavailable() + nodes <= limit.into())
     }
 
     /// How many running nodes a fault would stop. If its own are down, it takes another.
-    pub(super) fn would_stop(&self, fault: &Fault) -> usize {
-        match fault {
-            Fault::Kill { on: Victims::Nodes(nodes) }
-            | Fault::Pause { on: Victims::Nodes(nodes) }
-            | Fault::Power { on: Victims::Nodes(nodes), .. }
-            | Fault::Wipe { on: nodes } => {
-                let running = nodes.iter().filter(|it| self.state(**it) == NodeState::Up);
-                running.map(|it| self.cost_of_stopping(*it)).reduce(|a, b| a + b).unwrap_or(1)
-            }
-            _ => 0,
+    pub(crate) fn would_stop(&self, nodes: &[NodeId]) -> usize {
+        let running = nodes.iter().filter(|it| self.state(**it) == NodeState::Up);
+        running.map(|it| self.cost_of_stopping(*it)).reduce(|a, b| a + b).unwrap_or(1)
+    }
+
+    /// Leaves a node that has exited outside the cluster to its removal, which starts it again.
+    pub(super) fn leave_to_removal(&mut self, node: NodeId) -> bool {
+        let Some((_, id)) = self.membership.outside.filter(|it| it.0 == node) else { return false };
+        let is_of_removal =
+            self.deadly_disk(node).is_none() || self.state(node).owner() == Some(id);
+        if is_of_removal {
+            self.gone(node, Some(id));
+            self.report(Happened::Reached { node, place: adapter::OUTSIDE_CLUSTER.to_owned() });
         }
+        is_of_removal
+    }
+
+    pub(super) fn update_membership_guard(&mut self) {
+        if self.roster.members.is_empty() {
+            return;
+        }
+        let disturbs = |it: &Injection| {
+            it.stage == Stage::Holding || it.has(&Effect::Command) && it.stop_ms > self.now_ms
+        };
+        if self.active.iter().any(disturbs) || self.healing.is_none() && !self.strays().is_empty() {
+            self.membership.disturbed_ms = self.now_ms;
+        }
+        let MembershipGuard { unsettled_since_ms, disturbed_ms, .. } = &mut self.membership;
+        unsettled_since_ms.take_if(|ms| self.now_ms >= (*ms).max(*disturbed_ms) + SETTLE_MS);
     }
 
     /// Something else has started a node. The fault that held it down is over, unless it has

@@ -5,9 +5,9 @@
 //! says that it votes. That begins when what was asked before has been answered or is surely over:
 //! a removal that is still under way could be made after the addition.
 
-use super::{Engine, Stage};
+use crate::cluster::{Answer, Cluster, Stage};
 use serde_json::json;
-use targets::environment::{Environment, MemberChange};
+use targets::environment::MemberChange;
 use targets::links::NodeId;
 
 /// An answer that has not come by then never comes: environments give up earlier.
@@ -61,103 +61,90 @@ impl Changes {
             None => (!self.away.is_empty()).then_some(self.again_ms),
         }
     }
-}
 
-impl<E: Environment> Engine<E> {
     /// Asks a node for a change, for a fault. Says what is wrong if it cannot even be asked.
     pub(super) fn ask(
         &mut self,
-        index: usize,
+        cluster: &mut Cluster,
+        id: u32,
         via: NodeId,
         change: MemberChange,
     ) -> Result<(), String> {
-        self.stirred = true;
-        let changes = &mut self.active[index].changes;
+        cluster.outbox.is_stirred = true;
         if let MemberChange::Remove(node) = change
-            && !changes.away.contains(&node)
+            && !self.away.contains(&node)
         {
-            changes.away.push(node);
+            self.away.push(node);
         }
-        changes.asked += 1;
-        self.environment.change_members(via, change).map_err(|error| error.to_string())?;
-        let (since_ms, active) = (self.now_ms, &mut self.active[index]);
-        let at_end = matches!(active.stage, Stage::Undoing { .. });
-        active.changes.open.push(Open { change, since_ms, at_end });
+        self.asked += 1;
+        cluster.environment.change_members(via, change).map_err(|error| error.to_string())?;
+        let (since_ms, at_end) = (cluster.now_ms, cluster[id].stage == Stage::Undoing);
+        self.open.push(Open { change, since_ms, at_end });
         Ok(())
     }
 
-    /// Takes in what the cluster has answered.
-    pub(super) fn answered(&mut self, change: MemberChange, result: Result<(), String>) {
-        self.stirred = true;
-        let waits = |open: &Open| open.change == change;
-        let Some(index) = self.active.iter().position(|a| a.changes.open.iter().any(waits)) else {
-            return;
+    /// Takes in what the cluster has answered, and says whether this fault had asked for it.
+    pub(super) fn answered(&mut self, cluster: &mut Cluster, id: u32, answer: &Answer) -> bool {
+        let ((change, result), now_ms) = (answer.clone(), cluster.now_ms);
+        let Some(place) = self.open.iter().position(|open| open.change == change) else {
+            return false;
         };
-        let (now_ms, id) = (self.now_ms, self.active[index].planned.id);
-        let holding = matches!(self.active[index].stage, Stage::Holding);
-        let changes = &mut self.active[index].changes;
-        let Some(place) = changes.open.iter().position(waits) else {
-            return;
-        };
-        let at_end = changes.open.remove(place).at_end;
+        let at_end = self.open.remove(place).at_end;
         let told = match &result {
             Ok(()) => "made".to_owned(),
             Err(why) => why.clone(),
         };
-        changes.answers.push((change, result.is_ok()));
+        self.answers.push((change, result.is_ok()));
         match (result, change) {
             (Ok(()), MemberChange::Add(node)) if at_end => {
-                changes.made += 1;
-                changes.away.retain(|away| *away != node);
-                changes.again_ms = now_ms;
+                self.made += 1;
+                self.away.retain(|away| *away != node);
+                self.again_ms = now_ms;
             }
-            (Ok(()), _) => changes.made += 1,
+            (Ok(()), _) => self.made += 1,
             (Err(why), _) => {
-                changes.refused += 1;
-                changes.why_not = why;
-                changes.again_ms = now_ms + ASK_AGAIN_MS;
-                if at_end && !changes.away.is_empty() {
+                self.refused += 1;
+                self.why_not = why;
+                self.again_ms = now_ms + ASK_AGAIN_MS;
+                if at_end && !self.away.is_empty() {
                     // One that cannot be added now must not keep the others waiting.
-                    changes.away.rotate_left(1);
+                    self.away.rotate_left(1);
                 }
             }
         }
-        if !self.active[index].reported && holding {
+        if cluster[id].outcome.is_none() && cluster[id].stage == Stage::Holding {
             let seen = json!({ "change": change.to_string(), "answer": told });
-            self.report_effect(id, true, format!("{change}: {told}"), seen);
+            cluster.report_effect(id, true, format!("{change}: {told}"), seen);
         }
+        true
     }
 
     /// Asks for the next node of a fault that is being undone to vote again. Says why it does not
     /// yet.
-    pub(super) fn add_again(&mut self, index: usize) -> Option<String> {
-        let now_ms = self.now_ms;
-        let leader = self.running_leader().map(|(leader, _)| leader);
-        let changes = &mut self.active[index].changes;
-        changes.open.retain(|open| open.since_ms + ANSWER_WITHIN_MS > now_ms);
-        let node = *changes.away.first()?;
-        if changes.open.is_empty() && now_ms >= changes.again_ms {
-            changes.again_ms = now_ms + ASK_AGAIN_MS;
+    pub(super) fn add_again(&mut self, cluster: &mut Cluster, id: u32) -> Option<String> {
+        let now_ms = cluster.now_ms;
+        let leader = cluster.running_leader().map(|(leader, _)| leader);
+        self.open.retain(|open| open.since_ms + ANSWER_WITHIN_MS > now_ms);
+        let node = *self.away.first()?;
+        if self.open.is_empty() && now_ms >= self.again_ms {
+            self.again_ms = now_ms + ASK_AGAIN_MS;
             // Without a leader that is known, anybody may know one.
-            let via = leader.unwrap_or_else(|| self.by_lot());
-            if let Err(error) = self.ask(index, via, MemberChange::Add(node)) {
+            let via = leader.unwrap_or_else(|| cluster.by_lot());
+            if let Err(error) = self.ask(cluster, id, via, MemberChange::Add(node)) {
                 return Some(error);
             }
         }
-        let why_not = &self.active[index].changes.why_not;
+        let why_not = &self.why_not;
         (!why_not.is_empty()).then(|| format!("the last refusal: {why_not}"))
     }
 
     /// A fault whose changes nobody has answered while it held may have been answered since.
-    pub(super) fn report_members_late(&mut self, index: usize) {
-        let active = &self.active[index];
-        let Some((asked, made, refused)) = (!active.reported && active.changes.asked > 0)
-            .then_some((active.changes.asked, active.changes.made, active.changes.refused))
-        else {
-            return;
-        };
-        let text = format!("{asked} changes asked for, {made} made, {refused} refused");
-        let seen = json!({ "asked": asked, "made": made, "refused": refused });
-        self.report_effect(active.planned.id, made + refused > 0, text, seen);
+    pub(super) fn report_late(&self, cluster: &mut Cluster, id: u32) {
+        let Self { asked, made, refused, .. } = *self;
+        if cluster[id].outcome.is_none() && asked > 0 {
+            let text = format!("{asked} changes asked for, {made} made, {refused} refused");
+            let seen = json!({ "asked": asked, "made": made, "refused": refused });
+            cluster.report_effect(id, made + refused > 0, text, seen);
+        }
     }
 }

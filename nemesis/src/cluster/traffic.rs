@@ -4,14 +4,13 @@
 //! A switch counts all packets, so there the confirmation is withdrawn at the fault's end.
 
 use super::observe::Observation;
-use super::{Engine, Stage, Step};
+use super::{Cluster, Stage, Step};
 use serde_json::json;
-use targets::environment::Environment;
 use targets::links::{Endpoint, LinkMatrix};
 
-impl<E: Environment> Engine<E> {
+impl Cluster<'_> {
     /// Only probes of readiness and leadership pass between the clients and a node without clients.
-    pub(super) fn may_carry_traffic(&self, from: Endpoint, to: Endpoint) -> bool {
+    pub(crate) fn may_carry_traffic(&self, from: Endpoint, to: Endpoint) -> bool {
         match (from, to) {
             (Endpoint::Clients, Endpoint::Node(node))
             | (Endpoint::Node(node), Endpoint::Clients) => {
@@ -76,10 +75,10 @@ impl<E: Environment> Engine<E> {
     }
 
     /// Withdraws the confirmation of a fault that ends without having met any traffic.
-    pub(super) fn refute_if_idle(&mut self, index: usize) {
-        let active = &self.active[index];
-        let (Stage::Holding, true, Some(layer), Some(baseline)) =
-            (&active.stage, active.is_confirmed, &active.layer, active.traffic_baseline)
+    pub(super) fn refute_if_idle(&mut self, id: u32) {
+        let active = &self[id];
+        let (Stage::Holding, Some(Step::Installed), Some(layer), Some(baseline)) =
+            (&active.stage, active.outcome, &active.links.layer, active.links.traffic_baseline)
         else {
             return;
         };
@@ -91,7 +90,7 @@ impl<E: Environment> Engine<E> {
             false => "these nodes sent each other no packet",
         };
         let seen = json!({ "refuted": true, "system_packets": { "all": 0 } });
-        self.report_step(&active.planned.clone(), Step::Indeterminate, text.to_owned(), seen);
+        self.report_step(id, Step::Indeterminate, text.to_owned(), seen);
     }
 }
 

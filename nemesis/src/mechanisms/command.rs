@@ -1,0 +1,102 @@
+//! Faults that are a user's commands. They run beside the engine, which polls for their ends.
+//!
+//! ```text
+//!   asked --run--> installed, or indeterminate if it fails --undo--> healed, or heal-failed
+//! ```
+
+use crate::cluster::{
+    ActiveFault, Cluster, Effect, NodeState, Skip, Step, Turn, action_on, step_evidence,
+};
+use crate::ledger::{Undo, UndoCommand};
+use serde_json::Value;
+use std::sync::mpsc::{Receiver, TryRecvError};
+use std::sync::{Mutex, PoisonError};
+use targets::environment::FaultKind;
+use targets::links::NodeId;
+
+/// How often an undo is tried, and the pause in between.
+const UNDO_TRIES: u32 = 3;
+const RETRY_MS: u64 = 1000;
+
+/// The mutex keeps the released engine `Sync`.
+pub(crate) type CommandResult = Mutex<Receiver<Result<String, String>>>;
+
+pub(crate) struct Command {
+    node: NodeId,
+    /// The command, or after that its undo.
+    running: Option<CommandResult>,
+    undo_tries: u32,
+    retry_ms: u64,
+}
+
+impl Command {
+    pub(crate) fn new(node: NodeId) -> Box<Self> {
+        Box::new(Self { node, running: None, undo_tries: 0, retry_ms: 0 })
+    }
+
+    fn undo_if_due(&mut self, cluster: &mut Cluster, id: u32) {
+        let name = &cluster[id].name;
+        let Some(runner) = cluster.runner.as_ref().filter(|it| it.has_undo(name)) else {
+            return cluster.finish(id, Step::Healed, "it has no undo".to_owned(), Value::Null);
+        };
+        // Another fault may have the node, which has to run for this.
+        let patience_ms = cluster.options.serving_deadline.as_millis() as u64;
+        let is_away = cluster.state(self.node) != NodeState::Up;
+        let due_ms = cluster[id].stop_ms + if is_away { patience_ms } else { 0 };
+        if cluster.now_ms >= due_ms.max(self.retry_ms) {
+            self.running = Some(runner.start(name, self.node, true).into());
+            self.undo_tries += 1;
+        }
+    }
+}
+
+impl ActiveFault for Command {
+    fn apply(&mut self, cluster: &mut Cluster, id: u32, seen: Value) -> Result<(), Skip> {
+        let (name, node) = (cluster[id].name.clone(), self.node);
+        let (text, mut action) =
+            (format!("{name} on {node}"), action_on(FaultKind::Other, &[node]));
+        action.is_gradual = true;
+        cluster[id].pace_itself(Turn::Command, Effect::Command);
+        cluster.announce(id, &text, &action, step_evidence(&text, seen));
+        let Some(runner) = &cluster.runner else {
+            return Err(Skip::without_reason("commands cannot run here"));
+        };
+        let lasting = runner
+            .lasting_undo(&name, node)
+            .map(|(container, words)| UndoCommand { container, words });
+        let vanishes = Undo::Vanishes { with: "its node".to_owned() };
+        let entry = cluster.ledger.before_command(id, &text, vanishes, lasting)?;
+        self.running = Some(runner.start(&name, node, false).into());
+        cluster[id].entries.push(entry);
+        Ok(())
+    }
+
+    fn observe(&mut self, cluster: &mut Cluster, id: u32) -> Result<(), Skip> {
+        let Some(running) = &self.running else {
+            self.undo_if_due(cluster, id);
+            return Ok(());
+        };
+        let (Some(result), node) = (poll(running), self.node) else { return Ok(()) };
+        self.running = None;
+        match (self.undo_tries, result) {
+            (0, result) => {
+                cluster.report_result(id, result.map(|it| format!("it succeeded on {node}: {it}")));
+            }
+            (_, Ok(_)) => {
+                let text = format!("its undo succeeded on {node}");
+                cluster.finish(id, Step::Healed, text, Value::Null);
+            }
+            (UNDO_TRIES, Err(why)) => cluster.finish(id, Step::HealFailed, why, Value::Null),
+            (_, Err(_)) => self.retry_ms = cluster.now_ms + RETRY_MS,
+        }
+        Ok(())
+    }
+}
+
+pub(crate) fn poll(result: &CommandResult) -> Option<Result<String, String>> {
+    match result.lock().unwrap_or_else(PoisonError::into_inner).try_recv() {
+        Ok(result) => Some(result),
+        Err(TryRecvError::Empty) => None,
+        Err(TryRecvError::Disconnected) => Some(Err("its thread has died".to_owned())),
+    }
+}

@@ -1,0 +1,74 @@
+//! The nodes of a run, and what faults may do to them.
+
+use std::collections::BTreeMap;
+use targets::links::NodeId;
+use targets::node_names::NodeLabel;
+
+/// What the names in a scenario can refer to.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Roster {
+    /// Every node.
+    pub labels: Vec<NodeLabel>,
+    /// The nodes that can lead or follow.
+    pub candidates: Vec<NodeId>,
+    /// The nodes that only a step that names them may touch.
+    pub spared: Vec<NodeId>,
+    /// The spared nodes whose replies can be lost or late. They are never stopped.
+    pub mocks: Vec<NodeId>,
+    /// The nodes that are restarted whenever they exit, after a pause that grows.
+    pub supervised: Vec<NodeId>,
+    /// The nodes that have a second version.
+    pub upgradable: Vec<NodeId>,
+    /// The nodes that the commands of `[membership]` can remove and add.
+    pub members: Vec<NodeId>,
+    /// Whether a removed member keeps its data.
+    pub members_keep_data: bool,
+    /// Whether the system is a user's. A fault of the leader then waits for an election, and the
+    /// packets of clients are not corrupted.
+    pub is_users_system: bool,
+    /// Whether the nodes are a service that was running before. One that goes down by itself is
+    /// then not started, and is a [breach](crate::engine::Engine::breach).
+    pub is_existing_service: bool,
+    /// Whether the calls between roles are counted for the report.
+    #[doc(hidden)]
+    pub counts_calls: bool,
+    /// Whether a node that crashes is restarted at once. One that keeps crashing stays down, and
+    /// ends the main phase.
+    pub restarts_crashed: bool,
+    /// Whether faults cannot reach the links between clients and nodes, and leave them alone.
+    pub spares_clients: bool,
+    /// How many of the first nodes the clients connect to, if not all.
+    pub client_nodes: Option<u8>,
+    /// Whether nodes have no way to talk but the links, as with Maelstrom. A partition then counts
+    /// even if they never do.
+    pub has_single_channel: bool,
+    /// Whether a random schedule is rearranged so that each value of `--faults` gets a turn. Stored
+    /// simulations replay only if theirs is not.
+    pub fits_every_value: bool,
+    /// The most nodes that may be stopped or paused at once, by faults or by themselves.
+    pub max_down: Option<u8>,
+    /// The faults that are commands, each with its default target if it has one.
+    pub commands: BTreeMap<String, Option<String>>,
+    /// The invariants that `assert` can name; the empty name stands for `verify`.
+    pub invariants: Vec<String>,
+}
+
+impl Roster {
+    /// Nodes that are all alike.
+    pub fn new(labels: Vec<NodeLabel>) -> Self {
+        let candidates = (0..labels.len() as u8).map(NodeId).collect();
+        Self { labels, candidates, ..Self::default() }
+    }
+
+    /// The nodes that faults may choose.
+    pub fn victims(&self) -> Vec<NodeId> {
+        (0..self.labels.len() as u8).map(NodeId).filter(|it| !self.spared.contains(it)).collect()
+    }
+
+    /// The nodes whose calls faults may choose.
+    pub(crate) fn callees(&self) -> Vec<NodeId> {
+        let all = (0..self.labels.len() as u8).map(NodeId);
+        all.filter(|it| !self.spared.contains(it) || self.mocks.contains(it)).collect()
+    }
+}
