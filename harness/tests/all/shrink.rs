@@ -67,6 +67,30 @@ fn a_planted_bug_is_shrunk_to_a_few_operations_and_faults() {
 }
 
 #[test]
+fn steps_are_shrunk_like_the_faults_of_a_plan() {
+    for (bug, flag, faults) in [
+        ("no-fsync", "--scenario", "wait 1s; restart n1; pause n2 for 1s; wait 2s; kill all; heal"),
+        ("snapshot-forgets-last --set snapshot-every=5", "--faults", "restart"),
+        // A branch keeps the scenario as it is, so the run has to stay long enough for it.
+        ("no-fsync --branch 1ms:7", "--scenario", "wait 1s; kill all; heal; wait 5s"),
+    ] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let fails = |seed| {
+            let words = format!("run raft --on sim --time 10s --seed {seed} --bug {bug} {flag}");
+            tribunal(folder.path(), &Vec::from_iter(words.split(' ').chain([faults]))).0 == 1
+        };
+        assert!((1..20).any(fails), "{bug}");
+        let (_, text) = tribunal(folder.path(), &["shrink", "latest", "--runs", "400"]);
+        let (_, steps) = tribunal(folder.path(), &["scenario", "latest"]);
+        let words = steps.lines().filter(|it| !it.starts_with('#')).flat_map(str::split_whitespace);
+        let faults = words.filter(|it| ["kill", "pause", "restart"].contains(it));
+        assert_eq!(faults.count(), 1, "{text}{steps}");
+        let (code, text) = tribunal(folder.path(), &["replay", "latest"]);
+        assert_eq!((code, text.contains("is identical to that of")), (1, true), "{text}");
+    }
+}
+
+#[test]
 fn the_same_budget_of_runs_gives_the_same_result_on_one_core_and_on_two() {
     let (case, checker) = failing("--bug early-ack --faults partition-leader,kill-one --time 10s");
     let on = |threads: usize| {

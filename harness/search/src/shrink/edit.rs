@@ -4,6 +4,7 @@
 //! last fault are over, and [`fit`] writes that down after every change.
 
 use super::done::Done;
+use super::timeline::{Window, set_windows, windows};
 use crate::case::{RunPart, ScriptedOp, TestCase};
 use crate::config::CaseSpec;
 use nemesis::plan::PlannedFault;
@@ -48,14 +49,19 @@ pub(super) fn with_args(case: &TestCase, change: impl FnOnce(&mut CaseSpec)) -> 
 }
 
 /// The case with these faults, numbered anew.
-pub(super) fn with_plan(case: &TestCase, mut plan: Vec<PlannedFault>) -> TestCase {
-    plan.sort_by_key(|planned| (planned.start_ms, planned.id));
-    for (planned, id) in plan.iter_mut().zip(1..) {
-        planned.id = id;
-    }
-    let mut case = TestCase { plan, ..case.clone() };
+pub(super) fn with_windows(case: &TestCase, windows: Vec<Window>) -> TestCase {
+    let mut case = case.clone();
+    set_windows(&mut case, windows);
     fit(&mut case);
     case
+}
+
+/// The case with these faults in place of its scenario and its random schedules too.
+pub(super) fn with_only(case: &TestCase, windows: Vec<Window>) -> Option<TestCase> {
+    let mut case = case.clone();
+    case.spec.scenario = None;
+    set_windows(&mut case, windows);
+    with_args(&case, |args| args.faults = planned_names(&case.plan))
 }
 
 /// The case with this script.
@@ -74,10 +80,10 @@ pub(super) fn ends_at(case: &TestCase, end_ms: u64) -> TestCase {
     if let Some(operations) = &mut case.operations {
         operations.retain(|op| op.part == RunPart::FinalReads || op.at_ns <= end_ms * MS);
     }
-    let plan = case.plan.iter().filter(|planned| planned.start_ms < end_ms);
-    let plan = plan
-        .map(|planned| PlannedFault { stop_ms: planned.stop_ms.min(end_ms), ..planned.clone() });
-    with_plan(&case, plan.collect())
+    let mut windows = windows(&case);
+    windows.retain(|it| it.start_ms < end_ms);
+    windows.iter_mut().for_each(|it| it.stop_ms = it.stop_ms.min(end_ms));
+    with_windows(&case, windows)
 }
 
 /// The case in which whatever happens in the main phase after `from_ms` happens so much earlier,
@@ -94,30 +100,26 @@ pub(super) fn earlier(case: &TestCase, from_ms: u64, by_ms: u64) -> TestCase {
     for op in case.operations.iter_mut().flatten().filter(|op| op.part == RunPart::Main) {
         op.at_ns = moved(op.at_ns, MS);
     }
-    for planned in &mut case.plan {
+    let mut windows = windows(&case);
+    for planned in &mut windows {
         planned.start_ms = moved(planned.start_ms, 1);
         planned.stop_ms = moved(planned.stop_ms, 1);
     }
-    case.plan.retain(|planned| planned.start_ms < planned.stop_ms);
+    windows.retain(|planned| planned.start_ms < planned.stop_ms);
     let time_ms = case.spec.time.as_millis() as u64;
     case.spec.time = Duration::from_millis(moved(time_ms, 1).max(1));
-    let plan = std::mem::take(&mut case.plan);
-    with_plan(&case, plan)
+    with_windows(&case, windows)
 }
 
 /// The same with only these nodes, in ascending order, which are numbered anew; what the others
 /// were asked, they are asked. Nothing if there is no such run.
 pub(super) fn on_nodes(case: &TestCase, kept: &[NodeId]) -> Option<TestCase> {
-    let among = |planned: &PlannedFault| {
-        let does = planned.does.among(kept)?;
-        Some(PlannedFault { does, ..planned.clone() })
-    };
-    let plan = case.plan.iter().filter_map(among).collect();
+    let left = windows(case).into_iter().filter_map(|it| it.among(kept)).collect();
     let renumbered = |node: NodeId| {
         let place = kept.iter().position(|kept| *kept == node);
         NodeId(place.map_or(node.0 % kept.len() as u8, |place| place as u8))
     };
-    let mut case = with_plan(case, plan);
+    let mut case = with_windows(case, left);
     for op in case.operations.iter_mut().flatten() {
         op.node = renumbered(op.node);
     }
@@ -184,12 +186,12 @@ pub(super) fn with_round_times(case: &TestCase, step_ms: u64) -> TestCase {
     for op in case.operations.iter_mut().flatten() {
         op.at_ns = round(op.at_ns, step_ms * MS);
     }
-    for planned in &mut case.plan {
+    let mut windows = windows(&case);
+    for planned in &mut windows {
         planned.start_ms = round(planned.start_ms, step_ms);
         planned.stop_ms = round(planned.stop_ms, step_ms).max(planned.start_ms + 1);
     }
-    let plan = std::mem::take(&mut case.plan);
-    with_plan(&case, plan)
+    with_windows(&case, windows)
 }
 
 /// The same without what a script makes pointless: how a generator would draw operations and a plan

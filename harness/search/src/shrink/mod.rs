@@ -7,7 +7,8 @@
 //! ```
 //!
 //! [`stages`] lists the passes, and [`oracle`] judges their candidates. [`steps`] edits the faults
-//! of processes as a scenario. Where runs repeat exactly, [`passes`] removes single operations.
+//! of processes as a scenario. Where runs repeat exactly, [`passes`] removes single operations,
+//! and in memory it edits faults of any origin as a [`timeline`].
 
 mod ddmin;
 mod done;
@@ -18,6 +19,7 @@ mod reliability;
 mod search;
 mod stages;
 mod steps;
+mod timeline;
 
 pub(crate) use search::Found;
 pub use search::{Listener, Shrinker};

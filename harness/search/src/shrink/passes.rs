@@ -14,8 +14,9 @@
 use super::ddmin::{Removals, minimize};
 use super::edit::{self, MS};
 use super::search::{Found, Shrinker, evidence_ends_ns};
+use super::timeline::{self, Window, windows};
 use crate::case::{RunPart, ScriptedOp, TestCase};
-use nemesis::plan::PlannedFault;
+use nemesis::scenario::Scenario;
 use std::time::Duration;
 use targets::links::NodeId;
 use targets::system::TargetOption;
@@ -81,7 +82,7 @@ impl Shrinker<'_> {
         }
         loop {
             let case = &self.best.case;
-            let first_ms = case.plan.iter().map(|planned| planned.start_ms).min().unwrap_or(0);
+            let first_ms = windows(case).iter().map(|planned| planned.start_ms).min().unwrap_or(0);
             let leads = LEADS_MS.iter().filter(|lead| **lead < first_ms);
             let mut cases: Vec<TestCase> =
                 leads.map(|lead| edit::earlier(case, 0, first_ms - lead)).collect();
@@ -98,12 +99,28 @@ impl Shrinker<'_> {
         }
     }
 
+    /// Gives the faults of scenarios the times and the nodes that they had, so that other passes
+    /// can edit them. A case that does not fail like that keeps its scenarios.
+    pub(super) fn fix_fault_times(&mut self) {
+        let mut case = self.best.case.clone();
+        // A branch repeats only after exactly the same run.
+        if let Some(history) = &self.original.history
+            && case.spec.branch.is_empty()
+            && !case.scenarios().is_empty()
+        {
+            if case.scenarios().iter().any(Scenario::has_end) {
+                case.spec.time = Duration::from_millis(self.original.main_ms.max(1));
+            }
+            edit::with_only(&case, timeline::injected(&case, history))
+                .and_then(|it| self.first_of(&[it]));
+        }
+    }
+
     /// Fewer faults.
     pub(super) fn faults(&mut self) {
-        let plan = self.best.case.plan.clone();
-        minimize(&plan, |removals: &Removals<'_, PlannedFault>| {
+        minimize(&windows(&self.best.case), |removals: &Removals<'_, Window>| {
             self.first(removals.count(), |best, number| {
-                Some(edit::with_plan(&best.case, removals.without(number)))
+                Some(edit::with_windows(&best.case, removals.without(number)))
             })
         });
     }
@@ -260,40 +277,37 @@ impl Shrinker<'_> {
 
     /// Faults that do less.
     pub(super) fn simpler_faults(&mut self) {
-        let mut place = 0;
-        while place < self.best.case.plan.len() {
-            let case = &self.best.case;
-            let simpler = case.plan[place].does.simpler().into_iter().map(|does| {
-                let mut plan = case.plan.clone();
-                plan[place].does = does;
-                edit::with_plan(case, plan)
-            });
-            let simpler: Vec<TestCase> = simpler.collect();
-            if simpler.is_empty() || self.first_of(&simpler).is_none() {
-                place += 1;
-            }
-        }
+        self.replace_each_fault(Window::simpler);
     }
 
     /// Faults that begin later or end earlier.
     pub(super) fn windows(&mut self) {
+        self.replace_each_fault(|window| {
+            let length_ms = window.stop_ms - window.start_ms;
+            let part = |(from, to): (u64, u64)| {
+                let mut part = window.clone();
+                part.start_ms = window.start_ms + length_ms * from / 4;
+                part.stop_ms = window.start_ms + length_ms * to / 4;
+                part
+            };
+            let quarters = [(0, 1), (0, 2), (2, 4), (0, 3)].into_iter();
+            quarters.filter(|_| length_ms >= WINDOW_MS).map(part).collect()
+        });
+    }
+
+    /// Replaces each fault by one of its variants, for as long as the case still fails.
+    fn replace_each_fault(&mut self, variants: impl Fn(&Window) -> Vec<Window>) {
         let mut place = 0;
-        while place < self.best.case.plan.len() {
-            let case = &self.best.case;
-            let PlannedFault { start_ms, stop_ms, .. } = case.plan[place];
-            let length_ms = stop_ms - start_ms;
-            let narrower = [
-                (start_ms, start_ms + length_ms / 4),
-                (start_ms, start_ms + length_ms / 2),
-                (start_ms + length_ms / 2, stop_ms),
-                (start_ms, start_ms + length_ms * 3 / 4),
-            ];
-            let narrower = narrower.map(|(start_ms, stop_ms)| {
-                let mut plan = case.plan.clone();
-                plan[place] = PlannedFault { start_ms, stop_ms, ..plan[place].clone() };
-                edit::with_plan(case, plan)
-            });
-            if length_ms < WINDOW_MS || self.first_of(&narrower).is_none() {
+        while let all = windows(&self.best.case)
+            && place < all.len()
+        {
+            let with = |variant| {
+                let mut all = all.clone();
+                all[place] = variant;
+                edit::with_windows(&self.best.case, all)
+            };
+            let cases = Vec::from_iter(variants(&all[place]).into_iter().map(with));
+            if cases.is_empty() || self.first_of(&cases).is_none() {
                 place += 1;
             }
         }
@@ -380,7 +394,7 @@ fn time_ms(case: &TestCase) -> u64 {
 fn moments(case: &TestCase) -> Vec<u64> {
     let main = case.operations.iter().flatten().filter(|op| op.part == RunPart::Main);
     let mut moments: Vec<u64> = main.map(|op| op.at_ns / MS).collect();
-    moments.extend(case.plan.iter().flat_map(|one| [one.start_ms, one.stop_ms]));
+    moments.extend(windows(case).iter().flat_map(|one| [one.start_ms, one.stop_ms]));
     moments.push(0);
     moments.sort_unstable();
     moments
@@ -413,7 +427,7 @@ impl Size {
         let args = &found.case.spec;
         Self {
             operations: found.done.len(),
-            faults: found.case.plan.len(),
+            faults: windows(&found.case).len(),
             nodes: args.nodes,
             clients: args.clients,
             main_ms: time_ms(&found.case),

@@ -347,7 +347,9 @@ impl<'a> Shrinker<'a> {
             if attempt > 0 && (attempt.is_multiple_of(2) || !reseeds) {
                 jitter(&mut case, &mut stream);
             }
-            Some(case)
+            // `replay` would refuse a result whose scenario outlasts it.
+            let fits = |it: &Scenario| Duration::from_millis(it.shortest_ms()) < case.spec.time;
+            (case.spec.scenario.is_none() || case.scenarios().iter().all(fits)).then_some(case)
         };
         let (index, failing) =
             self.run_all(count * attempts, Mode::UntilFailure, attempt).1.pop()?;

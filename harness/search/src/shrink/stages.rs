@@ -2,6 +2,7 @@
 
 use super::passes::{FAULTS_GOAL, OPERATIONS_GOAL, Size};
 use super::search::Shrinker;
+use super::timeline::windows;
 
 /// How hard candidates that run in memory are tried in the end, compared to the beginning.
 const EFFORT_MAX: u64 = 64;
@@ -38,6 +39,7 @@ impl<'a> Shrinker<'a> {
         if case.runs_in_memory() {
             let generated_rounds = if case.operations.is_none() { 2 } else { 0 };
             return vec![
+                (1, vec![Self::fix_fault_times]),
                 (
                     generated_rounds,
                     vec![Self::shorten, Self::faults, Self::options, Self::nodes, Self::load],
@@ -84,8 +86,8 @@ impl<'a> Shrinker<'a> {
 
     /// Gives each candidate more tries while a script is too long to read, and says whether it has.
     fn try_harder(&mut self) -> bool {
-        let is_readable =
-            self.best.done.len() <= OPERATIONS_GOAL && self.best.case.plan.len() <= FAULTS_GOAL;
+        let is_readable = self.best.done.len() <= OPERATIONS_GOAL
+            && windows(&self.best.case).len() <= FAULTS_GOAL;
         let is_useful = self.best.case.operations.is_some()
             && self.effort < if is_readable { 2 } else { EFFORT_MAX };
         self.effort *= if is_useful { 2 } else { 1 };
