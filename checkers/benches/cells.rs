@@ -13,10 +13,10 @@
 //! illegal. Most of these are contradictions at sight; the survey behind the table asks for every
 //! wrong answer of some reads, and counts who decided, legal or not, and what the slowest took.
 
-use checkers::budget::Budget;
-use checkers::history::{Event, EventType, History, Process, Value};
-use checkers::linearizable::{self, Live, Object, Semantics};
-use checkers::verdict::{Judgement, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::history::{Event, EventType, History, Process, Value};
+use checkers_core::verdict::{Judgement, Verdict};
+use checkers_linearizable::{Live, Object, Semantics};
 use std::collections::BTreeMap;
 use std::time::Instant;
 
@@ -212,7 +212,7 @@ fn median(judge: impl Fn() -> Judgement) -> (f64, Judgement) {
 }
 
 fn judge(history: &History, semantics: &Semantics) -> Judgement {
-    linearizable::check("", history, Object::CasRegister, semantics, &Budget::default())
+    checkers_linearizable::check("", history, Object::CasRegister, semantics, &Budget::default())
 }
 
 /// The processor time of all threads so far: other programs may be running.

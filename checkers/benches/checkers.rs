@@ -5,10 +5,10 @@
 #[path = "../tests/support/mod.rs"]
 mod support;
 
-use checkers::budget::Budget;
-use checkers::history::jsonl::{self, Writer};
-use checkers::history::{Event, History};
-use checkers::linearizable::{self, Object, Semantics};
+use checkers_core::budget::Budget;
+use checkers_core::history::jsonl::{self, Writer};
+use checkers_core::history::{Event, History};
+use checkers_linearizable::{Object, Semantics};
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 use support::{Shape, simulate};
@@ -79,7 +79,7 @@ fn check(name: &str, shape: &Shape) {
     let mut word = "";
     let mut configurations = String::new();
     let time = median(|| {
-        let judgement = linearizable::check(
+        let judgement = checkers_linearizable::check(
             "",
             &history,
             Object::CasRegister,

@@ -9,10 +9,10 @@
 //! The transactions are numbered by completion; each depends on three of the fifty before it, and
 //! the order of real time runs beside them. Planted is one read that missed a write.
 
-use checkers::budget::Budget;
-use checkers::transactions::cycles::{self, Found, Search};
-use checkers::transactions::graph::{Dep, Edges, Graph, components};
-use checkers::transactions::lattice::{self, Anomalies, Model, Models};
+use checkers_core::budget::Budget;
+use checkers_transactions::cycles::{self, Found, Search};
+use checkers_transactions::graph::{Dep, Edges, Graph, components};
+use checkers_transactions::lattice::{self, Anomalies, Model, Models};
 use std::time::Instant;
 
 const ROUNDS: usize = 3;

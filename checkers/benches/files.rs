@@ -5,10 +5,10 @@
 //!   cargo bench -p checkers --bench files -- cas-register|kv FILE...
 //! ```
 
-use checkers::budget::Budget;
-use checkers::history::import::{self, Format, ImportOptions};
-use checkers::linearizable::{self, Object, Semantics};
-use checkers::verdict::Verdict;
+use checkers_core::budget::Budget;
+use checkers_core::history::import::{self, Format, ImportOptions};
+use checkers_core::verdict::Verdict;
+use checkers_linearizable::{Object, Semantics};
 use std::time::{Duration, Instant};
 
 fn main() {
@@ -25,8 +25,13 @@ fn main() {
         let reading = import::read(&*bytes, &path, format, ImportOptions::default());
         let history = reading.unwrap_or_else(|error| panic!("{error}")).history;
         let began = Instant::now();
-        let judgement =
-            linearizable::check("", &history, object, &Semantics::PORCUPINE, &Budget::default());
+        let judgement = checkers_linearizable::check(
+            "",
+            &history,
+            object,
+            &Semantics::PORCUPINE,
+            &Budget::default(),
+        );
         total += began.elapsed();
         assert!(!matches!(judgement.verdict, Verdict::Unknown { .. }), "{path} is undecided");
     }

@@ -10,8 +10,8 @@
 #[allow(dead_code, reason = "registers have a bench of their own")]
 mod support;
 
-use checkers::history::{Datum, Event, EventType, History, Process, Value};
 use checkers::invariants::{self, Invariant, Options};
+use checkers_core::history::{Datum, Event, EventType, History, Process, Value};
 use std::fmt::Write as _;
 use std::time::Instant;
 use support::Random;

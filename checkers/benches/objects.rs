@@ -10,16 +10,16 @@
 #[allow(dead_code, reason = "registers have a bench of their own")]
 mod support;
 
-use checkers::budget::Budget;
-use checkers::history::{Datum, Event, EventType, History, Process};
-use checkers::linearizable::objects::container::{Container, Discipline};
-use checkers::linearizable::objects::counter::Counter;
-use checkers::linearizable::objects::leader::Leader;
-use checkers::linearizable::objects::lock::{FencedLock, ReentrantMutex, Semaphore};
-use checkers::linearizable::objects::log::Log;
-use checkers::linearizable::objects::max_register::MaxRegister;
-use checkers::linearizable::objects::set::Set;
-use checkers::linearizable::{Model, Semantics, check_model};
+use checkers_core::budget::Budget;
+use checkers_core::history::{Datum, Event, EventType, History, Process};
+use checkers_linearizable::objects::container::{Container, Discipline};
+use checkers_linearizable::objects::counter::Counter;
+use checkers_linearizable::objects::leader::Leader;
+use checkers_linearizable::objects::lock::{FencedLock, ReentrantMutex, Semaphore};
+use checkers_linearizable::objects::log::Log;
+use checkers_linearizable::objects::max_register::MaxRegister;
+use checkers_linearizable::objects::set::Set;
+use checkers_linearizable::{Model, Semantics, check_model};
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Instant;
 use support::Random;

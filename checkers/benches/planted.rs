@@ -9,10 +9,10 @@
 //!
 //! The seeds go in turn through several key counts and lengths of transactions.
 
-use checkers::budget::Budget;
-use checkers::transactions::collect::Kind;
-use checkers::transactions::{Options, check_table};
-use checkers::verdict::Verdict;
+use checkers_core::budget::Budget;
+use checkers_core::verdict::Verdict;
+use checkers_transactions::collect::Kind;
+use checkers_transactions::{Options, check_table};
 
 #[path = "../tests/support/transactions.rs"]
 mod transactions;

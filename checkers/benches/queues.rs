@@ -6,8 +6,8 @@
 //!
 //! `cargo bench -p checkers --bench queues [NAME]`
 
-use checkers::history::{Datum, Event, EventType, History, Process, Value};
 use checkers::invariants::{self, Invariant, Options};
+use checkers_core::history::{Datum, Event, EventType, History, Process, Value};
 use std::time::Instant;
 
 const OPERATIONS: usize = 1_000_000;

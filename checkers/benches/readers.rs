@@ -5,9 +5,9 @@
 #[path = "../tests/support/mod.rs"]
 mod support;
 
-use checkers::history::import::{self, Format, ImportOptions};
-use checkers::history::jsonl::Writer;
-use checkers::history::{Event, History};
+use checkers_core::history::import::{self, Format, ImportOptions};
+use checkers_core::history::jsonl::Writer;
+use checkers_core::history::{Event, History};
 use std::fmt::Write as _;
 use std::hint::black_box;
 use std::time::{Duration, Instant};

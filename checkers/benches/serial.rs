@@ -10,9 +10,9 @@
 #[allow(dead_code, reason = "only its numbers are of use here")]
 mod support;
 
-use checkers::budget::Budget;
-use checkers::transactions::lattice::Model;
-use checkers::transactions::{self, Kind, Options, Table};
+use checkers_core::budget::Budget;
+use checkers_transactions::lattice::Model;
+use checkers_transactions::{Kind, Options, Table};
 use std::fmt::Write as _;
 use std::time::Instant;
 use support::Random;
@@ -144,7 +144,9 @@ fn history(store: Store, transactions: usize, keys: usize) -> Table {
         simulation.line(id, "invoke", &mops);
     }
     let lines = simulation.lines;
-    transactions::read(lines.as_bytes(), "bench", Kind::RwRegister).expect("transactions").table
+    checkers_transactions::read(lines.as_bytes(), "bench", Kind::RwRegister)
+        .expect("transactions")
+        .table
 }
 
 fn main() {
@@ -161,7 +163,7 @@ fn main() {
         let judged = MODELS.map(|model| {
             let options = Options { models: [model].into_iter().collect(), ..Options::default() };
             let begun = Instant::now();
-            let judged = transactions::check_table(
+            let judged = checkers_transactions::check_table(
                 "",
                 &table,
                 Kind::RwRegister,

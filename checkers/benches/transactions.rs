@@ -13,11 +13,11 @@
 #[allow(dead_code, reason = "only its numbers are of use here")]
 mod support;
 
-use checkers::budget::Budget;
-use checkers::transactions::graph::components;
-use checkers::transactions::lattice::Model;
-use checkers::transactions::{self, Kind, Options, Reading, append, order};
-use checkers::verdict::Verdict;
+use checkers_core::budget::Budget;
+use checkers_core::verdict::Verdict;
+use checkers_transactions::graph::components;
+use checkers_transactions::lattice::Model;
+use checkers_transactions::{Kind, Options, Reading, append, order};
 use std::fmt::Write as _;
 use std::fs::File;
 use std::hint::black_box;
@@ -231,7 +231,8 @@ fn open(path: &Path) -> BufReader<File> {
 /// What each stage costs.
 fn stages(path: &Path) {
     let mut clock = Clock::start();
-    let reading = transactions::read(open(path), "bench", Kind::ListAppend).expect("transactions");
+    let reading =
+        checkers_transactions::read(open(path), "bench", Kind::ListAppend).expect("transactions");
     clock.stage("read and collect");
     let (inferred, reasons) = append::infer(&reading.table);
     assert_eq!((inferred.findings.len(), &inferred.unjudged), (0, &None));
@@ -252,12 +253,12 @@ fn stages(path: &Path) {
 fn verdict(path: &Path, kind: Kind) {
     let mut clock = Clock::start();
     let Reading { table, .. } =
-        transactions::read(open(path), "bench", kind).expect("transactions");
+        checkers_transactions::read(open(path), "bench", kind).expect("transactions");
     let (mut options, budget) = (Options::default(), Budget::default());
     if kind == Kind::RwRegister {
         options.models = [Model::Serializable].into_iter().collect();
     }
-    let judgement = transactions::check_table("bench", &table, kind, &options, &budget);
+    let judgement = checkers_transactions::check_table("bench", &table, kind, &options, &budget);
     assert!(matches!(judgement.verdict, Verdict::Valid), "{judgement:?}");
     clock.stage("file to verdict");
     println!("  {} bytes per transaction", peak_bytes() / table.len() as u64);

@@ -10,11 +10,11 @@
 //! transactions: what it reads is causal and no more. The third is the second with one read of a
 //! value that the reader had seen overwritten.
 
-use checkers::budget::Budget;
-use checkers::history::{Event, EventType, History, Process, Value};
-use checkers::transactions::Table;
-use checkers::transactions::collect::{Collector, Kind};
-use checkers::transactions::weak::{self, Level};
+use checkers_core::budget::Budget;
+use checkers_core::history::{Event, EventType, History, Process, Value};
+use checkers_transactions::Table;
+use checkers_transactions::collect::{Collector, Kind};
+use checkers_transactions::weak::{self, Level};
 use std::fmt::Write as _;
 
 const KEYS: usize = 100;

@@ -3,13 +3,13 @@
 
 pub use crate::roll_call::RollCall;
 
-use crate::history::History;
-use crate::reason::Reason;
 use crate::recovery::Expectation;
 use crate::roll_call::TEXT_CHARS_MAX;
-use crate::service::{AuditStep, Record, record_evidence};
-use crate::verdict::{Judgement, Verdict};
-use crate::words::quoted;
+use checkers_core::history::History;
+use checkers_core::reason::Reason;
+use checkers_core::service::{AuditStep, Record, record_evidence};
+use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::words::quoted;
 
 /// The name of this check.
 pub const CHECKER: &str = "audit";

@@ -12,10 +12,10 @@
 //! without one is what clients saw of it: from the last change that was acknowledged until the next
 //! leader says that it leads. Clients that ask for little make it look longer than it was.
 
-use crate::history::model::Leader;
-use crate::history::{EventType, History, Process};
-use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
-use crate::words::{quoted, seconds};
+use checkers_core::history::model::Leader;
+use checkers_core::history::{EventType, History, Process};
+use checkers_core::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
+use checkers_core::words::{quoted, seconds};
 use std::collections::BTreeMap;
 
 /// The name of a node is cut behind so many characters.
@@ -109,9 +109,9 @@ fn evidence(leader: &Leader) -> EvidenceOp {
 #[cfg(test)]
 mod tests {
     use super::check;
-    use crate::history::notes::Note;
-    use crate::history::{Datum, Event, EventType, History, Process};
-    use crate::verdict::Verdict;
+    use checkers_core::history::notes::Note;
+    use checkers_core::history::{Datum, Event, EventType, History, Process};
+    use checkers_core::verdict::Verdict;
 
     /// `(ms, node, term)` is a leader; `(ms, f, 0)` an answer to a client.
     fn judged(steps: &[(u64, &str, u64)]) -> Option<(Verdict, String)> {

@@ -9,12 +9,11 @@
 //!   history.jsonl --> history::jsonl --> History --> pairing --> checker --> Verdict + Evidence
 //! ```
 
+mod api;
 #[doc(hidden)]
 pub mod audit;
 pub mod consistency;
 pub mod elections;
-#[doc(hidden)]
-pub mod fault_names;
 pub mod final_state;
 pub mod invariants;
 pub mod liveness;
@@ -29,19 +28,7 @@ mod roll_call;
 pub mod signature;
 pub mod user_checker;
 
-#[doc(hidden)]
-pub use checkers_core::sorting;
-#[doc(inline)]
-pub use checkers_core::{
-    assertions, budget, crashes, history, integrity, provenance, reason, service, stats,
-    still_answering, vacuity, verdict, watch,
-};
-#[doc(inline)]
-pub use checkers_linearizable as linearizable;
-#[doc(inline)]
-pub use checkers_transactions as transactions;
-
-use checkers_core::{evidence_ops, nearly_sorted, timeline, words};
+pub use api::*;
 
 #[cfg(test)]
 #[allow(dead_code, reason = "the tests of two crates share it")]

@@ -19,14 +19,16 @@
 //! Nobody is accused who may have an excuse: an interrupted run, a fault that was not seen to be
 //! undone, a majority that died by itself, attempts that were given up early. Those are `unknown`.
 
-use crate::history::model::FaultSpan;
-use crate::history::notes::Phase;
-use crate::history::pairing::{self, Operation};
-use crate::history::{EventType, History, Symbol};
-use crate::sorting::SharedSort;
-use crate::stats;
-use crate::verdict::{Evidence, EvidenceOp, Judgement, LeadersSeen, SilenceEvidence, Verdict};
-use crate::words::{quoted, seconds};
+use checkers_core::history::model::FaultSpan;
+use checkers_core::history::notes::Phase;
+use checkers_core::history::pairing::{self, Operation};
+use checkers_core::history::{EventType, History, Symbol};
+use checkers_core::sorting::SharedSort;
+use checkers_core::stats;
+use checkers_core::verdict::{
+    Evidence, EvidenceOp, Judgement, LeadersSeen, SilenceEvidence, Verdict,
+};
+use checkers_core::words::{quoted, seconds};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a cluster may take to answer once nothing hinders it, for runs whose final reads try

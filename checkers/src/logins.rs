@@ -2,14 +2,14 @@
 
 pub use checkers_core::logins::{REFUSED, is_rejection};
 
-use crate::history::{Event, EventType, History};
-use crate::reason::Reason;
 use crate::recovery::Probes;
 use crate::roll_call::RollCall;
-use crate::service::Record;
-use crate::verdict::{Judgement, Verdict};
-use crate::words::quoted;
+use checkers_core::history::{Event, EventType, History};
 use checkers_core::logins::server_reason;
+use checkers_core::reason::Reason;
+use checkers_core::service::Record;
+use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::words::quoted;
 use std::collections::BTreeSet;
 
 const REASON_CHARS_MAX: usize = 250;
@@ -89,9 +89,9 @@ pub fn attribute_outage(mut judgement: Judgement, history: &History) -> Judgemen
 #[cfg(test)]
 mod tests {
     use super::{Judgement, Reason, Verdict, attribute_outage};
-    use crate::evidence_ops::evidence_at;
     use crate::test_history::Builder;
-    use crate::verdict::{Evidence, OrderEvidence};
+    use checkers_core::evidence_ops::evidence_at;
+    use checkers_core::verdict::{Evidence, OrderEvidence};
 
     #[test]
     fn only_a_rejection_that_can_explain_an_outage_withdraws_it() {

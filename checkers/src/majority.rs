@@ -6,15 +6,15 @@
 //!   judged   '---'              '---------------------'
 //! ```
 
-use crate::evidence_ops::evidence_at;
-use crate::history::fault_action::{FaultAction, FaultKind};
-use crate::history::model::Effect;
-use crate::history::{Event, EventType, History, Process, Symbol};
 use crate::recovery::{Expectation, FAILURES_MIN, describe_error};
-use crate::service::Record;
-use crate::service::supervision::Supervised;
-use crate::verdict::{Judgement, Verdict};
-use crate::words::{quoted, seconds};
+use checkers_core::evidence_ops::evidence_at;
+use checkers_core::history::fault_action::{FaultAction, FaultKind};
+use checkers_core::history::model::Effect;
+use checkers_core::history::{Event, EventType, History, Process, Symbol};
+use checkers_core::service::Record;
+use checkers_core::service::supervision::Supervised;
+use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::words::{quoted, seconds};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;

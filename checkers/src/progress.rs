@@ -11,13 +11,13 @@
 //! mostly an outage is `unknown`. Only a deadline from the user makes an outage a violation: a
 //! slow machine can cause one too.
 
-use crate::evidence_ops::evidence_at;
-use crate::history::model::adapter::errors::ErrorKind;
-use crate::history::{Event, EventType, History, Value};
-use crate::reason::Reason;
-use crate::timeline::{Span, Timeline, length, overlap};
-use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
-use crate::words::{quoted, seconds};
+use checkers_core::evidence_ops::evidence_at;
+use checkers_core::history::model::adapter::errors::ErrorKind;
+use checkers_core::history::{Event, EventType, History, Value};
+use checkers_core::reason::Reason;
+use checkers_core::timeline::{Span, Timeline, length, overlap};
+use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
+use checkers_core::words::{quoted, seconds};
 
 const SECOND_NS: u64 = 1_000_000_000;
 
@@ -325,9 +325,9 @@ impl Class {
 #[cfg(test)]
 mod tests {
     use super::check;
-    use crate::history::notes::{FaultStep, Phase};
     use crate::test_history::Builder;
-    use crate::verdict::{Judgement, Verdict};
+    use checkers_core::history::notes::{FaultStep, Phase};
+    use checkers_core::verdict::{Judgement, Verdict};
     use std::ops::Range;
 
     /// A run of 30 s with a read and a write every 20 ms, under faults during these seconds.

@@ -1,9 +1,9 @@
 //! Which nodes served when a run asked them all.
 
-use crate::history::{EventType, History, Process};
 use crate::progress::has_write_step;
-use crate::service::Record;
-use crate::words::{quoted, seconds};
+use checkers_core::history::{EventType, History, Process};
+use checkers_core::service::Record;
+use checkers_core::words::{quoted, seconds};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,12 +1,12 @@
 //! The verdict of a user's own checker. The program runs once, when the run has ended, and its
 //! result becomes the last note of the history: checking a stored run never executes anything.
 
-use crate::budget::Budget;
-use crate::evidence_ops::evidence_at;
-use crate::history::{Datum, Event, EventType, History, Process, Symbols};
-use crate::service::Attempt;
-use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
-use crate::words::quoted;
+use checkers_core::budget::Budget;
+use checkers_core::evidence_ops::evidence_at;
+use checkers_core::history::{Datum, Event, EventType, History, Process, Symbols};
+use checkers_core::service::Attempt;
+use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
+use checkers_core::words::quoted;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -6,8 +6,8 @@
 #[path = "../../checkers/tests/support/mod.rs"]
 mod support;
 
-use checkers::history::History;
-use checkers::history::jsonl::Writer;
+use checkers_core::history::History;
+use checkers_core::history::jsonl::Writer;
 use nix::sys::resource::{UsageWho, getrusage};
 use std::fs::File;
 use std::io::BufWriter;

@@ -5,7 +5,7 @@
 //! Prints one row per number of workers: the median of several runs, each in a process of its own,
 //! so that memory kept from an earlier one counts for nothing.
 
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use harness::runner::driver::{Driver, RunClock};
 use harness::runner::recorder::Recorder;
 use harness::runner::scheduler::Scheduler;
@@ -14,9 +14,9 @@ use std::fs::File;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
-use targets::client::Client;
-use targets::links::NodeId;
-use targets::seed::Seed;
+use targets_core::client::Client;
+use targets_core::links::NodeId;
+use targets_core::seed::Seed;
 use tokio::sync::{mpsc, watch};
 use workloads::catalogue::{Phases, Settings, workload};
 use workloads::choice::{NodeChoice, Policy};

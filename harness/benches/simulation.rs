@@ -18,7 +18,7 @@ use harness::runner::recorder::Recorder;
 use harness::runner::simulated::play;
 use std::fs::File;
 use std::time::Duration;
-use targets::catalogue::target;
+use targets_systems::catalogue::target;
 
 const RUNS: usize = 5;
 /// Cases of a hunt that are taken apart.

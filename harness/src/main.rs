@@ -1,7 +1,7 @@
 //! `tribunal`: controller, node server and node agent in one static file.
 
 use std::process::ExitCode;
-use targets::sys::LargePages;
+use targets_core::sys::LargePages;
 
 #[global_allocator]
 static MEMORY: LargePages = LargePages;

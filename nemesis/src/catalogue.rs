@@ -11,7 +11,7 @@
 //! same everywhere. A fault that nothing survives is in no group: it must be asked for by name.
 
 use crate::fault::{MemberPlay, Need, missing};
-use targets::environment::Capabilities;
+use targets_core::environment::Capabilities;
 
 /// What alternates start and stop on its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

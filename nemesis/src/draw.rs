@@ -8,9 +8,9 @@ use crate::catalogue::{Entry, Kind, Trouble, Who, Whose};
 use crate::fault::{Crash, Fault, NodeClock, Scope, Victims};
 use crate::shape::{Direction, Shape};
 use crate::smaller::may_be_wiped;
-use targets::environment::{Clock, Disk, Strobe};
-use targets::links::{Link, NodeId};
-use targets::seed::Stream;
+use targets_core::environment::{Clock, Disk, Strobe};
+use targets_core::links::{Link, NodeId};
+use targets_core::seed::Stream;
 
 /// The most packets that a link passes before it is cut; fewer than are sent to see that it is.
 const PASSES_MAX: u32 = 12;

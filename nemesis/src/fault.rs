@@ -13,8 +13,8 @@
 use crate::machine::{Machine, describe_clock, describe_disk};
 use crate::shape::{Shape, list};
 use serde::{Deserialize, Serialize};
-use targets::environment::{Capabilities, Clock, Disk};
-use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
+use targets_core::environment::{Capabilities, Clock, Disk};
+use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 
 /// A primitive of the environment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

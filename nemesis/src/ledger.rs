@@ -110,7 +110,7 @@ impl UndoCommand {
         if mode == Mode::Check {
             return Outcome::Needed;
         }
-        match targets::environments::docker::undo_in_container(&self.container, &self.words) {
+        match targets_docker::undo_in_container(&self.container, &self.words) {
             Ok(true) => Outcome::Undone,
             Ok(false) => Outcome::Gone,
             Err(why) => Outcome::Failed(why),

@@ -4,7 +4,7 @@
 //! together: two faults that meet on a node are both felt, and either can end first.
 
 use serde::{Deserialize, Serialize};
-use targets::environment::{Clock, Disk, Strobe};
+use targets_core::environment::{Clock, Disk, Strobe};
 
 /// A node beside its process and its links. The default is one that nothing is wrong with.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

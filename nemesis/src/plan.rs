@@ -16,9 +16,9 @@
 use crate::catalogue::{self, Class, Entry};
 use crate::fault::Fault;
 use serde::{Deserialize, Serialize};
-use targets::environment::Capabilities;
-use targets::links::NodeId;
-use targets::seed::{Seed, Stream};
+use targets_core::environment::Capabilities;
+use targets_core::links::NodeId;
+use targets_core::seed::{Seed, Stream};
 
 /// A fault with its window. Times count from the start of the main phase.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,8 +1,8 @@
 //! The nodes of a run, and what faults may do to them.
 
 use std::collections::BTreeMap;
-use targets::links::NodeId;
-use targets::node_names::NodeLabel;
+use targets_core::links::NodeId;
+use targets_core::node_names::NodeLabel;
 
 /// What the names in a scenario can refer to.
 #[derive(Clone, Debug, Default)]

@@ -17,7 +17,7 @@
 //! node sees three, its neighbours see two each.
 
 use serde::{Deserialize, Serialize};
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 
 /// Which way a one-way cut cuts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -170,7 +170,7 @@ mod tests {
     use super::{Direction, Shape};
     use proptest::prelude::{Just, Strategy};
     use std::collections::BTreeSet;
-    use targets::links::NodeId;
+    use targets_core::links::NodeId;
 
     fn circle() -> impl Strategy<Value = Vec<NodeId>> {
         (3..=20u8)

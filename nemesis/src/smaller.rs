@@ -3,7 +3,7 @@
 
 use crate::fault::{Fault, NodeClock, Scope, Victims};
 use crate::shape::Shape;
-use targets::links::{Link, NodeId};
+use targets_core::links::{Link, NodeId};
 
 /// With fewer nodes a circle leaves nobody out.
 const RING_NODES_MIN: usize = 3;
@@ -179,8 +179,8 @@ mod tests {
     use crate::fault::{Fault, Scope, Victims};
     use crate::shape::Shape;
     use proptest::prelude::*;
-    use targets::links::{Link, NodeId};
-    use targets::seed::Seed;
+    use targets_core::links::{Link, NodeId};
+    use targets_core::seed::Seed;
 
     fn nodes(numbers: &[u8]) -> Vec<NodeId> {
         numbers.iter().copied().map(NodeId).collect()

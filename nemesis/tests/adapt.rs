@@ -13,9 +13,9 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
-use targets::links::{Link, NodeId};
-use targets::node_names::NodeLabel;
-use targets::seed::Seed;
+use targets_core::links::{Link, NodeId};
+use targets_core::node_names::NodeLabel;
+use targets_core::seed::Seed;
 
 const MAIN_PHASE_MS: u64 = 10_000;
 

@@ -5,10 +5,10 @@ use nemesis::engine::{Engine, EngineOptions, Happened, NOT_RESTARTED};
 use nemesis::ledger::Ledger;
 use nemesis::scenario::Roster;
 use std::time::Duration;
-use targets::environment::NodeEvent;
-use targets::links::NodeId;
-use targets::node_names::NodeLabel;
-use targets::seed::Seed;
+use targets_core::environment::NodeEvent;
+use targets_core::links::NodeId;
+use targets_core::node_names::NodeLabel;
+use targets_core::seed::Seed;
 
 #[test]
 fn a_node_is_reported_as_lost_once_and_only_if_it_stays_down() {

@@ -14,10 +14,10 @@ use proptest::prelude::any;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::time::Duration;
-use targets::environment::{Clock, Disk, NodeEvent, Strobe};
-use targets::links::{Link, NodeId};
-use targets::protocol::Note;
-use targets::seed::Seed;
+use targets_core::environment::{Clock, Disk, NodeEvent, Strobe};
+use targets_core::links::{Link, NodeId};
+use targets_core::protocol::Note;
+use targets_core::seed::Seed;
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
 

@@ -8,8 +8,8 @@ use nemesis::plan::{PlanError, PlanOptions, PlannedFault, expand, expand_in, pla
 use proptest::prelude::{Just, Strategy, any};
 use proptest::sample::{select, subsequence};
 use std::error::Error;
-use targets::environment::Capabilities;
-use targets::seed::Seed;
+use targets_core::environment::Capabilities;
+use targets_core::seed::Seed;
 
 fn draw(
     names: &[String],
@@ -146,7 +146,7 @@ proptest::proptest! {
         }),
         seed in any::<u64>(),
     ) {
-        use targets::links::{Endpoint, NodeId};
+        use targets_core::links::{Endpoint, NodeId};
         let options = PlanOptions::default();
         for fault in draw(&[name.to_owned()], nodes, 30_000, options, seed).unwrap() {
             let aimed = fault.does.aimed_at(NodeId(nodes - 1), nodes);

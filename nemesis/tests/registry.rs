@@ -14,12 +14,12 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use targets::environment::{Capabilities, Clock, NodeEvent};
-use targets::events::{Event, EventHub};
-use targets::links::NodeId;
-use targets::node_names::NodeLabel;
-use targets::protocol::Note;
-use targets::seed::Seed;
+use targets_core::environment::{Capabilities, Clock, NodeEvent};
+use targets_core::events::{Event, EventHub};
+use targets_core::links::NodeId;
+use targets_core::node_names::NodeLabel;
+use targets_core::protocol::Note;
+use targets_core::seed::Seed;
 
 const MAIN_PHASE_MS: u64 = 30_000;
 

@@ -9,10 +9,10 @@ use nemesis::scenario::{Roster, Scenario};
 use std::ops::Range;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
-use targets::environment::NodeEvent;
-use targets::links::NodeId;
-use targets::node_names::NodeLabel;
-use targets::seed::Seed;
+use targets_core::environment::NodeEvent;
+use targets_core::links::NodeId;
+use targets_core::node_names::NodeLabel;
+use targets_core::seed::Seed;
 
 pub(crate) struct MemberCommands {
     cluster: Cluster,

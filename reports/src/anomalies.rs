@@ -9,8 +9,8 @@
 
 use crate::ladder::Ladder;
 use crate::text;
-use checkers::transactions::explain::{definition, op_name, plain};
-use checkers::verdict::{AnomalyEvidence, EvidenceEdge, FoundAnomaly};
+use checkers_core::verdict::{AnomalyEvidence, EvidenceEdge, FoundAnomaly};
+use checkers_transactions::explain::{definition, op_name, plain};
 
 /// Anomalies of one judgement that are drawn.
 const DRAWN_MAX: usize = 6;

@@ -4,8 +4,8 @@ use crate::effects::Effects;
 use crate::happenings::{Fault, Happenings};
 use crate::operations::{Operations, Outcome};
 use crate::{RunContext, RunFacts, text};
-use checkers::history::notes::Phase;
-use checkers::sorting::SharedSort;
+use checkers_core::history::notes::Phase;
+use checkers_core::sorting::SharedSort;
 
 /// A history from another tool may name any number of nodes.
 const NODES_MAX: usize = 32;

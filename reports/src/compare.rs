@@ -14,8 +14,8 @@ use crate::series::Series;
 use crate::timeline::Segment;
 use crate::{ReportError, RunFacts, text, view};
 use askama::Template;
-use checkers::history::History;
-use checkers::verdict::Judgement;
+use checkers_core::history::History;
+use checkers_core::verdict::Judgement;
 
 /// A run that is compared with another one.
 #[derive(Clone, Copy, Debug)]

@@ -6,11 +6,11 @@ use crate::operations::{Operations, Outcome, Tally};
 use crate::recovery::Clockwork;
 use crate::series::Quantiles;
 use crate::text;
-use checkers::history::Symbol;
-use checkers::service::Record;
-use checkers::service::calls::Calls;
-use checkers::sorting::SharedSort;
-use checkers::verdict::{Judgement, Verdict};
+use checkers_core::history::Symbol;
+use checkers_core::service::Record;
+use checkers_core::service::calls::Calls;
+use checkers_core::sorting::SharedSort;
+use checkers_core::verdict::{Judgement, Verdict};
 use rustc_hash::FxHashMap;
 
 /// Rows of each table; the rest is counted.

@@ -1,8 +1,8 @@
 //! What a fault did to which nodes and links.
 
 use crate::happenings::{Effect, Fault};
-pub(crate) use checkers::history::fault_action::FaultKind as Kind;
-use checkers::history::model::adapter::fault_text;
+pub(crate) use checkers_core::history::fault_action::FaultKind as Kind;
+use checkers_core::history::model::adapter::fault_text;
 
 pub(crate) const STANDARD_KINDS: [Kind; 7] = [
     Kind::Partition,

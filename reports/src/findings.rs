@@ -13,7 +13,7 @@ use crate::scene::Scene;
 use crate::silence::SilenceView;
 use crate::trail::Trail;
 use crate::{RunContext, text};
-use checkers::verdict::{Evidence, Judgement, Verdict};
+use checkers_core::verdict::{Evidence, Judgement, Verdict};
 
 /// Violations that are drawn; the list of checks has all of them.
 pub(crate) const DRAWN_MAX: usize = 6;
@@ -91,7 +91,7 @@ impl Findings {
                 _ => None,
             },
             drawing: match evidence {
-                _ if *checker == checkers::service::effects::CHECKER => Drawing::Nothing,
+                _ if *checker == checkers_core::service::effects::CHECKER => Drawing::Nothing,
                 Evidence::Order(order) if order.ops.iter().all(is_note) => Drawing::Nothing,
                 Evidence::Order(order) => Drawing::Order(Counterexample::of(order)),
                 Evidence::Silence(silence) => Drawing::Silence(SilenceView::of(silence)),

@@ -4,8 +4,8 @@
 //! power failure, and a final read shows it. So the focus is the fault, where there is one.
 
 use crate::cluster::{Cluster, Injected};
-use checkers::sorting::SharedSort;
-use checkers::verdict::{Evidence, EvidenceOp};
+use checkers_core::sorting::SharedSort;
+use checkers_core::verdict::{Evidence, EvidenceOp};
 
 /// Faults that are listed beside the active ones.
 const RELATED_MAX: usize = 3;

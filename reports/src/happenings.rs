@@ -1,16 +1,16 @@
 //! The model of a run as pages show it: with bounded, printable text, and in order of time.
 
 use crate::text;
-use checkers::history::History;
-use checkers::history::fault_action::FaultAction;
-use checkers::history::model::FaultSpan;
-use checkers::history::model::adapter::fault_text;
-use checkers::history::notes::Phase;
-use checkers::service::Record;
-use checkers::service::test_command::{NamedTest, TestRun};
-use checkers::sorting::SharedSort;
+use checkers_core::history::History;
+use checkers_core::history::fault_action::FaultAction;
+use checkers_core::history::model::FaultSpan;
+use checkers_core::history::model::adapter::fault_text;
+use checkers_core::history::notes::Phase;
+use checkers_core::service::Record;
+use checkers_core::service::test_command::{NamedTest, TestRun};
+use checkers_core::sorting::SharedSort;
 
-pub(crate) use checkers::history::model::Effect;
+pub(crate) use checkers_core::history::model::Effect;
 
 /// Whether a fault was undone.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ impl Fault {
         let hits = span.heal().into_iter().flat_map(|undo| &undo.hits);
         Self {
             id: span.id,
-            name: text::bounded(checkers::fault_names::display_name(&span.name), 60),
+            name: text::bounded(checkers_core::fault_names::display_name(&span.name), 60),
             asked: text::plain(&span.request.text),
             observed: text::plain(&span.result),
             seen: text::plain(&text::of_json(&span.evidence)),

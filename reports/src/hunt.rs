@@ -7,7 +7,7 @@ use crate::suite::STYLE;
 use crate::tested::TestedNode;
 use askama::Template;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use checkers::verdict::{Evidence, Judgement, Verdict};
+use checkers_core::verdict::{Evidence, Judgement, Verdict};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

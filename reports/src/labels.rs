@@ -3,8 +3,8 @@
 
 use crate::leases;
 use crate::operations::{Operation, Operations};
-use checkers::history::Datum;
-use checkers::verdict::{Evidence, EvidenceOp};
+use checkers_core::history::Datum;
+use checkers_core::verdict::{Evidence, EvidenceOp};
 
 /// Elements that are shown on each side of a missing one.
 const NEIGHBOURS: usize = 2;

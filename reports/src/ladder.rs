@@ -14,9 +14,9 @@
 
 use crate::text;
 use askama::Template;
-use checkers::history::model::adapter::fault_text;
-use checkers::transactions::explain::{op_name, plain};
-use checkers::verdict::{AnomalyEvidence, EvidenceEdge, EvidenceOp, FoundAnomaly};
+use checkers_core::history::model::adapter::fault_text;
+use checkers_core::verdict::{AnomalyEvidence, EvidenceEdge, EvidenceOp, FoundAnomaly};
+use checkers_transactions::explain::{op_name, plain};
 use std::fmt::Write as _;
 
 /// More transactions than this are no longer looked at in a picture.
@@ -493,7 +493,7 @@ pub fn ladder(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use checkers::verdict::EvidenceMop;
+    use checkers_core::verdict::EvidenceMop;
     use proptest::prelude::*;
 
     fn op(invoke_index: usize, length: Option<usize>, process: usize) -> EvidenceOp {

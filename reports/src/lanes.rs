@@ -13,7 +13,7 @@
 //! the legal order as far as it goes.
 
 use crate::text;
-use checkers::verdict::{EvidenceOp, EvidenceStep, OrderEvidence};
+use checkers_core::verdict::{EvidenceOp, EvidenceStep, OrderEvidence};
 use std::fmt::Write as _;
 
 /// More operations than this are no longer looked at one by one.

@@ -8,8 +8,8 @@
 use crate::focus::end_of;
 use crate::operations::{Operation, Operations, Outcome};
 use crate::text;
-use checkers::history::Datum;
-use checkers::verdict::OrderEvidence;
+use checkers_core::history::Datum;
+use checkers_core::verdict::OrderEvidence;
 
 /// The checker whose evidence is drawn so.
 pub(crate) const CHECKER: &str = "fenced-locks";

@@ -83,9 +83,9 @@ pub use logs::LogSampler;
 pub use page::{STYLE, STYLESHEET_NAME};
 pub use warnings::Warnings;
 
-use checkers::history::History;
-use checkers::history::trace::Trace;
-use checkers::verdict::Judgement;
+use checkers_core::history::History;
+use checkers_core::history::trace::Trace;
+use checkers_core::verdict::Judgement;
 use serde::{Deserialize, Serialize};
 
 /// What a page may take.

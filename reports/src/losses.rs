@@ -3,8 +3,8 @@
 use crate::cluster::{CONFIRMATION_NS, Cluster, Injected, State};
 use crate::effects::Kind;
 use crate::text;
-use checkers::history::History;
-use checkers::sorting::SharedSort;
+use checkers_core::history::History;
+use checkers_core::sorting::SharedSort;
 use std::collections::BTreeMap;
 
 const GROUPS_MAX: usize = 6;

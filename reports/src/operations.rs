@@ -10,7 +10,7 @@
 //! invocation is counted and left out.
 
 use crate::text;
-use checkers::history::{Event, EventType, History, Process, Symbol, Value};
+use checkers_core::history::{Event, EventType, History, Process, Symbol, Value};
 use std::collections::BTreeMap;
 
 /// More clients than this share lanes: a lane must stay visible.

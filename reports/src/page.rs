@@ -18,9 +18,9 @@ use crate::view::View;
 use crate::{Limits, ReportError, RunContext, RunFacts, payload, text};
 use askama::Template;
 use base64::Engine as _;
-use checkers::history::History;
-use checkers::history::trace::Trace;
-use checkers::verdict::Judgement;
+use checkers_core::history::History;
+use checkers_core::history::trace::Trace;
+use checkers_core::verdict::Judgement;
 use sha2::{Digest as _, Sha256};
 
 /// The style that every report contains. See [`STYLESHEET_NAME`].

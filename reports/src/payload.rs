@@ -27,7 +27,7 @@
 use crate::operations::{Operation, Operations};
 use crate::text;
 use base64::Engine as _;
-use checkers::history::{Datum, Symbol, Value};
+use checkers_core::history::{Datum, Symbol, Value};
 use flate2::Compression;
 use flate2::write::DeflateEncoder;
 use rayon::prelude::*;

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::operations::Outcome;
-use checkers::history::{Event, EventType, History, Process};
+use checkers_core::history::{Event, EventType, History, Process};
 use proptest::prelude::*;
 use std::io::Read as _;
 

@@ -6,8 +6,8 @@ use crate::focus::{Focus, Relation, end_of, is_note};
 use crate::happenings::Effect;
 use crate::logs::{LogRow, LogView};
 use crate::{RunContext, text};
-use checkers::transactions::explain;
-use checkers::verdict::{Evidence, EvidenceOp};
+use checkers_core::verdict::{Evidence, EvidenceOp};
+use checkers_transactions::explain;
 
 /// Keys and faults that are listed.
 const LISTED_MAX: usize = 6;

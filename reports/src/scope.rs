@@ -5,7 +5,7 @@ use crate::effects::{Kind, STANDARD_KINDS, plural};
 use crate::happenings::Effect;
 use crate::operations::Operations;
 use crate::{RunFacts, text};
-use checkers::verdict::{Judgement, Verdict};
+use checkers_core::verdict::{Judgement, Verdict};
 use std::collections::BTreeMap;
 
 const CHECKS_MAX: usize = 20;
@@ -74,7 +74,8 @@ impl Scope {
         let missing = STANDARD_KINDS.iter().filter(|kind| !kinds.contains_key(kind));
         self.untested.extend(listed("Kinds of faults", missing.map(|it| plural(*it).to_owned())));
         let is_missing = |name: &&str| !observed().any(|it| it.fault.name == *name);
-        let selected = facts.faults.iter().map(|name| checkers::fault_names::display_name(name));
+        let selected =
+            facts.faults.iter().map(|name| checkers_core::fault_names::display_name(name));
         let selected = selected.filter(is_missing).map(|it| text::bounded(it, 60));
         self.untested.extend(listed("Selected faults that never took effect", selected.take(60)));
         if observed().any(|it| it.effects.has_unrecorded_steps) || kinds.is_empty() {

@@ -10,8 +10,8 @@
 use crate::happenings::{Effect, Fault, Happenings};
 use crate::operations::{Operation, Operations, Outcome};
 use crate::text;
-use checkers::history::model::adapter::fault_text;
-use checkers::history::{Symbol, Value};
+use checkers_core::history::model::adapter::fault_text;
+use checkers_core::history::{Symbol, Value};
 use rustc_hash::FxHashMap;
 
 /// Rows of the table. Of many partitions the first ones tell what the others would.

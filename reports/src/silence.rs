@@ -6,7 +6,7 @@
 //! ```
 
 use crate::text;
-use checkers::verdict::{EvidenceOp, SilenceEvidence};
+use checkers_core::verdict::{EvidenceOp, SilenceEvidence};
 
 /// More operations than this are no longer looked at one by one.
 const OPS_MAX: usize = 24;

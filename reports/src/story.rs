@@ -6,7 +6,7 @@ use crate::operations::Operations;
 use crate::recovery::{Clockwork, Impact};
 use crate::series::Series;
 use crate::text;
-use checkers::history::notes::Phase;
+use checkers_core::history::notes::Phase;
 
 /// More windows than this are a wall.
 pub(crate) const FAULTS_MAX: usize = 200;

@@ -3,7 +3,7 @@
 use crate::happenings::{Effect, Happenings};
 use crate::text;
 use askama::Template;
-use checkers::history::History;
+use checkers_core::history::History;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

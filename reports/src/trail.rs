@@ -5,9 +5,9 @@ use crate::focus::{self, end_of};
 use crate::logs::{LogRow, LogView, signed};
 use crate::text;
 use crate::unique_value::{OPERATIONS_MAX, UniqueValue};
-use checkers::history::History;
-use checkers::service::Attempt;
-use checkers::verdict::{Evidence, EvidenceOp};
+use checkers_core::history::History;
+use checkers_core::service::Attempt;
+use checkers_core::verdict::{Evidence, EvidenceOp};
 
 const LINES_MAX: usize = 40;
 const FAULTS_MAX: usize = 6;

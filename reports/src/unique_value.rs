@@ -1,8 +1,8 @@
 //! Finds the number that identifies an operation, and recognizes it in log lines.
 
-use checkers::history::{EventType, History};
-use checkers::service::effects;
-use checkers::verdict::{Evidence, EvidenceOp};
+use checkers_core::history::{EventType, History};
+use checkers_core::service::effects;
+use checkers_core::verdict::{Evidence, EvidenceOp};
 use serde_json::Value;
 
 /// So many operations of a violation are followed.

@@ -25,8 +25,8 @@ use crate::sides::Sides;
 use crate::story::Story;
 use crate::timeline::Timeline;
 use crate::{RunContext, RunFacts, losses, text};
-use checkers::history::trace::Trace;
-use checkers::verdict::{Evidence, Judgement, Verdict, decisive};
+use checkers_core::history::trace::Trace;
+use checkers_core::verdict::{Evidence, Judgement, Verdict, decisive};
 
 /// Judgements that are listed.
 const JUDGEMENTS_MAX: usize = 100;
@@ -343,7 +343,7 @@ fn judged(judgement: &Judgement) -> Judged {
     let figures = judgement
         .figures
         .iter()
-        .filter(|it| it.0 != checkers::verdict::VIOLATED_FIGURE)
+        .filter(|it| it.0 != checkers_core::verdict::VIOLATED_FIGURE)
         .take(FIGURES_MAX);
     Judged {
         checker: reworded(&judgement.checker),

@@ -21,11 +21,13 @@ use crate::happenings::Happenings;
 use crate::operations::Operations;
 use crate::view::View;
 use crate::{LogSampler, RunContext, RunFacts, page};
-use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
-use checkers::history::trace::{Trace, TraceEvent, Traced};
-use checkers::history::{Datum, Event, EventType, History, Process};
 use checkers::liveness;
-use checkers::verdict::{Evidence, EvidenceOp, EvidenceStep, Judgement, OrderEvidence, Verdict};
+use checkers_core::history::notes::{FaultNote, FaultStep, Note, Phase};
+use checkers_core::history::trace::{Trace, TraceEvent, Traced};
+use checkers_core::history::{Datum, Event, EventType, History, Process};
+use checkers_core::verdict::{
+    Evidence, EvidenceOp, EvidenceStep, Judgement, OrderEvidence, Verdict,
+};
 use goldenscript::{Command, Context};
 use std::error::Error;
 use std::fmt::Write as _;

@@ -1,6 +1,6 @@
 //! What a reader must know about a run beside its verdict.
 
-use checkers::reason::Reason;
+use checkers_core::reason::Reason;
 use serde::{Deserialize, Serialize};
 
 /// The warnings and notes of one run.

@@ -2,7 +2,7 @@
 
 use crate::prerequisite::{Prerequisite, require, why_command_fails};
 use crate::synthetic;
-use checkers::verdict::Verdict;
+use checkers_core::verdict::Verdict;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;

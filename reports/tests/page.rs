@@ -9,10 +9,10 @@ mod trace;
 mod transactions;
 
 use base64::Engine as _;
-use checkers::history::notes::{FaultNote, FaultStep, Note};
-use checkers::history::trace::{Trace, TraceEvent, Traced};
-use checkers::history::{Datum, Event, EventType, History, Process};
-use checkers::verdict::{
+use checkers_core::history::notes::{FaultNote, FaultStep, Note};
+use checkers_core::history::trace::{Trace, TraceEvent, Traced};
+use checkers_core::history::{Datum, Event, EventType, History, Process};
+use checkers_core::verdict::{
     AnomalyEvidence, Evidence, EvidenceEdge, EvidenceMop, FoundAnomaly, Judgement, LeadersSeen,
     SilenceEvidence, Verdict,
 };

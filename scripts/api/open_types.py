@@ -2,7 +2,8 @@
 
 The sources are formatted and `unreachable_pub` is denied, so a line that starts with `pub enum` or
 `pub struct` declares a public type, unless `#[doc(hidden)]` reserves it for the other crates of the
-workspace. Types are counted by top-level crate and name, which lets them move.
+workspace. A type of an inner crate is public only if a public crate re-exports it. Types are
+counted by top-level crate and name, which lets them move.
 """
 
 import re
@@ -14,6 +15,7 @@ from rustdoc import CRATES
 
 HERE = Path(__file__).resolve().parent
 BASELINE = HERE / "open-types.txt"
+EXPORT = re.compile(r"^ *pub use ((?:\w+::)+)([^;]*);", re.MULTILINE)
 DECLARATION = re.compile(r"^( *)pub (enum|struct) (\$?\w+)", re.MULTILINE)
 
 
@@ -32,21 +34,39 @@ def has_private_field(rest: str, indent: str) -> bool:
     return bool(re.search(rf"^{indent}    (pub\(.*\) )?(r#)?\w+:", fields, re.MULTILINE))
 
 
+def exported_paths(root: Path) -> list[tuple[str, set[str]]]:
+    """The module and the names of each re-export of the public crates."""
+    texts = (file.read_text() for crate in CRATES for file in (root / crate).glob("src/**/*.rs"))
+    exports = (found for text in texts for found in EXPORT.findall(text))
+    return [(module, set(re.findall(r"\w+", names))) for module, names in exports]
+
+
+def is_exported(file: Path, name: str, exports: list[tuple[str, set[str]]]) -> bool:
+    """Whether a type in this file of an inner crate is listed for its module, or one above it."""
+    at = file.parts.index("src")
+    crate = f"{file.parts[0]}_{file.parts[at - 1]}"
+    path = "::".join([crate, *file.with_suffix("").parts[at + 1 :]])
+    return any(name in names and f"{path}::".startswith(module) for module, names in exports)
+
+
 def open_types(root: Path) -> dict[str, list[str]]:
     """Where the types that cannot grow are declared, by `crate Name`."""
     found: dict[str, list[str]] = defaultdict(list)
+    exports = exported_paths(root)
     for crate in CRATES:
         for file in sorted((root / crate).glob("**/src/**/*.rs")):
-            text = file.read_text()
+            text, path = file.read_text(), file.relative_to(root)
             for match in DECLARATION.finditer(text):
                 indent, kind, name = match.groups()
+                if path.parts[1] != "src" and not is_exported(path, name, exports):
+                    continue
                 before = text[: match.start()]
                 attributes = re.split(r"\n\n|^[^/\n]*[;{}]\n", before, flags=re.MULTILINE)[-1]
                 if re.search(r"^ *#\[(non_exhaustive|doc\(hidden\))]", attributes, re.MULTILINE):
                     continue
                 if kind == "enum" or not has_private_field(text[match.end() :], indent):
                     line = before.count("\n") + 1
-                    found[f"{crate} {name}"].append(f"{file.relative_to(root)}:{line}")
+                    found[f"{crate} {name}"].append(f"{path}:{line}")
     return found
 
 

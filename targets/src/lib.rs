@@ -8,23 +8,11 @@
 //!   compat         paths and types of earlier releases
 //! ```
 
+mod api;
 mod compat;
-pub mod environments;
 pub mod external;
 
-#[doc(inline)]
-pub use self::core::{
-    address_book, client, connections, environment, events, fresh_keys, inspection, interfaces,
-    kv_client, links, node, node_names, persistence, protocol, remote_client, secrets, seed,
-    service, sys, tap, user_input, vec_map,
-};
-#[doc(hidden)]
-pub use self::core::{child_exits, threads};
-#[doc(hidden)]
-pub use checkers::fault_names;
-use targets_core as core;
-#[doc(inline)]
-pub use targets_systems::{catalogue, machine, parts, system, systems};
+pub use api::*;
 
 // Paths of earlier releases.
 pub use compat::{local, own};

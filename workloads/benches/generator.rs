@@ -5,9 +5,9 @@
 //!   step   the same with the threads taken and released, half of them busy: what a runner pays
 //! ```
 
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use std::time::Instant;
-use targets::seed::Seed;
+use targets_core::seed::Seed;
 use workloads::catalogue::{Settings, workload};
 use workloads::generator::{
     Generator, GeneratorExt, Next, Threads, Update, each_thread, from_fn, mix, reserve,

@@ -2,11 +2,10 @@
 
 pub use crate::workload::{Phases, Settings, SettingsError, Weights, Workload, WorkloadOption};
 
-use crate::bundled;
-use crate::templates;
 use crate::user_operations::{self, UserOperations};
-use checkers::history::History;
-use targets::catalogue::{Interface, Target};
+use crate::{bundled, templates};
+use checkers_core::history::History;
+use targets_systems::catalogue::{Interface, Target};
 
 /// All workloads, in the order in which they are listed.
 pub const WORKLOADS: &[Workload] = bundled::ALL;

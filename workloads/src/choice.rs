@@ -18,10 +18,10 @@
 //! Pure: the runner says who leads, from the hints in answers, with [`NodeChoice::set_leader`].
 
 use crate::generator::ThreadId;
-use checkers::history::Op;
-use targets::catalogue::Interface;
-use targets::links::NodeId;
-use targets::seed::Stream;
+use checkers_core::history::Op;
+use targets_core::links::NodeId;
+use targets_core::seed::Stream;
+use targets_systems::catalogue::Interface;
 
 /// How nodes are chosen.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -270,8 +270,8 @@ fn weighted(weights: &[u32], stream: &mut Stream) -> NodeId {
 #[cfg(test)]
 mod tests {
     use super::{Balancing, NodeChoice};
-    use checkers::history::{Datum, Op};
-    use targets::seed::Seed;
+    use checkers_core::history::{Datum, Op};
+    use targets_core::seed::Seed;
 
     fn choice(way: &str) -> NodeChoice {
         let balancing: Balancing = way.parse().expect("there is such a way");

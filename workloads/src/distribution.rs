@@ -1,7 +1,7 @@
 //! How often each of the active keys is chosen.
 
 use crate::workload::{Settings, SettingsError, WorkloadOption};
-use targets::seed::Stream;
+use targets_core::seed::Stream;
 
 #[derive(Clone, Debug)]
 pub(crate) enum KeyDistribution {
@@ -51,7 +51,7 @@ mod tests {
             let settings =
                 Settings { options: vec![("distribution", name.into())], ..Settings::default() };
             let (keys, mut counts) = (KeyDistribution::of(&settings, 4).unwrap(), [0_u32; 4]);
-            let mut stream = targets::seed::Seed(1).stream(name);
+            let mut stream = targets_core::seed::Seed(1).stream(name);
             (0..100_000).for_each(|_| counts[keys.draw(&mut stream)] += 1);
             let is_close = |(count, percent): (&u32, u32)| count.abs_diff(1000 * percent) < 1000;
             assert!(counts.iter().zip(percentages).all(is_close), "{name}: {counts:?}");

@@ -4,12 +4,12 @@
 //! Of the writes to a register any one may win. The consistency model `convergence` asks for more.
 
 use crate::question::Question;
-use checkers::budget::Budget;
 use checkers::consistency;
-use checkers::history::{Datum, Event, EventType, History, Process};
 use checkers::invariants::{self, Invariant, Options};
-use checkers::linearizable::{Object, Semantics};
-use checkers::verdict::Judgement;
+use checkers_core::budget::Budget;
+use checkers_core::history::{Datum, Event, EventType, History, Process};
+use checkers_core::verdict::Judgement;
+use checkers_linearizable::{Object, Semantics};
 use serde_json::{Value, json};
 
 /// The name of this promise.
@@ -88,10 +88,10 @@ fn as_records(history: &History) -> History {
 mod tests {
     use super::{EVENTUAL, questions_left};
     use crate::question::Question;
-    use checkers::budget::Budget;
-    use checkers::history::{Datum, Event, EventType, History, Process};
-    use checkers::linearizable::Object;
-    use checkers::verdict::Verdict;
+    use checkers_core::budget::Budget;
+    use checkers_core::history::{Datum, Event, EventType, History, Process};
+    use checkers_core::verdict::Verdict;
+    use checkers_linearizable::Object;
 
     /// `process f argument -> result`, one after the other on one key.
     fn verdict(object: Object, operations: &[(u32, &str, &str, &str)]) -> Verdict {

@@ -21,7 +21,7 @@
 //! | operations name no key, or several | [`FinalReads::of`] |
 
 use crate::generator::{Context, Generator, Next, Rotation, ThreadId, Update, nanoseconds};
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use std::collections::VecDeque;
 use std::time::Duration;
 

@@ -13,7 +13,7 @@
 use crate::final_reads::{FinalReads, FinalReadsOptions};
 use crate::generator::{Context, Generator, Next, ThreadId, Update};
 use crate::workload::Settings;
-use checkers::history::Op;
+use checkers_core::history::Op;
 
 /// The generator of final rounds. `Done` when every thread that takes part has looked at every key.
 #[derive(Clone, Debug)]

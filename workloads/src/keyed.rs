@@ -7,8 +7,8 @@
 use crate::generator::{Context, Generator, Next, Rotation, Update};
 use crate::keys::{KeyUse, Keys};
 use crate::workload::{Settings, SettingsError};
-use checkers::history::{Datum, Op, Outcome};
-use targets::seed::Stream;
+use checkers_core::history::{Datum, Op, Outcome};
+use targets_core::seed::Stream;
 
 /// A generator that is never done: limit it. It answers `Pending` when no thread is free, an
 /// operation otherwise. `T` is what is remembered of a key, `S` how the workload was set up.

@@ -17,7 +17,7 @@
 use crate::distribution::KeyDistribution;
 use crate::workload::{Settings, SettingsError};
 use rustc_hash::FxHashMap;
-use targets::seed::Stream;
+use targets_core::seed::Stream;
 
 /// The operations between the first keys that are written once. The gap grows by one for each key,
 /// so their number and the time to read them grow with the square root of a run's length.

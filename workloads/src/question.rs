@@ -1,13 +1,13 @@
 //! What a workload's history is asked, and who answers.
 
-use checkers::budget::Budget;
 use checkers::consistency::{self, Consistency};
-use checkers::history::History;
 use checkers::invariants::{self, Invariant};
-use checkers::linearizable::{self, Live, Object, Semantics};
-use checkers::transactions::lattice::{Model, Models};
-use checkers::transactions::{self, Kind};
-use checkers::verdict::{Judgement, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::history::History;
+use checkers_core::verdict::{Judgement, Verdict};
+use checkers_linearizable::{Live, Object, Semantics};
+use checkers_transactions::Kind;
+use checkers_transactions::lattice::{Model, Models};
 
 /// A question that a checker decides.
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +42,13 @@ impl Question {
                 Some(weaker) => {
                     consistency::check(claim, history, weaker, &Semantics::STRICT, budget)
                 }
-                None => linearizable::check(claim, history, *object, &Semantics::STRICT, budget),
+                None => checkers_linearizable::check(
+                    claim,
+                    history,
+                    *object,
+                    &Semantics::STRICT,
+                    budget,
+                ),
             },
             // Whoever claims less than linearizability says nothing of real time.
             Self::Invariant(Invariant::Monotonic, _) if Consistency::from_name(model).is_some() => {
@@ -111,6 +117,7 @@ fn transactions_of(
         };
     };
     let models = Models::default().with(known);
-    let options = transactions::Options { models, ..transactions::Options::default() };
-    transactions::check(claim, history, kind, &options, budget)
+    let options =
+        checkers_transactions::Options { models, ..checkers_transactions::Options::default() };
+    checkers_transactions::check(claim, history, kind, &options, budget)
 }

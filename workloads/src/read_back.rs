@@ -1,11 +1,11 @@
 //! How the data of each interface is read back from one node, for the checks of the final state.
 
 use checkers::final_state::{DataModel, Key};
-use checkers::history::notes::Phase;
-use checkers::history::{Datum, EventType, History, Op};
+use checkers_core::history::notes::Phase;
+use checkers_core::history::{Datum, EventType, History, Op};
 use std::collections::BTreeMap;
-use targets::catalogue::Interface;
-use targets::interfaces::txn::{self, Micro};
+use targets_core::interfaces::txn::{self, Micro};
+use targets_systems::catalogue::Interface;
 
 /// What an interface stores; nothing if it has no data to read back, or if its own checker
 /// already reads every node and looks for losses.

@@ -3,7 +3,7 @@
 use crate::read_back::data_model;
 use crate::workload::Workload;
 use checkers::final_state::DataModel;
-use checkers::history::{Datum, Event, History, Op};
+use checkers_core::history::{Datum, Event, History, Op};
 
 impl Workload {
     /// What an invocation has asked for.

@@ -15,11 +15,11 @@
 //! At one instant completions come before questions, and completions in order of their threads.
 
 use crate::generator::{Generator, Next, ThreadId, Threads, Update, nanoseconds};
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Duration;
-use targets::seed::Stream;
+use targets_core::seed::Stream;
 
 /// How long an operation takes in a [`World`], and how it goes.
 pub type Answer<'a> = dyn FnMut(ThreadId, &Op) -> (Duration, Outcome) + 'a;

@@ -1,7 +1,7 @@
 //! The unique values that a workload submits to a service.
 
 use crate::workload::{Settings, SettingsError, Workload};
-use targets::seed::Seed;
+use targets_core::seed::Seed;
 
 /// The option that sets the first value.
 pub const FIRST_VALUE: &str = "first-value";

@@ -1,8 +1,8 @@
 //! Test templates: the directories that group test commands, as in `TEMPLATE/COMMAND`.
 
 use crate::workload::Settings;
-use checkers::history::{EventType, History};
-use targets::interfaces::commands::When;
+use checkers_core::history::{EventType, History};
+use targets_core::interfaces::commands::When;
 
 pub(crate) fn template_of(command: &str) -> &str {
     command.split('/').next().unwrap_or_default()

@@ -7,10 +7,10 @@ use crate::final_reads::{FinalReads, FinalReadsOptions};
 use crate::generator::{Context, Generator, Next, Rotation, Update};
 use crate::keys::{KeyUse, Keys};
 use crate::workload::{Phases, Settings, SettingsError};
-use checkers::history::Op;
-use targets::interfaces::Interface;
-use targets::interfaces::txn::{self, Micro};
-use targets::seed::{Seed, Stream};
+use checkers_core::history::Op;
+use targets_core::interfaces::Interface;
+use targets_core::interfaces::txn::{self, Micro};
+use targets_core::seed::{Seed, Stream};
 
 /// The most steps of a transaction. Anomalies need two; more only make evidence longer.
 const STEPS_MAX: u64 = 4;

@@ -2,12 +2,12 @@
 //! generated.
 
 use crate::workload::{Settings, SettingsError, Workload};
-use checkers::history::{Datum, Op};
-use checkers::sorting::SharedSort;
+use checkers_core::history::{Datum, Op};
+use checkers_core::sorting::SharedSort;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use targets::external::user_workload::{OPERATIONS_OPTION, UserOperation};
-use targets::seed::Stream;
+use targets_core::seed::Stream;
 
 /// Whether the workload's operations are the user's.
 pub fn are_used_by(workload: &Workload) -> bool {
@@ -146,7 +146,7 @@ fn generate(template: &Value, last_unique: &mut i64, stream: &mut Stream) -> Val
 mod tests {
     use super::{OPERATIONS_OPTION, Settings, UserOperations};
     use std::collections::BTreeSet;
-    use targets::seed::Seed;
+    use targets_core::seed::Seed;
 
     fn parse(json: &str) -> Option<UserOperations> {
         let options = vec![(OPERATIONS_OPTION, json.to_owned())];

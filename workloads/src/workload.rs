@@ -14,10 +14,10 @@
 
 use crate::generator::{BoxGenerator, Context, Generator, GeneratorExt, Next, TimeLimit, Update};
 use crate::question::Question;
-use checkers::watch::{GET, PUT, WATCH};
+use checkers_core::watch::{GET, PUT, WATCH};
 use std::time::Duration;
-use targets::catalogue::Interface;
-use targets::seed::Seed;
+use targets_core::seed::Seed;
+use targets_systems::catalogue::Interface;
 
 /// Something for clients to do, and who judges it.
 #[derive(Clone, Copy, Debug)]
@@ -52,7 +52,7 @@ impl Workload {
 
     /// Whether its operations return revisions, unlike the reads and writes of its interface.
     pub fn uses_revisions(&self) -> bool {
-        self.checkers.contains(&checkers::watch::CHECKER)
+        self.checkers.contains(&checkers_core::watch::CHECKER)
     }
 
     /// Whether it has an option of this name.

@@ -1,11 +1,11 @@
 //! What the `commit` and `bank` workloads ask for, and that nobody escapes their final looks.
 
 use crate::common::invocations;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use targets::seed::Seed;
+use targets_core::seed::Seed;
 use workloads::catalogue::{Phases, Settings, workload};
 use workloads::simulate::{End, Schedule, World, simulate};
 

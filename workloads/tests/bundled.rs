@@ -1,14 +1,14 @@
 //! Every bundled workload that one copy of the data can serve, played against one that never fails:
 //! each of its functions is answered, nobody is accused, and the end is looked at to its end.
 
-use checkers::budget::Budget;
-use checkers::history::{Event, EventType, History, Op, Outcome, Process};
-use checkers::verdict::Verdict;
+use checkers_core::budget::Budget;
+use checkers_core::history::{Event, EventType, History, Op, Outcome, Process};
+use checkers_core::verdict::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use targets::interfaces::{Answer, Interface};
-use targets::machine::Store;
-use targets::seed::{Seed, Stream};
+use targets_core::interfaces::{Answer, Interface};
+use targets_core::seed::{Seed, Stream};
+use targets_systems::machine::Store;
 use workloads::catalogue::{Phases, Settings, WORKLOADS, Workload, workload};
 use workloads::simulate::{End, Schedule, Step, World, simulate};
 

@@ -2,10 +2,10 @@
 //! into a script. Every property has a twin that breaks it.
 
 use crate::common::{build, invocations, op};
-use checkers::history::Outcome;
+use checkers_core::history::Outcome;
 use proptest::prelude::*;
 use std::time::Duration;
-use targets::seed::{Seed, Stream};
+use targets_core::seed::{Seed, Stream};
 use workloads::generator::{
     BoxGenerator, Context, Generator, GeneratorExt, Next, ThreadId, Update, concat, ops, phases,
     repeat,

@@ -3,11 +3,11 @@
 //! has a twin that it catches.
 
 use crate::common::{Registers, invocations};
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use targets::seed::{Seed, Stream};
+use targets_core::seed::{Seed, Stream};
 use workloads::catalogue::{Phases, Settings, SettingsError, WORKLOADS, workload};
 use workloads::generator::{Generator, GeneratorExt};
 use workloads::register::{FinalReads, FinalReadsOptions, Register, RegisterOptions, Weights};

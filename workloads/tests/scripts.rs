@@ -8,13 +8,13 @@
 //! ```
 
 use crate::common::{Registers, build, show};
-use checkers::history::{Datum, Outcome};
+use checkers_core::history::{Datum, Outcome};
 use goldenscript::{ArgumentConsumer, Command, Context};
 use std::error::Error;
 use std::fmt::Write as _;
 use std::time::Duration;
-use targets::links::NodeId;
-use targets::seed::Seed;
+use targets_core::links::NodeId;
+use targets_core::seed::Seed;
 use workloads::catalogue::Phases;
 use workloads::choice::{NodeChoice, Policy};
 use workloads::generator::GeneratorExt;

@@ -1,14 +1,14 @@
 //! The workload `write-skew` against a system that forgets who ran beside a long transaction.
 
 use crate::bundled::history;
-use checkers::budget::Budget;
-use checkers::history::{Datum, Op, Outcome};
-use checkers::verdict::{Evidence, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::verdict::{Evidence, Verdict};
 use std::time::Duration;
-use targets::interfaces::txn::{Micro, TxnRequest};
-use targets::interfaces::{Answer, Interface, Request, Value};
-use targets::machine::Store;
-use targets::seed::Seed;
+use targets_core::interfaces::txn::{Micro, TxnRequest};
+use targets_core::interfaces::{Answer, Interface, Request, Value};
+use targets_core::seed::Seed;
+use targets_systems::machine::Store;
 use workloads::catalogue::{Settings, workload};
 use workloads::simulate::{World, simulate};
 

@@ -94,7 +94,6 @@ fn evidence(failed: &[(usize, &Event, Finding)]) -> Option<OrderEvidence> {
 }
 
 /// Evidence for each failed assertion, with its message.
-#[doc(hidden)]
 pub fn by_message(history: &History) -> Vec<(String, OrderEvidence)> {
     findings(history)
         .filter_map(|it| Some((it.2.failure()?.to_owned(), evidence(&[it])?)))

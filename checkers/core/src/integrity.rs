@@ -39,7 +39,6 @@ pub fn unreadable(body: &str) -> String {
 }
 
 /// The error of an operation whose response a client program has found to be wrong.
-#[doc(hidden)]
 pub fn wrong_answer(why: &str) -> String {
     unreadable(&format!("{WRONG}{why}"))
 }

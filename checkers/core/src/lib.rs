@@ -1,10 +1,13 @@
 //! Histories and verdicts, and the checks whose records clients and environments write.
 
+#![allow(missing_docs, reason = "for items that are not public API")]
+
 pub mod assertions;
 pub mod budget;
 mod compat;
 pub mod crashes;
 pub mod evidence_ops;
+pub mod fault_names;
 pub mod history;
 pub mod integrity;
 pub mod nearly_sorted;
@@ -20,7 +23,6 @@ pub mod verdict;
 pub mod watch;
 pub mod words;
 
-#[doc(hidden)]
 pub use compat::sorting;
 pub use history::model::adapter::errors as logins;
 

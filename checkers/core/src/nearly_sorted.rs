@@ -8,7 +8,6 @@
 const INSERTION_MAX: usize = 16;
 
 /// Stable sorts that take linear time if every item is near its place, and `n log n` otherwise.
-#[doc(hidden)]
 pub trait NearlySorted<T> {
     /// As [`slice::sort`].
     fn sort_nearly_sorted(&mut self)

@@ -10,7 +10,6 @@ use crate::words::quoted;
 use rustc_hash::FxHashMap;
 
 /// The end of a sentence about a number that came back as text, or the reverse.
-#[doc(hidden)]
 pub const TEXT_IS_NO_NUMBER: &str = "but a string is not equal to a number";
 
 /// The most that is quoted of an error, in characters.
@@ -18,7 +17,6 @@ const ERROR_CHARS_MAX: usize = 60;
 
 /// The `write` of this value that was answered `fail`, or the `cas` to it, if there is one; of
 /// another object whatever puts the value there.
-#[doc(hidden)]
 pub fn failed_write(history: &History, key: Option<Symbol>, value: &Datum) -> Option<Operation> {
     let [cas, read] = ["cas", "read"].map(|f| history.symbols.get(f));
     history.operations().iter().copied().find(|operation| {
@@ -41,7 +39,6 @@ fn second(history: &History, pair: Value) -> Option<Datum> {
 }
 
 /// What is to be said of such a write: which event says that it failed, and what is wrong with it.
-#[doc(hidden)]
 pub fn failed_in_words(history: &History, operation: Operation) -> String {
     let index = operation.complete_index().expect("what failed has ended");
     let event = &history.events()[index];
@@ -68,7 +65,6 @@ pub fn behind(evidence: &OrderEvidence, history: &History) -> Option<Operation> 
 }
 
 /// Adds it to the sentence of a model that does not know of it.
-#[doc(hidden)]
 pub fn explain(evidence: &mut OrderEvidence, history: &History) {
     if let Some(operation) = behind(evidence, history) {
         evidence.sentence += &format!("; {}", failed_in_words(history, operation));
@@ -76,7 +72,6 @@ pub fn explain(evidence: &mut OrderEvidence, history: &History) {
 }
 
 /// The number that this text spells, or the text that spells this number.
-#[doc(hidden)]
 pub fn of_other_type(value: &Datum) -> Option<Datum> {
     match value.to_json() {
         serde_json::Value::Number(number) => Some(Datum::from_json(number.to_string().into())),

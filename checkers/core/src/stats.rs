@@ -116,7 +116,6 @@ fn row(
 }
 
 /// Why a run is not whole: one that writes phases ends with the last of them.
-#[doc(hidden)]
 pub fn interrupted(history: &History) -> Option<String> {
     let (_, last) = *history.model().phases.last()?;
     let during = match last {

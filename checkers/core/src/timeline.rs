@@ -19,7 +19,6 @@ pub fn overlap(one: Span, other: Span) -> Span {
 
 /// The main phase of a run, and its faults.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Timeline {
     pub main: Span,
     /// The periods without any fault in force, in order; the last one outlasts the main phase.

@@ -75,7 +75,6 @@ const REASON_FIGURE: &str = "reason";
 const SKIPPED_FIGURE: &str = "skipped";
 
 /// The name of a rule that was violated, in a check with several. Such figures are not shown.
-#[doc(hidden)]
 pub const VIOLATED_FIGURE: &str = "violated";
 
 impl Serialize for Judgement {

@@ -3,8 +3,8 @@
 use super::engine::NEVER;
 use super::model::{Answer, Call, Misfit, Model, Part, Timed};
 use super::semantics::{Open, Semantics};
-use crate::history::pairing::Operation;
-use crate::history::{Datum, EventType, History, Symbol};
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{Datum, EventType, History, Symbol};
 use rustc_hash::FxHashMap;
 use std::collections::hash_map::Entry;
 

@@ -5,7 +5,7 @@
 //! its key, then it is legal with them, too: they stand first, when the register still holds what
 //! it held at first.
 
-use crate::history::{EventType, History, Symbol};
+use checkers_core::history::{EventType, History, Symbol};
 use rustc_hash::FxHashMap;
 
 /// More reads than this are not looked for one by one.
@@ -47,7 +47,7 @@ pub fn silent_reads_come_first(history: &History) -> bool {
 #[cfg(test)]
 mod tests {
     use super::silent_reads_come_first;
-    use crate::history::import::{self, Format, ImportOptions};
+    use checkers_core::history::import::{self, Format, ImportOptions};
 
     fn first(events: &[&str]) -> bool {
         let text: String = events

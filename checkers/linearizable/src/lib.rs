@@ -36,10 +36,6 @@ mod register;
 mod rounds;
 pub mod semantics;
 
-// What the modules of this crate import through `crate::`.
-use crate as linearizable;
-use checkers_core::{budget, history, nearly_sorted, provenance, verdict, words};
-
 pub use calls::Unfit;
 pub use first_reads::silent_reads_come_first;
 pub use live::{Ending, Live, Violation};
@@ -48,9 +44,9 @@ pub use object::Object;
 pub use observed::Observed;
 pub use semantics::Semantics;
 
-use crate::budget::Budget;
-use crate::history::History;
-use crate::verdict::{Evidence, Judgement, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::history::History;
+use checkers_core::verdict::{Evidence, Judgement, Verdict};
 use engine::{Engine, Found, Outcome};
 use model::{Monitored, Part};
 use objects::WithModel;
@@ -123,10 +119,10 @@ impl WithModel for ByModel<'_> {
 ///
 /// ```
 /// # mod checkers { pub use {checkers_core::*, checkers_linearizable as linearizable}; }
-/// use checkers::budget::Budget;
-/// use checkers::history::{Datum, jsonl};
-/// use checkers::linearizable::model::{Answer, Call, Misfit};
-/// use checkers::linearizable::{Model, Semantics, check_model};
+/// use checkers_core::budget::Budget;
+/// use checkers_core::history::{Datum, jsonl};
+/// use crate::model::{Answer, Call, Misfit};
+/// use crate::{Model, Semantics, check_model};
 ///
 /// struct Account;
 ///
@@ -217,7 +213,7 @@ pub fn check_model<M: Model>(
     let required = |part: &Part<M::Op>| part.ops.iter().filter(|op| !op.is_optional()).count();
     let verdict = if illegal.peek().is_some() {
         let mut evidence = evidence::find(history, &mut illegal, budget);
-        provenance::explain(&mut evidence, history);
+        checkers_core::provenance::explain(&mut evidence, history);
         Verdict::Invalid { evidence: Box::new(Evidence::Order(evidence)) }
     } else {
         unknown(&rounds, budget, |part| (parts[part].name.as_deref(), required(&parts[part])))

@@ -13,7 +13,7 @@
 //! Herlihy & Wing 1990 call this the sequential specification.
 
 use super::engine::NEVER;
-use crate::history::{Datum, Process};
+use checkers_core::history::{Datum, Process};
 use std::fmt::Debug;
 use std::hash::Hash;
 

@@ -3,7 +3,7 @@
 
 use super::semantics::{FailedCas, NilRead};
 use super::{Object, Semantics};
-use crate::history::{Event, EventType, History, Process, Symbol, Symbols, Value};
+use checkers_core::history::{Event, EventType, History, Process, Symbol, Symbols, Value};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 const NO_READ: &str = "vacuous: no operation observed a key after it was written, so any system \

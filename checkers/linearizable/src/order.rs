@@ -11,9 +11,9 @@ use super::model::Model;
 use super::objects::{self, WithModel};
 use super::rounds::Rounds;
 use super::{Object, Semantics, calls, check, check_model, decide, register};
-use crate::budget::Budget;
-use crate::history::History;
-use crate::verdict::{Judgement, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::history::History;
+use checkers_core::verdict::{Judgement, Verdict};
 
 /// An order for every part of a history of this object, each of them verified.
 ///

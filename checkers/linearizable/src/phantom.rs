@@ -10,7 +10,7 @@
 //! Whoever takes a value out of a container takes it away, so that two takes need two puts. Values
 //! may repeat; that is what this check is for, since the engines for unique values see the same.
 
-use crate::nearly_sorted::NearlySorted;
+use checkers_core::nearly_sorted::NearlySorted;
 
 /// What an operation does with a value, and when that is certain or possible.
 #[derive(Clone, Copy, Debug)]

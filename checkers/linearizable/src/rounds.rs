@@ -6,7 +6,7 @@
 //! too.
 
 use super::engine::{Engine, Found, Limits, Outcome};
-use crate::budget::Budget;
+use checkers_core::budget::Budget;
 use rayon::prelude::*;
 
 /// At most this many parts are searched at once, so that each of them may take a fixed part of the

@@ -9,7 +9,7 @@
 //! Jepsen is the default: its registers treat a nil result as "nobody knows". Our own clients
 //! answer nil only for a key that is absent, so their runs are judged strictly.
 
-use crate::history::{Datum, History, Value};
+use checkers_core::history::{Datum, History, Value};
 
 /// What the results of a history mean.
 #[derive(Clone, Debug, PartialEq, Eq)]

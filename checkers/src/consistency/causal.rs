@@ -24,7 +24,7 @@ use super::clocks::{self, Clocks};
 use super::graph::{self, Graph, Rule, read_node, write_node};
 use super::problem::{Problem, Source};
 use super::{Outcome, Question, views};
-use crate::budget::Budget;
+use checkers_core::budget::Budget;
 
 /// More clocks than this are not made for the sake of a figure.
 const FIGURE_BYTES_MAX: u64 = 64 << 20;

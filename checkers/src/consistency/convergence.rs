@@ -16,12 +16,12 @@
 use super::invalid;
 use super::problem::{Op, Problem};
 use super::words::Words;
-use crate::history::notes::Phase;
-use crate::history::{Datum, EventType, History, Symbol, Value};
-use crate::linearizable::Semantics;
-use crate::linearizable::engine::NEVER;
-use crate::linearizable::semantics::Open;
-use crate::verdict::{OrderEvidence, Verdict};
+use checkers_core::history::notes::Phase;
+use checkers_core::history::{Datum, EventType, History, Symbol, Value};
+use checkers_core::verdict::{OrderEvidence, Verdict};
+use checkers_linearizable::Semantics;
+use checkers_linearizable::engine::NEVER;
+use checkers_linearizable::semantics::Open;
 use rustc_hash::FxHashMap;
 
 /// A value, numbered in order of first sight; the initial one is number zero.
@@ -146,7 +146,7 @@ impl Keys {
             let (_, op) = &register.writes[0];
             let key = self.names[op.key as usize];
             key.map_or("the register".to_owned(), |key| {
-                format!("key {}", crate::words::quoted(history.text(key), 40))
+                format!("key {}", checkers_core::words::quoted(history.text(key), 40))
             })
         };
         let mut unread = self.registers.iter().filter(|r| acknowledged(r) && r.reads.is_empty());

@@ -4,15 +4,14 @@
 //! (Zeller & Hildebrandt 2002, delta debugging). To take out a write takes out who found its value:
 //! what is left breaks no promise that the whole keeps.
 
-use super::explain;
 use super::ops::Reading;
 use super::problem::{Op, Problem};
 use super::words::Words;
-use super::{Question, causal, sequential, witness};
-use crate::budget::Budget;
-use crate::history::History;
-use crate::provenance;
-use crate::verdict::OrderEvidence;
+use super::{Question, causal, explain, sequential, witness};
+use checkers_core::budget::Budget;
+use checkers_core::history::History;
+use checkers_core::provenance;
+use checkers_core::verdict::OrderEvidence;
 
 /// Histories of this many operations, or of the whole, may be asked about in all: so many times.
 const REDUCE_WORK_MAX: usize = 300;

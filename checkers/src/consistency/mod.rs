@@ -42,10 +42,10 @@ mod view;
 mod witness;
 mod words;
 
-use crate::budget::Budget;
-use crate::history::History;
-use crate::linearizable::Semantics;
-use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::history::History;
+use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
+use checkers_linearizable::Semantics;
 use convergence::Winner;
 use graph::{Graph, Rule};
 use problem::Problem;

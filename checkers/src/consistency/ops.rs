@@ -13,10 +13,10 @@
 //! nobody saw the result of says nothing.
 
 use super::problem::{Op, Problem, Source};
-use crate::history::{Datum, EventType, History, Process, Symbol, Value, pairing};
-use crate::linearizable::Semantics;
-use crate::linearizable::engine::NEVER;
-use crate::linearizable::semantics::{FailedCas, Open};
+use checkers_core::history::{Datum, EventType, History, Process, Symbol, Value, pairing};
+use checkers_linearizable::Semantics;
+use checkers_linearizable::engine::NEVER;
+use checkers_linearizable::semantics::{FailedCas, Open};
 use rustc_hash::FxHashMap;
 
 /// A history as the promises see it.

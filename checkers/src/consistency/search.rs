@@ -15,7 +15,7 @@ use super::clocks::Clocks;
 use super::graph::{NONE, of_session};
 use super::guess::{GUESSES, Guess, points};
 use super::problem::{Problem, Source};
-use crate::budget::Budget;
+use checkers_core::budget::Budget;
 use rustc_hash::FxHashSet;
 
 /// What a remembered state takes.

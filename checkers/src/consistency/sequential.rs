@@ -23,7 +23,7 @@ use super::clocks::{self, Clocks};
 use super::graph::Rule;
 use super::problem::{Problem, Source};
 use super::{Outcome, Question, search, views};
-use crate::budget::Budget;
+use checkers_core::budget::Budget;
 
 /// So many comparisons of clocks count as one configuration.
 const COMPARISONS_PER_CONFIGURATION: u64 = 64;

@@ -4,7 +4,7 @@ use super::clocks::Clocks;
 use super::graph::{Graph, Rule};
 use super::problem::{Op, Problem, Source};
 use super::{Outcome, Question, causal, evidence, oracle, search, sequential, view, witness};
-use crate::budget::Budget;
+use checkers_core::budget::Budget;
 use proptest::prelude::*;
 
 const SESSIONS: u32 = 3;

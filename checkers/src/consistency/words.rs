@@ -1,10 +1,10 @@
 //! Operations in words.
 
 use super::problem::{Op, Problem};
-use crate::history::{History, Symbol, Value};
-use crate::linearizable::engine::NEVER;
-use crate::verdict::EvidenceOp;
-use crate::words::quoted;
+use checkers_core::history::{History, Symbol, Value};
+use checkers_core::verdict::EvidenceOp;
+use checkers_core::words::quoted;
+use checkers_linearizable::engine::NEVER;
 
 /// The most that is quoted of a value or a key, in characters.
 const TEXT_CHARS_MAX: usize = 40;
@@ -40,7 +40,7 @@ impl Words<'_> {
             value => match self.history.datum(value).to_json() {
                 serde_json::Value::Array(pair) => {
                     let half = |at: usize| {
-                        let datum = crate::history::Datum::from_json(pair.get(at)?.clone());
+                        let datum = checkers_core::history::Datum::from_json(pair.get(at)?.clone());
                         Some(quoted(&datum.to_string(), TEXT_CHARS_MAX))
                     };
                     half(0).zip(half(1))

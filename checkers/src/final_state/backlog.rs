@@ -2,10 +2,10 @@
 
 use super::model::Contents;
 use super::{FinalState, Key};
-use crate::history::History;
-use crate::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
-use crate::words::seconds;
+use checkers_core::history::History;
+use checkers_core::reason::Reason;
+use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::words::seconds;
 
 /// Reading ends after this multiple of the allowed lag, even if writes are still arriving.
 const EXTENSION_FACTOR_MAX: u64 = 10;
@@ -100,7 +100,7 @@ impl FinalState {
 /// last reads may have been stale, and no fault was healed before them.
 #[doc(hidden)]
 pub fn excuse_interruption(judgement: &mut Judgement, history: &History) {
-    if let Some(why) = crate::stats::interrupted(history) {
+    if let Some(why) = checkers_core::stats::interrupted(history) {
         excuse_lag(judgement, why, Reason::IncompleteRun);
     }
 }

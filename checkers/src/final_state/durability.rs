@@ -2,11 +2,11 @@
 
 use super::model::Loss;
 use super::{FinalState, Key, KeyState, of_key};
-use crate::evidence_ops::evidence_at;
-use crate::history::History;
-use crate::reason::Reason;
-use crate::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
-use crate::words::{quoted, seconds};
+use checkers_core::evidence_ops::evidence_at;
+use checkers_core::history::History;
+use checkers_core::reason::Reason;
+use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
+use checkers_core::words::{quoted, seconds};
 use std::collections::BTreeMap;
 
 /// So many lost writes are shown beside the read that lacks them.

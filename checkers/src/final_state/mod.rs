@@ -21,14 +21,14 @@ mod table;
 mod tests;
 mod transfers;
 
-pub use crate::history::model::adapter::EVERY_NODE_NOTE;
 #[doc(hidden)]
 pub use backlog::excuse_interruption;
+pub use checkers_core::history::model::adapter::EVERY_NODE_NOTE;
 pub use model::{DataModel, WriteOrder};
 pub use table::count_lost_in_table;
 
-use crate::history::notes::Phase;
-use crate::history::{History, Process, Symbol};
+use checkers_core::history::notes::Phase;
+use checkers_core::history::{History, Process, Symbol};
 use model::{Contents, KeyWrites, Loss};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;

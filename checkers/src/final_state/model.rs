@@ -1,7 +1,7 @@
 //! What each kind of object holds, and which acknowledged writes its contents lack.
 
 use super::transfers::{self, Transfer};
-use crate::history::Datum;
+use checkers_core::history::Datum;
 use rustc_hash::FxHashSet;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;

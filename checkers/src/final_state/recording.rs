@@ -2,9 +2,9 @@
 
 use super::model::{Contents, DataModel, Effect, Write};
 use super::{FAILURES_MAX, FinalState, Key, NodeState, Observation, Replica};
-use crate::history::notes::Phase;
-use crate::history::{Datum, Event, EventType, History, Process};
 use crate::progress::has_write_step;
+use checkers_core::history::notes::Phase;
+use checkers_core::history::{Datum, Event, EventType, History, Process};
 use serde_json::Value as Json;
 
 /// An operation that has completed.

@@ -1,7 +1,7 @@
 //! A node that does not serve again after the faults, while others do.
 
 use super::FinalState;
-use crate::history::Symbol;
+use checkers_core::history::Symbol;
 
 /// A node that answered no final read.
 pub(crate) struct AbsentNode<'a> {

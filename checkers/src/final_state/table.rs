@@ -1,8 +1,8 @@
 //! Lost writes of transactions that were read into a table, which has neither nodes nor phases.
 
 use super::model::{Contents, DataModel, Effect, KeyWrites, Write, WriteOrder};
-use crate::transactions::atom::Atom;
-use crate::transactions::table::{KeyId, Mop, Table, TxnId};
+use checkers_transactions::atom::Atom;
+use checkers_transactions::table::{KeyId, Mop, Table, TxnId};
 use rustc_hash::FxHashMap;
 
 /// How many acknowledged writes are missing from the last read of their key. Only reads count that

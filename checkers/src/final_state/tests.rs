@@ -1,11 +1,11 @@
 //! Final states of small histories: what is lost, what has diverged, and what is read again.
 
 use super::{DataModel, FinalState, Requirements, WriteOrder, count_lost_in_table};
-use crate::history::notes::Phase;
 use crate::invariants::{self, Invariant, Options};
 use crate::test_history::Builder;
-use crate::transactions::{Kind, collect};
-use crate::verdict::Verdict;
+use checkers_core::history::notes::Phase;
+use checkers_core::verdict::Verdict;
+use checkers_transactions::{Kind, collect};
 
 const DEADLINE_MS: u64 = 10_000;
 

@@ -38,11 +38,11 @@ use super::Complaints;
 use super::reading::{Dense, Done, Doubts, Place, operations, spread};
 use super::shape::Item;
 use super::subject::show;
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History, Value};
 use crate::invariants::Invariant;
-use crate::nearly_sorted::NearlySorted;
-use crate::verdict::Judgement;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History, Value};
+use checkers_core::nearly_sorted::NearlySorted;
+use checkers_core::verdict::Judgement;
 use rustc_hash::FxHashMap;
 
 /// A vote or a decision.

@@ -33,14 +33,14 @@ use super::Complaints;
 use super::reading::{Dense, Done, Doubts, Names, Place, operations, spread};
 use super::shape::Item;
 use super::subject::{CHARS_MAX, show};
-use crate::history::model::Effect;
-use crate::history::model::adapter::EVERY_NODE_NOTE;
-use crate::history::notes::Phase;
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History, Value};
 use crate::invariants::Invariant;
-use crate::verdict::Judgement;
-use crate::words::quoted;
+use checkers_core::history::model::Effect;
+use checkers_core::history::model::adapter::EVERY_NODE_NOTE;
+use checkers_core::history::notes::Phase;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History, Value};
+use checkers_core::verdict::Judgement;
+use checkers_core::words::quoted;
 
 /// The figure of delivery is left out when messages times nodes are more: 128 MB of bits.
 const SEEN_BITS_MAX: usize = 1 << 30;

@@ -16,11 +16,11 @@
 use super::members::Numbers;
 use super::shape::Item;
 use super::subject::{Found, NONE, Part, Seen, figure, parts, show};
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History};
 use crate::invariants::Invariant;
-use crate::nearly_sorted::NearlySorted;
-use crate::verdict::Judgement;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History};
+use checkers_core::nearly_sorted::NearlySorted;
+use checkers_core::verdict::Judgement;
 
 /// A value that somebody tried to write.
 struct Write {

@@ -7,11 +7,11 @@
 
 use super::Invariant;
 use super::functions::Unsupported;
-use crate::evidence_ops::evidence_op;
-use crate::history::History;
-use crate::history::pairing::Operation;
-use crate::sorting::SharedSort;
-use crate::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
+use checkers_core::evidence_ops::evidence_op;
+use checkers_core::history::History;
+use checkers_core::history::pairing::Operation;
+use checkers_core::sorting::SharedSort;
+use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, VIOLATED_FIGURE, Verdict};
 
 /// So many complaints of a kind are kept with their operations.
 const SAMPLES_MAX: usize = 3;

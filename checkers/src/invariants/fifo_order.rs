@@ -26,10 +26,10 @@
 use super::Complaints;
 use super::queue::{Life, Put, Queues, Take, ended, key};
 use super::reading::{Doubts, spread};
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History, Process, Symbol};
 use crate::invariants::Invariant;
-use crate::verdict::Judgement;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History, Process, Symbol};
+use checkers_core::verdict::Judgement;
 use rustc_hash::FxHashMap;
 
 /// A value that was enqueued once: when it came in and went out, by indices of events.

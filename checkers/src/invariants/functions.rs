@@ -4,10 +4,10 @@
 //! verdict is `unknown`, unless a violation is independent of all such operations.
 
 use super::Invariant;
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History, Symbol, Value};
-use crate::verdict::{Judgement, Verdict};
-use crate::words::quoted;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History, Symbol, Value};
+use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::words::quoted;
 
 /// Functions of Jepsen and Maelstrom suites that neither change nor return the data.
 const HOUSEKEEPING: [&str; 7] =

@@ -15,10 +15,10 @@
 use super::members::Numbers;
 use super::shape::Item;
 use super::subject::{Found, NONE, Part, Seen, figure, parts, show};
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History};
 use crate::invariants::Invariant;
-use crate::verdict::Judgement;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History};
+use checkers_core::verdict::Judgement;
 
 /// A group has so many keys at most: a mask is one word.
 const GROUP_MAX: usize = 64;

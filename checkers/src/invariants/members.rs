@@ -16,8 +16,8 @@
 
 use super::shape::{Item, Items};
 use super::subject::{Found, NONE, Part, Seen, show};
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History};
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History};
 use rustc_hash::FxHashMap;
 
 /// An element that somebody tried to add.

@@ -37,8 +37,8 @@ mod unique_ids;
 
 use complaint::Complaints;
 
-use crate::history::History;
-use crate::verdict::Judgement;
+use checkers_core::history::History;
+use checkers_core::verdict::Judgement;
 
 /// An invariant by its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -23,11 +23,11 @@
 
 use super::shape::Item;
 use super::subject::{Found, Part, Seen, figure, parts};
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History, Process};
 use crate::invariants::Invariant;
-use crate::nearly_sorted::NearlySorted;
-use crate::verdict::Judgement;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History, Process};
+use checkers_core::nearly_sorted::NearlySorted;
+use checkers_core::verdict::Judgement;
 use rustc_hash::FxHashMap;
 
 /// A number that somebody saw or inserted.

@@ -17,9 +17,9 @@ use super::Complaints;
 use super::reading::{Dense, Done, Doubts, Names, operations};
 use super::shape::Item;
 use super::subject::show;
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History, Symbol, Value};
-use crate::nearly_sorted::NearlySorted;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History, Symbol, Value};
+use checkers_core::nearly_sorted::NearlySorted;
 use rustc_hash::FxHashMap;
 
 /// So many operations of one value are shown.

@@ -11,10 +11,10 @@
 
 use super::members::Numbers;
 use super::shape::Item;
-use crate::history::pairing::Operation;
-use crate::history::{Event, EventType, History, Process, Symbol, Value};
-use crate::verdict::Verdict;
-use crate::words::quoted;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{Event, EventType, History, Process, Symbol, Value};
+use checkers_core::verdict::Verdict;
+use checkers_core::words::quoted;
 use rustc_hash::FxHashMap;
 use std::hash::Hash;
 
@@ -228,7 +228,7 @@ pub(super) fn quantiles(numbers: &mut [u64], show: impl Fn(u64) -> String) -> Op
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::verdict::Judgement;
+    use checkers_core::verdict::Judgement;
 
     /// A history from lines of `process type f [value]`, a tenth of a second apart; a process
     /// `p@n` asks node `n`, and `f:k` is about key `k`.
@@ -256,7 +256,7 @@ pub(super) mod tests {
         if jsonl.is_empty() {
             return History::new();
         }
-        crate::history::jsonl::read(jsonl.as_bytes(), "test").expect("a history").history
+        checkers_core::history::jsonl::read(jsonl.as_bytes(), "test").expect("a history").history
     }
 
     /// `valid`, `unknown: why`, or the kinds that were complained of with their counts.

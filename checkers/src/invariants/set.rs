@@ -17,9 +17,9 @@
 
 use super::members::{self, Members};
 use super::subject::{FinalReads, Found, NONE, Part, Seen, figure, parts, show};
-use crate::history::{EventType, History};
 use crate::invariants::Invariant;
-use crate::verdict::Judgement;
+use checkers_core::history::{EventType, History};
+use checkers_core::verdict::Judgement;
 
 #[derive(Default)]
 struct Totals {

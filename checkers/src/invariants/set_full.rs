@@ -19,10 +19,10 @@
 
 use super::members::{self, Member, Members};
 use super::subject::{Found, NONE, Part, figure, parts, show};
-use crate::history::History;
-use crate::history::pairing::Operation;
 use crate::invariants::Invariant;
-use crate::verdict::Judgement;
+use checkers_core::history::History;
+use checkers_core::history::pairing::Operation;
+use checkers_core::verdict::Judgement;
 
 #[derive(Default)]
 struct Totals {

@@ -11,8 +11,8 @@
 //! same value, so both are the same [`Item`]. What is no canonical JSON (only a history that was
 //! made by hand has it) becomes some text or other, never a panic.
 
-use crate::history::jsonl::{parse_i64, parse_pair};
-use crate::history::{History, Value};
+use checkers_core::history::jsonl::{parse_i64, parse_pair};
+use checkers_core::history::{History, Value};
 
 /// A value that can be compared and hashed: equal if what it stands for is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -215,7 +215,7 @@ fn string_end(bytes: &[u8]) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::Datum;
+    use checkers_core::history::Datum;
     use proptest::prelude::*;
     use serde_json::{Value as Json, json};
 

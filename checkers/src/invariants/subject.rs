@@ -6,11 +6,11 @@
 
 use super::Complaints;
 use super::shape::Item;
-use crate::history::notes::Phase;
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History, Symbol};
-use crate::verdict::Verdict;
-use crate::words::quoted;
+use checkers_core::history::notes::Phase;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History, Symbol};
+use checkers_core::verdict::Verdict;
+use checkers_core::words::quoted;
 use rustc_hash::FxHashMap;
 use std::borrow::Cow;
 

@@ -19,9 +19,9 @@
 
 use super::queue::{Queue, Queues, ended, key};
 use super::reading::Doubts;
-use crate::history::{EventType, History, Symbol};
 use crate::invariants::Invariant;
-use crate::verdict::Judgement;
+use checkers_core::history::{EventType, History, Symbol};
+use checkers_core::verdict::Judgement;
 use std::collections::BTreeMap;
 
 pub(super) fn check(claim: &str, history: &History, options: &super::Options) -> Judgement {

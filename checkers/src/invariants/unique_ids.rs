@@ -8,10 +8,10 @@
 use super::members::Numbers;
 use super::shape::Item;
 use super::subject::{Found, Seen, figure, parts, show};
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History};
 use crate::invariants::Invariant;
-use crate::verdict::Judgement;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History};
+use checkers_core::verdict::Judgement;
 
 pub(super) fn check(claim: &str, history: &History, _: &super::Options) -> Judgement {
     let mut found = Found::new(history);

@@ -18,17 +18,17 @@ pub use {
     service::ServedFunction,
 };
 
-use crate::evidence_ops::evidence_at;
 use crate::final_state::FinalState;
-use crate::history::notes::Phase;
-use crate::history::{Event, EventType, History, Process, Symbol};
 use crate::progress::has_write_step;
-use crate::reason::Reason;
 use crate::roll_call::RollCall;
-use crate::service::{Record, record_evidence};
-use crate::timeline::Timeline;
-use crate::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
-use crate::words::{quoted, seconds};
+use checkers_core::evidence_ops::evidence_at;
+use checkers_core::history::notes::Phase;
+use checkers_core::history::{Event, EventType, History, Process, Symbol};
+use checkers_core::reason::Reason;
+use checkers_core::service::{Record, record_evidence};
+use checkers_core::timeline::Timeline;
+use checkers_core::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
+use checkers_core::words::{quoted, seconds};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -285,8 +285,8 @@ pub(crate) fn describe_error(history: &History, error: Option<Symbol>) -> String
 #[cfg(test)]
 mod tests {
     use super::{Duration, Expectation};
-    use crate::history::notes::FaultStep;
     use crate::test_history::Builder;
+    use checkers_core::history::notes::FaultStep;
     use std::ops::Range;
 
     fn strict() -> Expectation {

@@ -1,8 +1,8 @@
 //! What the probes at the end of a run have found. They are no operations of the history, because a
 //! write after the final reads must not count for the other checks.
 
-use crate::service::Record;
-use crate::words::{quoted, seconds};
+use checkers_core::service::Record;
+use checkers_core::words::{quoted, seconds};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -88,7 +88,7 @@ impl Availability {
     }
 
     pub fn failed_for_ns(&self) -> u64 {
-        self.failed_ns.map_or(0, crate::timeline::length)
+        self.failed_ns.map_or(0, checkers_core::timeline::length)
     }
 
     pub(super) fn describe(&self) -> String {

@@ -1,11 +1,11 @@
 //! Which node served which function and key, before the first fault and after the final heal.
 
 use super::Expectation;
-use crate::history::model::adapter::errors::ErrorKind;
-use crate::history::notes::Phase;
-use crate::history::{EventType, History, Symbol, Value};
 use crate::roll_call::RollCall;
-use crate::sorting::SharedSort;
+use checkers_core::history::model::adapter::errors::ErrorKind;
+use checkers_core::history::notes::Phase;
+use checkers_core::history::{EventType, History, Symbol, Value};
+use checkers_core::sorting::SharedSort;
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -108,7 +108,7 @@ impl Expectation {
                 nodes_per_key,
                 is_presumed,
                 attempts_per_success,
-                interval_ns: span_ns.map_or(0, crate::timeline::length) / total.1.max(1),
+                interval_ns: span_ns.map_or(0, checkers_core::timeline::length) / total.1.max(1),
                 serving_again: again.into_iter().map(|it| history.text(*it).to_owned()).collect(),
                 unconfirmed_keys: unconfirmed.iter().take(KEYS_MAX).map(|it| it.0).collect(),
             })
@@ -172,8 +172,8 @@ impl Expectation {
 #[cfg(test)]
 mod tests {
     use super::Expectation;
-    use crate::history::notes::FaultStep;
     use crate::test_history::Builder;
+    use checkers_core::history::notes::FaultStep;
 
     /// On how many nodes writes have to work, in all and for each key. `accepts` gets a node, a key
     /// and a round.

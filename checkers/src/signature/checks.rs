@@ -2,11 +2,13 @@
 
 use super::{Anomaly, Signature, values};
 use crate::final_state::DataModel;
-use crate::history::History;
-use crate::service::exploration::AttemptResult;
-use crate::service::{Record, effects, verify};
-use crate::verdict::{AnomalyEvidence, Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
-use crate::{assertions, watch};
+use checkers_core::history::History;
+use checkers_core::service::exploration::AttemptResult;
+use checkers_core::service::{Record, effects, verify};
+use checkers_core::verdict::{
+    AnomalyEvidence, Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict,
+};
+use checkers_core::{assertions, watch};
 
 /// Classes of isolation anomalies, the worst first. Others, such as a wrong read of a transaction's
 /// own write, are worse still.

@@ -10,7 +10,7 @@ mod values;
 
 pub use checks::{Violation, violations};
 
-use crate::history::model::Exit;
+use checkers_core::history::model::Exit;
 use serde::{Deserialize, Serialize};
 
 /// What went wrong. The worst comes first.

@@ -1,13 +1,13 @@
 //! Histories that fail the same check for different reasons.
 
 use super::{Anomaly, Signature, Violation, violations};
-use crate::budget::Budget;
-use crate::evidence_ops::evidence_at;
 use crate::final_state::DataModel;
-use crate::history::notes::{FaultNote, FaultStep, Note};
-use crate::linearizable::{self, Object, Semantics};
 use crate::test_history::Builder;
-use crate::verdict::OrderEvidence;
+use checkers_core::budget::Budget;
+use checkers_core::evidence_ops::evidence_at;
+use checkers_core::history::notes::{FaultNote, FaultStep, Note};
+use checkers_core::verdict::OrderEvidence;
+use checkers_linearizable::{Object, Semantics};
 
 /// The worst signature of these steps on a register, after writes of 1 and 2 on the leader n1.
 fn signature(steps: &str) -> Signature {
@@ -29,7 +29,7 @@ fn signature(steps: &str) -> Signature {
             (node, value) => run.ok(node, "read", 0, "null", value),
         }
     }
-    let judgement = linearizable::check(
+    let judgement = checkers_linearizable::check(
         "",
         &run.history,
         Object::CasRegister,

@@ -1,12 +1,12 @@
 //! Classifies wrong reads by where their values came from, whichever check has noticed them.
 
 use super::{Anomaly, Signature};
-use crate::evidence_ops::evidence_at;
 use crate::final_state::DataModel;
-use crate::history::fault_action::{FaultAction, FaultKind};
-use crate::history::model::Effect;
-use crate::history::{Datum, EventType, History, Symbol};
-use crate::verdict::{EvidenceOp, OrderEvidence};
+use checkers_core::evidence_ops::evidence_at;
+use checkers_core::history::fault_action::{FaultAction, FaultKind};
+use checkers_core::history::model::Effect;
+use checkers_core::history::{Datum, EventType, History, Symbol};
+use checkers_core::verdict::{EvidenceOp, OrderEvidence};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
 
@@ -97,7 +97,7 @@ pub(super) fn impossible_reads(
         let sentence = format!(
             "{}{node} at {} returned {what}",
             first.text,
-            crate::words::seconds(first.invoke_ns)
+            checkers_core::words::seconds(first.invoke_ns)
         );
         Some((anomaly, OrderEvidence::of(None, ops, sentence)))
     };

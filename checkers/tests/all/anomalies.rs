@@ -13,11 +13,11 @@
 //! of the definitions and the scripts, so that it cannot say anything else than the checker does.
 //! `UPDATE_GOLDENFILES=1` rewrites both.
 
-use checkers::budget::Budget;
-use checkers::history::{Datum, Event, EventType, History, Process};
-use checkers::transactions::lattice::{self, Anomalies, Anomaly, Model, Models};
-use checkers::transactions::{self, Kind, Options, Sources, explain};
-use checkers::verdict::{AnomalyEvidence, Evidence, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::history::{Datum, Event, EventType, History, Process};
+use checkers_core::verdict::{AnomalyEvidence, Evidence, Verdict};
+use checkers_transactions::lattice::{self, Anomalies, Anomaly, Model, Models};
+use checkers_transactions::{Kind, Options, Sources, explain};
 use goldenscript::{Argument, Command, Context};
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -298,7 +298,8 @@ fn check(
     };
     let models = Models::default().with(model);
     let options = Options { models, sources, ..Options::default() };
-    let judgement = transactions::check("kv keeps it", history, kind, &options, &Budget::default());
+    let judgement =
+        checkers_transactions::check("kv keeps it", history, kind, &options, &Budget::default());
     let mut text = format!("{}\n", judgement.verdict.word());
     let mut checked = Checked::default();
     match &judgement.verdict {
@@ -340,7 +341,7 @@ fn anomalies(text: &mut String, evidence: &AnomalyEvidence) -> Result<(), Box<dy
         writeln!(text, "  {what}: {names}")?;
     }
     for found in &evidence.found {
-        let is_edge = |edge: &checkers::verdict::EvidenceEdge| {
+        let is_edge = |edge: &checkers_core::verdict::EvidenceEdge| {
             found.ops.contains(&edge.from) && found.ops.contains(&edge.to)
         };
         assert!(found.edges.iter().all(is_edge), "{found:?}");

@@ -4,7 +4,7 @@
 //! changed at random, on stable; `fuzz/` searches longer.
 
 use crate::survive;
-use checkers::history::import::{self, Format, ImportOptions};
+use checkers_core::history::import::{self, Format, ImportOptions};
 use std::path::Path;
 
 const FORMATS: [(&str, Format); 4] = [

@@ -2,7 +2,7 @@
 //! and needs no more memory than a small multiple of the file.
 
 use crate::survive;
-use checkers::history::import::Format;
+use checkers_core::history::import::Format;
 use std::process::Command;
 
 /// Of most bombs; the brackets get four times as much.

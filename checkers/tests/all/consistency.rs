@@ -1,10 +1,10 @@
 //! Promises weaker than linearizability on long histories.
 
 use crate::support::{Shape, simulate};
-use checkers::budget::Budget;
 use checkers::consistency::{self, Consistency};
-use checkers::linearizable::Semantics;
-use checkers::verdict::Verdict;
+use checkers_core::budget::Budget;
+use checkers_core::verdict::Verdict;
+use checkers_linearizable::Semantics;
 
 const SHAPE: Shape = Shape {
     operations: 2_000,

@@ -6,12 +6,12 @@
 
 use crate::oracle;
 use crate::prerequisite::require_corpus;
-use checkers::budget::Budget;
-use checkers::history::import::{self, Format, ImportOptions};
-use checkers::history::{Datum, Event, EventType, History, Process};
-use checkers::linearizable::semantics::NilRead;
-use checkers::linearizable::{self, Object, Semantics};
-use checkers::verdict::{Evidence, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::history::import::{self, Format, ImportOptions};
+use checkers_core::history::{Datum, Event, EventType, History, Process};
+use checkers_core::verdict::{Evidence, Verdict};
+use checkers_linearizable::semantics::NilRead;
+use checkers_linearizable::{Object, Semantics};
 use std::path::{Path, PathBuf};
 
 /// Evidence longer than this does not convince a person.
@@ -41,7 +41,7 @@ fn load(path: &Path, format: Format) -> History {
 /// Judges, and has the evidence confirmed.
 fn agrees(name: &str, history: &History, object: Object, semantics: &Semantics, expected: &str) {
     let budget = Budget::default();
-    let judgement = linearizable::check("", history, object, semantics, &budget);
+    let judgement = checkers_linearizable::check("", history, object, semantics, &budget);
     assert_eq!(judgement.verdict.word(), expected, "{name}: {:?}", judgement.verdict);
     if let Verdict::Invalid { evidence } = &judgement.verdict {
         let Evidence::Order(evidence) = &**evidence else { panic!("evidence is operations") };
@@ -205,7 +205,7 @@ fn a_strict_nil_makes_histories_illegal_that_knossos_takes() {
             let history = load(path, Format::Edn);
             let budget = Budget::default();
             let judgement =
-                linearizable::check("", &history, Object::CasRegister, &strict, &budget);
+                checkers_linearizable::check("", &history, Object::CasRegister, &strict, &budget);
             judgement.verdict.word() == "invalid"
         })
         .count();

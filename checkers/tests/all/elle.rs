@@ -10,17 +10,17 @@
 //! left out where the types are compared.
 
 use crate::prerequisite::require_corpus;
-use checkers::budget::Budget;
-use checkers::history::import::{self, ImportOptions};
-use checkers::history::{Event, EventType, History, Process, Value};
-use checkers::transactions::collect::{Collector, Kind};
-use checkers::transactions::finding::{Inferred, Reasons};
-use checkers::transactions::lattice::{self, Anomalies, Anomaly, Model};
-use checkers::transactions::report::{Analysis, Outcome};
-use checkers::transactions::{
+use checkers_core::budget::Budget;
+use checkers_core::history::import::{self, ImportOptions};
+use checkers_core::history::{Event, EventType, History, Process, Value};
+use checkers_core::verdict::{Evidence, Verdict};
+use checkers_transactions::collect::{Collector, Kind};
+use checkers_transactions::finding::{Inferred, Reasons};
+use checkers_transactions::lattice::{self, Anomalies, Anomaly, Model};
+use checkers_transactions::report::{Analysis, Outcome};
+use checkers_transactions::{
     Options, Table, analyse, append, check, check_table, predicate, register,
 };
-use checkers::verdict::{Evidence, Verdict};
 use rayon::prelude::*;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,8 +1,8 @@
 //! The history file: what is written is read back, what a kill tears off is reported, and
 //! whatever is no history is refused with its place.
 
-use checkers::history::jsonl::{self, ReadError, Writer};
-use checkers::history::{Datum, Event, EventType, History, Process, Value, pairing};
+use checkers_core::history::jsonl::{self, ReadError, Writer};
+use checkers_core::history::{Datum, Event, EventType, History, Process, Value, pairing};
 use proptest::prelude::*;
 
 const ROUND: &str = r#"{"index":0,"time":1,"process":0,"type":"invoke","f":"write","key":7}

@@ -6,10 +6,10 @@
 //! `docs/reference/invariants.md` says the same of each invariant.
 
 use crate::prerequisite::require_corpus;
-use checkers::history::History;
-use checkers::history::import::{self, Format, ImportOptions};
 use checkers::invariants::{self, Invariant, Options};
-use checkers::verdict::Judgement;
+use checkers_core::history::History;
+use checkers_core::history::import::{self, Format, ImportOptions};
+use checkers_core::verdict::Judgement;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 

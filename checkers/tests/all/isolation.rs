@@ -7,12 +7,12 @@
 
 mod definitions;
 use crate::support::Random;
-use checkers::budget::Budget;
-use checkers::history::{Event, EventType, History as Recorded, Process, Value};
-use checkers::transactions::collect::Collector;
-use checkers::transactions::lattice::{Model, Models};
-use checkers::transactions::{Kind, Options, Sources, Table, can_refute, check_table};
-use checkers::verdict::{Evidence, Judgement, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::history::{Event, EventType, History as Recorded, Process, Value};
+use checkers_core::verdict::{Evidence, Judgement, Verdict};
+use checkers_transactions::collect::Collector;
+use checkers_transactions::lattice::{Model, Models};
+use checkers_transactions::{Kind, Options, Sources, Table, can_refute, check_table};
 use definitions::{End, History, MODELS, Step, Txn};
 use std::fmt::Write as _;
 use std::io::Write as _;

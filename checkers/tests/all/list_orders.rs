@@ -2,10 +2,10 @@
 //! time: every order of small histories is tried.
 
 use crate::support::Random;
-use checkers::budget::Budget;
-use checkers::transactions::lattice::Model;
-use checkers::transactions::{self, Kind, Options, check_table};
-use checkers::verdict::Verdict;
+use checkers_core::budget::Budget;
+use checkers_core::verdict::Verdict;
+use checkers_transactions::lattice::Model;
+use checkers_transactions::{Kind, Options, check_table};
 use std::collections::HashSet;
 use std::fmt::Write as _;
 
@@ -208,7 +208,8 @@ fn every_promise_about_lists_is_decided_as_it_is_defined() {
     for _ in 0..HISTORIES {
         let txns = history(&mut random);
         let lines = lines(&txns);
-        let table = transactions::read(lines.as_bytes(), "lists", Kind::ListAppend).expect("lists");
+        let table = checkers_transactions::read(lines.as_bytes(), "lists", Kind::ListAppend)
+            .expect("lists");
         for ((model, has_snapshots, beside), broken) in PROMISES.into_iter().zip(&mut broken) {
             let mut orders = Orders { txns: &txns, has_snapshots, beside, tried: HashSet::new() };
             let start = State { begun: 0, done: 0, lists: Default::default() };

@@ -2,11 +2,11 @@
 //! and without a plant nobody is accused.
 
 use crate::transactions::{LISTS, Plant, REGISTERS, Shape, judge, simulate, table};
-use checkers::budget::Budget;
-use checkers::transactions::collect::Kind;
-use checkers::transactions::lattice::Model;
-use checkers::transactions::{Options, check_table};
-use checkers::verdict::Verdict;
+use checkers_core::budget::Budget;
+use checkers_core::verdict::Verdict;
+use checkers_transactions::collect::Kind;
+use checkers_transactions::lattice::Model;
+use checkers_transactions::{Options, check_table};
 use std::collections::BTreeMap;
 
 const SHAPES: [Shape; 4] = {

@@ -5,9 +5,9 @@
 //! them anew. A file whose name begins with `independent` is read with keys in its values.
 
 use crate::survive;
-use checkers::history::import::{self, Format, ImportOptions};
-use checkers::history::jsonl::ReadError;
-use checkers::history::{Datum, History};
+use checkers_core::history::import::{self, Format, ImportOptions};
+use checkers_core::history::jsonl::ReadError;
+use checkers_core::history::{Datum, History};
 use proptest::prelude::*;
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
@@ -265,7 +265,7 @@ proptest! {
             prop_assert_eq!(history.datum(event.value), datum, "{}", text);
             let mut fresh = History::new();
             fresh.symbols.intern("f");
-            if let checkers::history::Value::Interned(symbol) = event.value {
+            if let checkers_core::history::Value::Interned(symbol) = event.value {
                 prop_assert_eq!(history.text(symbol), value.to_string());
             } else {
                 prop_assert_eq!(event.value, fresh.compact(&Datum::from_json(value.clone())));

@@ -2,9 +2,9 @@
 //! recognised and read; `skipped` where they are not.
 
 use crate::prerequisite::require_corpus;
-use checkers::history::History;
-use checkers::history::import::{self, Format, ImportOptions};
-use checkers::history::jsonl::Writer;
+use checkers_core::history::History;
+use checkers_core::history::import::{self, Format, ImportOptions};
+use checkers_core::history::jsonl::Writer;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 

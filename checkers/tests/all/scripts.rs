@@ -18,16 +18,17 @@
 //! `UPDATE_GOLDENFILES=1` rewrites the expected
 //! output.
 
-use checkers::budget::Budget;
 use checkers::consistency::{self, Consistency};
-use checkers::history::notes::{FaultNote, Note, Phase};
-use checkers::history::{Datum, Event, EventType, History, Process, Value};
 use checkers::invariants::{self, Invariant};
-use checkers::linearizable::{self, Object, Semantics};
-use checkers::verdict::{
+use checkers::liveness;
+use checkers_core::budget::Budget;
+use checkers_core::history::notes::{FaultNote, Note, Phase};
+use checkers_core::history::{Datum, Event, EventType, History, Process, Value};
+use checkers_core::verdict::{
     Evidence, EvidenceOp, EvidenceStep, Judgement, OrderEvidence, SilenceEvidence, Verdict,
 };
-use checkers::{liveness, stats, vacuity};
+use checkers_core::{stats, vacuity};
+use checkers_linearizable::{Object, Semantics};
 use goldenscript::{Argument, Command, Context};
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -199,7 +200,13 @@ impl Runner {
         let semantics = semantics_of(semantics)?;
         let claim = "kv claims to be linearizable";
         let budget = Budget::default();
-        Ok(judgement(&linearizable::check(claim, &self.history, object, &semantics, &budget)))
+        Ok(judgement(&checkers_linearizable::check(
+            claim,
+            &self.history,
+            object,
+            &semantics,
+            &budget,
+        )))
     }
 
     fn time_ns(&self) -> u64 {

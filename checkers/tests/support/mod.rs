@@ -4,7 +4,7 @@
 //! Each step one client moves on: it invokes, its operation takes effect, or it completes. Some
 //! operations are given up half-way: they end as `info`, and take effect later or never.
 
-use checkers::history::{Event, EventType, History, Process, Symbol, Value};
+use checkers_core::history::{Event, EventType, History, Process, Symbol, Value};
 
 /// What a history is made of.
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,9 +1,9 @@
 //! Brute force over a handful of operations, written from the objects' definitions and from nothing
 //! of the checkers: does any order of these operations explain their results?
 
-use checkers::history::{EventType, History};
-use checkers::linearizable::Object;
-use checkers::verdict::OrderEvidence;
+use checkers_core::history::{EventType, History};
+use checkers_core::verdict::OrderEvidence;
+use checkers_linearizable::Object;
 use serde_json::{Value, json};
 
 /// A value that no history holds, besides those that the operations name: "any".

@@ -1,8 +1,8 @@
 //! What must hold for a reader whatever the bytes are, shared by the tests and the fuzz targets.
 
-use checkers::history::import::{self, Format, ImportOptions};
-use checkers::history::jsonl::{ReadError, Writer};
-use checkers::history::{History, pairing};
+use checkers_core::history::import::{self, Format, ImportOptions};
+use checkers_core::history::jsonl::{ReadError, Writer};
+use checkers_core::history::{History, pairing};
 
 /// Longer messages would let a file fill the terminal.
 const MESSAGE_CHARS_MAX: usize = 400;

@@ -12,12 +12,12 @@
 //! chooses; only real time connects them with the others. A plant says which name is expected, and
 //! which others come with it whatever one does.
 
-use checkers::budget::Budget;
-use checkers::history::{Event, EventType, History, Process, Symbol, Value};
-use checkers::transactions::collect::{Collector, Kind};
-use checkers::transactions::lattice::{self, Anomalies, Anomaly, Model};
-use checkers::transactions::{Options, Sources, Table, check_table};
-use checkers::verdict::{Evidence, Judgement, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::history::{Event, EventType, History, Process, Symbol, Value};
+use checkers_core::verdict::{Evidence, Judgement, Verdict};
+use checkers_transactions::collect::{Collector, Kind};
+use checkers_transactions::lattice::{self, Anomalies, Anomaly, Model};
+use checkers_transactions::{Options, Sources, Table, check_table};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 

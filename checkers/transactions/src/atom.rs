@@ -6,7 +6,7 @@
 //!   2^32 - 1                 nil
 //! ```
 
-use crate::history::Symbols;
+use checkers_core::history::Symbols;
 use std::borrow::Cow;
 
 /// A value without its text.
@@ -58,7 +58,7 @@ impl Atoms {
         if text == "null" {
             return Atom::NIL;
         }
-        match crate::history::jsonl::parse_i64(text) {
+        match checkers_core::history::jsonl::parse_i64(text) {
             Some(number) => self.int(number),
             None => self.text(text),
         }

@@ -25,7 +25,7 @@ mod tree;
 
 use super::atom::Atom;
 use super::table::{Doubt, KeyId, LeftOut, List, Mop, NONE, Table, Timestamps, Txn, TxnId};
-use crate::history::{Event, EventType, History, Process, Value};
+use checkers_core::history::{Event, EventType, History, Process, Value};
 use rustc_hash::FxHashMap;
 use std::borrow::Cow;
 
@@ -152,7 +152,7 @@ impl Collector {
     /// When the value is no transaction of this kind.
     ///
     /// # Panics
-    /// At event 2^32 - 1, which [`crate::history::pairing`] refuses, too.
+    /// At event 2^32 - 1, which [`checkers_core::history::pairing`] refuses, too.
     pub fn event(
         &mut self,
         index: usize,

@@ -12,16 +12,15 @@
 //! passing by itself when a verdict on a stronger one lists it as broken.
 
 use super::cycles::Cycle;
-use super::explain;
 use super::lattice::{self, Anomalies, Anomaly, Model, Models};
 use super::options::Options;
 use super::order::{self, Orders};
 use super::promises::{self, Subject, alone, broken_by, is_proved};
 use super::table::{Mop, Table, TxnId};
 use super::weak::Rule;
-use super::{Kind, NOT_PROVED, PROVED};
-use crate::budget::Budget;
-use crate::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
+use super::{Kind, NOT_PROVED, PROVED, explain};
+use checkers_core::budget::Budget;
+use checkers_core::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
 
 /// Whatever contains the first model of a pair also requires the second.
 const REQUIRES: [(Model, Model); 7] = [

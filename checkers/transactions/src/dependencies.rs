@@ -18,7 +18,7 @@ use super::order::{self, Orders};
 use super::report::{self, Analysis, Outcome, Silence};
 use super::table::Table;
 use super::{kinds, prove};
-use crate::budget::Budget;
+use checkers_core::budget::Budget;
 
 /// What was inferred from a history.
 #[derive(Debug)]

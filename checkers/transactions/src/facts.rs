@@ -7,12 +7,12 @@
 //!
 //! Reads of a transaction's own writes say nothing of others and are not kept.
 
-use crate::history::EventType;
-use crate::transactions::atom::Atom;
-use crate::transactions::explain::{self, name};
-use crate::transactions::finding::Finding;
-use crate::transactions::lattice::Anomaly;
-use crate::transactions::table::{KeyId, Mop, Table, TxnId};
+use crate::atom::Atom;
+use crate::explain::{self, name};
+use crate::finding::Finding;
+use crate::lattice::Anomaly;
+use crate::table::{KeyId, Mop, Table, TxnId};
+use checkers_core::history::EventType;
 use rustc_hash::FxHashMap;
 
 /// A read of what somebody else wrote, or of the initial state.

@@ -12,38 +12,31 @@
 //! Beyond it: reads of values that nobody wrote are an anomaly of their own, undecided writes
 //! count, and a promise that is kept is proved where it can be, by replaying an order.
 
+#![allow(missing_docs, reason = "for items that are not public API")]
+
 // What is hidden from the documentation is public for tests and benchmarks alone.
-#[doc(hidden)]
 pub mod append;
 pub mod atom;
 pub mod collect;
 mod consequences;
-#[doc(hidden)]
 pub mod cycles;
 mod dependencies;
 pub mod explain;
 mod facts;
-#[doc(hidden)]
 pub mod finding;
-#[doc(hidden)]
 pub mod graph;
 mod kinds;
 pub mod lattice;
 pub mod live;
 mod may_hold;
 pub mod options;
-#[doc(hidden)]
 pub mod order;
 mod own_writes;
-#[doc(hidden)]
 pub mod predicate;
 mod promises;
-#[doc(hidden)]
 pub mod prove;
 pub mod read;
-#[doc(hidden)]
 pub mod register;
-#[doc(hidden)]
 pub mod report;
 mod retyped;
 mod serial;
@@ -52,22 +45,17 @@ pub mod table;
 mod tally;
 #[cfg(test)]
 mod tests;
-#[doc(hidden)]
 pub mod timestamps;
 pub mod weak;
-
-// What the modules of this crate import through `crate::`.
-use crate as transactions;
-use checkers_core::{budget, history, nearly_sorted, provenance, stats, verdict, words};
 
 pub use collect::{Kind, Misfit};
 pub use options::{Options, Sources};
 pub use read::{ReadError, Reading, read};
 pub use table::{Doubt, LeftOut, Table};
 
-use crate::budget::Budget;
-use crate::history::History;
-use crate::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::history::History;
+use checkers_core::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
 use dependencies::Dependencies;
 use finding::{Inferred, Reasons};
 use order::Orders;
@@ -176,7 +164,9 @@ fn with_what_was_left_out(table: &Table, mut judgement: Judgement) -> Judgement 
         None if !table.txns().any(|(id, txn)| txn.is_ok() && !table.mops(id).is_empty()) => {
             "no transaction was acknowledged, so nothing was tested".to_owned()
         }
-        None if !has_effective_write(table) => history::activity::NO_WRITE.to_owned(),
+        None if !has_effective_write(table) => {
+            checkers_core::history::activity::NO_WRITE.to_owned()
+        }
         _ if judgement.verdict != Verdict::Valid => return judgement,
         Some(Doubt { txn, misfit, count }) => {
             let more = match count - 1 {
@@ -218,7 +208,6 @@ pub fn can_refute(kind: Kind, model: lattice::Model) -> bool {
 }
 
 /// Looks for everything that the promise prohibits.
-#[doc(hidden)]
 pub fn analyse(
     table: &Table,
     inferred: Inferred,

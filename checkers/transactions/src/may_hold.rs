@@ -1,13 +1,12 @@
 //! What still may hold beside what was found: the strongest models that are not refuted when they
 //! are asked for. All of them are asked of the same dependencies.
 
-use super::consequences;
 use super::lattice::{self, Model, Models};
 use super::options::Options;
 use super::promises::{Subject, alone, broken_by};
-use super::timestamps;
-use crate::budget::Budget;
-use crate::verdict::{AnomalyEvidence, Evidence, Verdict};
+use super::{consequences, timestamps};
+use checkers_core::budget::Budget;
+use checkers_core::verdict::{AnomalyEvidence, Evidence, Verdict};
 
 /// The names of these models. Nothing more is asked when time is up.
 pub(super) fn strongest(

@@ -18,7 +18,7 @@ use super::graph::{Dep, Edges};
 use super::lattice::{Anomaly, Model};
 use super::options::Options;
 use super::table::{Table, Txn, TxnId};
-use crate::history::{EventType, Process};
+use checkers_core::history::{EventType, Process};
 use rustc_hash::FxHashMap;
 
 /// The orders that stand in a graph beside what was read.
@@ -212,8 +212,8 @@ fn completions_before(completions: &[(usize, TxnId)], event: usize, place: usize
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transactions::graph::{Deps, Graph};
-    use crate::transactions::table::Txn;
+    use crate::graph::{Deps, Graph};
+    use crate::table::Txn;
     use proptest::prelude::*;
     use std::collections::BTreeSet;
 

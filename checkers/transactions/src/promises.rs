@@ -25,10 +25,9 @@ use super::report::{Analysis, Outcome};
 use super::serial::{Decided, Isolation, Serial};
 use super::table::Table;
 use super::weak::{self, Rule};
-use super::{Kind, NOT_PROVED, PROVED};
-use super::{explain, judgement, kinds, own_writes};
-use crate::budget::Budget;
-use crate::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
+use super::{Kind, NOT_PROVED, PROVED, explain, judgement, kinds, own_writes};
+use checkers_core::budget::Budget;
+use checkers_core::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
 
 /// A history, and what was inferred from it: once, when it is first needed, for all promises that
 /// it is held against.

@@ -6,15 +6,15 @@
 //! ```
 //!
 //! The rules for lines, and for what a kill tore off at the end, are those of
-//! [`crate::history::jsonl`]; only the values are never stored as they are. Checking lines and
+//! [`checkers_core::history::jsonl`]; only the values are never stored as they are. Checking lines and
 //! taking values apart cost about the same, so each has a thread. The batches keep the order of
 //! the file, and the first thing that is wrong in the file is what is reported: whatever the
 //! collector refuses comes before the line at which the reader stopped.
 
 use super::collect::{Collector, Kind, Misfit};
 use super::table::Table;
-use crate::history::Event;
-use crate::history::jsonl::{self, Events, Torn};
+use checkers_core::history::Event;
+use checkers_core::history::jsonl::{self, Events, Torn};
 use std::borrow::Cow;
 use std::io::BufRead;
 use std::sync::mpsc::{self, Receiver, Sender, SyncSender};
@@ -163,7 +163,7 @@ fn collect(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transactions::table::{KeyId, TxnId};
+    use crate::table::{KeyId, TxnId};
 
     const LINES: &str = concat!(
         r#"{"index":0,"time":5,"process":0,"type":"invoke","f":"txn","value":[["append",1,7]]}"#,

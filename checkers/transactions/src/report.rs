@@ -213,8 +213,8 @@ pub(super) fn connected(graph: &Graph) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transactions::graph::Edges;
-    use crate::transactions::lattice::Anomaly;
+    use crate::graph::Edges;
+    use crate::lattice::Anomaly;
 
     fn set(anomalies: &[Anomaly]) -> Anomalies {
         anomalies.iter().copied().collect()
@@ -284,7 +284,7 @@ mod tests {
     }
 
     /// The verdict on list-append transactions that are given line by line.
-    fn judged(lines: &[(&str, u32, &str)], model: Model) -> crate::verdict::Judgement {
+    fn judged(lines: &[(&str, u32, &str)], model: Model) -> checkers_core::verdict::Judgement {
         let text: String = (0..)
             .zip(lines)
             .map(|(index, (kind, process, value))| {
@@ -294,13 +294,13 @@ mod tests {
                 )
             })
             .collect();
-        let kind = crate::transactions::Kind::ListAppend;
-        let reading = crate::transactions::read(text.as_bytes(), "lines", kind).expect("lines");
+        let kind = crate::Kind::ListAppend;
+        let reading = crate::read(text.as_bytes(), "lines", kind).expect("lines");
         let options = Options { models: [model].into_iter().collect(), ..Options::default() };
-        crate::transactions::check_table("", &reading.table, kind, &options, &Default::default())
+        crate::check_table("", &reading.table, kind, &options, &Default::default())
     }
 
-    fn is_proved(judgement: &crate::verdict::Judgement) -> bool {
+    fn is_proved(judgement: &checkers_core::verdict::Judgement) -> bool {
         judgement.figures.iter().any(|(name, _)| name == "proved")
     }
 

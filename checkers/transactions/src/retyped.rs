@@ -3,8 +3,8 @@
 use super::atom::Atom;
 use super::explain::{self, name};
 use super::table::{KeyId, Mop, Table, TxnId};
-use crate::history::Datum;
-use crate::provenance::{TEXT_IS_NO_NUMBER, of_other_type};
+use checkers_core::history::Datum;
+use checkers_core::provenance::{TEXT_IS_NO_NUMBER, of_other_type};
 use rustc_hash::FxHashSet;
 
 fn writes(table: &Table) -> impl Iterator<Item = (TxnId, KeyId, Atom)> {

@@ -10,10 +10,10 @@
 //! the edges of a healthy history short, and a search through short edges stays in the cache.
 
 use super::atom::{Atom, Atoms};
-use crate::history::jsonl::parse_i64;
-use crate::history::{EventType, Process};
-use crate::stats::Counts;
-use crate::words::quoted;
+use checkers_core::history::jsonl::parse_i64;
+use checkers_core::history::{EventType, Process};
+use checkers_core::stats::Counts;
+use checkers_core::words::quoted;
 use rustc_hash::FxHashMap;
 use std::ops::Range;
 

@@ -1,7 +1,7 @@
 //! Verdicts on histories that test little, or whose events do not fit together.
 
 use super::*;
-use crate::history::{Event, Process, Value};
+use checkers_core::history::{Event, Process, Value};
 use lattice::Model;
 
 /// The verdict on lines of `process type value`, and why it is unknown or how sure it is.
@@ -61,7 +61,7 @@ fn where_nothing_was_acknowledged_nothing_was_tested() {
     assert_eq!((word, why.as_str()), ("unknown", expected));
     let answered = [lines[0], lines[1], lines[2], "1 ok [[\"r\",1,null]]"];
     let answered = verdict(Kind::RwRegister, Model::ReadCommitted, &answered);
-    assert_eq!(answered, ("unknown", history::activity::NO_WRITE.to_owned()));
+    assert_eq!(answered, ("unknown", checkers_core::history::activity::NO_WRITE.to_owned()));
     let seen = [lines[0], lines[1], lines[2], "1 ok [[\"r\",1,1]]"];
     let seen = verdict(Kind::RwRegister, Model::ReadCommitted, &seen);
     assert_eq!(seen, ("valid", PROVED.to_owned()));

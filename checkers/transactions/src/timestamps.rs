@@ -22,9 +22,9 @@ use super::graph::Dep;
 use super::lattice::{self, Anomalies, Anomaly, Model, Models};
 use super::options::Options;
 use super::table::{KeyId, Mop, Stored, Table, Timestamps, TxnId};
-use crate::budget::Budget;
-use crate::nearly_sorted::NearlySorted;
-use crate::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::nearly_sorted::NearlySorted;
+use checkers_core::verdict::{AnomalyEvidence, Evidence, Judgement, Verdict};
 use rustc_hash::FxHashMap;
 
 /// What the timestamps are held against.
@@ -453,10 +453,10 @@ fn evidence(table: &Table, findings: &[Finding], isolation: Isolation) -> Anomal
 #[cfg(test)]
 mod tests {
     use super::{Isolation, check};
-    use crate::budget::Budget;
-    use crate::transactions::table::Timestamps;
-    use crate::transactions::weak::fixture;
-    use crate::verdict::{Evidence, Verdict};
+    use crate::table::Timestamps;
+    use crate::weak::fixture;
+    use checkers_core::budget::Budget;
+    use checkers_core::verdict::{Evidence, Verdict};
 
     /// What is said of these transactions: `valid`, `unknown: ...` or `type: sentence`.
     fn said(text: &str, stamps: &[(u64, u64)], isolation: Isolation) -> String {

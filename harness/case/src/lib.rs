@@ -1,7 +1,7 @@
 //! From a command line or a suite to a validated case, and the backends that prepare its
 //! environment.
 
-#![allow(missing_debug_implementations, reason = "for types that only inner crates share")]
+#![allow(missing_docs, missing_debug_implementations, reason = "for items that are not public API")]
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 pub mod backends;
@@ -9,10 +9,6 @@ pub mod case;
 pub mod cli;
 pub mod compat;
 pub mod suite;
-
-// What the modules of this crate import through `crate::`.
-use harness_config::{config, control, exit, shard, terminal};
-use harness_store as store;
 
 #[cfg(test)]
 harness_config::define_version!("test");

@@ -1,9 +1,9 @@
 //! What there is to say of one input of `tribunal check`: plain data, whoever judged it. Only
 //! `print` turns it into text and JSON.
 
-use crate::verdict::judge::HistoryVerdict;
-use checkers::history::import::Format;
-use checkers::verdict::Verdict;
+use checkers_core::history::import::Format;
+use checkers_core::verdict::Verdict;
+use harness_run::verdict::judge::HistoryVerdict;
 use std::path::PathBuf;
 
 /// What there is to say of one input.

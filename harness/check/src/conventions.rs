@@ -1,14 +1,14 @@
 //! Translates the conventions of other tools into those of the checkers, with a note on each.
 
 use super::{functions, keys};
-use crate::cli::check::CheckArgs;
-use crate::cli::functions::FunctionArgs;
-use crate::exit::Failure;
-use crate::store::history_file::Loaded;
-use crate::verdict::judge::Question;
-use checkers::history::jsonl::Reading;
 use checkers::invariants::Invariant;
-use checkers::linearizable::Object;
+use checkers_core::history::jsonl::Reading;
+use checkers_linearizable::Object;
+use harness_case::cli::check::CheckArgs;
+use harness_case::cli::functions::FunctionArgs;
+use harness_config::exit::Failure;
+use harness_run::verdict::judge::Question;
+use harness_store::history_file::Loaded;
 use std::path::Path;
 
 /// Translates function names, keys, absent keys and lists of balances.

@@ -5,10 +5,10 @@
 //!   DIR/[history/]G-single-item-1.svg     as a ladder; or all of them in anomalies.dot
 //! ```
 
-use crate::cli::check::{CheckArgs, PlotFormat};
-use crate::exit::Failure;
-use checkers::transactions::explain;
-use checkers::verdict::{AnomalyEvidence, Evidence, Verdict};
+use checkers_core::verdict::{AnomalyEvidence, Evidence, Verdict};
+use checkers_transactions::explain;
+use harness_case::cli::check::{CheckArgs, PlotFormat};
+use harness_config::exit::Failure;
 use std::path::Path;
 
 /// More anomalies are not written out.

@@ -1,9 +1,9 @@
 //! Gives a history's functions the names of its model: by the user's flags, and by usual synonyms.
 
-use crate::cli::functions::FunctionArgs;
-use crate::terminal::screen::harmless;
-use crate::verdict::judge::Question;
-use checkers::history::{Event, EventType, History, Process};
+use checkers_core::history::{Event, EventType, History, Process};
+use harness_case::cli::functions::FunctionArgs;
+use harness_config::terminal::screen::harmless;
+use harness_run::verdict::judge::Question;
 
 const FINAL_READS: &[&str] = &["read-final", "final-read", "read_final", "final_read"];
 

@@ -2,15 +2,15 @@
 
 use super::answer::Answer;
 use super::{conventions, invariants, lost_writes, objects, question, store_text, transactions};
-use crate::cli::check::CheckArgs;
-use crate::cli::functions::FunctionArgs;
-use crate::exit::Failure;
-use crate::store::RunDir;
-use crate::store::history_file::{self, STANDARD_INPUT};
 use crate::stored::{self, StoredRun};
-use crate::verdict::judge::Question;
-use checkers::linearizable::Semantics;
-use checkers::verdict::Verdict;
+use checkers_core::verdict::Verdict;
+use checkers_linearizable::Semantics;
+use harness_case::cli::check::CheckArgs;
+use harness_case::cli::functions::FunctionArgs;
+use harness_config::exit::Failure;
+use harness_run::verdict::judge::Question;
+use harness_store::RunDir;
+use harness_store::history_file::{self, STANDARD_INPUT};
 use std::path::Path;
 
 /// Judges a file, the history in a folder, or a stored run.
@@ -73,7 +73,7 @@ pub(super) fn judge(
 pub(super) fn with_model_of_runs(args: &CheckArgs) -> CheckArgs {
     let model_of = |input: &String| {
         let workload = RunDir::find(&args.store.store, input).ok()?.record().ok()?.facts.workload;
-        checkers::transactions::Kind::from_name(&workload).map(|_| workload)
+        checkers_transactions::Kind::from_name(&workload).map(|_| workload)
     };
     let mut completed = args.clone();
     if args.model.is_none() && !args.consistency.is_empty() {

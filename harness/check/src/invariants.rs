@@ -3,14 +3,14 @@
 use super::answer::{Answer, doubt};
 use super::conventions::{Reads, adopt_completed_values};
 use super::{needs, nil_reads, objects};
-use crate::exit::Failure;
-use crate::store::history_file::Loaded;
-use crate::verdict::judge::{HistoryVerdict, judge_invariant};
-use checkers::history::{EventType, History, Value, pairing};
 use checkers::invariants::{Invariant, Options};
-use checkers::linearizable::{Object, Observed, Semantics};
-use checkers::vacuity;
-use checkers::verdict::Verdict;
+use checkers_core::history::{EventType, History, Value, pairing};
+use checkers_core::vacuity;
+use checkers_core::verdict::Verdict;
+use checkers_linearizable::{Object, Observed, Semantics};
+use harness_config::exit::Failure;
+use harness_run::verdict::judge::{HistoryVerdict, judge_invariant};
+use harness_store::history_file::Loaded;
 use std::path::Path;
 
 /// Judges one input.

@@ -1,11 +1,11 @@
 //! Keys that stand in the values: found without `--independent`, and said.
 
-use crate::cli::check::CheckArgs;
-use crate::verdict::judge::Question;
-use checkers::history::History;
-use checkers::history::import::Format;
 use checkers::invariants::Invariant;
-use checkers::linearizable::Object;
+use checkers_core::history::History;
+use checkers_core::history::import::Format;
+use checkers_linearizable::Object;
+use harness_case::cli::check::CheckArgs;
+use harness_run::verdict::judge::Question;
 
 /// What is said of a history whose keys stood in its values.
 const FOUND: &str =

@@ -10,7 +10,7 @@
 //! Of a file nothing is known but what the flags say of it. Many inputs are judged at once; one
 //! that cannot be read does not keep the others from being judged.
 
-#![allow(missing_debug_implementations, reason = "for types that only inner crates share")]
+#![allow(missing_docs, missing_debug_implementations, reason = "for items that are not public API")]
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 mod answer;
@@ -33,23 +33,17 @@ mod transactions;
 mod unused;
 mod workloads;
 
-// What the modules of this crate import through `crate::`.
-use harness_case::{case, cli};
-use harness_config::{exit, terminal};
-use harness_run::verdict;
-use harness_store as store;
-
 pub use question::known_models;
 
-use crate::cli::check::CheckArgs;
-use crate::cli::functions::FunctionArgs;
-use crate::exit::{Ending, Failure};
-use crate::store::history_file;
-use crate::terminal::output::tell;
 use answer::Answer;
-use checkers::history::History;
-use checkers::linearizable::Semantics;
-use checkers::verdict::Judgement;
+use checkers_core::history::History;
+use checkers_core::verdict::Judgement;
+use checkers_linearizable::Semantics;
+use harness_case::cli::check::CheckArgs;
+use harness_case::cli::functions::FunctionArgs;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::output::tell;
+use harness_store::history_file;
 use rayon::prelude::*;
 use std::path::Path;
 
@@ -91,7 +85,6 @@ pub fn check(args: &CheckArgs, names: &FunctionArgs) -> Result<Ending, Failure> 
 }
 
 /// A file that was judged, with what it holds.
-#[doc(hidden)]
 pub struct Checked {
     pub history: History,
     pub judgements: Vec<Judgement>,

@@ -1,11 +1,11 @@
 //! The count of lost writes beside the verdict on a bare history. The verdict stays that of the
 //! consistency model: a file does not say whether its system was given time to converge.
 
-use crate::verdict::judge::{HistoryVerdict, Question};
 use checkers::final_state::{DataModel, FinalState, Requirements};
-use checkers::history::History;
 use checkers::invariants::Invariant;
-use checkers::linearizable::Object;
+use checkers_core::history::History;
+use checkers_linearizable::Object;
+use harness_run::verdict::judge::{HistoryVerdict, Question};
 
 /// The acknowledged writes that the marked final reads lack.
 pub(super) fn count(question: &Question, history: &History) -> usize {

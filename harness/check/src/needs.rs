@@ -1,11 +1,11 @@
 //! Whether a history says enough for what is asked of it: without invocations nobody knows when
 //! operations began.
 
-use crate::exit::Failure;
-use crate::verdict::judge::{ObjectQuestion, Promise, TxnQuestion};
-use checkers::history::import::Remark;
 use checkers::invariants::Invariant;
-use checkers::transactions::lattice::Model;
+use checkers_core::history::import::Remark;
+use checkers_transactions::lattice::Model;
+use harness_config::exit::Failure;
+use harness_run::verdict::judge::{ObjectQuestion, Promise, TxnQuestion};
 use std::path::Path;
 
 /// What hangs on when operations began, and a promise that does not.

@@ -4,14 +4,14 @@
 //! nil from nothing: `"value":null` found nil. Whoever gets a `valid` by the lenient reading is told
 //! what the strict one says.
 
-use crate::cli::check::CheckArgs;
-use crate::verdict::judge::{ObjectQuestion, Promise, Spend, judge_object};
-use checkers::history::{Datum, Event, EventType, History, NilAnswer, Symbols, Value};
 use checkers::invariants::Invariant;
-use checkers::linearizable::semantics::NilRead;
-use checkers::linearizable::{self, Object, Semantics};
-use checkers::stats::Stats;
-use checkers::verdict::Verdict;
+use checkers_core::history::{Datum, Event, EventType, History, NilAnswer, Symbols, Value};
+use checkers_core::stats::Stats;
+use checkers_core::verdict::Verdict;
+use checkers_linearizable::semantics::NilRead;
+use checkers_linearizable::{Object, Semantics};
+use harness_case::cli::check::CheckArgs;
+use harness_run::verdict::judge::{ObjectQuestion, Promise, Spend, judge_object};
 use std::time::Duration;
 
 /// The second opinion takes no longer than this: it is a hint.
@@ -97,7 +97,7 @@ pub(super) fn second_opinion(
     let simple = is_register
         && question.promise == Promise::Linearizable
         && question.semantics.initial == Datum::Nil;
-    let verdict = if simple && linearizable::silent_reads_come_first(history) {
+    let verdict = if simple && checkers_linearizable::silent_reads_come_first(history) {
         Verdict::Valid
     } else {
         let spend = Spend { time: spend.time.min(SECOND_OPINION_MAX), ..spend };

@@ -3,17 +3,17 @@
 use super::answer::{Answer, doubt};
 use super::conventions::{Reads, adopt_completed_values};
 use super::{needs, nil_reads, print, question};
-use crate::cli::check::CheckArgs;
-use crate::exit::Failure;
-use crate::store::history_file::Loaded;
-use crate::terminal::screen::harmless;
-use crate::verdict::judge::{ObjectQuestion, judge_object, linearize};
-use checkers::history::import::Format;
-use checkers::history::jsonl::Reading;
-use checkers::history::{History, NilAnswer};
-use checkers::linearizable::{self, Observed, Unfit};
-use checkers::provenance;
-use checkers::verdict::{Evidence, Verdict};
+use checkers_core::history::import::Format;
+use checkers_core::history::jsonl::Reading;
+use checkers_core::history::{History, NilAnswer};
+use checkers_core::provenance;
+use checkers_core::verdict::{Evidence, Verdict};
+use checkers_linearizable::{Observed, Unfit};
+use harness_case::cli::check::CheckArgs;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::harmless;
+use harness_run::verdict::judge::{ObjectQuestion, judge_object, linearize};
+use harness_store::history_file::Loaded;
 use std::path::Path;
 
 /// Judges one input.
@@ -52,7 +52,7 @@ pub(super) fn judge(
     notes.extend(type_mismatch(history, &verdict.verdict));
     // Only what could not be judged can have been no history of this object at all.
     if let Verdict::Unknown { .. } = verdict.verdict {
-        match linearizable::unfit(history, question.object, &question.semantics) {
+        match checkers_linearizable::unfit(history, question.object, &question.semantics) {
             Some(Unfit::Operation { index, problem }) => {
                 let line = reading.line(index);
                 return Err(Failure::Usage(format!(

@@ -1,17 +1,16 @@
 //! Answers as text on the screen and as JSON.
 
 use super::answer::{Answer, KeyOrder};
-use crate::cli::check::CheckArgs;
-use crate::exit::Failure;
-use crate::terminal::output::say_json;
-use crate::terminal::remedies;
-use crate::terminal::screen::{self, harmless, harmless_sentence, say};
-use crate::verdict::judge::HistoryVerdict;
-use checkers::history::{History, Value, pairing};
-use checkers::linearizable::order::Linearization;
-use checkers::reason::Reason;
-use checkers::verdict::Judgement;
-use checkers::verdict::{Evidence, Verdict};
+use checkers_core::history::{History, Value, pairing};
+use checkers_core::reason::Reason;
+use checkers_core::verdict::{Evidence, Judgement, Verdict};
+use checkers_linearizable::order::Linearization;
+use harness_case::cli::check::CheckArgs;
+use harness_config::exit::Failure;
+use harness_config::terminal::output::say_json;
+use harness_config::terminal::remedies;
+use harness_config::terminal::screen::{self, harmless, harmless_sentence, say};
+use harness_run::verdict::judge::HistoryVerdict;
 use rustc_hash::FxHashMap;
 
 /// Prints the answers on all inputs: one document, or one text for one input and a table for many.
@@ -86,7 +85,7 @@ pub(super) fn one_stream(args: &CheckArgs, answer: &Answer) {
     say(&format!("{input}: {word}{after}{at}{why}{notes}"));
     if let Verdict::Unknown { .. } = verdict {
         // Standard output has one line for each stream.
-        crate::terminal::output::tell(remedies::describe([Reason::Undecided]).trim_end());
+        harness_config::terminal::output::tell(remedies::describe([Reason::Undecided]).trim_end());
     }
 }
 

@@ -1,21 +1,21 @@
 //! From flags to what is asked of a history.
 
-use crate::cli::check::{
+use checkers::consistency::Consistency;
+use checkers::invariants::{self, Invariant};
+use checkers_core::history::import::{Format, ImportOptions};
+use checkers_core::history::{Datum, Event};
+use checkers_linearizable::semantics::{FailedCas, NilRead, Open};
+use checkers_linearizable::{Object, Semantics};
+use checkers_transactions::lattice::{Anomalies, Anomaly, Model, Models};
+use checkers_transactions::{Kind, Options, Sources, can_refute};
+use harness_case::cli::check::{
     CheckArgs, ElleArgs, FailedCasName, FormatName, NilReadName, OpenName, SemanticsName,
 };
-use crate::exit::Failure;
-use crate::store::history_file::ReadAs;
-use crate::store::history_file::memory::available_bytes;
-use crate::terminal::suggest;
-use crate::verdict::judge::{ObjectQuestion, Promise, Question, Spend, TxnQuestion};
-use checkers::consistency::Consistency;
-use checkers::history::import::{Format, ImportOptions};
-use checkers::history::{Datum, Event};
-use checkers::invariants::{self, Invariant};
-use checkers::linearizable::semantics::{FailedCas, NilRead, Open};
-use checkers::linearizable::{Object, Semantics};
-use checkers::transactions::lattice::{Anomalies, Anomaly, Model, Models};
-use checkers::transactions::{Kind, Options, Sources, can_refute};
+use harness_config::exit::Failure;
+use harness_config::terminal::suggest;
+use harness_run::verdict::judge::{ObjectQuestion, Promise, Question, Spend, TxnQuestion};
+use harness_store::history_file::ReadAs;
+use harness_store::history_file::memory::available_bytes;
 use workloads::catalogue::{WORKLOADS, Workload};
 
 /// The name of the strongest promise.

@@ -3,8 +3,8 @@
 //! Some versions write an operation with extra keys to the EDN file as it was invoked: the
 //! completion repeats the request, or even has the type `invoke`. The text file is intact.
 
-use crate::store::history_file::{self, ReadAs};
-use checkers::history::{Event, EventType, History, pairing};
+use checkers_core::history::{Event, EventType, History, pairing};
+use harness_store::history_file::{self, ReadAs};
 use std::path::{Path, PathBuf};
 
 /// A text file that says more than the EDN file beside it.

@@ -1,17 +1,16 @@
 //! A stored run as the commands read it: its record, and its history as far as the file is whole.
 
-use crate::case::TestCase;
-use crate::exit::Failure;
-use crate::store::history_file::{self, ReadAs};
-use crate::store::{RunDir, RunRecord};
-use crate::verdict::judge::{HistoryVerdict, Spend, judge_recorded};
-use checkers::history::History;
-use checkers::service::Record;
+use checkers_core::history::History;
+use checkers_core::service::Record;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
 use harness_run::run::runner::doubt_about_disks;
+use harness_run::verdict::judge::{HistoryVerdict, Spend, judge_recorded};
+use harness_store::history_file::{self, ReadAs};
+use harness_store::{RunDir, RunRecord};
 
 /// A stored run with its history.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct StoredRun {
     /// What was asked and found.
     pub record: RunRecord,

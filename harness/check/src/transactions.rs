@@ -5,14 +5,13 @@
 
 use super::answer::{Answer, doubt};
 use super::{drawings, lost_writes, needs, question};
-use crate::cli::check::CheckArgs;
-use crate::exit::Failure;
-use crate::store::history_file::{self, Loaded, ReadAs};
-use crate::verdict::judge::{TxnQuestion, judge_transactions};
 use checkers::final_state::count_lost_in_table;
-use checkers::history::import::Format;
-use checkers::transactions::collect;
-use checkers::transactions::{self, ReadError, Table};
+use checkers_core::history::import::Format;
+use checkers_transactions::{ReadError, Table, collect};
+use harness_case::cli::check::CheckArgs;
+use harness_config::exit::Failure;
+use harness_run::verdict::judge::{TxnQuestion, judge_transactions};
+use harness_store::history_file::{self, Loaded, ReadAs};
 use std::path::Path;
 
 /// Judges one input.
@@ -30,7 +29,7 @@ pub(super) fn judge(
         || judge_transactions(input, &table, asked, question::spend(args, 0)),
         || count_lost_in_table(&table),
     );
-    doubt(&mut verdict, (!transactions::has_acknowledged_read(&table)).then_some(NO_READ));
+    doubt(&mut verdict, (!checkers_transactions::has_acknowledged_read(&table)).then_some(NO_READ));
     notes.extend(lost_writes::report(lost, &mut verdict));
     let mut answer = Answer::new(input, Some(format), notes, verdict);
     if let Some(folder) = &args.elle.directory {
@@ -68,7 +67,7 @@ fn read(
     let (reader, format) = history_file::open_within(file, read_as.format, args.mem)?;
     if format == Format::Jsonl {
         let name = file.display().to_string();
-        let reading = transactions::read(reader, &name, kind).map_err(|error| {
+        let reading = checkers_transactions::read(reader, &name, kind).map_err(|error| {
             let hint = match error {
                 ReadError::Misfit { .. } => OTHER_MODEL,
                 ReadError::File(_) => "",

@@ -1,10 +1,10 @@
 //! Options that the question does not use: refused, with what does use them.
 
-use crate::cli::check::{CheckArgs, ElleArgs};
-use crate::exit::Failure;
-use crate::verdict::judge::Question;
 use checkers::invariants::Invariant;
-use checkers::transactions::Kind;
+use checkers_transactions::Kind;
+use harness_case::cli::check::{CheckArgs, ElleArgs};
+use harness_config::exit::Failure;
+use harness_run::verdict::judge::Question;
 
 /// Who uses an option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

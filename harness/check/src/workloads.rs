@@ -2,12 +2,12 @@
 
 use super::answer::Answer;
 use super::question;
-use crate::cli::check::CheckArgs;
-use crate::exit::Failure;
-use crate::store::{RunDir, history_file};
-use crate::verdict::judge::judge_workload;
-use checkers::history::History;
+use checkers_core::history::History;
+use harness_case::cli::check::CheckArgs;
 use harness_config::config::claim;
+use harness_config::exit::Failure;
+use harness_run::verdict::judge::judge_workload;
+use harness_store::{RunDir, history_file};
 use std::path::Path;
 use workloads::catalogue::Workload;
 use workloads::eventual::EVENTUAL;

@@ -3,12 +3,12 @@
 mod toy;
 
 use super::dispatch;
-use crate::backends::{TEST_BACKEND, supporting};
-use crate::case::{CaseDraft, TestCase};
-use crate::cli::invocation::{Invocation, parser};
-use crate::store::RunDir;
+use harness_case::backends::{TEST_BACKEND, supporting};
+use harness_case::case::{CaseDraft, TestCase};
+use harness_case::cli::invocation::{Invocation, parser};
 use harness_case::suite;
 use harness_run::run::trial;
+use harness_store::RunDir;
 use std::process::ExitCode;
 
 fn tribunal(words: &str) -> ExitCode {

@@ -1,11 +1,11 @@
 //! `tribunal compare`: two stored runs side by side, on the terminal and as a page.
 
-use super::stored::{self, StoredRun};
-use crate::cli::CompareArgs;
-use crate::exit::{Ending, Failure};
-use crate::store::{RunDir, write_whole};
-use crate::terminal::screen::{listing, say};
-use crate::verdict::judge::Spend;
+use harness_case::cli::CompareArgs;
+use harness_check::stored::{self, StoredRun};
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::{listing, say};
+use harness_run::verdict::judge::Spend;
+use harness_store::{RunDir, write_whole};
 use reports::{Comparison, Side};
 use std::time::Duration;
 

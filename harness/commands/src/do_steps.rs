@@ -1,10 +1,10 @@
 //! `tribunal do`: passes scenario steps to the `exec` that it runs in, or to a running `up`.
 
-use crate::cli::exec::DoFlags;
-use crate::control::{Reply, Request, Socket, StepError, VARIABLE};
-use crate::exit::{Ending, Failure};
-use crate::terminal::output::{say_json, tell};
-use crate::terminal::shell;
+use harness_case::cli::exec::DoFlags;
+use harness_config::control::{Reply, Request, Socket, StepError, VARIABLE};
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::output::{say_json, tell};
+use harness_config::terminal::shell;
 use harness_run::run::runner::event_loop;
 use std::path::Path;
 

@@ -1,9 +1,9 @@
 //! `tribunal doctor`: what this machine can do, tried out and not guessed, and how to get the rest.
 
-use crate::backends::Selection;
-use crate::cli::DoctorArgs;
-use crate::exit::{Ending, Failure};
-use crate::terminal::screen::{harmless, listing, say};
+use harness_case::backends::Selection;
+use harness_case::cli::DoctorArgs;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::{harmless, listing, say};
 use harness_run::run::needs::{self, Finding};
 use std::path::Path;
 

@@ -1,14 +1,14 @@
 //! `tribunal run --dry-run`: the nodes and the faults of a run, which is not started.
 
-use crate::case::{TestCase, leader_faults};
-use crate::exit::{Ending, Failure};
-use crate::terminal::output::tell;
-use crate::terminal::screen::{self, listing, say};
-use crate::terminal::shell;
-use checkers::reason::Reason;
+use checkers_core::reason::Reason;
+use harness_case::case::{TestCase, leader_faults};
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::output::tell;
+use harness_config::terminal::screen::{self, listing, say};
+use harness_config::terminal::shell;
 use harness_run::run::trial::warnings::add_ignored_settings;
 use nemesis::registry::display_name;
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 
 pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
     let case = &mut case;
@@ -22,14 +22,14 @@ pub(super) fn dry_run(mut case: TestCase) -> Result<Ending, Failure> {
     let services = case.environment.backend.preview_services(&case.spec, &mut warnings)?;
     let (roster, client_nodes) = (case.roster(), case.client_nodes());
     let yes_or_no = |is_so: bool| if is_so { "yes" } else { "no" }.to_owned();
-    let row = |(node, label): (NodeId, &targets::node_names::NodeLabel)| {
+    let row = |(node, label): (NodeId, &targets_core::node_names::NodeLabel)| {
         let (has_clients, has_faults) = (node.0 < client_nodes, !roster.spared.contains(&node));
         [label.name.clone(), label.role.clone(), yes_or_no(has_clients), yes_or_no(has_faults)]
     };
     let nodes: Vec<_> = (0..).map(NodeId).zip(&roster.labels).map(row).collect();
     say(&listing(["node", "role", "clients", "faults"], &nodes));
     preview.iter().chain(&services).for_each(|text| say(&format!("\n{text}")));
-    let plan = crate::verdict::fault_coverage::plan_with_named_faults(case, &case.faults)?;
+    let plan = harness_run::verdict::fault_coverage::plan_with_named_faults(case, &case.faults)?;
     let scenarios = case.initial_scenarios()?;
     let (seed, seconds) = (case.seed.0, case.spec.time.as_secs_f64());
     say(&format!("\nfaults for seed {seed}, over {seconds} s:"));

@@ -3,14 +3,14 @@
 
 use super::hunt::{self, Settings};
 use super::run::run_with;
-use crate::case::{CaseDraft, settings_of};
-use crate::cli::exec::{ExecFlags, ExploreFlags, SETTINGS, UpFlags};
-use crate::cli::hunt::{HuntArgs, HuntFlags};
-use crate::config::values::{AttemptMode, StoreArgs};
-use crate::config::{CaseSpec, PartialSpec};
-use crate::control::UP_COMMAND;
-use crate::exit::{Ending, Failure, conclude};
-use crate::terminal::Progress;
+use harness_case::case::{CaseDraft, settings_of};
+use harness_case::cli::exec::{ExecFlags, ExploreFlags, SETTINGS, UpFlags};
+use harness_case::cli::hunt::{HuntArgs, HuntFlags};
+use harness_config::config::values::{AttemptMode, StoreArgs};
+use harness_config::config::{CaseSpec, PartialSpec};
+use harness_config::control::UP_COMMAND;
+use harness_config::exit::{Ending, Failure, conclude};
+use harness_config::terminal::Progress;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -59,7 +59,7 @@ fn explore(ExecFlags { mut given, words, exploration }: ExecFlags) -> Result<End
         seeds: None,
         time: Some(time),
         threads: exploration.threads,
-        shard: crate::search::shard::Shard::ALL,
+        shard: harness_config::shard::Shard::ALL,
         keep_going: false,
         resume: false,
         fresh: true,

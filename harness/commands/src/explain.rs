@@ -1,19 +1,19 @@
 //! `tribunal explain`: adds the deciding moments of a simulated failure to its report.
 
 use super::{replay, report};
-use crate::cli::explain::ExplainFlags;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::{Ending, Failure};
-use crate::search::directory;
-use crate::search::explain::Explainer;
-use crate::search::observation::Observation;
-use crate::search::runner::Runner;
-use crate::store::RunDir;
-use crate::terminal::output::{say_json, tell};
-use crate::terminal::progress::Progress;
-use crate::terminal::screen::{harmless_lines, listing, say};
-use crate::verdict::report_page::EXPLANATION_FILE;
+use harness_case::cli::explain::ExplainFlags;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::output::{say_json, tell};
+use harness_config::terminal::progress::Progress;
+use harness_config::terminal::screen::{harmless_lines, listing, say};
 use harness_run::run::runner::interrupt::Interrupts;
+use harness_run::verdict::report_page::EXPLANATION_FILE;
+use harness_search::directory;
+use harness_search::explain::Explainer;
+use harness_search::observation::Observation;
+use harness_search::runner::Runner;
+use harness_store::RunDir;
 use nemesis::scenario::seconds;
 use reports::explanation::{Explanation, Sample};
 use std::time::Instant;

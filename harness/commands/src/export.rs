@@ -1,10 +1,10 @@
 //! `tribunal export`: a stored run's history, or any other, in the format of another tool.
 
-use crate::cli::ExportArgs;
-use crate::exit::{Ending, Failure};
-use crate::store::history_file::{self, ReadAs};
-use crate::store::{RunDir, export};
-use crate::terminal::output;
+use harness_case::cli::ExportArgs;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::output;
+use harness_store::history_file::{self, ReadAs};
+use harness_store::{RunDir, export};
 use std::fs::File;
 use std::io::ErrorKind;
 use std::path::Path;

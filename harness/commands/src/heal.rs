@@ -4,13 +4,13 @@
 //! which finds them even when the ledger is lost. With `--on`, it asks that environment instead.
 //! `agent` is the watchdog that replays one ledger as soon as its controller is silent.
 
-use crate::backends::{Selection, all_backends, registry};
-use crate::cli::{AgentArgs, HealArgs};
-use crate::exit::{Ending, Failure};
-use crate::store::RunDir;
-use crate::terminal::output::tell;
-use crate::terminal::screen::{harmless, harmless_sentence, listing, say};
-use crate::terminal::shell;
+use harness_case::backends::{Selection, all_backends, registry};
+use harness_case::cli::{AgentArgs, HealArgs};
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::output::tell;
+use harness_config::terminal::screen::{harmless, harmless_sentence, listing, say};
+use harness_config::terminal::shell;
+use harness_store::RunDir;
 use nemesis::agent::{self, Ended};
 use nemesis::ledger::{self, Mode, Outcome, Replay};
 use nemesis::sweep::{self, Owner, Swept};

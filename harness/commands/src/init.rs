@@ -1,11 +1,11 @@
 //! `tribunal init`: writes the description of somebody's own system, from flags or from answers.
 
 use super::{init_compose, init_registers, init_service};
-use crate::cli::InitArgs;
-use crate::cli::invocation::InitFlags;
-use crate::exit::{Ending, Failure};
-use crate::terminal::screen::say;
-use crate::terminal::shell;
+use harness_case::cli::InitArgs;
+use harness_case::cli::invocation::InitFlags;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::say;
+use harness_config::terminal::shell;
 use std::io::{self, BufRead, IsTerminal, Write};
 use targets::external::SystemFile;
 

@@ -1,6 +1,6 @@
 //! The `[client]` that `tribunal init` writes for a key-value store without a built-in client.
 
-use crate::cli::Asked;
+use harness_case::cli::Asked;
 
 pub(super) fn client_tables(client: Asked, port: &str) -> String {
     let template = match client {

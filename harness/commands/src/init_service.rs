@@ -1,6 +1,6 @@
 //! The system file that `tribunal init` writes for a service.
 
-use crate::cli::{Asked, InitArgs};
+use harness_case::cli::{Asked, InitArgs};
 
 pub(super) const DEFAULT_PORT: &str = "8080";
 pub(super) const REDIS: &str = "redis-cli -h {ip} lrange orders 0 -1";

@@ -1,9 +1,9 @@
 //! `tribunal inventory`: examines hosts, named by themselves or by `on` in a system's file.
 
-use crate::backends::ssh;
-use crate::case::CaseDraft;
-use crate::cli::InventoryArgs;
-use crate::exit::{Ending, Failure};
+use harness_case::backends::ssh;
+use harness_case::case::CaseDraft;
+use harness_case::cli::InventoryArgs;
+use harness_config::exit::{Ending, Failure};
 
 pub(super) fn inventory(args: &InventoryArgs) -> Result<Ending, Failure> {
     let text = std::fs::read_to_string(&args.hosts).unwrap_or_default();

@@ -34,34 +34,25 @@ mod suite;
 mod try_system;
 mod verify;
 
-// What the modules of this crate import through `crate::`.
-use harness_case::{backends, case, cli};
-use harness_config::{config, control, exit, terminal};
-use harness_run::verdict;
-use harness_search as search;
-use harness_store as store;
-
 pub use run::run_with;
 
-use crate::backends::Selection;
-use crate::cli::invocation::{self, Action, SchemaFile};
-use crate::exit::{Ending, Failure, conclude};
-use crate::terminal::activity::Activity;
-use crate::terminal::screen::say;
-use harness_check::{self as check, stored};
+use harness_case::backends::Selection;
+use harness_case::cli::invocation::{self, Action, SchemaFile};
+use harness_config::exit::{Ending, Failure, conclude};
+use harness_config::terminal::activity::Activity;
+use harness_config::terminal::screen::say;
 use std::process::ExitCode;
-use targets::environments;
 
 /// Does what was asked and says how it ended.
 pub fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
     let or_default = || environment.clone().unwrap_or_else(Selection::local);
-    let _activity =
-        activity_of(&command).map(|text| Activity::begin(terminal::Progress::Auto, text));
+    let _activity = activity_of(&command)
+        .map(|text| Activity::begin(harness_config::terminal::Progress::Auto, text));
     match command {
         Action::Run(flags) => run::run(*flags),
         Action::Scenario { run, store } => conclude(scenario::scenario(&run, &store.store)),
         Action::Schema { of: SchemaFile::System } => {
-            conclude(print_json(&cli::system_schema::schema()))
+            conclude(print_json(&harness_case::cli::system_schema::schema()))
         }
         Action::Exec(flags) => exec::exec(*flags),
         Action::Up(flags) => exec::up(*flags),
@@ -78,7 +69,7 @@ pub fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
         Action::Shrink { args, has_budget } => conclude(shrink::shrink(&args, has_budget)),
         Action::Verify(flags) => verify::verify(&flags),
         Action::Explain(flags) => conclude(explain::explain(&flags)),
-        Action::Check { args, functions } => conclude(check::check(&args, &functions)),
+        Action::Check { args, functions } => conclude(harness_check::check(&args, &functions)),
         Action::Report(args) => conclude(report::report(&args)),
         Action::Compare(args) => conclude(compare::compare(&args)),
         Action::Export(args) => conclude(export::export(&args)),
@@ -96,19 +87,19 @@ pub fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
             let mut command = invocation::parser();
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut command, "tribunal", &mut script);
-            terminal::output::say_verbatim(&String::from_utf8_lossy(&script));
+            harness_config::terminal::output::say_verbatim(&String::from_utf8_lossy(&script));
             conclude(Ok(Ending::Valid))
         }
         Action::Member(args) => conclude(member::member(&args)),
         Action::Node { file } => node::node(&file),
         Action::Host { keep: true, .. } => {
-            environments::ssh::keep_service();
+            targets_ssh::keep_service();
             ExitCode::SUCCESS
         }
         Action::Host { links, packets, .. } => {
             let served = match packets {
-                true => environments::ssh::serve_packets(),
-                false => environments::ssh::serve_host(links),
+                true => targets_ssh::serve_packets(),
+                false => targets_ssh::serve_host(links),
             };
             conclude(served.map(|()| Ending::Valid).map_err(Failure::SetUp))
         }
@@ -117,7 +108,7 @@ pub fn dispatch(command: Action, environment: Option<Selection>) -> ExitCode {
             std::thread::park();
         },
         Action::Attempt { piece } => {
-            let tried = environments::docker::doctor::attempt_inside(&piece);
+            let tried = targets_docker::doctor::attempt_inside(&piece);
             match &tried {
                 Ok(works) => say(works),
                 Err(why) => say(why),
@@ -143,7 +134,7 @@ fn activity_of(command: &Action) -> Option<&'static str> {
 
 /// Prints one JSON document.
 fn print_json(document: &serde_json::Value) -> Result<Ending, Failure> {
-    terminal::output::say_json(document);
+    harness_config::terminal::output::say_json(document);
     Ok(Ending::Valid)
 }
 

@@ -1,20 +1,20 @@
 //! `tribunal list`: what there is, as a table or as JSON.
 
 use super::print_json;
-use crate::backends;
-use crate::cli::{ListArgs, Listing};
-use crate::exit::{Ending, Failure};
-use crate::store::RunDir;
-use crate::terminal::screen::{listing, listing_within, say};
-use crate::verdict::describe;
-use crate::verdict::judge::CHECKERS;
 use checkers::consistency::Consistency;
-use checkers::transactions::lattice::{self, Model};
+use checkers_transactions::lattice::{self, Model};
+use harness_case::backends;
+use harness_case::cli::{ListArgs, Listing};
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::{listing, listing_within, say};
+use harness_run::verdict::describe;
+use harness_run::verdict::judge::CHECKERS;
+use harness_store::RunDir;
 use nemesis::catalogue::{GROUPS, Group};
 use nemesis::registry::{self, FaultType, display_name};
 use serde_json::{Map, Value, json};
 use std::path::Path;
-use targets::catalogue::{all, example};
+use targets_systems::catalogue::{all, example};
 use workloads::catalogue::WORKLOADS;
 
 /// Lists.
@@ -35,7 +35,7 @@ pub(super) fn list(args: &ListArgs) -> Result<Ending, Failure> {
             table(args.json, ["checker", "decides whether"], &rows)
         }
         Listing::Models => {
-            let rows: Vec<[String; 2]> = super::check::known_models()
+            let rows: Vec<[String; 2]> = harness_check::known_models()
                 .map(|(name, about, how)| [name.to_owned(), format!("{about}{how}")])
                 .collect();
             table(args.json, ["model", "about"], &rows)
@@ -63,8 +63,8 @@ fn consistency() -> Vec<[String; 3]> {
 }
 
 fn targets() -> Vec<[String; 3]> {
-    let claims = |target: &targets::catalogue::Target| {
-        let claim = |(interface, model): &(targets::catalogue::Interface, &str)| {
+    let claims = |target: &targets_systems::catalogue::Target| {
+        let claim = |(interface, model): &(targets_systems::catalogue::Interface, &str)| {
             format!("{model} {}", interface.name())
         };
         target.claims.iter().map(claim).collect::<Vec<_>>().join(", ")

@@ -1,7 +1,7 @@
 //! `tribunal manual`: the man pages, made of the command line.
 
-use crate::cli::invocation;
-use crate::exit::{Ending, Failure};
+use harness_case::cli::invocation;
+use harness_config::exit::{Ending, Failure};
 use std::path::Path;
 
 /// Writes `tribunal.1`, `tribunal-run.1` and so on.

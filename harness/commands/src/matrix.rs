@@ -5,36 +5,34 @@
 //! enclosure belongs to a process.
 
 use super::print_json;
-use crate::backends::Selection;
-use crate::case;
-use crate::case::{CaseDraft, TestCase};
-use crate::cli::hunt::MatrixArgs;
-use crate::config::PartialSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::{Ending, Failure};
-use crate::search::finding::PANIC;
-use crate::search::hunt::Hunt;
-use crate::search::journal::{self, Journal};
-use crate::search::matrix::{self, Caught, Hunted, MatrixRow, Smaller};
-use crate::search::matrix_coverage::Coverage;
-use crate::search::runner::Runner;
-use crate::search::shard::Shard;
-use crate::search::shrink::{ShrinkBudget, Standing, shrink_in_memory};
-use crate::search::strategies::{self, swarm};
-use crate::store::write_whole;
-use crate::terminal::Progress;
-use crate::terminal::output::tell;
-use crate::terminal::progress;
-use crate::terminal::screen::say;
-use checkers::verdict::Verdict;
+use checkers_core::verdict::Verdict;
+use harness_case::backends::Selection;
+use harness_case::case::{self, CaseDraft, TestCase};
+use harness_case::cli::hunt::MatrixArgs;
+use harness_config::config::PartialSpec;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::{Ending, Failure};
+use harness_config::shard::Shard;
+use harness_config::terminal::output::tell;
+use harness_config::terminal::screen::say;
+use harness_config::terminal::{Progress, progress};
 use harness_run::run::executor::outcome::{CaseOutcome, Violation};
 use harness_run::run::executor::{self, ExecutionError, Output};
 use harness_run::run::runner::interrupt::Interrupts;
+use harness_search::finding::PANIC;
+use harness_search::hunt::Hunt;
+use harness_search::journal::{self, Journal};
+use harness_search::matrix::{self, Caught, Hunted, MatrixRow, Smaller};
+use harness_search::matrix_coverage::Coverage;
+use harness_search::runner::Runner;
+use harness_search::shrink::{ShrinkBudget, Standing, shrink_in_memory};
+use harness_search::strategies::{self, swarm};
+use harness_store::write_whole;
 use serde_json::json;
 use std::path::Path;
 use std::time::{Duration, Instant};
-use targets::catalogue::{PlantedBug, Target, all};
-use targets::seed::Seed;
+use targets_core::seed::Seed;
+use targets_systems::catalogue::{PlantedBug, Target, all};
 use workloads::catalogue::that_fit;
 
 /// Makes the matrix.
@@ -158,7 +156,8 @@ fn subjects(args: &MatrixArgs, environment: &Selection) -> Result<Vec<Subject>, 
         if environment.is_simulated() {
             refuse_programs(system)?;
         }
-        let spec = crate::config::CaseSpec { on: environment.to_string(), ..Default::default() };
+        let spec =
+            harness_config::config::CaseSpec { on: environment.to_string(), ..Default::default() };
         CaseDraft { system, spec }.configure()?;
         let target = system.target;
         let subject = |bug, variant| Subject { system, bug, variant };
@@ -525,7 +524,7 @@ fn refuse_programs(system: SystemUnderTest) -> Result<(), Failure> {
     if !system.target.system.is_a_program() {
         return Ok(());
     }
-    let file = crate::terminal::shell::quoted(system.argument);
+    let file = harness_config::terminal::shell::quoted(system.argument);
     Err(Failure::Usage(format!(
         "{file} describes an external program, and `tribunal matrix` simulates only bundled \
          systems\nfor one run on real processes: tribunal run {file}\nfor a search: tribunal hunt \

@@ -1,16 +1,16 @@
 //! `tribunal member`: one node of a bundled target, in a cluster that somebody sets up by hand: in
 //! a compose file, for example.
 
-use crate::case::{CaseDraft, TestCase};
-use crate::cli::MemberArgs;
-use crate::config::system_file::SystemUnderTest;
-use crate::config::values::node_count;
-use crate::exit::{Ending, Failure};
+use harness_case::case::{CaseDraft, TestCase};
+use harness_case::cli::MemberArgs;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::config::values::node_count;
+use harness_config::exit::{Ending, Failure};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::Path;
-use targets::environments::cluster::NODE_PORT;
-use targets::links::NodeId;
-use targets::node::NodeConfig;
+use targets_core::links::NodeId;
+use targets_core::node::NodeConfig;
+use targets_linux::cluster::NODE_PORT;
 
 /// Runs the node until it is killed or cannot go on.
 pub(super) fn member(args: &MemberArgs) -> Result<Ending, Failure> {

@@ -1,12 +1,11 @@
 //! `tribunal merge`: the results of shards, made on several machines, as one suite in one folder.
 
 use super::suite::{self, artefacts};
-use crate::cli::MergeArgs;
-use crate::exit::{Ending, Failure};
-use crate::search;
-use crate::search::shard::Shard;
-use crate::store::copy_tree;
-use crate::terminal::output::say;
+use harness_case::cli::MergeArgs;
+use harness_config::exit::{Ending, Failure};
+use harness_config::shard::Shard;
+use harness_config::terminal::output::say;
+use harness_store::copy_tree;
 use reports::suite::{Outcome, SuiteFacts, SuiteResults, TestFacts};
 use std::collections::BTreeSet;
 use std::fs;
@@ -21,8 +20,8 @@ pub(super) fn merge(
     deny_warnings: bool,
     known: Option<&Path>,
 ) -> Result<Ending, Failure> {
-    if args.folders.iter().any(|directory| !search::merge::hunts_in(directory).is_empty()) {
-        let merged = search::merge::merge(&args.folders, &args.out, known)?;
+    if args.folders.iter().any(|directory| !harness_search::merge::hunts_in(directory).is_empty()) {
+        let merged = harness_search::merge::merge(&args.folders, &args.out, known)?;
         say(&merged.text(&args.out));
         return merged.conclude(deny_warnings);
     }

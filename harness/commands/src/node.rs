@@ -1,15 +1,15 @@
 //! `tribunal node`: one node of a bundled target, as the controller starts it.
 
-use crate::config::system_file::SystemUnderTest;
-use crate::terminal::output::tell;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::terminal::output::tell;
 use std::path::Path;
 use std::process::ExitCode;
 use targets::external;
-use targets::node::{DISK_COMES, NodeConfig, NodeError, await_disk};
+use targets_core::node::{DISK_COMES, NodeConfig, NodeError, await_disk};
 
 /// Runs a node until it is killed or cannot go on.
 pub(super) fn node(file: &Path) -> ExitCode {
-    targets::environments::code::protocol::await_tracer_if_asked();
+    targets_code::protocol::await_tracer_if_asked();
     match serve(file) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -22,7 +22,7 @@ pub(super) fn node(file: &Path) -> ExitCode {
 fn serve(file: &Path) -> Result<(), NodeError> {
     await_disk(file)?;
     if std::env::var_os(DISK_COMES).is_some() {
-        targets::environments::linux::report_syncs();
+        targets_linux::linux::report_syncs();
     }
     let config = NodeConfig::read(file)?;
     let refuse = |reason: String| NodeError::Config { path: file.to_owned(), reason };

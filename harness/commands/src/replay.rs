@@ -4,27 +4,27 @@
 //! processes only the schedule of operations and faults is the same; how they interleave is up to
 //! the machine.
 
-use crate::backends::Selection;
-use crate::case::TestCase;
-use crate::cli::ReplayArgs;
-use crate::cli::invocation::ReplayFlags;
-use crate::config::PartialSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::{Ending, Failure, conclude};
-use crate::search::strategies::swarm;
-use crate::store::{RunDir, RunRecord};
-use crate::terminal::activity::Activity;
-use crate::terminal::output::tell;
-use crate::terminal::screen::{self, say};
-use checkers::history::notes::is_same_fault_step;
+use checkers_core::history::notes::is_same_fault_step;
+use harness_case::backends::Selection;
+use harness_case::case::TestCase;
+use harness_case::cli::ReplayArgs;
+use harness_case::cli::invocation::ReplayFlags;
+use harness_config::config::PartialSpec;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::{Ending, Failure, conclude};
+use harness_config::terminal::activity::Activity;
+use harness_config::terminal::output::tell;
+use harness_config::terminal::screen::{self, say};
 use harness_run::run::runner::interrupt::Interrupts;
 use harness_run::run::trial;
 use harness_run::run::trial::simulated::{Halt, StoredTrial, keep_until};
+use harness_search::strategies::swarm;
+use harness_store::{RunDir, RunRecord};
 use std::fs;
 use std::io::BufRead;
 use std::process::ExitCode;
-use targets::catalogue::{Target, all, example};
-use targets::links::NodeId;
+use targets_core::links::NodeId;
+use targets_systems::catalogue::{Target, all, example};
 
 /// What is to be played again.
 struct Original {
@@ -112,8 +112,9 @@ fn replay_simulated(
     let interrupts = Interrupts::for_command()?;
     let (case, store) = (&original.case, &args.store.store);
     // A halted run may wait for the user's debugger.
-    let _activity =
-        halt.is_none().then(|| Activity::begin(crate::terminal::Progress::Auto, "replaying"));
+    let _activity = halt
+        .is_none()
+        .then(|| Activity::begin(harness_config::terminal::Progress::Auto, "replaying"));
     let (kept, has_halted) =
         keep_until(case, store, &original.origin, (args.trace, halt), Some(&interrupts))?;
     let StoredTrial { run, record, simulated, sentence, report, failures, ending } = &kept;
@@ -187,7 +188,7 @@ fn same_again(
             Failure::Usage(format!("{} cannot be opened: {error}", path.display()))
         })
     };
-    let version = crate::store::build_id::VERSION;
+    let version = harness_store::build_id::VERSION;
     let (mut left, mut right) = (open(&one)?.split(b'\n').peekable(), open(&other)?.split(b'\n'));
     let (mut line, mut same) = (1_u64, format!("history.jsonl is identical to that of {name}"));
     let failed = |error| Failure::Usage(format!("the histories cannot be compared: {error}"));
@@ -289,7 +290,7 @@ pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, TestCase), Failure> {
     // In another checkout, the system's programs are beside its file in the current directory.
     if let (Some(stored), Some(spec)) = (&mut record.system, &spec)
         && stored["folder"].as_str().is_some_and(|it| !std::path::Path::new(it).exists())
-        && let Ok(current) = crate::config::system_file::load(spec.target.as_ref())
+        && let Ok(current) = harness_config::config::system_file::load(spec.target.as_ref())
     {
         stored["folder"] = current.folder.to_string_lossy().into();
     }
@@ -303,7 +304,7 @@ pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, TestCase), Failure> {
 
 /// Says so if another version or commit has recorded the run.
 pub(super) fn mention_other_build(run: &RunDir, record: &RunRecord) {
-    let version = crate::store::build_id::VERSION;
+    let version = harness_store::build_id::VERSION;
     if record.facts.version != version {
         tell(&format!(
             "tribunal: {} was recorded by version {}, this is version {version}: the replay may \

@@ -1,16 +1,16 @@
 //! `tribunal report`: a stored run's page, made again from its history; or the page of any history.
 
-use super::check::Checked;
-use super::stored::{self, StoredRun};
-use crate::cli::ReportArgs;
-use crate::cli::invocation::{Action, Invocation};
-use crate::exit::{Ending, Failure};
-use crate::store::{self, RunDir};
-use crate::terminal::screen::say;
-use crate::terminal::shell;
-use crate::verdict::judge::Spend;
-use crate::verdict::report_page::Page;
-use checkers::history::trace::Trace;
+use checkers_core::history::trace::Trace;
+use harness_case::cli::ReportArgs;
+use harness_case::cli::invocation::{Action, Invocation};
+use harness_check::Checked;
+use harness_check::stored::{self, StoredRun};
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::say;
+use harness_config::terminal::shell;
+use harness_run::verdict::judge::Spend;
+use harness_run::verdict::report_page::Page;
+use harness_store::RunDir;
 use reports::RunFacts;
 use std::path::Path;
 use std::time::Duration;
@@ -67,7 +67,7 @@ fn of_a_file(args: &ReportArgs) -> Result<Ending, Failure> {
     let Action::Check { args: check, .. } = parsed.command else {
         unreachable!("the words say check")
     };
-    let Checked { history, judgements, notes } = super::check::one(&check)?;
+    let Checked { history, judgements, notes } = harness_check::one(&check)?;
     let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let facts = RunFacts {
         run: args.run.clone(),
@@ -83,7 +83,7 @@ fn of_a_file(args: &ReportArgs) -> Result<Ending, Failure> {
         clients: 0,
         main_phase_ms: 0,
         started_at: String::new(),
-        version: store::build_id::VERSION.to_owned(),
+        version: harness_store::build_id::VERSION.to_owned(),
         interrupted: false,
         history_damage: notes.into_iter().next(),
         repeat_command: String::new(),
@@ -93,7 +93,7 @@ fn of_a_file(args: &ReportArgs) -> Result<Ending, Failure> {
     let path = args.output.clone().unwrap_or_else(|| file.with_extension("report.html"));
     let page = reports::html(&facts, &history, &judgements, None, &reports::Limits::default())
         .map_err(|error| Failure::Internal(format!("cannot render the report: {error}")))?;
-    announce(&path, store::write_whole(&path, page.as_bytes()))
+    announce(&path, harness_store::write_whole(&path, page.as_bytes()))
 }
 
 /// What was seen inside, if the run was replayed to be looked at.

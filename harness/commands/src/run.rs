@@ -4,16 +4,16 @@
 //! found first.
 
 use super::{dry_run, run_all};
-use crate::backends::docker::antithesis::Project;
-use crate::case::{CaseDraft, TestCase};
-use crate::cli::invocation::RunFlags;
-use crate::config::CaseSpec;
-use crate::control::UP_COMMAND;
-use crate::control::supervisor::Supervisor;
-use crate::exit::{Failure, conclude};
-use crate::store::RunDir;
+use harness_case::backends::docker::antithesis::Project;
+use harness_case::case::{CaseDraft, TestCase};
+use harness_case::cli::invocation::RunFlags;
+use harness_config::config::CaseSpec;
+use harness_config::control::UP_COMMAND;
+use harness_config::control::supervisor::Supervisor;
+use harness_config::exit::{Failure, conclude};
 use harness_run::run::runner::interrupt::Interrupts;
 use harness_run::run::{needs, trial};
+use harness_store::RunDir;
 use std::path::Path;
 use std::process::ExitCode;
 

@@ -1,8 +1,8 @@
 //! `tribunal run TARGET --workload all`: each workload that fits the target, one after the other.
 
-use crate::case::CaseDraft;
-use crate::exit::{Ending, Failure};
-use crate::terminal::screen::{listing, say};
+use harness_case::case::CaseDraft;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::{listing, say};
 use harness_run::run::executor::{self, Output};
 use harness_run::run::runner::interrupt::Interrupts;
 use workloads::catalogue::{Workload, that_fit};

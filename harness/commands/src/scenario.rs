@@ -1,11 +1,11 @@
 //! `tribunal scenario`: the faults of a stored run as steps, to be edited and run again.
 
-use crate::case::TestCase;
-use crate::exit::{Ending, Failure};
-use crate::store::RunDir;
-use crate::store::history_file::{self, ReadAs};
-use crate::terminal::{output, shell};
-use crate::verdict::injected;
+use harness_case::case::TestCase;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::{output, shell};
+use harness_run::verdict::injected;
+use harness_store::RunDir;
+use harness_store::history_file::{self, ReadAs};
 use std::path::Path;
 
 pub(super) fn scenario(name: &str, store: &Path) -> Result<Ending, Failure> {

@@ -1,16 +1,16 @@
 //! Every setting, in every mode, reaches the cases or is reported.
 
 use super::hunt::Settings;
-use crate::case::{CaseDraft, TestCase};
-use crate::cli::invocation::{Action, Invocation};
-use crate::config::{CaseSpec, PartialSpec};
-use crate::exit::Failure;
-use crate::search::profile::Profile;
-use crate::search::strategies::Knowledge;
+use harness_case::case::{CaseDraft, TestCase};
+use harness_case::cli::invocation::{Action, Invocation};
+use harness_config::config::{CaseSpec, PartialSpec};
+use harness_config::exit::Failure;
 use harness_run::run::trial::simulated::try_out;
 use harness_run::run::trial::warnings::add_ignored_settings;
+use harness_search::profile::Profile;
+use harness_search::strategies::Knowledge;
 use std::collections::BTreeSet;
-use targets::seed::Seed;
+use targets_core::seed::Seed;
 
 /// A flag, a value that is not its default, and the modes that must report it. A mode is a command,
 /// an environment and a kind of system; `hunt+sim` stands for those that have both parts.

@@ -2,18 +2,18 @@
 //! checkers, and then among stored runs.
 
 use super::print_json;
-use super::stored::{self, StoredRun};
-use crate::cli::ShowArgs;
-use crate::exit::{Ending, Failure};
-use crate::store::RunDir;
-use crate::terminal::screen::{self, say};
-use crate::terminal::suggest;
-use crate::verdict::describe;
-use crate::verdict::judge::{CHECKERS, Spend, with_article};
+use harness_case::cli::ShowArgs;
+use harness_check::stored::{self, StoredRun};
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::{self, say};
+use harness_config::terminal::suggest;
+use harness_run::verdict::describe;
+use harness_run::verdict::judge::{CHECKERS, Spend, with_article};
+use harness_store::RunDir;
 use nemesis::registry::{self, display_name, stored_name};
 use std::fmt::Write;
 use std::time::Duration;
-use targets::catalogue::{Target, all};
+use targets_systems::catalogue::{Target, all};
 use workloads::catalogue::{WORKLOADS, Workload, that_fit};
 
 /// A stored run is judged again to be shown; more than this is a matter for `tribunal check`.
@@ -155,7 +155,7 @@ fn fault_text(name: &str) -> Option<String> {
         list(fault.includes),
         fault.observed_by,
         fault.undone_by,
-        list(&crate::backends::supporting(fault, &[true])),
-        list(&crate::backends::supporting(fault, &[false])),
+        list(&harness_case::backends::supporting(fault, &[true])),
+        list(&harness_case::backends::supporting(fault, &[false])),
     ))
 }

@@ -4,25 +4,27 @@
 
 use super::hunt::default_time;
 use super::replay;
-use crate::backends::Selection;
-use crate::case::TestCase;
-use crate::cli::ShrinkArgs;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::{Ending, Failure};
-use crate::search::directory;
-use crate::search::finding::{Finding, remove_run};
-use crate::search::observation::Observation;
-use crate::search::reported::Reported;
-use crate::search::runner::Runner;
-use crate::search::shrink::{Listener, ShrinkBudget, Shrinker, Shrunk, Standing, shrink_in_memory};
-use crate::store::{RunDir, RunRecord};
-use crate::terminal::output::tell;
-use crate::terminal::progress::Progress;
-use crate::terminal::screen::{self, say};
-use crate::terminal::shell;
+use harness_case::backends::Selection;
+use harness_case::case::TestCase;
+use harness_case::cli::ShrinkArgs;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::output::tell;
+use harness_config::terminal::progress::Progress;
+use harness_config::terminal::screen::{self, say};
+use harness_config::terminal::shell;
 use harness_run::run::needs;
 use harness_run::run::runner::interrupt::Interrupts;
 use harness_run::run::trial::simulated::{StoredTrial, keep};
+use harness_search::directory;
+use harness_search::finding::{Finding, remove_run};
+use harness_search::observation::Observation;
+use harness_search::reported::Reported;
+use harness_search::runner::Runner;
+use harness_search::shrink::{
+    Listener, ShrinkBudget, Shrinker, Shrunk, Standing, shrink_in_memory,
+};
+use harness_store::{RunDir, RunRecord};
 use nemesis::plan::PlannedFault;
 use std::time::Instant;
 
@@ -125,7 +127,7 @@ fn worth_it(run: &RunDir, record: &RunRecord) -> Result<(), Failure> {
 /// Why a run that repeats exactly has not failed again.
 fn not_reproduced(run: &RunDir, record: &RunRecord) -> Failure {
     let (name, made) = (run.name(), &record.facts.version);
-    let version = crate::store::build_id::VERSION;
+    let version = harness_store::build_id::VERSION;
     if record.verdict.is_none() {
         return Failure::Nothing(format!(
             "nothing to shrink: {name} was never checked, and its replay violates no claim"

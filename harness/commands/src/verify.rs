@@ -1,23 +1,23 @@
 //! `tribunal verify`: loads findings, repeats each, and says whether it is fixed.
 
 use super::hunt::{own_faults, read_known};
-use crate::case::CaseDraft;
-use crate::cli::verify::VerifyFlags;
-use crate::config::PartialSpec;
-use crate::config::system_file::{FILE_NAME, SystemUnderTest};
-use crate::exit::{Ending, Failure, conclude};
-use crate::search::directory;
-use crate::search::known::KnownFinding;
-use crate::search::known_file::{FindingFile, write_rate};
-use crate::search::runner::Runner;
-use crate::search::verify::{Answer, Verification, Verifier};
-use crate::store::artifacts::find_all_below_current_directory;
-use crate::terminal::output::{say, say_json, tell};
-use crate::terminal::progress::Progress;
-use crate::terminal::screen::{harmless, harmless_sentence};
-use crate::terminal::shell;
+use harness_case::case::CaseDraft;
+use harness_case::cli::verify::VerifyFlags;
+use harness_config::config::PartialSpec;
+use harness_config::config::system_file::{FILE_NAME, SystemUnderTest};
+use harness_config::exit::{Ending, Failure, conclude};
+use harness_config::terminal::output::{say, say_json, tell};
+use harness_config::terminal::progress::Progress;
+use harness_config::terminal::screen::{harmless, harmless_sentence};
+use harness_config::terminal::shell;
 use harness_run::run::needs;
 use harness_run::run::runner::interrupt::Interrupts;
+use harness_search::directory;
+use harness_search::known::KnownFinding;
+use harness_search::known_file::{FindingFile, write_rate};
+use harness_search::runner::Runner;
+use harness_search::verify::{Answer, Verification, Verifier};
+use harness_store::artifacts::find_all_below_current_directory;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Instant;
@@ -45,7 +45,7 @@ pub(super) fn verify(flags: &VerifyFlags) -> ExitCode {
     let result = files.and_then(|files| run_tasks(flags, &tasks(flags, &files)?));
     let of_bisection = match &result {
         // The next commits would be tested on a damaged cluster.
-        _ if crate::exit::may_faults_remain() => Some(BISECT_ABORT),
+        _ if harness_config::exit::may_faults_remain() => Some(BISECT_ABORT),
         Ok(Ending::Valid | Ending::Invalid) => None,
         // A commit may have a system file that does not fit, or a system that does not start.
         Ok(Ending::Unknown) | Err(Failure::SetUp(_) | Failure::Usage(_)) if has_files => {
@@ -158,10 +158,11 @@ fn run_tasks(flags: &VerifyFlags, tasks: &[Task]) -> Result<Ending, Failure> {
         }
     }
     let document = serde_json::json!({ "findings": results });
-    let failure =
-        failure
-            .or(crate::store::write_whole(&path.join(RESULTS), document.to_string().as_bytes())
-                .err());
+    let failure = failure.or(harness_store::write_whole(
+        &path.join(RESULTS),
+        document.to_string().as_bytes(),
+    )
+    .err());
     if flags.json {
         say_json(&document);
     } else if tasks.len() > 1 {

@@ -15,7 +15,7 @@
 
 use crate::terminal::output::{self, tell};
 use crate::terminal::shell;
-use checkers::verdict::Verdict;
+use checkers_core::verdict::Verdict;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -120,7 +120,6 @@ impl Failure {
 }
 
 /// Makes this process exit with code 12, unless it finds a violation.
-#[doc(hidden)]
 pub fn note_remaining_faults(store: &Path) {
     let mut stores = unhealed_stores();
     if !stores.iter().any(|known| known == store) {
@@ -129,7 +128,6 @@ pub fn note_remaining_faults(store: &Path) {
 }
 
 /// Whether any run of this process may have left faults.
-#[doc(hidden)]
 pub fn may_faults_remain() -> bool {
     !unhealed_stores().is_empty()
 }

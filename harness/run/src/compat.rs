@@ -1,10 +1,10 @@
 //! Released constructors, which have to be in the crate of their type.
 
-use crate::case::{ScriptedOp, TestCase};
-use crate::exit::Failure;
 use crate::run::runner::scheduler::Scheduler;
 use crate::verdict::watch::Watch;
+use harness_case::case::{ScriptedOp, TestCase};
 use harness_case::compat::request::Request;
+use harness_config::exit::Failure;
 
 impl Scheduler {
     /// The scheduler of the script if there is one, or else of the workload's generator.

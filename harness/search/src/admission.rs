@@ -1,9 +1,9 @@
 //! The settings that a user has given, which hold whatever a strategy draws. Pure.
 
 use super::profile::Profile;
-use crate::case::{CaseDraft, TestCase};
-use crate::config::{CaseSpec, PartialSpec};
-use crate::exit::Failure;
+use harness_case::case::{CaseDraft, TestCase};
+use harness_config::config::{CaseSpec, PartialSpec};
+use harness_config::exit::Failure;
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::StepKind;
 
@@ -24,7 +24,6 @@ const DRAWN_SETTINGS: [(&str, &[&str]); 12] = [
 ];
 
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Admission {
     pinned: PartialSpec,
     /// The rate of the command line or of the system file, unless it is unlimited.

@@ -1,14 +1,14 @@
 //! Whatever a strategy draws, the user's settings hold.
 
-use crate::case::{CaseDraft, TestCase};
-use crate::config::PartialSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::run::executor::outcome::CaseOutcome;
-use crate::search::observation::Observation;
-use crate::search::profile::Profile;
-use crate::search::recipe::Recipe;
-use crate::search::strategies::{self, Knowledge};
-use targets::seed::Seed;
+use crate::observation::Observation;
+use crate::profile::Profile;
+use crate::recipe::Recipe;
+use crate::strategies::{self, Knowledge};
+use harness_case::case::{CaseDraft, TestCase};
+use harness_config::config::PartialSpec;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_run::run::executor::outcome::CaseOutcome;
+use targets_core::seed::Seed;
 
 const SYSTEM: &str = include_str!("../../../suites/crashes/tribunal.toml");
 

@@ -3,7 +3,7 @@
 
 use super::scheduler::Scheduler;
 use super::workers::Workers;
-use crate::run::executor::Cost;
+use harness_run::run::executor::Cost;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -19,7 +19,6 @@ const FREE_MEMORY_KIB_MIN: u64 = 1 << 20;
 const SAMPLE_EVERY: Duration = Duration::from_millis(400);
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Capacity {
     state: Mutex<State>,
     pub(super) workers: Workers,
@@ -47,7 +46,6 @@ struct State {
 
 /// What a run is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Purpose {
     Case,
     Repetition,

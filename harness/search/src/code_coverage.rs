@@ -1,10 +1,10 @@
 //! The code that the runs of a hunt with `--coverage` have reached. The search does not use it.
 
-use crate::exit::Failure;
+use harness_config::exit::Failure;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::Path;
-use targets::environments::code::coverage::{DIRECTORY, Summary, reached_blocks};
+use targets_code::coverage::{DIRECTORY, Summary, reached_blocks};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct CodeCoverage {
@@ -26,7 +26,7 @@ impl CodeCoverage {
     }
 
     pub(super) fn summarize(&mut self, hunt: &Path) -> Result<(), Failure> {
-        self.summary = crate::run::code_coverage::summarize(&hunt.join(DIRECTORY))?;
+        self.summary = harness_run::run::code_coverage::summarize(&hunt.join(DIRECTORY))?;
         Ok(())
     }
 

@@ -4,8 +4,8 @@
 use super::observation::Observation;
 use super::runner::Runner;
 use super::symptom::Symptom;
-use crate::config::checks;
-use crate::verdict::recovery::{CONFIRMED_AFTER, SUSPECTED_AFTER};
+use harness_config::config::checks;
+use harness_run::verdict::recovery::{CONFIRMED_AFTER, SUSPECTED_AFTER};
 use std::time::Duration;
 
 /// Real faults hit another moment each time.

@@ -8,8 +8,8 @@ use super::corpus::Corpus;
 use super::finding_record::{FindingRecord, join_records};
 use super::journal::Journal;
 use super::subject::Subject;
-use crate::exit::Failure;
-use crate::terminal::screen::{harmless, harmless_sentence};
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::{harmless, harmless_sentence};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -23,7 +23,6 @@ const RECORD_SUFFIX: &str = ".findings.json";
 /// More than the largest corpus takes.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 
-#[doc(hidden)]
 pub struct CorpusDirectory {
     path: PathBuf,
     /// How the files of this test begin, before the number of their shard.
@@ -150,7 +149,7 @@ impl CorpusDirectory {
 
     fn write_file(&self, suffix: &str, contents: &impl Serialize) -> Result<(), Failure> {
         let json = serde_json::to_vec(contents).map_err(|it| Failure::Internal(it.to_string()))?;
-        crate::store::write_whole(
+        harness_store::write_whole(
             &self.path.join(format!("{}{}{suffix}", self.prefix, self.shard)),
             &json,
         )

@@ -1,16 +1,15 @@
 //! The events that a hunt has seen, and how often each action was tried at them. Pure.
 
-use crate::verdict::injected::TimedStep;
+use harness_run::verdict::injected::TimedStep;
 use nemesis::scenario::step::{Action, EventStep};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use targets::events::{Event, EventCount};
+use targets_core::events::{Event, EventCount};
 
 /// So many events are kept. Log lines get only half of them, since they vary most.
 const EVENTS_MAX: usize = 2000;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Coverage {
     /// By the event as a step names it.
     pub(crate) events: BTreeMap<String, EventStats>,

@@ -1,17 +1,17 @@
 //! Where a node has failed, from its log: the message, and the top of the stack.
 
-use crate::store::RunDir;
-use crate::verdict::crash_reports::{CrashReport, Located, ReportReader};
-use crate::verdict::node_logs::logs_of;
-use crate::verdict::report_page::StoredContext;
+use harness_run::verdict::crash_reports::{CrashReport, Located, ReportReader};
+use harness_run::verdict::node_logs::logs_of;
+use harness_run::verdict::report_page::StoredContext;
+use harness_store::RunDir;
 use regex::Regex;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Read;
 use std::sync::LazyLock;
-use targets::environments::cluster::without_stamp;
-use targets::events::mask_line;
-use targets::links::NodeId;
+use targets_core::events::mask_line;
+use targets_core::links::NodeId;
+use targets_linux::cluster::without_stamp;
 
 const LOG_BYTES_MAX: u64 = 16 << 20;
 

@@ -3,16 +3,16 @@
 use super::crash_site::{self, NodeLog};
 use super::observation::Observation;
 use super::symptom::CRASHES;
-use crate::verdict::run_checks;
-use checkers::crashes::{Incident, LOG_MATCH_NOTE};
-use checkers::history::History;
-use checkers::history::model::Exit;
-use checkers::history::notes::{NOTE_DELAY_NS, Phase};
 use checkers::signature::{Anomaly, Signature, Violation};
-use checkers::verdict::EvidenceOp;
+use checkers_core::crashes::{Incident, LOG_MATCH_NOTE};
+use checkers_core::history::History;
+use checkers_core::history::model::Exit;
+use checkers_core::history::notes::{NOTE_DELAY_NS, Phase};
+use checkers_core::verdict::EvidenceOp;
+use harness_run::verdict::run_checks;
 use std::collections::BTreeMap;
-use targets::events::mask_line;
-use targets::links::NodeId;
+use targets_core::events::mask_line;
+use targets_core::links::NodeId;
 
 /// Each crash searches its log, so a node in a crash loop has only its first and last ones
 /// examined.
@@ -23,7 +23,7 @@ impl Observation {
     pub(super) fn crashes(&self, history: &History) -> Vec<(Violation, Option<String>)> {
         let (labels, names) = (self.case.roster().labels, self.case.node_names());
         let disk_faults = run_checks::disk_faults(&self.case.plan, history, &names);
-        let mut crashes = checkers::crashes::each(history, &disk_faults);
+        let mut crashes = checkers_core::crashes::each(history, &disk_faults);
         // Otherwise, later crashes may lack their log, or quote that of the first.
         crashes.truncate(if self.case.spec.restart_crashed { usize::MAX } else { 1 });
         if crashes.len() > EXAMINED_MAX {
@@ -31,7 +31,7 @@ impl Observation {
         }
         let passing_ns =
             passing_until_ns(history, crashes.iter().map(|it| it.ops[0].invoke_ns).min());
-        let mut failures = checkers::crashes::incidents(history, &disk_faults);
+        let mut failures = checkers_core::crashes::incidents(history, &disk_faults);
         failures.retain(|it| it.exit.is_none_or(|it| it.exit != Exit::NotRestarted));
         for failure in &mut failures {
             // A simulated node has its message after its status.
@@ -107,7 +107,7 @@ fn site_of(failures: &[&Incident<'_>], at: usize, log: &NodeLog) -> (Signature, 
         anomaly: Anomaly::Crash,
         name: report.map(crash_site::name_of).or(former_name.clone()),
         exit: exit.map(|it| it.status.clone()),
-        frames: frames.map(|it| crate::terminal::screen::harmless(it)).collect(),
+        frames: frames.map(|it| harness_config::terminal::screen::harmless(it)).collect(),
         ..Signature::default()
     };
     (signature, former_name)
@@ -127,7 +127,7 @@ fn last_response(history: &History, name: &str, before: usize) -> Option<usize> 
     let node = Some(history.symbols.get(name)?);
     history.events()[..before]
         .iter()
-        .rposition(|it| it.kind == checkers::history::EventType::Ok && it.node == node)
+        .rposition(|it| it.kind == checkers_core::history::EventType::Ok && it.node == node)
 }
 
 /// The exit that says why a node has not become ready, which a disk fault may have excused.

@@ -10,7 +10,7 @@
 use super::finding::EARLIER;
 use super::journal::{FILE, Journal};
 use super::runner::RUNS;
-use crate::exit::Failure;
+use harness_config::exit::Failure;
 use nix::fcntl::{Flock, FlockArg};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};

@@ -4,7 +4,7 @@
 use super::finding_record::{FindingRecord, Sighting, State, join_records};
 use super::journal::Journal;
 use super::known::{KnownFinding, Listed};
-use crate::store::origin::COMMIT;
+use harness_store::origin::COMMIT;
 
 impl Journal {
     pub(super) fn sighting(&self) -> Sighting {

@@ -1,17 +1,18 @@
 //! The search loop and the shrink loop, against an executor that starts no process.
 
-use crate::case::{CaseDraft, TestCase};
-use crate::config::PartialSpec;
-use crate::exit::Ending;
 use crate::hunt::Hunt;
 use crate::journal::{Journal, Subject};
 use crate::observation::Observation;
 use crate::recipe::Recipe;
-use crate::run::executor::outcome::CaseOutcome;
 use crate::runner::Runner;
 use crate::shrink::{Listener, ShrinkBudget, Shrinker};
-use crate::terminal::{self, progress::Progress};
-use crate::verdict::injected::TimedStep;
+use harness_case::case::{CaseDraft, TestCase};
+use harness_config::config::PartialSpec;
+use harness_config::exit::Ending;
+use harness_config::terminal;
+use harness_config::terminal::progress::Progress;
+use harness_run::run::executor::outcome::CaseOutcome;
+use harness_run::verdict::injected::TimedStep;
 use nemesis::scenario::Scenario;
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -6,7 +6,7 @@ use nemesis::registry::{self, FaultType, Feature, Verb};
 use nemesis::scenario::step::{Action, EventStep, Relative, StepKind, Target};
 use nemesis::scenario::{Audit, Roster};
 use std::collections::BTreeSet;
-use targets::events::{Context, Event};
+use targets_core::events::{Context, Event};
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Refusal {

@@ -5,8 +5,8 @@ use super::rate::Rate;
 use super::recipe::{Recipe, without_flags};
 use super::runner::RUNS;
 use super::symptom::{Cause, Symptom, can_trigger};
-use crate::run::executor::outcome::CaseOutcome;
 use checkers::signature::{Anomaly, Signature};
+use harness_run::run::executor::outcome::CaseOutcome;
 use nemesis::scenario::Scenario;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -28,7 +28,6 @@ const RETRIES_MAX: usize = 3;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[doc(hidden)]
 pub struct Finding {
     pub number: usize,
     #[serde(flatten)]
@@ -100,7 +99,7 @@ impl Finding {
                 let who = if new.harness_panicked { "the harness" } else { system };
                 (new.checker, new.claim) = (PANIC.to_owned(), format!("{who} does not panic"));
                 new.sentence = format!("{who} panicked at {}: {}", panic.place, panic.message);
-                let message = targets::events::mask_line(&panic.message);
+                let message = targets_core::events::mask_line(&panic.message);
                 new.symptom.signature = Some(Signature {
                     exit: Some(PANIC.to_owned()),
                     frames: vec![panic.place],
@@ -294,7 +293,6 @@ pub(crate) fn store_of(run: &str) -> Option<PathBuf> {
     (!name.is_empty() && !name.starts_with('.')).then(|| Path::new(RUNS).join(name))
 }
 
-#[doc(hidden)]
 pub fn remove_run(directory: &Path, run: &str) {
     // What stays is removed when the hunt is resumed.
     let _ = store_of(run).map(|store| fs::remove_dir_all(directory.join(store)));

@@ -1,8 +1,8 @@
 //! What a corpus directory remembers of a finding. Pure.
 
 use super::known::Listed;
-use crate::terminal::screen::harmless;
-use checkers::sorting::SharedSort;
+use checkers_core::sorting::SharedSort;
+use harness_config::terminal::screen::harmless;
 use serde::{Deserialize, Serialize};
 
 /// The findings that were seen longest ago are forgotten first.

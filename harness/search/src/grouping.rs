@@ -8,7 +8,7 @@ use super::finding::Finding;
 use super::journal::Journal;
 use super::known::{KnownFinding, KnownStatus, Listed};
 use super::symptom::{Cause, Symptom, rarest};
-use checkers::sorting::SharedSort;
+use checkers_core::sorting::SharedSort;
 use nemesis::registry::SLOW_CODE;
 
 /// So many failing cases of a kind wait to be minimized, and so many new findings have a run.

@@ -1,20 +1,20 @@
 //! Tests of how failing cases are grouped, matched with known findings, and avoided.
 
 use super::PENDING_MAX;
-use crate::case::CaseDraft;
-use crate::exit::Ending;
-use crate::run::executor::outcome::CaseOutcome;
-use crate::search::corpus_directory::CorpusDirectory;
-use crate::search::finding::Finding;
-use crate::search::journal::{Journal, Subject};
-use crate::search::known::{KnownFinding, KnownStatus};
-use crate::search::known_file;
-use crate::search::observation::Observation;
-use crate::search::rate::Rate;
-use crate::search::reported::Reported;
-use crate::search::shard::Shard;
-use crate::search::symptom::{Cause, Symptom};
+use crate::corpus_directory::CorpusDirectory;
+use crate::finding::Finding;
+use crate::journal::{Journal, Subject};
+use crate::known::{KnownFinding, KnownStatus};
+use crate::known_file;
+use crate::observation::Observation;
+use crate::rate::Rate;
+use crate::reported::Reported;
+use crate::symptom::{Cause, Symptom};
 use checkers::signature::{Anomaly, Signature};
+use harness_case::case::CaseDraft;
+use harness_config::exit::Ending;
+use harness_config::shard::Shard;
+use harness_run::run::executor::outcome::CaseOutcome;
 
 fn failing(check: &str, faults: &[&str]) -> Finding {
     let (check, crash) =
@@ -91,7 +91,7 @@ fn failing_cases_are_grouped_by_crash_message_or_by_the_faults_that_matter() {
 #[test]
 fn a_known_finding_hides_no_other_symptom_and_no_other_cause() {
     let mut at_event = minimized("durability", &["pause"]);
-    at_event.causes[0].event = Some((targets::events::Event::Transfer, true));
+    at_event.causes[0].event = Some((targets_core::events::Event::Transfer, true));
     let mut stronger_at_event = at_event.clone();
     "power".clone_into(&mut stronger_at_event.causes[0].class);
     let known = [
@@ -182,7 +182,7 @@ fn a_hunt_does_not_pass_if_a_membership_change_was_given_up() {
 fn a_crash_that_rarely_reproduces_is_not_avoided_until_a_better_case_replaces_it() {
     let mut lucky =
         Finding { rate: Rate { failed: 1, runs: 10 }, ..minimized("crashes: a", &["kill"]) };
-    lucky.causes[0].event = Some((targets::events::Event::Transfer, true));
+    lucky.causes[0].event = Some((targets_core::events::Event::Transfer, true));
     let mut journal = hunt(&[]);
     journal.add(lucky);
     for (failed, best) in [(0, 1), (8, 8)] {
@@ -232,7 +232,8 @@ fn the_entries_that_a_hunt_writes_accept_each_of_its_cases() {
     let checks = ["durability", "linearizable", "crashes: a", "crashes: signal 11"];
     let faults = ["kill", "kill-all", "power", "restart", "pause", "delay", "flip-bit"];
     for seed in 0..300 {
-        let (mut random, mut journal) = (targets::seed::Seed(seed).stream("findings"), hunt(&[]));
+        let (mut random, mut journal) =
+            (targets_core::seed::Seed(seed).stream("findings"), hunt(&[]));
         let cases = Vec::from_iter((0..8).map(|_| {
             let causes =
                 Vec::from_iter((0..random.below(4)).map(|_| *random.pick(&faults).unwrap()));

@@ -14,14 +14,13 @@ use super::runner::Phase;
 use super::scope::Scope;
 use super::strategies::Knowledge;
 use super::suspicious::SuspiciousLines;
-use crate::exit::Failure;
-use crate::run::executor::Cost;
-use crate::search::tally::Tally;
-use crate::store::origin;
-use crate::store::write_whole;
-use crate::terminal::shell;
-use checkers::reason::Reason;
-use checkers::verdict::unknown_reasons;
+use crate::tally::Tally;
+use checkers_core::reason::Reason;
+use checkers_core::verdict::unknown_reasons;
+use harness_config::exit::Failure;
+use harness_config::terminal::shell;
+use harness_run::run::executor::Cost;
+use harness_store::{origin, write_whole};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs;
@@ -37,7 +36,6 @@ const EXAMPLES_MAX: usize = 8;
 const WARNINGS_MAX: usize = 20;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Journal {
     format: u32,
     pub subject: Subject,
@@ -156,7 +154,7 @@ impl Journal {
         self.started_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
         (self.incomplete, self.is_unfinished) = (None, true);
         self.origin.extend(origin::known());
-        self.origin.insert("tribunal".to_owned(), crate::store::build_id::VERSION.to_owned());
+        self.origin.insert("tribunal".to_owned(), harness_store::build_id::VERSION.to_owned());
     }
 
     /// The journal in a directory, in either format.

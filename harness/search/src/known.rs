@@ -4,13 +4,13 @@ use super::finding::Finding;
 use super::observation::Observation;
 use super::rate::{PASSES_MIN, Rate};
 use super::symptom::{Cause, NO_FAULT, Symptom, can_trigger};
-use crate::config::PartialSpec;
-use crate::exit::Failure;
-use crate::run::executor::outcome::CaseOutcome;
-use crate::terminal::shell;
 use checkers::signature::Signature;
+use harness_config::config::PartialSpec;
+use harness_config::exit::Failure;
+use harness_config::terminal::shell;
+use harness_run::run::executor::outcome::CaseOutcome;
 use serde::{Deserialize, Serialize};
-use targets::events::Event;
+use targets_core::events::Event;
 
 /// The hunt decides what is tested and where, and an entry only how.
 const HUNT_SETTINGS: [&str; 16] = [
@@ -35,7 +35,6 @@ const HUNT_SETTINGS: [&str; 16] = [
 /// A `[[finding]]` of a file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
-#[doc(hidden)]
 pub struct KnownFinding {
     pub name: String,
     pub title: Option<String>,

@@ -4,13 +4,13 @@ use super::finding::PANIC;
 use super::known::KnownFinding;
 use super::rate::Rate;
 use super::symptom::CRASHES;
-use crate::config::toml_error;
-use crate::exit::Failure;
-use crate::terminal::screen::{harmless, harmless_lines};
-use crate::terminal::{shell, suggest};
-use crate::verdict::judge::CHECKERS;
 use checkers::consistency::Consistency;
 use checkers::invariants::Invariant;
+use harness_config::config::toml_error;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::{harmless, harmless_lines};
+use harness_config::terminal::{shell, suggest};
+use harness_run::verdict::judge::CHECKERS;
 use nemesis::registry;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,7 +49,6 @@ struct Document<T> {
 }
 
 /// The entries of one file.
-#[doc(hidden)]
 pub struct FindingFile {
     pub path: PathBuf,
     pub entries: Vec<KnownFinding>,
@@ -59,7 +58,6 @@ pub struct FindingFile {
 }
 
 /// The entries of `--known`, which have to be those of this system with these faults of its own.
-#[doc(hidden)]
 pub fn read(
     path: &Path,
     system: &str,
@@ -78,7 +76,6 @@ pub fn read(
 }
 
 /// Replaces the rate of an entry, and leaves the rest of its file as it is.
-#[doc(hidden)]
 pub fn write_rate(path: &Path, position: usize, rate: Rate) -> Result<(), Failure> {
     let FindingFile { mut text, places, .. } = FindingFile::read(path)?;
     let value = format!("{{ failed = {}, runs = {} }}", rate.failed, rate.runs);
@@ -88,7 +85,7 @@ pub fn write_rate(path: &Path, position: usize, rate: Rate) -> Result<(), Failur
         span.ok_or_else(|| refusal(path, &format!("add this line to the entry: rate = {value}")))?,
         &value,
     );
-    crate::store::write_whole(path, text.as_bytes())
+    harness_store::write_whole(path, text.as_bytes())
 }
 
 fn refusal(path: &Path, why: &dyn std::fmt::Display) -> Failure {

@@ -7,7 +7,7 @@
 //!
 //! [`hunt`] is the same loop for every system and environment.
 
-#![allow(missing_debug_implementations, reason = "for types that only inner crates share")]
+#![allow(missing_docs, missing_debug_implementations, reason = "for items that are not public API")]
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 mod admission;
@@ -51,8 +51,6 @@ pub mod reported;
 pub mod runner;
 mod scheduler;
 mod scope;
-pub mod verify;
-pub use harness_config::shard;
 pub mod shrink;
 pub mod strategies;
 mod subject;
@@ -61,15 +59,9 @@ mod suspicious;
 mod symptom;
 pub mod tally;
 mod triage;
+pub mod verify;
 mod violations;
 mod workers;
-
-// What the modules of this crate import through `crate::`.
-use crate as search;
-use harness_case::{backends, case};
-use harness_config::{config, exit, terminal};
-use harness_run::{run, verdict};
-use harness_store as store;
 
 pub use capacity::{Capacity, Purpose};
 

@@ -12,9 +12,9 @@
 pub use self::MatrixRow as Row;
 
 use super::summary::span;
-use crate::exit::Ending;
-use crate::terminal::screen::listing;
-use crate::terminal::shell::quoted;
+use harness_config::exit::Ending;
+use harness_config::terminal::screen::listing;
+use harness_config::terminal::shell::quoted;
 use serde::Serialize;
 use std::fmt::Write;
 
@@ -279,7 +279,7 @@ pub fn on_page(page: &str, on: &str, text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::{Caught, Hunted, MatrixRow, Smaller, closing, markdown, median, on_page, table};
-    use crate::exit::Ending;
+    use harness_config::exit::Ending;
 
     fn hunted(seed: u64, runs: u64, found: bool) -> Hunted {
         let shrunk = Smaller { operations: 3, faults: 1, evidence_ops: 2, runs: 900 };

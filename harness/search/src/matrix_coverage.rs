@@ -3,7 +3,7 @@
 
 use super::tally::Tally;
 use serde::Serialize;
-use targets::catalogue::Target;
+use targets_systems::catalogue::Target;
 
 /// The places of one target.
 #[derive(Clone, Debug, Serialize)]
@@ -15,7 +15,6 @@ struct Places {
 
 /// The places of all targets that were counted.
 #[derive(Clone, Debug, Default, Serialize)]
-#[doc(hidden)]
 pub struct Coverage(Vec<Places>);
 
 impl Coverage {
@@ -44,8 +43,8 @@ impl Coverage {
 #[cfg(test)]
 mod tests {
     use super::Coverage;
-    use crate::search::tally::{Reached, Tally};
-    use targets::catalogue::{TARGETS, Target};
+    use crate::tally::{Reached, Tally};
+    use targets_systems::catalogue::{TARGETS, Target};
 
     #[test]
     fn a_place_is_reached_if_any_hunt_reached_it() {

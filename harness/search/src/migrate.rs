@@ -1,9 +1,9 @@
 //! Reads `hunt.jsonl`, the journal that version 0.1.0 wrote for simulated bundled systems.
 
 use super::coverage::Coverage;
-use super::shard::Shard;
 use super::subject::Subject;
 use super::tally::Tally;
+use harness_config::shard::Shard;
 use serde::Deserialize;
 use serde::de::Error as _;
 use serde_json::{Error, Map, Value, json};

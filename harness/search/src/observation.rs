@@ -2,36 +2,34 @@
 
 use super::recipe::Recipe;
 use super::symptom::{Symptom, Violation};
-use crate::backends::Site;
-use crate::case::TestCase;
-use crate::exit::Failure;
-use crate::run::executor::outcome::{CaseOutcome, TriedCase, outcome};
-use crate::run::panics;
-use crate::run::runner::simulated::Inspection;
-use crate::run::trial::events::{self, EventsFile};
-use crate::run::trial::simulated::try_out_with;
-use crate::store::RunDir;
-use crate::store::crash_states::CrashStatesFile;
-use crate::store::history_file::{self, ReadAs};
-use crate::verdict::injected::{TimedStep, by_target, timed_steps};
-use crate::verdict::recovery::is_abandoned_removal;
-use checkers::history::notes::Phase;
-use checkers::history::{EventType, History, Process};
-use checkers::reason::Reason;
-use checkers::service::calls::Calls;
-use checkers::service::exploration::AttemptResult;
-use checkers::service::{Attempt, Record};
-use checkers::verdict::Judgement;
-use checkers::verdict::Verdict;
+use checkers_core::history::notes::Phase;
+use checkers_core::history::{EventType, History, Process};
+use checkers_core::reason::Reason;
+use checkers_core::service::calls::Calls;
+use checkers_core::service::exploration::AttemptResult;
+use checkers_core::service::{Attempt, Record};
+use checkers_core::verdict::{Judgement, Verdict};
+use harness_case::backends::Site;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_run::run::executor::outcome::{CaseOutcome, TriedCase, outcome};
+use harness_run::run::panics;
+use harness_run::run::runner::simulated::Inspection;
+use harness_run::run::trial::events::{self, EventsFile};
+use harness_run::run::trial::simulated::try_out_with;
+use harness_run::verdict::injected::{TimedStep, by_target, timed_steps};
+use harness_run::verdict::recovery::is_abandoned_removal;
+use harness_store::RunDir;
+use harness_store::crash_states::CrashStatesFile;
+use harness_store::history_file::{self, ReadAs};
 use reports::Warnings;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 
 /// What a run has shown. Its directory is removed with it, unless it is kept.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Observation {
     pub case: TestCase,
     /// Nothing if it ran in memory.
@@ -152,7 +150,8 @@ impl Observation {
         })?;
         let history = history_file::load(&run.history()?, ReadAs::default())?.reading.history;
         let steps = timed_steps(&history, &case.plan, &case.roster());
-        let (events, warnings) = (events::read(&run), crate::run::trial::warnings::read(&run));
+        let (events, warnings) =
+            (events::read(&run), harness_run::run::trial::warnings::read(&run));
         let crash_states = CrashStatesFile::read(&run).unwrap_or_default();
         let mut observed = Self::new(case, Some(run), history, judgements);
         (observed.steps, observed.events) = (steps, events);
@@ -161,7 +160,7 @@ impl Observation {
             .facts
             .options
             .into_iter()
-            .find(|it| it.0 == crate::store::origin::BUILD)
+            .find(|it| it.0 == harness_store::origin::BUILD)
             .map(|it| it.1);
         // The history has at most the branch that failed.
         let counts = observed.crash_states.counts;
@@ -209,7 +208,7 @@ impl Observation {
             && let Verdict::Unknown { why } = &vacuity.verdict
         {
             observed.missed_faults = Some(why.clone());
-            *vacuity = crate::verdict::judge::workload_vacuity(&observed.case, &history);
+            *vacuity = harness_run::verdict::judge::workload_vacuity(&observed.case, &history);
         }
         observed.tried.outcome = outcome(&judgements);
         observed.judgements = judgements;
@@ -330,7 +329,7 @@ impl Observation {
 
     /// Lets the directory stay, and gives the run's path below `directory`.
     pub(crate) fn keep(&mut self, directory: &Path) -> Option<String> {
-        self.run.iter().for_each(crate::verdict::report_page::write_if_missing);
+        self.run.iter().for_each(harness_run::verdict::report_page::write_if_missing);
         self.keep_without_report(directory)
     }
 

@@ -1,7 +1,7 @@
 //! What a hunt remembers only for its page: the tested nodes, and the results of each check.
 
 use super::observation::Observation;
-use crate::store::{build_id, tested};
+use harness_store::{build_id, tested};
 use reports::hunt::CheckCounts;
 use reports::tested::TestedNode;
 use serde::{Deserialize, Serialize};

@@ -2,9 +2,9 @@
 
 use super::finding::{Finding, is_set_aside};
 use super::journal::Journal;
-use crate::store::page_links::link_page;
-use crate::store::{RunDir, origin};
-use crate::terminal::screen::harmless_sentence;
+use harness_config::terminal::screen::harmless_sentence;
+use harness_store::page_links::link_page;
+use harness_store::{RunDir, origin};
 use nemesis::registry::display_name;
 use reports::hunt::{FindingRow, HuntPage};
 use reports::navigation::with_hunt;

@@ -12,7 +12,6 @@ use std::time::Duration;
 /// How far ordered jobs may run ahead of the slowest, which bounds the results that wait.
 const AHEAD_MAX: u64 = 256;
 
-#[doc(hidden)]
 pub struct Pool<'a, T> {
     pub capacity: &'a Capacity,
     pub purpose: Purpose,

@@ -1,17 +1,17 @@
 //! What calibration finds out about a system, and the faults that follow from it. Pure.
 
 use super::coverage::action_label;
-use crate::backends::not_injected;
-use crate::case::TestCase;
-use crate::exit::Failure;
-use crate::run::trial::events::EventsFile;
+use harness_case::backends::not_injected;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_run::run::trial::events::EventsFile;
 use nemesis::fault::Need;
 pub(crate) use nemesis::registry::DEFAULT as DEFAULT_FAULTS;
 use nemesis::registry::{self, FaultSelection, FaultType, Feature, Hunted, VERBS, Verb};
 use nemesis::scenario::step::Action;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use targets::events::Event;
+use targets_core::events::Event;
 
 /// No election is assumed to be quicker.
 const FAILOVER_MS_MIN: u64 = 500;
@@ -22,7 +22,6 @@ const ELECTION_MS_MIN: u64 = 300;
 const WARM_UP_MS: u64 = 1000;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Profile {
     /// The faults that cases may have.
     pub faults: Vec<String>,

@@ -11,7 +11,6 @@ const PASSES_MAX: usize = 100_000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[doc(hidden)]
 pub struct Rate {
     pub failed: usize,
     pub runs: usize,

@@ -2,11 +2,11 @@
 
 use super::admission::Admission;
 use super::relative_targets::with_relative_target;
-use crate::case::{CaseDraft, TestCase};
-use crate::config::values::StopOn;
-use crate::exit::Failure;
-use crate::verdict::injected::TimedStep;
-use checkers::sorting::SharedSort;
+use checkers_core::sorting::SharedSort;
+use harness_case::case::{CaseDraft, TestCase};
+use harness_config::config::values::StopOn;
+use harness_config::exit::Failure;
+use harness_run::verdict::injected::TimedStep;
 use nemesis::scenario::step::{Action, Relative, StepKind, Target};
 use nemesis::scenario::{Roster, Scenario};
 use std::time::Duration;
@@ -24,7 +24,6 @@ const SHIFT_MS: u64 = 37;
 pub(crate) type Identity = (Vec<String>, [Option<u32>; 2], u32);
 
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Recipe {
     /// The run without its faults.
     pub(crate) options: CaseDraft,
@@ -316,7 +315,7 @@ impl Script {
 #[cfg(test)]
 mod tests {
     use super::{CaseDraft, Recipe, StepKind, TimedStep};
-    use targets::links::NodeId;
+    use targets_core::links::NodeId;
 
     /// Each step has its start, its heal and its victims. The leader is n1.
     fn recipe(steps: &[(&str, u64, u64, &[u8])]) -> Recipe {

@@ -2,7 +2,7 @@
 //!
 //! Each real run elects another leader, so `kill the leader; kill n2` is a different chain in each.
 
-use crate::verdict::injected::TimedStep;
+use harness_run::verdict::injected::TimedStep;
 use nemesis::registry::{FaultType, Feature};
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::{Action, Relative, StepKind, Target};

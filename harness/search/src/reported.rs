@@ -8,10 +8,10 @@ use super::journal::Journal;
 use super::known::KnownFinding;
 use super::plural::count;
 use super::symptom::Cause;
-use crate::exit::Failure;
-use crate::store::write_whole;
-use crate::terminal::screen::{harmless, harmless_sentence};
-use crate::terminal::{inert, shell};
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::{harmless, harmless_sentence};
+use harness_config::terminal::{inert, shell};
+use harness_store::write_whole;
 use reports::hunt::FindingRow;
 use serde::Serialize;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,6 @@ const TITLED_FAULTS_MAX: usize = 3;
 pub(super) const SHOWN_LINES_MAX: usize = 5;
 
 #[derive(Serialize)]
-#[doc(hidden)]
 pub struct Reported {
     pub id: String,
     title: String,

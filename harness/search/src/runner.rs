@@ -2,17 +2,17 @@
 
 use super::capacity::{Capacity, Purpose};
 use super::observation::Observation;
-use crate::backends::{KeptProjects, Selection};
-use crate::case::TestCase;
-use crate::exit::{Ending, Failure};
-use crate::run::executor::{self, Cost, ExecutionError, Output};
-use crate::run::shortcuts::Shortcuts;
-use crate::run::trial::events::{self};
-use crate::store::RunDir;
-use crate::store::crash_states::STALLED;
-use crate::store::history_file::{self, ReadAs};
-use crate::terminal::screen::harmless_sentence;
-use checkers::reason::Reason;
+use checkers_core::reason::Reason;
+use harness_case::backends::{KeptProjects, Selection};
+use harness_case::case::TestCase;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::harmless_sentence;
+use harness_run::run::executor::{self, Cost, ExecutionError, Output};
+use harness_run::run::shortcuts::Shortcuts;
+use harness_run::run::trial::events;
+use harness_store::RunDir;
+use harness_store::crash_states::STALLED;
+use harness_store::history_file::{self, ReadAs};
 use serde::{Deserialize, Serialize};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
-use targets::environments::code::coverage;
+use targets_code::coverage;
 
 /// The directory below a hunt's that holds its runs.
 pub(crate) const RUNS: &str = "runs";
@@ -65,7 +65,6 @@ impl Phase {
 }
 
 /// Executes the runs of a hunt, or of `shrink`.
-#[doc(hidden)]
 pub struct Runner<'a> {
     pub directory: PathBuf,
     pub capacity: Capacity,
@@ -266,7 +265,7 @@ impl<'a> Runner<'a> {
                     && self.protect_service(&run, execution.ending)
                 {
                     // `tribunal heal` needs the run.
-                    crate::verdict::report_page::write_if_missing(&run);
+                    harness_run::verdict::report_page::write_if_missing(&run);
                     return observed
                         .filter(|it| it.violation.is_some())
                         .ok_or(AttemptError::Interrupted);
@@ -298,7 +297,7 @@ impl<'a> Runner<'a> {
             Err(AttemptError::Failed(why)) if self.has_shared_nodes() => {
                 self.halt(
                     Ending::Unknown,
-                    format!("{why}\nsee {}", crate::terminal::shell::path(&store)),
+                    format!("{why}\nsee {}", harness_config::terminal::shell::path(&store)),
                 );
             }
             Err(_) => drop(std::fs::remove_dir_all(&store)),
@@ -311,10 +310,12 @@ impl<'a> Runner<'a> {
     /// breached a limit. Says whether it has.
     fn protect_service(&self, run: &RunDir, ending: Ending) -> bool {
         self.share_nodes();
-        let path = crate::terminal::shell::path(run.path());
-        match crate::run::trial::warnings::read(run).find(Reason::StoppedEarly) {
-            _ if ending == Ending::FaultsRemain || crate::backends::registry::is_unhealed(run) => {
-                crate::exit::note_remaining_faults(
+        let path = harness_config::terminal::shell::path(run.path());
+        match harness_run::run::trial::warnings::read(run).find(Reason::StoppedEarly) {
+            _ if ending == Ending::FaultsRemain
+                || harness_case::backends::registry::is_unhealed(run) =>
+            {
+                harness_config::exit::note_remaining_faults(
                     run.path().ancestors().nth(2).unwrap_or(run.path()),
                 );
                 self.halt(
@@ -349,7 +350,7 @@ fn is_stalled(case: &TestCase, store: &Path) -> bool {
     let outages = || {
         let file = RunDir::all(store).pop()?.history().ok()?;
         let history = history_file::load(&file, ReadAs::default()).ok()?.reading.history;
-        Some(crate::verdict::recovery::expectation(case, &history)?.outages(&history))
+        Some(harness_run::verdict::recovery::expectation(case, &history)?.outages(&history))
     };
     outages().iter().flatten().any(|outage| outage.fault_free_time() >= STALLED_AFTER)
 }

@@ -4,7 +4,7 @@
 //! time for its share. A costly kind of case thus runs seldom, whatever makes it costly.
 
 use super::observation::Observation;
-use crate::run::executor::outcome::CaseOutcome;
+use harness_run::run::executor::outcome::CaseOutcome;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -3,7 +3,7 @@
 use super::observation::Observation;
 use super::profile::Profile;
 use super::tally::Tally;
-use crate::case::TestCase;
+use harness_case::case::TestCase;
 use nemesis::registry;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

@@ -1,11 +1,10 @@
 //! What identifies a hunt, apart from its seed.
 
-use super::shard::Shard;
+use harness_config::shard::Shard;
 use serde::{Deserialize, Serialize};
 
 /// What is hunted. A journal goes on only with the same.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Subject {
     pub system: String,
     /// The flags of its cases.

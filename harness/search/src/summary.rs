@@ -8,23 +8,21 @@ use super::plural::count;
 use super::reported::{Reported, SHOWN_LINES_MAX};
 use super::strategies::explore::Exploration;
 use super::suspicious::SuspiciousLine;
-use crate::exit::{Ending, Failure};
-use crate::store::crash_states::UNKNOWN_SYNC_RANGE;
-use crate::store::log_excerpts::log_end;
-use crate::store::write_whole;
-use crate::terminal::output::tell;
-use crate::terminal::screen::{harmless, harmless_sentence};
-use crate::terminal::shell;
-use crate::terminal::{remedies, screen};
-use checkers::reason::Reason;
-use checkers::sorting::SharedSort;
+use checkers_core::reason::Reason;
+use checkers_core::sorting::SharedSort;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::output::tell;
+use harness_config::terminal::screen::{self, harmless, harmless_sentence};
+use harness_config::terminal::{remedies, shell};
+use harness_store::crash_states::UNKNOWN_SYNC_RANGE;
+use harness_store::log_excerpts::log_end;
+use harness_store::write_whole;
 use nemesis::registry::display_name;
 use reports::Warnings;
 use reports::hunt::{EventRow, HuntPage, ReasonRow};
 use serde_json::{Value, json};
 use std::path::Path;
 
-#[doc(hidden)]
 pub const PAGE: &str = "index.html";
 
 /// Where a hunt writes the entries of all of its new findings.
@@ -84,7 +82,8 @@ impl Journal {
         let untested = self.knowledge.profile.iter().flat_map(|it| it.untested(&self.tally.faults));
         let untested = Vec::from_iter(untested.map(display_name)).join(", ");
         Some(
-            if let Some(why) = self.incomplete.as_ref().filter(|_| crate::exit::may_faults_remain())
+            if let Some(why) =
+                self.incomplete.as_ref().filter(|_| harness_config::exit::may_faults_remain())
             {
                 harmless_sentence(why)
             } else if self.unrecovered > 0 {
@@ -271,8 +270,11 @@ impl Journal {
 
     /// The coverage points of a simulated bundled system that were reached, and the others.
     fn places(&self) -> (Vec<&'static str>, Vec<&'static str>) {
-        let target =
-            self.subject.build.as_ref().and(targets::catalogue::target(&self.subject.system));
+        let target = self
+            .subject
+            .build
+            .as_ref()
+            .and(targets_systems::catalogue::target(&self.subject.system));
         let places = target.iter().flat_map(|target| target.places.iter().copied());
         places.partition(|place| self.tally.places.contains_key(*place))
     }

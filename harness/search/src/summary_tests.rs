@@ -1,13 +1,13 @@
 //! Tests of the rule by which a hunt without findings passes.
 
-use crate::case::CaseDraft;
-use crate::exit::Ending;
-use crate::run::executor::outcome::outcome;
-use crate::search::journal::{Journal, Subject};
-use crate::search::observation::Observation;
-use crate::search::shard::Shard;
-use checkers::reason::Reason;
-use checkers::verdict::{Judgement, Verdict};
+use crate::journal::{Journal, Subject};
+use crate::observation::Observation;
+use checkers_core::reason::Reason;
+use checkers_core::verdict::{Judgement, Verdict};
+use harness_case::case::CaseDraft;
+use harness_config::exit::Ending;
+use harness_config::shard::Shard;
+use harness_run::run::executor::outcome::outcome;
 use std::path::Path;
 
 fn hunt(valid: u64, cases: u64) -> Journal {

@@ -1,18 +1,18 @@
 //! The stack traces, assertion and panic lines that nodes log under faults, whatever the verdict of
 //! their case.
 
-use crate::store::RunDir;
-use crate::verdict::crash_reports::ReportReader;
-use crate::verdict::node_logs::logs_of;
+use harness_run::verdict::crash_reports::ReportReader;
+use harness_run::verdict::node_logs::logs_of;
+use harness_store::RunDir;
 use regex::bytes::Regex;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Read;
 use std::sync::LazyLock;
-use targets::environments::cluster::without_stamp;
-use targets::events::mask_line;
-use targets::links::NodeId;
+use targets_core::events::mask_line;
+use targets_core::links::NodeId;
+use targets_linux::cluster::without_stamp;
 
 const LINES_MAX: usize = 50;
 const LINE_CHARS_MAX: usize = 190;
@@ -77,7 +77,7 @@ fn search(log: &[u8], lines: &mut Lines) {
     {
         if lines.len() < LINES_MAX {
             let line: String =
-                targets::secrets::mask_quoted(&line).chars().take(LINE_CHARS_MAX).collect();
+                targets_core::secrets::mask_quoted(&line).chars().take(LINE_CHARS_MAX).collect();
             lines.entry(mask_line(&line)).or_insert(SuspiciousLine { line, cases: 1, run: None });
         }
     }

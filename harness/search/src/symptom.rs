@@ -1,14 +1,14 @@
 //! How a run has failed, and which kinds of faults it had: what findings are grouped by. Pure.
 
-use crate::verdict::injected::TimedStep;
-use crate::verdict::judge::with_article;
 use checkers::signature::{Anomaly, Signature};
+use harness_run::verdict::injected::TimedStep;
+use harness_run::verdict::judge::with_article;
 use nemesis::fault::Need;
 use nemesis::registry::{self, FaultType, Feature, Verb};
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::{Relative, StepKind, Target};
 use serde::{Deserialize, Serialize};
-use targets::events::Event;
+use targets_core::events::Event;
 
 pub(super) const CRASHES: &str = "crashes";
 pub(super) const ASSERTIONS: &str = "assertions";
@@ -17,7 +17,6 @@ pub(super) const ASSERTIONS: &str = "assertions";
 pub(super) const NO_FAULT: &str = "none";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Symptom {
     /// The check that failed.
     pub check: String,
@@ -93,7 +92,6 @@ pub(super) struct Violation {
 
 /// A fault without its node, its time and its length.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Cause {
     /// Its event, and whether the node was starting.
     pub(crate) event: Option<(Event, bool)>,

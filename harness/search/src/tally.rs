@@ -1,7 +1,7 @@
 //! What a hunt keeps of its cases: counters. Nothing here grows with the number of cases.
 
 use super::coverage::add_counts;
-use crate::run::executor::outcome::{CaseOutcome, TriedCase};
+use harness_run::run::executor::outcome::{CaseOutcome, TriedCase};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -140,7 +140,7 @@ fn kind(why: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::{REASONS_MAX, Tally, kind};
-    use crate::run::executor::outcome::{CaseOutcome, TriedCase};
+    use harness_run::run::executor::outcome::{CaseOutcome, TriedCase};
 
     #[test]
     fn reasons_are_counted_by_kind_and_never_grow_without_bound() {

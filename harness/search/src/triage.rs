@@ -3,8 +3,8 @@
 use super::observation::Observation;
 use super::runner::{AttemptError, Runner};
 use super::symptom::{Cause, Symptom, rarest};
-use crate::run::executor::outcome::CaseOutcome;
-use crate::verdict::injected::TimedStep;
+use harness_run::run::executor::outcome::CaseOutcome;
+use harness_run::verdict::injected::TimedStep;
 use nemesis::scenario::step::{Action, StepKind, Target};
 
 const REPETITIONS: usize = 2;

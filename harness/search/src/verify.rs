@@ -8,16 +8,15 @@ use super::pool::Pool;
 use super::rate::{PASSES_MIN, Rate};
 use super::runner::{AttemptError, Runner};
 use super::symptom::Cause;
-use crate::case::CaseDraft;
-use crate::exit::{Ending, Failure};
-use crate::run::executor::outcome::CaseOutcome;
-use crate::terminal::screen::harmless_sentence;
-use crate::terminal::shell;
+use harness_case::case::CaseDraft;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::harmless_sentence;
+use harness_config::terminal::shell;
+use harness_run::run::executor::outcome::CaseOutcome;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum Answer {
     Fixed,
     Undecided,
@@ -36,7 +35,6 @@ impl Answer {
 
 /// The result for one entry.
 #[derive(Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Verification {
     pub name: String,
     pub title: String,
@@ -62,7 +60,6 @@ enum RunResult {
 
 type Attempt = (RunResult, String, Option<Observation>);
 
-#[doc(hidden)]
 pub struct Verifier<'a> {
     pub runner: &'a Runner<'a>,
     /// Failures that do not count as different ones.

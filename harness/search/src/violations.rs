@@ -2,16 +2,16 @@
 
 use super::observation::Observation;
 use super::symptom::{ASSERTIONS, CRASHES, Symptom, Violation};
-use crate::terminal::screen::{harmless, harmless_sentence};
-use crate::verdict::run_checks;
-use checkers::history::History;
-use checkers::history::model::Exit;
-use checkers::reason::Reason;
 use checkers::signature::{self, Anomaly};
-use checkers::sorting::SharedSort;
-use checkers::verdict::{Judgement, Verdict};
-use checkers::watch;
-use targets::events::mask_line;
+use checkers_core::history::History;
+use checkers_core::history::model::Exit;
+use checkers_core::reason::Reason;
+use checkers_core::sorting::SharedSort;
+use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::watch;
+use harness_config::terminal::screen::{harmless, harmless_sentence};
+use harness_run::verdict::run_checks;
+use targets_core::events::mask_line;
 
 /// A system whose messages are random would otherwise have a symptom for each crash.
 const PER_ANOMALY_MAX: usize = 8;

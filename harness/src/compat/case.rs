@@ -1,12 +1,13 @@
 //! A case, as it was released.
 
-use super::request::Request;
-use super::system_file::{find, remember};
-use crate::case::{CaseDraft, ScriptedOp, TestCase};
-use crate::config::PartialSpec;
-use crate::exit::Failure;
-use crate::run::runner::scheduler::Scheduler;
-use crate::store::RunRecord;
+use crate::case::ScriptedOp;
+use harness_case::case::{CaseDraft, TestCase};
+use harness_case::compat::request::Request;
+use harness_case::compat::system_file::{find, remember};
+use harness_config::config::PartialSpec;
+use harness_config::exit::Failure;
+use harness_run::run::runner::scheduler::Scheduler;
+use harness_store::RunRecord;
 use nemesis::plan::PlannedFault;
 
 /// Everything that decides a simulated run.

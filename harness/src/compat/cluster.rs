@@ -1,11 +1,11 @@
 //! A running cluster.
 
-pub use crate::run::cluster::Cluster;
+pub use harness_run::run::cluster::Cluster;
 
-use super::request::Request;
-use crate::exit::Failure;
-use crate::run::cluster;
-use crate::store::RunDir;
+use harness_case::compat::request::Request;
+use harness_config::exit::Failure;
+use harness_run::run::cluster;
+use harness_store::RunDir;
 use targets::local::Fabric;
 
 /// Builds the cluster, starts every node, and waits until all serve and one leads.

@@ -1,11 +1,11 @@
 //! Executes a released [`Command`].
 
-use super::cli::Command;
-use super::system_file::{known, merge_with_file};
-use crate::backends::on::On;
-use crate::case::CaseDraft;
-use crate::cli::invocation::{Action, SchemaFile};
-use crate::commands::{dispatch, run_with};
+use harness_case::backends::on::On;
+use harness_case::case::CaseDraft;
+use harness_case::cli::invocation::{Action, SchemaFile};
+use harness_case::compat::cli::Command;
+use harness_case::compat::system_file::{known, merge_with_file};
+use harness_commands::{dispatch, run_with};
 use std::process::ExitCode;
 
 /// Does what was asked and says how it ended.

@@ -1,11 +1,11 @@
 //! Minimizes a failing simulated run.
 
-pub use crate::search::shrink::{ShrinkBudget, Standing};
+pub use harness_search::shrink::{ShrinkBudget, Standing};
 
 use super::case::Case;
-use crate::exit::Failure;
-use crate::search::shrink::shrink_in_memory;
-use checkers::verdict::Judgement;
+use checkers_core::verdict::Judgement;
+use harness_config::exit::Failure;
+use harness_search::shrink::shrink_in_memory;
 
 /// The smallest case that was found.
 #[derive(Debug)]
@@ -50,7 +50,7 @@ pub fn shrink_observed(
     observe: &mut dyn FnMut(&Standing),
 ) -> Result<Shrunk, Failure> {
     let mut case = case.to_case();
-    case.move_to(crate::backends::Selection::simulator())?;
+    case.move_to(harness_case::backends::Selection::simulator())?;
     let shrunk = shrink_in_memory(case, Some(judgement), *budget, cancelled, observe)?;
     let Standing { operations, faults, runs, simulated_ns, .. } = shrunk.after;
     let (case, judgement) = (Case::from_case(shrunk.best.case), shrunk.best.judgement);

@@ -9,13 +9,13 @@
 //!
 //! What stands behind `tribunal run` is what stands here. The world is simulated, and the seed is 1
 //! if none is given: such a test ends alike on every machine. A system of your own is put beside
-//! the bundled ones before, once for all tests ([`targets::catalogue::add`]).
+//! the bundled ones before, once for all tests ([`targets_systems::catalogue::add`]).
 
 use super::trial::simulated::{keep, try_out};
 use crate::case::{Case, from_words};
-use crate::run::panics;
-use crate::verdict::fault_coverage::unplanned;
-use checkers::verdict::Verdict;
+use checkers_core::verdict::Verdict;
+use harness_run::run::panics;
+use harness_run::verdict::fault_coverage::unplanned;
 
 /// Plays a run, and panics if its verdict is not `valid`. The message has the reason, the report
 /// and the command that plays the run again.

@@ -6,12 +6,12 @@
 pub use self::{Environment as Place, EnvironmentKind as Kind};
 
 use super::case::Case;
-use super::request::Request;
-use crate::backends::Site;
-use crate::case::TestCase;
-use crate::exit::{Ending, Failure};
-use crate::run::trial;
-use crate::store::RunDir;
+use harness_case::backends::Site;
+use harness_case::case::TestCase;
+use harness_case::compat::request::Request;
+use harness_config::exit::{Ending, Failure};
+use harness_run::run::trial;
+use harness_store::RunDir;
 use targets::local::Fabric;
 
 /// Where a trial takes place: on this machine, or in a simulated world.
@@ -76,12 +76,12 @@ pub fn hold_again(
 pub mod simulated {
     //! Simulated runs.
 
-    pub use crate::run::trial::simulated::{StoredTrial, StoredTrial as Kept};
+    pub use harness_run::run::trial::simulated::{StoredTrial, StoredTrial as Kept};
 
     use super::{Case, Failure, trial};
-    use crate::run::runner::interrupt::Interrupts;
-    use crate::run::runner::simulated::Simulated;
-    use crate::verdict::judge::HistoryVerdict;
+    use harness_run::run::runner::interrupt::Interrupts;
+    use harness_run::run::runner::simulated::Simulated;
+    use harness_run::verdict::judge::HistoryVerdict;
     use std::path::Path;
 
     /// Simulates and checks a case in memory. Returns nothing if `stop` ended it early.

@@ -2,7 +2,7 @@
 
 pub use harness_config::sys::VERSION;
 
-use crate::exit::Failure;
+use harness_config::exit::Failure;
 use std::fs::File;
 use std::io::Read;
 

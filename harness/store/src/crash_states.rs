@@ -1,11 +1,11 @@
 //! `crash-states.json`: the crash states that a run has checked, and what its power failures left.
 
 use super::RunDir;
-use crate::exit::Failure;
+use harness_config::exit::Failure;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::PathBuf;
-use targets::persistence::DiskModel;
+use targets_core::persistence::DiskModel;
 
 const FILE: &str = "crash-states.json";
 
@@ -26,7 +26,6 @@ pub fn image_path(run: Option<&RunDir>, name: &str) -> Option<PathBuf> {
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct StateCounts {
     pub tried: u64,
     pub known: u64,
@@ -54,7 +53,6 @@ impl fmt::Display for StateCounts {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct CrashStatesFile {
     pub model: DiskModel,
     #[serde(flatten)]

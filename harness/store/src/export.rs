@@ -9,8 +9,8 @@
 //! `check` reads each of them back with the same verdict. What a format cannot say by itself stands
 //! in additional fields, which other tools ignore: `final?`, `nil-means` and `independent?`.
 
-use crate::terminal::inert::is_obeyed;
-use checkers::history::{Event, History, NilAnswer, Process, jsonl};
+use checkers_core::history::{Event, History, NilAnswer, Process, jsonl};
+use harness_config::terminal::inert::is_obeyed;
 use serde_json::Value;
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
@@ -289,8 +289,8 @@ fn cell(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::{Format, cell, write};
-    use checkers::history::import::{self, ImportOptions};
-    use checkers::history::jsonl;
+    use checkers_core::history::import::{self, ImportOptions};
+    use checkers_core::history::jsonl;
 
     const LINES: &str = r#"{"index":0,"time":5,"process":"nemesis","type":"info","f":"phase","value":"main"}
 {"index":1,"time":9,"process":3,"type":"invoke","f":"write","key":7,"value":12,"node":"n2"}

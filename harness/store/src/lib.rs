@@ -16,35 +16,27 @@
 //! A run is named by its path below the store, by a unique prefix of its time, by any path that
 //! leads to its folder, or as `latest`.
 
+#![allow(missing_docs, reason = "for items that are not public API")]
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
-#[doc(hidden)]
 pub mod artifacts;
-#[doc(hidden)]
 pub mod build_id;
-#[doc(hidden)]
 pub mod crash_states;
 pub mod export;
 pub mod history_file;
-#[doc(hidden)]
 pub mod log_excerpts;
 pub mod origin;
-#[doc(hidden)]
 pub mod page_links;
 pub mod scripted;
-#[doc(hidden)]
 pub mod tested;
 
-// What the modules of this crate import through `crate::`.
-use crate as store;
-use checkers::sorting::SharedSort;
-use harness_config::{config, exit, terminal};
+use checkers_core::sorting::SharedSort;
 
-use crate::config::CaseSpec;
-use crate::exit::Failure;
-use crate::store::scripted::ScriptedOp;
-use crate::terminal::shell;
-use checkers::verdict::{Judgement, Verdict};
+use crate::scripted::ScriptedOp;
+use checkers_core::verdict::{Judgement, Verdict};
+use harness_config::config::CaseSpec;
+use harness_config::exit::Failure;
+use harness_config::terminal::shell;
 use nemesis::plan::PlannedFault;
 use reports::RunFacts;
 use serde::{Deserialize, Serialize};
@@ -92,7 +84,7 @@ impl RunRecord {
     pub fn opening(&self, run: &RunDir) -> String {
         let is_imposed = self.arguments.iter().any(|word| word == "--claim");
         let path = run.path().display().to_string();
-        terminal::screen::opening_with(&self.facts, &path, &self.claim, is_imposed)
+        harness_config::terminal::screen::opening_with(&self.facts, &path, &self.claim, is_imposed)
     }
 
     /// Whether a release made it that recorded neither probes nor doubts.
@@ -104,7 +96,7 @@ impl RunRecord {
     /// Whether a release made it that checked only the consistency model. It keeps its verdict.
     #[doc(hidden)]
     pub fn predates_checks(&self) -> bool {
-        self.facts.options.iter().all(|(name, _)| name != config::checks::FACT)
+        self.facts.options.iter().all(|(name, _)| name != harness_config::config::checks::FACT)
     }
 }
 
@@ -375,7 +367,7 @@ impl RunDir {
     ) -> Result<(), Failure> {
         let document = serde_json::json!({
             "format": FORMAT, "verdict": verdict.word(), "judgements": judgements,
-            "reasons": checkers::verdict::unknown_reasons(judgements),
+            "reasons": checkers_core::verdict::unknown_reasons(judgements),
         });
         self.write_json("verdict.json", &document)
     }
@@ -419,7 +411,6 @@ pub fn write_whole(path: &Path, contents: &[u8]) -> Result<(), Failure> {
 
 /// Copies files and folders. Links are left out: in what comes from elsewhere they may lead
 /// anywhere.
-#[doc(hidden)]
 pub fn copy_tree(from: &Path, to: &Path) -> std::io::Result<()> {
     if !from.is_dir() || from.is_symlink() {
         return Ok(());

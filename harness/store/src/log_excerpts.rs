@@ -1,16 +1,15 @@
 //! Reads the logs of a run for its report, line by line: none is ever in memory as a whole.
 
-use crate::store::RunDir;
-use checkers::history::History;
-use checkers::verdict::Judgement;
+use crate::RunDir;
+use checkers_core::history::History;
+use checkers_core::verdict::Judgement;
 use rayon::prelude::*;
 use reports::{LogExcerpt, LogSampler};
 use std::fs::{self, OpenOptions};
 use std::io::{self, BufRead, BufReader, Read};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
-use targets::environments::cluster::LOG_GAP;
-use targets::environments::cluster::without_stamp;
+use targets_linux::cluster::{LOG_GAP, without_stamp};
 
 /// How many lines of a node's log an error message shows: a whole trace of most languages.
 const LOG_LINES: usize = 12;
@@ -40,7 +39,7 @@ pub fn read(
     let logs = list(run.path());
     let run_ns = history.events().last().map_or(0, |event| event.time_ns);
     let excerpt = |(source, path): &(String, String)| {
-        let mask = targets::secrets::mask_quoted;
+        let mask = targets_core::secrets::mask_quoted;
         let mut sampler = LogSampler::new(judgements, run_ns, logs.len(), mask);
         sampler.follow_values(judgements, history);
         if sample(&run.file(path), origin_us, &mut sampler).is_err() {
@@ -53,11 +52,11 @@ pub fn read(
 
 /// Masks credentials in the log files. A later process that quotes them does not know the tokens of
 /// this run's logins.
-pub fn mask_stored_credentials(run: &RunDir) -> Result<(), crate::exit::Failure> {
+pub fn mask_stored_credentials(run: &RunDir) -> Result<(), harness_config::exit::Failure> {
     for (_, path) in list(run.path()) {
         let bytes = fs::read(run.file(&path)).unwrap_or_default();
         if let std::borrow::Cow::Owned(masked) =
-            targets::secrets::mask_credentials(&String::from_utf8_lossy(&bytes))
+            targets_core::secrets::mask_credentials(&String::from_utf8_lossy(&bytes))
         {
             run.write(&path, masked.as_bytes())?;
         }
@@ -175,7 +174,9 @@ pub fn log_end(log: &Path) -> Option<String> {
     let whole = |line: &&str| {
         format!(
             "  | {}",
-            crate::terminal::screen::harmless_sentence(&targets::secrets::mask_quoted(line))
+            harness_config::terminal::screen::harmless_sentence(
+                &targets_core::secrets::mask_quoted(line)
+            )
         )
     };
     let lines: Vec<String> = lines.iter().rev().map(whole).collect();

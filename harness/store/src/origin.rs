@@ -4,9 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 /// The names under which a run's settings say what was tested.
-#[doc(hidden)]
 pub const COMMIT: &str = "commit";
-#[doc(hidden)]
 pub const BUILD: &str = "build under test";
 
 /// By what it is called, the variables that CI servers set: GitHub, GitLab, Jenkins.
@@ -26,7 +24,6 @@ pub fn known() -> Vec<(String, String)> {
     of_server.chain(host).filter(|(_, text)| !text.is_empty()).collect()
 }
 
-#[doc(hidden)]
 pub fn host_name() -> Option<String> {
     Some(fs::read_to_string("/proc/sys/kernel/hostname").ok()?.trim().to_owned())
 }

@@ -1,6 +1,6 @@
 //! Links stored pages back to the hunt or the suite that contains them.
 
-use crate::store::write_whole;
+use crate::write_whole;
 use std::fs;
 use std::path::Path;
 

@@ -1,8 +1,8 @@
 //! Operations that are written down: what a run's record keeps of them, and what a script plays.
 
-use checkers::history::Datum;
+use checkers_core::history::Datum;
 use serde::{Deserialize, Serialize};
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 use workloads::generator::ThreadId;
 
 /// Which part of a run an operation belongs to.

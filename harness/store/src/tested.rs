@@ -1,6 +1,6 @@
 //! The file in which a run records what it has tested.
 
-use crate::store::RunDir;
+use crate::RunDir;
 use reports::tested::Tested;
 
 const FILE: &str = "tested.json";

@@ -5,7 +5,7 @@
 use crate::prerequisite::{Prerequisite, require_command};
 use crate::real_servers::Descriptions;
 use crate::support::machine::require_python;
-use checkers::crashes::FailureKind::{self, Assertion, InRequest, Sanitizer, Uncaught};
+use checkers_core::crashes::FailureKind::{self, Assertion, InRequest, Sanitizer, Uncaught};
 use harness_run::verdict::crash_reports::ReportReader;
 use std::process::Command;
 

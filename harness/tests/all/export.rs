@@ -4,8 +4,8 @@
 mod random;
 
 use crate::support::tribunal;
-use harness::export::{self, Format};
-use harness::history_file::{self, ReadAs};
+use harness_store::export::{self, Format};
+use harness_store::history_file::{self, ReadAs};
 use random::Random;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

@@ -180,10 +180,10 @@ fn stop_on_overrides_keep_going_and_warnings_are_denied_on_both_sides() {
 fn a_journal_in_the_released_format_merges_and_resumes() {
     use harness::hunt::{HuntProgress, HuntSpec, Shard, attempt::attempt, hunt, swarm::Pinned};
     let directory = tempfile::tempdir().unwrap();
-    let (path, target) = (directory.path(), targets::catalogue::target("raft").unwrap());
+    let (path, target) = (directory.path(), targets_systems::catalogue::target("raft").unwrap());
     let spec = HuntSpec {
         target,
-        bug: harness::request::bug(target, "stale-read").ok(),
+        bug: harness_case::compat::request::bug(target, "stale-read").ok(),
         base_seed: 7,
         shard: Shard::ALL,
         pinned: Pinned {

@@ -2,7 +2,7 @@
 //! found within a few seeds, and the same runs without it accuse nobody.
 
 use harness::hunt::attempt::{CaseOutcome, attempt};
-use targets::catalogue::{Interface, TARGETS};
+use targets_systems::catalogue::{Interface, TARGETS};
 
 /// Seeds that are tried at most.
 pub(super) const SEEDS: u64 = 30;
@@ -56,7 +56,8 @@ pub(super) fn is_accused(target: &str, bug: Option<&str>, given: &str, seed: u64
 
 #[test]
 fn planted_bugs_of_locks_are_found_and_their_absence_is_not() {
-    let serves = |target: &&targets::catalogue::Target| target.claims[0].0 == Interface::Lock;
+    let serves =
+        |target: &&targets_systems::catalogue::Target| target.claims[0].0 == Interface::Lock;
     for target in TARGETS.iter().filter(serves) {
         for bug in target.bugs {
             let given = GIVEN.iter().find(|(name, _)| *name == bug.name);

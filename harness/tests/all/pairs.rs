@@ -1,13 +1,13 @@
 //! Every bundled system under every workload that fits it: the same seed gives the same history,
 //! and clients are answered.
 
-use checkers::history::{EventType, Process};
+use checkers_core::history::{EventType, Process};
 use harness::case::{Case, from_words};
-use harness::cli;
-use harness::progress::Progress;
-use harness::runner::recorder::Recorder;
 use harness::runner::simulated::{Simulated, play};
-use targets::catalogue::TARGETS;
+use harness_case::cli;
+use harness_config::terminal::progress::Progress;
+use harness_run::run::runner::recorder::Recorder;
+use targets_systems::catalogue::TARGETS;
 use workloads::catalogue::that_fit;
 
 fn played(words: &str) -> Simulated {

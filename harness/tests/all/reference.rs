@@ -5,13 +5,13 @@
 
 use super::support::{reference_pages, tribunal};
 use clap::{Arg, Command};
-use harness::exit::{Ending, Failure};
+use harness_config::exit::{Ending, Failure};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use targets::catalogue::TARGETS;
-use targets::external::clients::operation_names;
+use targets_clients::clients::operation_names;
+use targets_systems::catalogue::TARGETS;
 
 const CRATES: [&str; 6] = ["checkers", "harness", "nemesis", "reports", "targets", "workloads"];
 
@@ -81,7 +81,7 @@ fn json_output(arguments: &[&str]) -> Value {
 }
 
 fn flag_of_run(name: &str) -> Option<Arg> {
-    let parser = harness::parser();
+    let parser = harness_case::cli::invocation::parser();
     let run = parser.find_subcommand("run")?;
     run.get_arguments().find(|flag| flag.get_long() == Some(name)).cloned()
 }
@@ -156,7 +156,7 @@ fn the_feature_table_is_what_runs_accept() {
 
 #[test]
 fn the_table_of_exits_is_that_of_the_check() {
-    use checkers::crashes::{RULES, Ruling};
+    use checkers_core::crashes::{RULES, Ruling};
     let rows = RULES.iter().map(|rule| {
         let result = match rule.ruling {
             Ruling::Note(_) => "a note",
@@ -206,14 +206,17 @@ fn the_reference_and_the_help_have_exactly_the_exit_codes() {
         rows_under(&page, "code").iter().map(|row| row.cells[0].to_owned()).collect();
     assert_same("reference/exit-codes.md", &documented, &actual);
 
-    let help = harness::parser().get_after_help().expect("the help lists them").to_string();
+    let help = harness_case::cli::invocation::parser()
+        .get_after_help()
+        .expect("the help lists them")
+        .to_string();
     let numbers = help.split(|c: char| !c.is_ascii_digit()).filter(|number| !number.is_empty());
     assert_eq!(numbers.map(str::to_owned).collect::<BTreeSet<_>>(), actual, "{help}");
 }
 
 #[test]
 fn the_reference_has_exactly_the_visible_commands() {
-    let parser = harness::parser();
+    let parser = harness_case::cli::invocation::parser();
     let visible = parser.get_subcommands().filter(|command| !command.is_hide_set());
     let actual: BTreeSet<String> = visible.map(Command::get_name).map(str::to_owned).collect();
 
@@ -293,7 +296,7 @@ fn each_jepsen_alias_parses_as_its_flag() {
         for command in spans(row.cells[2]) {
             let parse = |flag: &str| {
                 let words = ["tribunal", command, "argument", flag, value];
-                let matches = harness::parser().try_get_matches_from(words);
+                let matches = harness_case::cli::invocation::parser().try_get_matches_from(words);
                 matches.unwrap_or_else(|error| panic!("{}: {error}", words.join(" ")))
             };
             assert_eq!(parse(alias), parse(row.cells[1].trim_matches('`')), "{command} {example}");

@@ -2,16 +2,16 @@
 //! the same whoever shrinks it.
 
 use crate::support::tribunal;
-use checkers::verdict::Verdict;
+use checkers_core::verdict::Verdict;
 use harness::case::{Case, Part, from_words};
-use harness::cli;
-use harness::exit::Failure;
 use harness::judge::judge_case;
-use harness::progress::Progress;
-use harness::runner::recorder::Recorder;
-use harness::runner::script::script_of;
 use harness::runner::simulated::{Simulated, play};
 use harness::shrink::{ShrinkBudget, Shrunk, shrink};
+use harness_case::cli;
+use harness_config::exit::Failure;
+use harness_config::terminal::progress::Progress;
+use harness_run::run::runner::recorder::Recorder;
+use harness_run::run::runner::script::script_of;
 
 fn case(words: &str) -> Case {
     let words = format!("tribunal run raft --on sim --clients 5 {words}");
@@ -126,7 +126,7 @@ fn a_run_that_is_written_down_as_a_script_is_the_same_run() {
     });
     assert_eq!(repeated, script);
     // How the operations went, too, as long as both are in their main phase.
-    let main = |history: &checkers::history::History| -> Vec<_> {
+    let main = |history: &checkers_core::history::History| -> Vec<_> {
         let events = history.events().iter().filter(|event| event.time_ns < 7_900_000_000);
         events.map(|event| (event.time_ns, event.process, event.kind, event.value)).collect()
     };

@@ -69,7 +69,7 @@ fn a_hunt_finds_a_stale_read_that_replays_and_shrinks_until_the_program_is_fixed
     let hunts = fs::read_dir(directory.path().join("store/hunts")).unwrap().flatten();
     let shrink = hunts.map(|it| it.path()).find(|it| it.to_string_lossy().contains("/shrink-"));
     let kept = fs::read_dir(shrink.unwrap().join("runs")).unwrap().next().unwrap().unwrap().path();
-    let record = |store| harness::store::RunDir::find(store, "latest").unwrap().record().unwrap();
+    let record = |store| harness_store::RunDir::find(store, "latest").unwrap().record().unwrap();
     let store = directory.path().join("store");
     assert_eq!(record(&kept).facts.seed, record(&store).facts.seed);
     assert!(record(&kept).operations.unwrap().len() <= 10);

@@ -116,11 +116,12 @@ fn a_mistake_in_the_file_is_shown_before_anything_runs() {
 fn the_suites_that_come_with_the_program_have_every_bundled_system() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../suites");
     for (file, places) in [("quick.toml", &["sim", "local"][..]), ("docker.toml", &["docker"])] {
-        let tests = harness::suite::read(&fs::read_to_string(folder.join(file)).unwrap()).unwrap();
-        for target in targets::catalogue::TARGETS {
+        let tests =
+            harness_case::suite::read(&fs::read_to_string(folder.join(file)).unwrap()).unwrap();
+        for target in targets_systems::catalogue::TARGETS {
             for place in places {
                 let on = format!("--on={place}");
-                let is_there = |test: &harness::suite::Test| {
+                let is_there = |test: &harness_case::suite::Test| {
                     test.words[0] == target.name && test.words.contains(&on)
                 };
                 assert!(tests.iter().any(is_there), "{file}: {} on {place}", target.name);

@@ -3,7 +3,7 @@
 use nemesis::fault::Need;
 use nemesis::registry::{CustomFault, FaultContext, FaultResult, FaultType, Hunted};
 use std::time::Duration;
-use targets::links::{Endpoint, Link};
+use targets_core::links::{Endpoint, Link};
 
 pub(crate) const HICCUP: FaultType = hiccup("hiccup", || Hiccup::panicking_in(""));
 

@@ -69,9 +69,7 @@ fn may_depend_on(package: &str, dependency: &str) -> bool {
         return !(is_pure && dependency == "tokio");
     };
     let is_public = !package.contains('-');
-    allowed.contains(&dependency)
-        || builds_on(package, dependency)
-        || is_public && other == directory
+    allowed.contains(other) || builds_on(package, dependency) || is_public && other == directory
 }
 
 #[test]
@@ -99,7 +97,7 @@ fn a_dependency_against_the_arrows_is_refused() {
         ("targets-systems", "targets-linux"),
         ("targets-core", "targets"),
         ("harness-run", "harness-search"),
-        ("harness-run", "targets-core"),
+        ("nemesis", "checkers-core"),
         ("nemesis", "tribunal"),
         ("checkers-core", "tokio"),
     ] {

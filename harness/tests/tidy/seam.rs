@@ -4,7 +4,7 @@
 use super::{assert_none, files, product_code, root};
 use std::collections::BTreeSet;
 use std::fs;
-use targets::catalogue::TARGETS;
+use targets_systems::catalogue::TARGETS;
 use workloads::catalogue::WORKLOADS;
 
 const SYSTEMS: &str = "targets/systems/src/systems";
@@ -59,7 +59,7 @@ fn no_other_file_names_a_system_or_a_workload() {
             continue;
         }
         // Released items may be about one system, and have to stay.
-        if file.contains("/src/compat/") {
+        if file.contains("/src/compat/") || file.ends_with("/api.rs") {
             continue;
         }
         let mentions = |name| text.contains(name) || text.contains(&module(name));

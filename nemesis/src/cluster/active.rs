@@ -4,8 +4,8 @@ use super::{Cluster, Observation};
 use crate::ledger::LedgerError;
 use serde_json::{Value, json};
 use std::panic::{RefUnwindSafe, UnwindSafe};
-use targets::environment::{MemberChange, Reason};
-use targets::links::NodeId;
+use targets_core::environment::{MemberChange, Reason};
+use targets_core::links::NodeId;
 
 /// A fault from its request until it is healed. `cluster[id]` is its entry in the list.
 ///

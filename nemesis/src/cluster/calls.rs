@@ -3,11 +3,11 @@
 use super::Cluster;
 use crate::roster::Roster;
 use std::collections::BTreeMap;
-use targets::connections::{
+use targets_core::connections::{
     Call, CallActivity, ConnectionEffect, ConnectionFault, OBSERVER_ID, Replies,
 };
-use targets::environment::Environment;
-use targets::links::{Endpoint, NodeId};
+use targets_core::environment::Environment;
+use targets_core::links::{Endpoint, NodeId};
 
 #[derive(Default)]
 pub(super) struct CallObserver {

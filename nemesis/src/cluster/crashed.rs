@@ -2,10 +2,10 @@
 
 use super::nodes::NodeState;
 use super::{Cluster, Effect, Happened, Injection, Stage};
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 
 /// The text of the last death of a node that no fault has stopped, if it stays down.
-pub const NOT_RESTARTED: &str = targets::environment::adapter::NOT_RESTARTED;
+pub const NOT_RESTARTED: &str = targets_core::environment::adapter::NOT_RESTARTED;
 
 /// A node that exits so often in a row is not started again.
 const EXITS_MAX: u8 = 3;

@@ -3,8 +3,8 @@
 
 use super::nodes::NodeState;
 use super::{Cluster, Effect, Happened, Injection, Stage};
-use targets::environment::adapter;
-use targets::links::NodeId;
+use targets_core::environment::adapter;
+use targets_core::links::NodeId;
 
 const PATIENCE_WHEN_LOST: std::time::Duration = std::time::Duration::from_secs(20);
 

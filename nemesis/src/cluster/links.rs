@@ -2,8 +2,8 @@
 
 use super::observe::{self, Observation, When};
 use super::{Cluster, NodeState, RETRY_MS, Skip, Stage};
-use targets::environment::{EnvironmentError, Reason};
-use targets::links::{Endpoint, Link, LinkMatrix};
+use targets_core::environment::{EnvironmentError, Reason};
+use targets_core::links::{Endpoint, Link, LinkMatrix};
 
 /// How often a primitive that failed is tried at once.
 const TRIES: u32 = 3;

@@ -10,8 +10,8 @@
 use super::watch::{Watch, Watched, Which};
 use super::{Cluster, Effect, Injection, Skip, Stage};
 use crate::machine::{Machine, is_deadly};
-use targets::environment::{Clock, EnvironmentError};
-use targets::links::NodeId;
+use targets_core::environment::{Clock, EnvironmentError};
+use targets_core::links::NodeId;
 
 /// Between two looks at clocks that go at a wrong rate, or should go right again.
 const LOOK_MS: u64 = 40;

@@ -50,9 +50,9 @@ use std::ops::{Index, IndexMut};
 use std::panic::AssertUnwindSafe;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
-use targets::environment::{Environment, FaultAction};
-use targets::links::NodeId;
-use targets::seed::Stream;
+use targets_core::environment::{Environment, FaultAction};
+use targets_core::links::NodeId;
+use targets_core::seed::Stream;
 
 /// How long a window stays open for an effect that takes a while to be seen.
 const SEEN_WITHIN_MS: u64 = 2500;
@@ -102,8 +102,8 @@ pub trait CommandRunner: Send + Sync {
     /// Starts the commands of an invariant.
     fn query(
         &self,
-        _query: targets::inspection::Query,
-    ) -> Option<Receiver<Vec<targets::inspection::CommandResult>>> {
+        _query: targets_core::inspection::Query,
+    ) -> Option<Receiver<Vec<targets_core::inspection::CommandResult>>> {
         None
     }
 }

@@ -1,9 +1,9 @@
 //! Takes in what nodes say and do by themselves.
 
 use super::{Cluster, Happened, NodeState};
-use targets::environment::{NodeEvent, NodeNews};
-use targets::links::NodeId;
-use targets::protocol::Note;
+use targets_core::environment::{NodeEvent, NodeNews};
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
 
 #[derive(Default)]
 pub(crate) struct Leaders {
@@ -51,7 +51,7 @@ impl Cluster<'_> {
                             self.leaders.recent = [Some(node), self.leaders.recent[0]];
                         }
                         if let Some(hub) = self.environment.events().filter(|_| is_new) {
-                            hub.observe(node, &targets::events::Event::Election);
+                            hub.observe(node, &targets_core::events::Event::Election);
                         }
                     }
                     Happened::Leader { node, term }
@@ -64,7 +64,7 @@ impl Cluster<'_> {
                     continue;
                 }
                 NodeEvent::Note(Note::Sometimes { place }) => {
-                    if place == targets::environment::SUPERVISOR_RESTART {
+                    if place == targets_core::environment::SUPERVISOR_RESTART {
                         self.restarted_by_supervisor(node);
                     }
                     Happened::Reached { node, place: place.into_owned() }
@@ -84,7 +84,7 @@ impl Cluster<'_> {
                     continue;
                 }
                 NodeEvent::Died { how } => {
-                    if let Some(why) = how.strip_prefix(targets::environment::CONTACT_LOST) {
+                    if let Some(why) = how.strip_prefix(targets_core::environment::CONTACT_LOST) {
                         self.lose_contact(node, why);
                         self.died(node, state);
                     } else if !self.leave_to_removal(node) {

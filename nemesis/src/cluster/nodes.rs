@@ -3,8 +3,8 @@
 use super::{Cluster, Happened, Skip};
 use crate::ledger::{LedgerError, Undo};
 use serde_json::{Map, Value, json};
-use targets::environment::{Environment, EnvironmentError, ProcessSeen, Reason, adapter};
-use targets::links::NodeId;
+use targets_core::environment::{Environment, EnvironmentError, ProcessSeen, Reason, adapter};
+use targets_core::links::NodeId;
 
 /// What a node is doing, as far as the engine knows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

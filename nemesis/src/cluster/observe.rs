@@ -23,8 +23,8 @@
 use crate::fault::directed_links;
 use serde_json::{Value, json};
 use std::time::Duration;
-use targets::environment::{Environment, LinkCounters, LinkSeen};
-use targets::links::{Endpoint, Link, LinkMatrix};
+use targets_core::environment::{Environment, LinkCounters, LinkSeen};
+use targets_core::links::{Endpoint, Link, LinkMatrix};
 
 const ROUNDS: u32 = 3;
 const PROBES: u32 = 3;

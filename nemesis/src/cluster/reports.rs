@@ -3,9 +3,9 @@
 use super::{Cluster, Effect};
 use serde::Serialize;
 use serde_json::{Value, json};
-use targets::environment::{FaultAction, FaultKind};
-use targets::inspection::{AuditStep, Evaluation};
-use targets::links::NodeId;
+use targets_core::environment::{FaultAction, FaultKind};
+use targets_core::inspection::{AuditStep, Evaluation};
+use targets_core::links::NodeId;
 
 /// How far a fault is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

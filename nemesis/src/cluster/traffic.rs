@@ -6,7 +6,7 @@
 use super::observe::Observation;
 use super::{Cluster, Stage, Step};
 use serde_json::json;
-use targets::links::{Endpoint, LinkMatrix};
+use targets_core::links::{Endpoint, LinkMatrix};
 
 impl Cluster<'_> {
     /// Only probes of readiness and leadership pass between the clients and a node without clients.

@@ -10,7 +10,7 @@ use super::{
 use crate::shape::list;
 use serde_json::json;
 use std::time::Duration;
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 
 /// A node that keeps using its files is waited for so long.
 const RECOVERY_MAX: Duration = Duration::from_secs(300);

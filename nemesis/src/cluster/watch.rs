@@ -7,8 +7,8 @@
 //! ```
 
 use serde_json::{Value, json};
-use targets::environment::Clock;
-use targets::links::NodeId;
+use targets_core::environment::Clock;
+use targets_core::links::NodeId;
 
 /// A clock that goes backwards against the world's at this rate stands still: it was set back, and
 /// what a node sees of it never does.
@@ -194,8 +194,8 @@ impl Watch {
 #[cfg(test)]
 mod tests {
     use super::{Watched, Which};
-    use targets::environment::Clock;
-    use targets::links::NodeId;
+    use targets_core::environment::Clock;
+    use targets_core::links::NodeId;
 
     /// Whether a clock that was to be set back by a second goes right, by how far it was ahead
     /// before and after.

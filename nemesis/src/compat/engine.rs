@@ -2,7 +2,7 @@
 
 use crate::engine::{Engine, Happened};
 use std::time::Duration;
-use targets::sim::Simulation;
+use targets_core::sim::Simulation;
 
 // Inline, so that this copy of the engine is compiled only for a program that calls it.
 impl Engine<Box<dyn Simulation>> {

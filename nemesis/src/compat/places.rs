@@ -3,7 +3,7 @@
 
 use crate::catalogue::Entry;
 use crate::fault::Need;
-use targets::environment::Capabilities;
+use targets_core::environment::Capabilities;
 
 /// A primitive, and where it can be had.
 #[derive(Clone, Copy, Debug)]

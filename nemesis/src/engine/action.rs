@@ -10,7 +10,7 @@ use crate::scenario::directed::Effect;
 use crate::scenario::{Action, Target};
 use crate::shape::Shape;
 use serde_json::Value;
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 
 /// `seen` is what the history says about the step. Returns the id of its fault.
 pub(super) fn begin_action(

@@ -7,9 +7,9 @@ use crate::registry;
 use crate::scenario::{Action, EventStep, Target};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use targets::environment::FaultKind;
-use targets::events::{ArmedTrigger, Event, Trigger};
-use targets::links::NodeId;
+use targets_core::environment::FaultKind;
+use targets_core::events::{ArmedTrigger, Event, Trigger};
+use targets_core::links::NodeId;
 
 /// What the history says under `trigger` of a fault that waited for an event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,9 +8,9 @@ use crate::scenario::{Action, Audit, StepKind, Target};
 use crate::shape::list;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
-use targets::environment::Environment;
-use targets::inspection::AuditStep;
-use targets::links::NodeId;
+use targets_core::environment::Environment;
+use targets_core::inspection::AuditStep;
+use targets_core::links::NodeId;
 
 impl<E: Environment> Engine<E> {
     /// Whether an audit step is under way, which `--time` does not cut short.

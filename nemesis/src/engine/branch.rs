@@ -3,8 +3,8 @@
 use super::Engine;
 use super::scenarios::Progress;
 use crate::scenario::Scenario;
-use targets::environment::Environment;
-use targets::seed::Stream;
+use targets_core::environment::Environment;
+use targets_core::seed::Stream;
 
 impl<E: Environment> Engine<E> {
     /// Draws all further random choices from this stream.

@@ -4,9 +4,9 @@ use super::Engine;
 use crate::cluster::Cluster;
 use std::sync::mpsc::{Receiver, TryRecvError};
 use std::sync::{Mutex, PoisonError};
-use targets::environment::Environment;
-use targets::inspection::{CommandResult, Evaluation, Query};
-use targets::links::NodeId;
+use targets_core::environment::Environment;
+use targets_core::inspection::{CommandResult, Evaluation, Query};
+use targets_core::links::NodeId;
 
 #[derive(Debug)]
 pub(super) struct Running {

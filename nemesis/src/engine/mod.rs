@@ -46,9 +46,9 @@ use crate::cluster::{Cluster, ClusterOf, Stage, Turn};
 use crate::ledger::{Ledger, LedgerError};
 use crate::plan::PlannedFault;
 use std::time::Duration;
-use targets::connections::Call;
-use targets::environment::{Environment, NodeNews};
-use targets::seed::Stream;
+use targets_core::connections::Call;
+use targets_core::environment::{Environment, NodeNews};
+use targets_core::seed::Stream;
 
 /// What the runner knows of the clients.
 #[derive(Clone, Copy, Debug, Default)]

@@ -2,7 +2,7 @@
 
 use crate::cluster::{Cluster, NodeState};
 use crate::scenario::{Action, Relative, Target};
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 
 /// The nodes of a scenario's faults, with the id of each fault. The last is the previous fault.
 pub(super) type EarlierVictims = Vec<(u32, Vec<NodeId>)>;

@@ -8,9 +8,9 @@ use super::{Engine, Happened, Step};
 use crate::cluster::{Cluster, Effect, NodeState};
 use crate::scenario::{Scenario, StepKind};
 use std::collections::BTreeMap;
-use targets::connections::InterceptionState;
-use targets::environment::Environment;
-use targets::links::NodeId;
+use targets_core::connections::InterceptionState;
+use targets_core::environment::Environment;
+use targets_core::links::NodeId;
 
 /// How long a fault that was applied may take to be confirmed.
 const CONFIRMED_WITHIN_MS: u64 = 20_000;

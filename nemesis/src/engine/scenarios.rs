@@ -14,8 +14,8 @@ use crate::registry::{self, FaultType, Hunted};
 use crate::scenario::step::FaultSelector;
 use crate::scenario::{Action, EventStep, Roster, Scenario, Step, StepKind, Target};
 use serde_json::{Value, json};
-use targets::environment::Environment;
-use targets::links::NodeId;
+use targets_core::environment::Environment;
+use targets_core::links::NodeId;
 
 /// How long a step waits for its target.
 const TARGET_WITHIN_MS: u64 = 60_000;

@@ -4,7 +4,7 @@ use super::Engine;
 use super::scenarios::Progress;
 use crate::cluster::Turn;
 use std::time::Duration;
-use targets::environment::Environment;
+use targets_core::environment::Environment;
 
 /// How often scenarios are looked at.
 const STEPS_EVERY_MS: u64 = 5;

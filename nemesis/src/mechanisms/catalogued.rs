@@ -11,9 +11,9 @@ use crate::fault::{Crash, Fault, NodeClock, Victims};
 use crate::ledger::{LedgerError, Undo};
 use crate::shape::Shape;
 use serde_json::{Value, json};
-use targets::environment::Reason;
-use targets::links::{Link, NodeId};
-use targets::persistence::Survivors;
+use targets_core::environment::Reason;
+use targets_core::links::{Link, NodeId};
+use targets_core::persistence::Survivors;
 
 /// How long a fault that goes for the leader waits for one to be known.
 const LEADER_PATIENCE_MS: u64 = 500;

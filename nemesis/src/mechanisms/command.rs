@@ -11,8 +11,8 @@ use crate::ledger::{Undo, UndoCommand};
 use serde_json::Value;
 use std::sync::mpsc::{Receiver, TryRecvError};
 use std::sync::{Mutex, PoisonError};
-use targets::environment::FaultKind;
-use targets::links::NodeId;
+use targets_core::environment::FaultKind;
+use targets_core::links::NodeId;
 
 /// How often an undo is tried, and the pause in between.
 const UNDO_TRIES: u32 = 3;

@@ -4,8 +4,8 @@ use crate::cluster::{Effect, action_on};
 use crate::fault::{Fault, MemberPlay, Scope, Victims};
 use crate::ledger::Undo;
 use crate::shape::Shape;
-use targets::environment::{FaultAction, FaultKind};
-use targets::links::NodeId;
+use targets_core::environment::{FaultAction, FaultKind};
+use targets_core::links::NodeId;
 
 pub(super) const PACKET_SWITCH: &str = "the packet switch, which is part of the controller";
 

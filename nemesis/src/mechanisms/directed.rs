@@ -7,8 +7,8 @@ use super::describe::PACKET_SWITCH;
 use crate::cluster::{ActiveFault, Cluster, Effect, Observation, Skip, Step, action_on};
 use crate::ledger::Undo;
 use serde_json::{Value, json};
-use targets::environment::{EnvironmentError, FaultKind, Reason};
-use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
+use targets_core::environment::{EnvironmentError, FaultKind, Reason};
+use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 
 /// The traffic that a step is about. No nodes stand for the clients.
 pub(crate) struct Route {

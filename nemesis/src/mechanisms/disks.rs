@@ -6,8 +6,8 @@ use crate::cluster::{
 use crate::fault::{Crash, Fault};
 use crate::machine::Machine;
 use serde_json::{Value, json};
-use targets::environment::{Disk, FaultKind};
-use targets::links::NodeId;
+use targets_core::environment::{Disk, FaultKind};
+use targets_core::links::NodeId;
 
 /// Nodes with unreadable records are started again so often while that lasts.
 const REVIVALS: u64 = 2;

@@ -7,8 +7,8 @@
 
 use crate::cluster::{Answer, Cluster, Stage};
 use serde_json::json;
-use targets::environment::MemberChange;
-use targets::links::NodeId;
+use targets_core::environment::MemberChange;
+use targets_core::links::NodeId;
 
 /// An answer that has not come by then never comes: environments give up earlier.
 const ANSWER_WITHIN_MS: u64 = 3000;

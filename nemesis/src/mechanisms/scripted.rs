@@ -8,8 +8,8 @@ use crate::cluster::{
 use crate::fault::Fault;
 use crate::script::{Action, Script, View, deposed, members, rejoin, storm};
 use serde_json::Value;
-use targets::environment::Reason;
-use targets::links::NodeId;
+use targets_core::environment::Reason;
+use targets_core::links::NodeId;
 
 pub(super) struct Scripted {
     script: Script,

@@ -7,8 +7,8 @@ use crate::mechanisms::catalogued::Catalogued;
 use crate::mechanisms::directed::{Route, end_interception, report_armed};
 use crate::shape::list;
 use serde_json::{Value, json};
-use targets::connections::{ConnectionEffect, ConnectionFault, Replies};
-use targets::links::Endpoint;
+use targets_core::connections::{ConnectionEffect, ConnectionFault, Replies};
+use targets_core::links::Endpoint;
 
 const fn of_connections(name: &'static str, create: Create, about: &'static str) -> FaultType {
     FaultType {

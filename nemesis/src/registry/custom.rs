@@ -9,9 +9,9 @@ use crate::shape::list;
 use serde_json::{Value, json};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
-use targets::environment::{Environment, FaultKind, Reason};
-use targets::links::{LinkMatrix, NodeId};
-use targets::seed::Stream;
+use targets_core::environment::{Environment, FaultKind, Reason};
+use targets_core::links::{LinkMatrix, NodeId};
+use targets_core::seed::Stream;
 
 const OBSERVE_EVERY_MS: u64 = 5;
 

@@ -10,9 +10,9 @@ use crate::cluster::{
 };
 use crate::fault::{Fault, Need};
 use serde_json::{Value, json};
-use targets::environment::{FaultKind, Reason};
-use targets::events::{FileDamage, mask_path};
-use targets::links::NodeId;
+use targets_core::environment::{FaultKind, Reason};
+use targets_core::events::{FileDamage, mask_path};
+use targets_core::links::NodeId;
 
 const fn damage(name: &'static str, create: Create, about: &'static str) -> FaultType {
     FaultType {

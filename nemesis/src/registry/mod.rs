@@ -36,10 +36,10 @@ use crate::fault::{self, Fault, Need};
 use crate::mechanisms::catalogued::Catalogued;
 use crate::roster::Roster;
 use std::sync::OnceLock;
-use targets::environment::Capabilities;
-use targets::fault_names;
-use targets::links::NodeId;
-use targets::seed::Stream;
+use targets_core::environment::Capabilities;
+use targets_core::fault_names;
+use targets_core::links::NodeId;
+use targets_core::seed::Stream;
 
 /// The faults that follow those of the catalogue, which is frozen.
 const TABLE: &[FaultType] = &[

@@ -15,9 +15,9 @@ use crate::cluster::{
 use crate::fault::Need;
 use crate::mechanisms::command::{CommandResult, poll};
 use serde_json::{Value, json};
-use targets::environment::{FaultKind, ProcessSeen, Reason};
 use targets::external::Membership;
-use targets::links::NodeId;
+use targets_core::environment::{FaultKind, ProcessSeen, Reason};
+use targets_core::links::NodeId;
 
 pub(super) const REMOVE_MEMBER: FaultType = FaultType {
     needs: &[Need::Process],

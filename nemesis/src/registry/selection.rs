@@ -4,8 +4,8 @@ use super::{FaultType, display_name, find, members, names, stored_name};
 use crate::catalogue::Entry;
 use crate::plan::{PlanError, expand_where};
 use std::collections::BTreeMap;
-use targets::environment::Capabilities;
-use targets::user_input::nearest;
+use targets_core::environment::Capabilities;
+use targets_core::user_input::nearest;
 
 /// Stands for the faults that a command injects without `--faults`.
 pub const DEFAULT: &str = "default";

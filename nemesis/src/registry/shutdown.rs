@@ -7,8 +7,8 @@ use crate::cluster::{
 };
 use crate::fault::Need;
 use serde_json::{Value, json};
-use targets::environment::FaultKind;
-use targets::links::NodeId;
+use targets_core::environment::FaultKind;
+use targets_core::links::NodeId;
 
 const fn shutdown(name: &'static str, feature: Feature, about: &'static str) -> FaultType {
     FaultType {

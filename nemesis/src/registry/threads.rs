@@ -5,8 +5,8 @@ use crate::cluster::{ActiveFault, Cluster, Observation, Skip, action_on};
 use crate::mechanisms::directed::{end_interception, report_armed, write_undo};
 use crate::shape::list;
 use serde_json::Value;
-use targets::environment::{FaultKind, Slowdown};
-use targets::links::NodeId;
+use targets_core::environment::{FaultKind, Slowdown};
+use targets_core::links::NodeId;
 
 pub(super) const STALL_THREADS: FaultType = FaultType {
     feature: Some(Feature::Threads),
@@ -45,7 +45,7 @@ pub const CALL_DELAY_MS_MAX: u64 = 500;
 
 /// The delay of each call, if no step gives one.
 #[doc(hidden)]
-pub fn draw_call_delay_ms(stream: &mut targets::seed::Stream) -> u64 {
+pub fn draw_call_delay_ms(stream: &mut targets_core::seed::Stream) -> u64 {
     stream.spread(20, CALL_DELAY_MS_MAX)
 }
 

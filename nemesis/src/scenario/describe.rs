@@ -58,8 +58,8 @@ mod tests {
     use super::describe;
     use crate::catalogue::FAULTS;
     use crate::scenario::{Action, Roster, Scenario};
-    use targets::node_names::NodeLabel;
-    use targets::seed::Seed;
+    use targets_core::node_names::NodeLabel;
+    use targets_core::seed::Seed;
 
     #[test]
     fn every_fault_of_the_catalogue_reads_back_as_one_step() {

@@ -1,8 +1,8 @@
 //! Faults of the traffic from one service to another.
 
 use crate::registry::name_of_connection_fault;
-use targets::connections::{ConnectionEffect, ConnectionFault};
-use targets::links::Link;
+use targets_core::connections::{ConnectionEffect, ConnectionFault};
+use targets_core::links::Link;
 
 #[derive(Clone, Debug, PartialEq)]
 #[doc(hidden)]

@@ -33,9 +33,9 @@ pub(crate) use step::{Action, EventStep, Relative, StepKind, Target, implicit_ta
 
 use crate::fault::Need;
 use crate::registry::{FaultSelection, FaultType, Feature, SelectionError};
-use targets::environment::Capabilities;
-use targets::events::{Context, Event};
-use targets::persistence::Survivors;
+use targets_core::environment::Capabilities;
+use targets_core::events::{Context, Event};
+use targets_core::persistence::Survivors;
 
 impl Roster {
     /// Parses the values of `--faults` for this cluster.

@@ -6,9 +6,9 @@ use crate::fault::{Fault, NodeClock};
 use crate::registry;
 use serde_json::{Value, json};
 use std::ops::RangeInclusive;
-use targets::environment::{Clock, Disk};
-use targets::links::{Link, NodeId};
-use targets::seed::Seed;
+use targets_core::environment::{Clock, Disk};
+use targets_core::links::{Link, NodeId};
+use targets_core::seed::Seed;
 
 /// Enough nodes for any fault to be drawn.
 const TEMPLATE_NODES: u8 = 5;

@@ -20,10 +20,10 @@ use crate::catalogue;
 use crate::fault::Fault;
 use crate::registry::{self, FaultType, Feature};
 use std::ops::Range;
-use targets::links::NodeId;
-use targets::node_names::selectors;
-use targets::persistence::Survivors;
-use targets::user_input::{nearest, parse_duration, unknown_name};
+use targets_core::links::NodeId;
+use targets_core::node_names::selectors;
+use targets_core::persistence::Survivors;
+use targets_core::user_input::{nearest, parse_duration, unknown_name};
 
 /// How long a step waits for a leader by default.
 const LEADER_WITHIN_MS: u64 = 60_000;
@@ -519,7 +519,7 @@ mod tests {
     use super::{Roster, Scenario};
     use proptest::prelude::proptest;
     use proptest::sample::select;
-    use targets::node_names::NodeLabel;
+    use targets_core::node_names::NodeLabel;
 
     fn roster() -> Roster {
         let mut labels: Vec<_> = ["db-1", "db-2", "dcs"]

@@ -7,8 +7,8 @@ use super::step::{
 };
 use crate::registry::display_name;
 use serde_json::json;
-use targets::connections::{ConnectionEffect, Replies};
-use targets::links::{Link, NodeId};
+use targets_core::connections::{ConnectionEffect, Replies};
+use targets_core::links::{Link, NodeId};
 
 impl StepKind {
     /// Its line in a scenario of this cluster.
@@ -229,7 +229,7 @@ mod tests {
     use super::{Roster, StepKind};
     use proptest::prelude::{ProptestConfig, Strategy, proptest};
     use proptest::string::string_regex;
-    use targets::node_names::NodeLabel;
+    use targets_core::node_names::NodeLabel;
 
     const TARGET: &str = "(n2|n1, n3|any|any n1 n2|the leader|a follower|the others|a minority)";
     const TIME: &str = "[1-9][0-9]{0,3}ms";

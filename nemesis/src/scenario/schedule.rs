@@ -9,8 +9,8 @@ use crate::plan::{MIN_MAIN_PHASE_MS, PlanError, PlanOptions, windows};
 use crate::registry::{self, FaultSelection, FaultType, Feature};
 use crate::smaller::may_be_wiped;
 use std::collections::{BTreeMap, BTreeSet};
-use targets::links::NodeId;
-use targets::seed::Seed;
+use targets_core::links::NodeId;
+use targets_core::seed::Seed;
 
 /// Whether this name after `--faults` is for [`schedule`], and not for a plan.
 pub fn is_scheduled_as_scenario(name: &str, roster: &Roster) -> bool {
@@ -212,7 +212,7 @@ impl Scheduler<'_> {
 #[cfg(test)]
 mod tests {
     use super::{PlanOptions, Roster, Seed, schedule};
-    use targets::node_names::NodeLabel;
+    use targets_core::node_names::NodeLabel;
 
     #[test]
     fn a_group_on_the_only_node_needs_no_leader() {

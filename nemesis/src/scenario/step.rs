@@ -5,9 +5,9 @@ pub use super::directed::{Directed, Effect, Wording};
 use super::Roster;
 use crate::fault::{Fault, Need};
 use crate::registry::{self, DefaultTarget, FaultType, Feature, Verb};
-use targets::events::{Context, Event};
-use targets::links::NodeId;
-use targets::persistence::Survivors;
+use targets_core::events::{Context, Event};
+use targets_core::links::NodeId;
+use targets_core::persistence::Survivors;
 
 #[derive(Clone, Debug, PartialEq)]
 #[doc(hidden)]

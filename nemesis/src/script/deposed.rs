@@ -18,8 +18,8 @@
 //! drawn anew.
 
 use super::{Action, View, delay, isolated, join};
-use targets::links::{Link, NodeId};
-use targets::seed::{Seed, Stream};
+use targets_core::links::{Link, NodeId};
+use targets_core::seed::{Seed, Stream};
 
 /// How long the next leader may take to be elected.
 const ELECTION_MS: u64 = 1500;

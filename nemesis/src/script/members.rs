@@ -20,9 +20,9 @@
 use super::{Action, View, join};
 use crate::fault::MemberPlay;
 use std::collections::VecDeque;
-use targets::environment::MemberChange::{self, Add, Remove};
-use targets::links::{Link, LinkMatrix, NodeId};
-use targets::seed::{Seed, Stream};
+use targets_core::environment::MemberChange::{self, Add, Remove};
+use targets_core::links::{Link, LinkMatrix, NodeId};
+use targets_core::seed::{Seed, Stream};
 
 /// How long an answer may take before the next change is asked for.
 const ANSWER_MS: u64 = 2500;

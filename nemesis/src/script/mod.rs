@@ -22,8 +22,8 @@ pub(crate) mod members;
 pub(crate) mod rejoin;
 pub(crate) mod storm;
 
-use targets::environment::MemberChange;
-use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
+use targets_core::environment::MemberChange;
+use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 
 /// What a script sees.
 #[derive(Debug)]

@@ -9,8 +9,8 @@
 //! node has not yet been told what it missed, or has not yet written what it was told.
 
 use super::{Action, View};
-use targets::links::NodeId;
-use targets::seed::{Seed, Stream};
+use targets_core::links::NodeId;
+use targets_core::seed::{Seed, Stream};
 
 /// How long the follower may take to serve.
 const RESTART_MS: u64 = 500;
@@ -103,7 +103,7 @@ impl Rejoin {
 mod tests {
     use super::Rejoin;
     use crate::script::{Action, View};
-    use targets::links::NodeId;
+    use targets_core::links::NodeId;
 
     #[test]
     fn the_leader_goes_when_the_follower_is_back_and_not_before() {

@@ -18,8 +18,8 @@
 //! timeouts of 250..500 ms.
 
 use super::{Action, View, delay, isolated, join};
-use targets::links::{Link, NodeId};
-use targets::seed::{Seed, Stream};
+use targets_core::links::{Link, NodeId};
+use targets_core::seed::{Seed, Stream};
 
 /// How long the heir may take to be elected.
 const ELECTION_MS: u64 = 1500;

@@ -8,13 +8,13 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use targets::connections::{ConnectionFault, Hits};
-use targets::environment::{
+use targets_core::connections::{ConnectionFault, Hits};
+use targets_core::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, MemberChange,
     NodeEvent, NodeNews, ProcessSeen,
 };
-use targets::events::{EventHub, FileDamage};
-use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
+use targets_core::events::{EventHub, FileDamage};
+use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 
 /// What the cluster does other than it says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -418,7 +418,7 @@ impl Environment for Cluster {
         &mut self,
         id: u32,
         nodes: &[NodeId],
-        slowdown: &targets::environment::Slowdown,
+        slowdown: &targets_core::environment::Slowdown,
     ) -> Result<(), EnvironmentError> {
         self.stall_threads(id, nodes, slowdown.seed)
     }

@@ -13,7 +13,7 @@
 //! comes out nearly as it went in.
 
 use crate::text::bounded;
-use checkers::sorting::SharedSort;
+use checkers_core::sorting::SharedSort;
 
 /// Longer texts are not read at all.
 const BYTES_MAX: usize = 4_096;

@@ -6,7 +6,7 @@
 
 use super::selection::{Item, Selection};
 use crate::text;
-use checkers::history::trace::Trace;
+use checkers_core::history::trace::Trace;
 
 /// Room for times, and for the numbers of faults.
 const TIMES_WIDTH: f64 = 92.0;

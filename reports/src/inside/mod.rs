@@ -18,8 +18,8 @@ pub(crate) mod sequence;
 mod tests;
 pub(crate) mod text;
 
-use checkers::history::trace::{Trace, Traced};
-use checkers::sorting::SharedSort;
+use checkers_core::history::trace::{Trace, Traced};
+use checkers_core::sorting::SharedSort;
 use std::collections::BTreeMap;
 
 /// What became of a message.

@@ -11,7 +11,7 @@
 
 use super::{Fate, Life, Messages, client_number, is_node};
 use crate::operations::Operations;
-use checkers::history::trace::{Trace, Traced};
+use checkers_core::history::trace::{Trace, Traced};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Arrows of a diagram.

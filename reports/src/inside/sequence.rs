@@ -15,7 +15,7 @@ use super::{Fate, Life, Message, Messages, client_number, nodes};
 use crate::happenings::Happenings;
 use crate::operations::{Operations, Outcome};
 use crate::text;
-use checkers::history::trace::{Trace, Traced};
+use checkers_core::history::trace::{Trace, Traced};
 use std::collections::BTreeMap;
 
 /// Nodes with a lane.

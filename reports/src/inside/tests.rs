@@ -2,11 +2,12 @@
 
 use super::selection::{Item, Selection};
 use super::sequence::Sequence;
-use super::{Messages, nodes, text::trace_text};
+use super::text::trace_text;
+use super::{Messages, nodes};
 use crate::happenings::Happenings;
 use crate::operations::Operations;
-use checkers::history::trace::{Trace, TraceEvent, Traced};
-use checkers::history::{Event, EventType, History, Process, Value};
+use checkers_core::history::trace::{Trace, TraceEvent, Traced};
+use checkers_core::history::{Event, EventType, History, Process, Value};
 use proptest::prelude::*;
 
 fn name() -> impl Strategy<Value = String> {

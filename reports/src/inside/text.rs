@@ -12,7 +12,7 @@
 use super::gist::gist;
 use super::{Fate, Life, Message, Messages, is_node, nodes};
 use crate::text::bounded;
-use checkers::history::trace::{Trace, TraceEvent, Traced};
+use checkers_core::history::trace::{Trace, TraceEvent, Traced};
 use std::fmt::Write as _;
 
 /// No line is longer, in characters.

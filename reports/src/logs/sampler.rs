@@ -7,8 +7,8 @@ use crate::context::{Line, LogExcerpt};
 use crate::focus::{self, end_of};
 use crate::text;
 use crate::unique_value::UniqueValue;
-use checkers::history::History;
-use checkers::verdict::{Judgement, Verdict};
+use checkers_core::history::History;
+use checkers_core::verdict::{Judgement, Verdict};
 use rustc_hash::FxHashMap;
 use std::collections::{BinaryHeap, VecDeque};
 

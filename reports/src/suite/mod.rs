@@ -24,7 +24,7 @@ pub use results::{SharedWarning, SuiteResults};
 pub use summary::markdown;
 pub use trend::Earlier;
 
-use checkers::sorting::SharedSort;
+use checkers_core::sorting::SharedSort;
 use serde::{Deserialize, Serialize};
 
 /// A suite that has ended.

@@ -2,7 +2,7 @@
 
 use super::{Outcome, SuiteFacts, TestDetails, TestFacts};
 use crate::Warnings;
-use checkers::sorting::SharedSort;
+use checkers_core::sorting::SharedSort;
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

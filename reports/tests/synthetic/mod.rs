@@ -1,9 +1,11 @@
 //! A synthetic run: nothing of it ever happened. A seeded stream of latencies, faults, leaders and
 //! lost operations, shaped like a real one, for specimens and for tests of size.
 
-use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
-use checkers::history::{Datum, Event, EventType, History, Process};
-use checkers::verdict::{Evidence, EvidenceOp, EvidenceStep, Judgement, OrderEvidence, Verdict};
+use checkers_core::history::notes::{FaultNote, FaultStep, Note, Phase};
+use checkers_core::history::{Datum, Event, EventType, History, Process};
+use checkers_core::verdict::{
+    Evidence, EvidenceOp, EvidenceStep, Judgement, OrderEvidence, Verdict,
+};
 use reports::RunFacts;
 use std::collections::BTreeMap;
 

@@ -2,7 +2,7 @@
 //! lease.
 
 use super::synthetic::{MS, SCENE_NS};
-use checkers::history::trace::{Trace, TraceEvent, Traced};
+use checkers_core::history::trace::{Trace, TraceEvent, Traced};
 
 /// Messages and states with times in microseconds from the scene's start.
 #[derive(Default)]

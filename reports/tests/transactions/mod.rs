@@ -1,9 +1,9 @@
 //! Histories of transactions, judged: what the page says of anomalies.
 
-use checkers::budget::Budget;
-use checkers::history::{Datum, Event, EventType, History, Process};
-use checkers::transactions::{Kind, Options, check};
-use checkers::verdict::Judgement;
+use checkers_core::budget::Budget;
+use checkers_core::history::{Datum, Event, EventType, History, Process};
+use checkers_core::verdict::Judgement;
+use checkers_transactions::{Kind, Options, check};
 
 /// So many pairs of transactions of which each appends where the other one has read, with what the
 /// checker says of them.

@@ -7,18 +7,18 @@
 //!
 //! No answer may lead to a false accusation: what is not listed is taken for silence. Only a read,
 //! which changes nothing, then fails. A successful response without a readable result completes in
-//! the same way, with an error that [`checkers::integrity`] reports.
+//! the same way, with an error that [`checkers_core::integrity`] reports.
 
 use super::description::{Request, Rule};
 use super::{exact_json, shape, template};
-use crate::interfaces::{Answer, Interface};
-use crate::secrets;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD as BASE64;
-use checkers::history::{Datum, Op, Outcome};
-use checkers::integrity;
+use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::integrity;
 use serde_json::Value;
 use std::time::Duration;
+use targets_core::interfaces::{Answer, Interface};
+use targets_core::secrets;
 
 const RETRY_AFTER: &str = ", retry after ";
 
@@ -262,7 +262,7 @@ pub(super) fn oversized(interface: Interface, op: &Op, beginning: &str) -> Outco
 pub fn silence(interface: Interface, op: &Op, why: String) -> Outcome {
     match interface.request(op) {
         Some(request) => request.silence(why),
-        None if interface == Interface::Kv && checkers::watch::READS.contains(&op.f) => {
+        None if interface == Interface::Kv && checkers_core::watch::READS.contains(&op.f) => {
             Outcome::Fail(why.into())
         }
         None => Outcome::Info(why.into()),
@@ -270,7 +270,6 @@ pub fn silence(interface: Interface, op: &Op, why: String) -> Outcome {
 }
 
 /// Notes in the error of an indeterminate outcome how long its server wants a retry to wait.
-#[doc(hidden)]
 pub fn add_retry_after(outcome: &mut Outcome, seconds: Option<u64>) {
     if let (Outcome::Info(error), Some(seconds)) = (outcome, seconds) {
         *error = format!("{error}{RETRY_AFTER}{seconds} s").into();
@@ -278,7 +277,6 @@ pub fn add_retry_after(outcome: &mut Outcome, seconds: Option<u64>) {
 }
 
 /// The pause that [`add_retry_after`] has noted.
-#[doc(hidden)]
 pub fn retry_after(error: &str) -> Option<Duration> {
     error.rsplit_once(RETRY_AFTER)?.1.strip_suffix(" s")?.parse().ok().map(Duration::from_secs)
 }
@@ -314,11 +312,11 @@ pub(super) fn program_outcome(interface: Interface, op: &Op, said: &Value, line:
 #[cfg(test)]
 mod tests {
     use super::{Heard, Table, exact_json, told};
-    use crate::external::description::Request;
-    use crate::interfaces::{Answer, Interface};
-    use checkers::history::{Datum, Op, Outcome};
-    use checkers::integrity::is_unreadable;
+    use crate::description::Request;
+    use checkers_core::history::{Datum, Op, Outcome};
+    use checkers_core::integrity::is_unreadable;
     use serde_json::json;
+    use targets_core::interfaces::{Answer, Interface};
 
     fn outcome(f: &'static str, table: &serde_json::Value, status: u16, body: &str) -> String {
         let value = if f == "write" { Datum::Int(5) } else { Datum::Nil };

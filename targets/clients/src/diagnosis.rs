@@ -3,9 +3,9 @@
 
 use super::answer::{Heard, Meaning, Table};
 use super::description::Request;
-use crate::interfaces::Interface;
-use checkers::history::{Op, Outcome};
+use checkers_core::history::{Op, Outcome};
 use serde_json::Value;
+use targets_core::interfaces::Interface;
 
 /// Why an answer gives no result, and what to do about it; nothing if the description covers it.
 /// `wanted` is what the operation should have returned, if anybody knows.
@@ -141,11 +141,11 @@ fn place(json: &Value, wanted: Option<i64>) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::of_answer;
-    use crate::external::answer::Heard;
-    use crate::external::description::Request;
-    use crate::interfaces::Interface;
-    use checkers::history::{Datum, Op};
+    use crate::answer::Heard;
+    use crate::description::Request;
+    use checkers_core::history::{Datum, Op};
     use serde_json::json;
+    use targets_core::interfaces::Interface;
 
     fn said(f: &'static str, status: u16, body: &str) -> Option<String> {
         let ok = if f == "read" { json!({"200": "{body}"}) } else { json!([204]) };

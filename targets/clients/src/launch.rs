@@ -5,8 +5,6 @@ use super::description::Start;
 use super::roles::Role;
 use super::seat::{CONFIG_DIRECTORY, Seat};
 use super::template::{UnknownPlace, escape_foreign_braces};
-use crate::environments::docker::ImageDefaults;
-use crate::node::NodeConfig;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -14,6 +12,8 @@ use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use targets_core::node::NodeConfig;
+use targets_docker::ImageDefaults;
 
 /// The texts of configuration files, by the paths that `{file:PATH}` gives.
 pub(super) type Templates = BTreeMap<String, String>;
@@ -94,7 +94,6 @@ pub fn command(
     Ok(command)
 }
 
-#[doc(hidden)]
 pub struct Account {
     pub uid: u32,
     pub gid: u32,
@@ -102,7 +101,6 @@ pub struct Account {
     pub home: Option<String>,
 }
 
-#[doc(hidden)]
 pub fn find_account(user: &str) -> Result<Account, String> {
     // A static program cannot use the C library's name service.
     let entry = |file: &str, name: &str| {

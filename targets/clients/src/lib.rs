@@ -1,7 +1,7 @@
 //! Clients of users' systems, and the parts of a system file that they read. `clients` has a driver
 //! for each protocol; `targets::external` lists the other modules.
 
-#![allow(missing_debug_implementations, reason = "for types that only inner crates share")]
+#![allow(missing_docs, missing_debug_implementations, reason = "for items that are not public API")]
 
 pub mod answer;
 pub mod assertions;
@@ -17,20 +17,6 @@ pub mod seat;
 pub(crate) mod shape;
 pub mod template;
 pub mod workload;
-
-// What the modules of this crate import through `crate::`.
-use crate as external;
-use crate as environments;
-use targets_core as core;
-use targets_core::{
-    address_book, client, interfaces, links, node, node_names, remote_client, secrets, seed,
-    system, tap, threads, unconnected, user_input, vec_map,
-};
-use targets_docker as docker;
-use targets_kubernetes as kubernetes;
-use targets_linux::cluster;
-use targets_ssh as ssh;
-use targets_tracer::servers;
 
 #[cfg(test)]
 #[path = "../../../checkers/tests/support/prerequisite.rs"]

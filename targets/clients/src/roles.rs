@@ -1,13 +1,13 @@
 //! `[roles.NAME]`: the kinds of processes of a system, and the nodes that follow from them.
 
 use super::description::{Command, Ready, Start};
-use crate::links::NodeId;
-use crate::node_names::NodeLabel;
-use checkers::sorting::SharedSort;
+use checkers_core::sorting::SharedSort;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use targets_core::links::NodeId;
+use targets_core::node_names::NodeLabel;
 
 /// One kind of process. What it leaves out is taken from `[system]`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -59,7 +59,6 @@ pub struct Role {
     pub upgrade: Option<Upgrade>,
 }
 
-#[doc(hidden)]
 pub fn one_or_several<'de, D, T>(deserializer: D) -> Result<Vec<T>, D::Error>
 where
     D: Deserializer<'de>,
@@ -138,7 +137,6 @@ pub struct Topology {
 
 /// The node or role that the clients' address names in place of `{ip}`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Proxy {
     pub name: String,
     pub port: Option<u16>,

@@ -1,10 +1,10 @@
 //! A node's seat in the cluster: what the places of a description stand for there.
 
 use super::template::{self, LISTS, UnknownPlace};
-use crate::node_names::{self, NodeLabel};
 use std::cell::RefCell;
 use std::net::SocketAddr;
 use std::path::Path;
+use targets_core::node_names::{self, NodeLabel};
 
 const PLACEHOLDERS: &[&str] = &[
     "id",
@@ -25,7 +25,6 @@ pub const CONFIG_DIRECTORY: &str = "config";
 
 /// What the places of a text stand for at one node.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Seat<'a> {
     /// Which node, counted from zero.
     pub me: usize,

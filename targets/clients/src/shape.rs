@@ -3,9 +3,9 @@
 //! Workloads write only integers, which many servers return as text. Where a collection is
 //! expected, `null` is the empty one, because that is how Go encodes it.
 
-use crate::interfaces::Interface;
-use checkers::watch::{COMPACT, DELETE, GET, GRANT, KEEP_ALIVE, PUT, REVISION, WATCH};
+use checkers_core::watch::{COMPACT, DELETE, GET, GRANT, KEEP_ALIVE, PUT, REVISION, WATCH};
 use serde_json::{Map, Value, json};
+use targets_core::interfaces::Interface;
 
 /// The value as the history records it, or the part of it that the operation cannot return.
 pub(super) type Checked<'a> = Result<Value, &'a Value>;

@@ -8,7 +8,6 @@ const DEPTH_MAX: usize = 4;
 
 /// The largest text, with the pattern of each list counted [`NODES_MAX`] times.
 const EXPANDED_BYTES_MAX: usize = 16 << 20;
-#[doc(hidden)]
 pub const NODES_MAX: usize = 9;
 
 /// A place that nobody can fill.
@@ -39,7 +38,7 @@ fn in_words(name: &str, text: &str, known: &str) -> String {
         return format!("a setting in {text:?} has no values in [vary]");
     }
     let names = known.split(", ").filter_map(|one| one.get(1..)?.split([':', '}']).next());
-    match crate::user_input::nearest(name, names).filter(|nearest| *nearest != name) {
+    match targets_core::user_input::nearest(name, names).filter(|nearest| *nearest != name) {
         Some(nearest) => {
             format!("unknown placeholder {{{name}}} in {text:?}; did you mean {{{nearest}}}?")
         }
@@ -166,7 +165,6 @@ pub(super) fn is_each(text: &str) -> bool {
 
 /// A configuration file in which braces that its own language uses are doubled: those of `${NAME}`
 /// and of YAML's `{key: value}`.
-#[doc(hidden)]
 pub fn escape_foreign_braces(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     let mut rest = text;

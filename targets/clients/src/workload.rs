@@ -2,7 +2,7 @@
 //!
 //! Source: <https://github.com/jepsen-io/maelstrom/blob/main/doc/workloads.md>
 
-use crate::interfaces::Interface;
+use targets_core::interfaces::Interface;
 
 /// A workload of Maelstrom's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

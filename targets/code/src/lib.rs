@@ -20,7 +20,6 @@ mod tracer;
 
 /// Why a program cannot be traced as requested.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum CodeError {
     #[error("cannot read the executable: {0}")]
     Io(#[from] std::io::Error),

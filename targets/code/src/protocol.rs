@@ -19,7 +19,6 @@ const TRACER_WITHIN: Duration = Duration::from_secs(10);
 
 /// Identifies one version of an executable.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct FileId(pub(crate) String);
 
 impl FileId {
@@ -30,7 +29,6 @@ impl FileId {
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Job {
     pub processes: Vec<i32>,
     /// The executable that has the probes, or is profiled.
@@ -42,7 +40,6 @@ pub struct Job {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct CoverageFiles {
     pub directory: PathBuf,
     /// It exists once the run's first fault has begun.
@@ -50,7 +47,6 @@ pub struct CoverageFiles {
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Probe {
     pub site: Site,
     pub wait: Wait,
@@ -58,7 +54,6 @@ pub struct Probe {
 
 /// How long each call waits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Wait {
     pub delay_ms: u64,
     pub needs_release: bool,
@@ -66,7 +61,6 @@ pub struct Wait {
 
 /// Where a call is stopped. Addresses are those of the file.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Site {
     /// The entry of a function, or the jump of its stack check if it has `parking`.
     pub address: u64,
@@ -75,7 +69,6 @@ pub struct Site {
 
 /// The path of a Go function that grows its stack, and the functions that replace that.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Parking {
     /// From here, the function saves its arguments where the garbage collector finds them.
     pub spill: u64,
@@ -86,7 +79,6 @@ pub struct Parking {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Message {
     Attached,
     Refused(String),

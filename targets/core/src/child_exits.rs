@@ -1,7 +1,7 @@
 //! How the processes ended that a node has started. Its own exit status does not show that.
 
 use crate::links::NodeId;
-use checkers::history::model::Exit;
+use checkers_core::history::model::Exit;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::os::unix::process::ExitStatusExt;

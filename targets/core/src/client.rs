@@ -1,7 +1,7 @@
 //! Clients: one method that matters.
 
 use crate::links::NodeId;
-use checkers::history::{Op, Outcome};
+use checkers_core::history::{Op, Outcome};
 use std::fmt;
 use std::pin::Pin;
 

@@ -13,16 +13,15 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 // What the nemesis records of a fault.
-pub use checkers::history::fault_action::{FaultAction, FaultKind};
-#[doc(hidden)]
-pub use checkers::history::model::{Exit, adapter};
-pub use checkers::reason::Reason;
+pub use checkers_core::history::fault_action::{FaultAction, FaultKind};
+pub use checkers_core::history::model::{Exit, adapter};
+pub use checkers_core::reason::Reason;
 
 /// The place that a node is said to have reached when something else than the run has started it.
-pub const SUPERVISOR_RESTART: &str = checkers::still_answering::SUPERVISOR_RESTART;
+pub const SUPERVISOR_RESTART: &str = checkers_core::still_answering::SUPERVISOR_RESTART;
 
 /// Begins the text of a death if only the contact with the node's host is known to be lost.
-pub const CONTACT_LOST: &str = checkers::crashes::CONTACT_LOST;
+pub const CONTACT_LOST: &str = checkers_core::crashes::CONTACT_LOST;
 
 /// What an environment can do; `Err` holds the reason why not and what would help.
 #[derive(Clone, Debug)]
@@ -835,7 +834,6 @@ impl<E: Environment + ?Sized> Environment for Box<E> {
 
 /// A delay of each call of one function.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Slowdown {
     /// Without one, the seed chooses among the frequent functions of the node.
     pub function: Option<String>,
@@ -843,7 +841,6 @@ pub struct Slowdown {
     pub seed: u64,
 }
 
-#[doc(hidden)]
 pub fn unsupported(what: &'static str) -> EnvironmentError {
     let reason = "this environment does not support it".into();
     EnvironmentError::Unsupported { what, reason }

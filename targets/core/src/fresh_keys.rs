@@ -10,7 +10,7 @@
 use crate::client::{AnyClient, Client};
 use crate::interfaces::Interface;
 use crate::links::NodeId;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use serde_json::Value;
 
 /// A client whose keys begin at another number than it is told.
@@ -97,7 +97,7 @@ mod tests {
     use crate::client::Client;
     use crate::interfaces::Interface;
     use crate::links::NodeId;
-    use checkers::history::{Datum, Op, Outcome};
+    use checkers_core::history::{Datum, Op, Outcome};
     use std::sync::{Arc, Mutex};
 
     /// Answers with what it was asked, and keeps it.

@@ -1,8 +1,7 @@
 //! Commands of a system file that read the state of a running cluster.
 
-#[doc(hidden)]
-pub use checkers::service::AuditStep;
-pub use checkers::service::verify::{CommandResult, Evaluation};
+pub use checkers_core::service::AuditStep;
+pub use checkers_core::service::verify::{CommandResult, Evaluation};
 
 use crate::links::NodeId;
 use serde::{Deserialize, Serialize};
@@ -10,7 +9,6 @@ use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 
 /// So much of the end of a command's output is kept, in every environment.
-#[doc(hidden)]
 pub const OUTPUT_BYTES_MAX: usize = 4 << 20;
 
 /// Which commands to run.

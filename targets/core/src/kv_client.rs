@@ -11,7 +11,7 @@ use crate::interfaces::kv::{self, KvRequest};
 use crate::links::NodeId;
 use crate::node::wire;
 use crate::remote_client::{Language, RemoteClient};
-use checkers::history::{Op, Outcome};
+use checkers_core::history::{Op, Outcome};
 use serde::Serialize;
 use std::fmt;
 use std::marker::PhantomData;

@@ -18,6 +18,8 @@
 //!   sys          the allocator: large pages for long histories, a block cache for simulations
 //! ```
 
+#![allow(missing_docs, reason = "for items that are not public API")]
+
 pub mod address_book;
 pub mod child_exits;
 pub mod client;
@@ -46,7 +48,6 @@ pub mod simulation;
 pub mod sys;
 pub mod system;
 pub mod tap;
-#[doc(hidden)]
 pub mod threads;
 pub(crate) mod timers;
 pub mod traffic;
@@ -54,5 +55,4 @@ pub mod unconnected;
 pub mod user_input;
 pub mod vec_map;
 
-// What the modules of this crate import through `crate::`.
-use crate as core;
+pub use checkers_core::fault_names;

@@ -4,8 +4,8 @@ use crate::client::{AnyClient, Client};
 use crate::interfaces::commands::RUN;
 use crate::links::NodeId;
 use crate::secrets::{End, Secrets, registered};
-use checkers::history::{Datum, Op, Outcome};
-use checkers::integrity::is_unreadable;
+use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::integrity::is_unreadable;
 use serde_json::Value;
 use std::borrow::Cow;
 use std::hash::{BuildHasher, RandomState};
@@ -16,7 +16,6 @@ static ID_HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
 /// A client whose errors and results are masked.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct MaskingClient {
     inner: AnyClient,
     secrets: Arc<Secrets>,

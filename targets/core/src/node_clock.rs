@@ -23,7 +23,6 @@ const NORMAL_RATE_PPM: u64 = 1_000_000;
 
 /// Maps the world's time to a node's own and back. Times are nanoseconds since the world began.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct NodeClock {
     clock: Clock,
     /// When it was set.
@@ -36,7 +35,6 @@ pub struct NodeClock {
 
 /// Both clocks of a simulated node.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct SimulatedClocks {
     /// What is asked of both, and of the wall clock beside that.
     pub asked: [Clock; 2],

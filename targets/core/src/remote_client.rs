@@ -17,7 +17,7 @@ use crate::node::call::{CallError, Connection};
 use crate::node::wire;
 use crate::replica_history::Position;
 use crate::service::Service;
-use checkers::history::{Op, Outcome};
+use checkers_core::history::{Op, Outcome};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;

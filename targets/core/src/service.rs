@@ -18,7 +18,7 @@ use crate::environment::MemberChange;
 use crate::interfaces::{Interface, Reply, Request};
 use crate::protocol::Protocol;
 use crate::replica_history::Position;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 
 /// A protocol that clients can use.
 pub trait Service: Protocol {

@@ -1,12 +1,12 @@
 //! The contract between a simulated world and whoever steps it.
 
-pub use crate::core::program_output::ProgramOutput;
+pub use crate::program_output::ProgramOutput;
 
 use crate::environment::Environment;
 use crate::links::NodeId;
 use crate::seed::Seed;
-use checkers::history::trace::Trace;
-use checkers::history::{Op, Outcome};
+use checkers_core::history::trace::Trace;
+use checkers_core::history::{Op, Outcome};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::sync::Arc;

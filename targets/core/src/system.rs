@@ -10,7 +10,6 @@
 
 use crate::address_book::AddressBook;
 use crate::client::AnyClient;
-use crate::core::simulation::{Calm, Simulation};
 use crate::environment::MemberChange;
 use crate::interfaces::{Answer, Interface};
 use crate::links::NodeId;
@@ -18,6 +17,7 @@ use crate::node::{NodeConfig, NodeError};
 use crate::remote_client::{ClientOptions, Language, RemoteClient};
 use crate::seed::{Seed, Stream};
 use crate::service::Service;
+use crate::simulation::{Calm, Simulation};
 use crate::tap::Tap;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;

@@ -16,7 +16,6 @@ const SEQUENCE_BITS: u32 = 12;
 const CONTROL_BYTES_MAX: usize = 256;
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct TrafficWatch {
     hub: Arc<EventHub>,
     nodes: usize,

@@ -41,7 +41,6 @@ pub fn parse_duration(text: &str) -> Result<Duration, DurationError> {
 ///
 /// # Errors
 /// It cannot be read as UTF-8 text, or is larger than 1 MiB.
-#[doc(hidden)]
 pub fn read_settings_file(path: &std::path::Path) -> std::io::Result<String> {
     use std::io::{Error, Read};
     const BYTES_MAX: u64 = 1 << 20;

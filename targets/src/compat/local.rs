@@ -15,18 +15,6 @@ pub mod doctor {
     pub use crate::environments::local::doctor::{Finding, State, beside, examine};
 }
 
-use crate::environment::NodeEvent;
-use crate::environments::cluster::{ClusterError, ClusterSpec, Deployment};
-use crate::environments::docker::Prepared;
-use crate::environments::docker::bridge::BridgeError;
-use crate::environments::docker::compose::Services;
-use crate::environments::docker::engine::EngineError;
-use crate::environments::linux::namespace::NamespaceError;
-use crate::environments::local::{Loopback, Namespaces, PortError};
-use crate::environments::ssh::deployment::HostError;
-use crate::environments::ssh::{Grants, Hosts};
-use crate::links::{Endpoint, NodeId};
-use crate::seed::Seed;
 use enclosure::Enclosed;
 use refusal::Refused;
 use std::error::Error;
@@ -34,6 +22,18 @@ use std::ffi::OsString;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
+use targets_core::environment::NodeEvent;
+use targets_core::links::{Endpoint, NodeId};
+use targets_core::seed::Seed;
+use targets_docker::Prepared;
+use targets_docker::bridge::BridgeError;
+use targets_docker::compose::Services;
+use targets_docker::engine::EngineError;
+use targets_linux::cluster::{ClusterError, ClusterSpec, Deployment};
+use targets_linux::linux::namespace::NamespaceError;
+use targets_linux::local::{Loopback, Namespaces, PortError};
+use targets_ssh::deployment::HostError;
+use targets_ssh::{Grants, Hosts};
 
 /// How nodes are joined.
 #[derive(Clone, Copy, Debug)]

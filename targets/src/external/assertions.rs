@@ -3,15 +3,15 @@
 pub use targets_clients::assertions::{MOUNT_POINT, services_without_output, variables};
 
 use super::SystemConfig;
-use crate::core::simulation::ProgramOutput;
-use crate::links::NodeId;
-use checkers::assertions::Finding;
+use checkers_core::assertions::Finding;
 use spool::Collector;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use targets_clients::assertions::{late, records, services, spool};
+use targets_core::links::NodeId;
+use targets_core::simulation::ProgramOutput;
 
 /// Collects the assertions of a run's nodes, from before they start until the run ends.
 #[derive(Debug)]

@@ -1,9 +1,9 @@
 //! How the table of drivers reads `[client]`.
 
-use super::clients::ConfigError;
 use crate::external::{SystemConfig, SystemFile};
-use crate::interfaces::Interface;
 use serde_json::{Value, json};
+use targets_clients::clients::ConfigError;
+use targets_core::interfaces::Interface;
 
 fn config(client: &Value) -> SystemConfig {
     let file = json!({"system": {"name": "kv", "start": "./kv"}, "client": client});

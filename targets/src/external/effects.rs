@@ -1,10 +1,10 @@
 //! `[effects]`: how to list the values that took effect, and what the service guarantees of them.
 
-use super::description::Command;
-use super::roles::one_or_several;
 use super::steps::{Step, Timeout};
-use checkers::service::listing::Guarantee;
+use checkers_core::service::listing::Guarantee;
 use serde::{Deserialize, Serialize};
+use targets_clients::description::Command;
+use targets_clients::roles::one_or_several;
 
 /// The table `[effects]`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -1,17 +1,17 @@
 //! The first requests to a user's system: a port that is open does not mean that a node answers.
 
-use super::clients::is_for_good;
 use super::is_missing_key;
-use crate::client::Client;
-use crate::interfaces::Interface;
-use crate::interfaces::topic::TopicRequest;
-use crate::links::NodeId;
-use crate::secrets::mask;
-use crate::system::{ClientSeat, System};
-use crate::tap::Tap;
-use checkers::history::{Datum, Op, Outcome};
 use checkers::logins::is_rejection;
+use checkers_core::history::{Datum, Op, Outcome};
 use std::time::{Duration, Instant};
+use targets_clients::clients::is_for_good;
+use targets_core::client::Client;
+use targets_core::interfaces::Interface;
+use targets_core::interfaces::topic::TopicRequest;
+use targets_core::links::NodeId;
+use targets_core::secrets::mask;
+use targets_core::system::{ClientSeat, System};
+use targets_core::tap::Tap;
 
 /// How long a cluster may take until every node answers: a new one has a leader to elect.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(30);

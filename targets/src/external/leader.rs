@@ -9,21 +9,21 @@
 //! equal ranks the node that was seen to take over last. If that does not decide, as in a cluster
 //! where every node accepts writes, no leader is known.
 
-use super::clients::{Connection, LEADER};
 use super::file::SystemFile;
 use super::operator::Operator;
 use super::steps::{Step, Timeout};
-use crate::client::{AnyClient, Client};
-use crate::environments::cluster::{Announcer, LogWatch};
-use crate::links::NodeId;
-use crate::protocol::Note;
-use crate::threads;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use std::panic::RefUnwindSafe;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
+use targets_clients::clients::{Connection, LEADER};
+use targets_core::client::{AnyClient, Client};
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
+use targets_core::threads;
+use targets_linux::cluster::{Announcer, LogWatch};
 
 /// The pause between two probes of a node; a command costs more than a request.
 const REQUEST_EVERY: Duration = Duration::from_millis(100);

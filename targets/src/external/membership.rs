@@ -1,11 +1,11 @@
 //! `[membership]`: the commands that remove a node from the cluster and add it again.
 
-use super::description::Command;
-use super::roles::Topology;
 use super::steps::Timeout;
-use crate::links::NodeId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use targets_clients::description::Command;
+use targets_clients::roles::Topology;
+use targets_core::links::NodeId;
 
 /// No custom fault has a space in its name.
 const COMMAND_PREFIX: &str = "member ";

@@ -22,6 +22,7 @@
 //! To everybody else such a system is a [`System`] like the bundled ones: its nodes live where
 //! theirs do, and the same faults, workloads and checkers meet it.
 
+mod api;
 pub mod assertions;
 mod conditions;
 mod effects;
@@ -43,41 +44,39 @@ mod supervisor;
 pub mod user_workload;
 mod versions;
 
+pub use api::*;
 pub use conditions::{is_operational_error, names_failed_assertion};
 pub use effects::Effects;
 pub use file::SystemFile;
 pub use leader::LeaderWatch;
-pub use maelstrom::is_missing_key;
 pub use membership::Membership;
 pub use node_probe::NodeProbe;
 pub use operator::{Operator, StepError};
 #[doc(hidden)]
 pub use pages::PARTIAL_LISTING;
-pub use roles::{Role, Topology, TopologyNode, Upgrade};
-pub use seat::CONFIG_DIRECTORY;
 pub use simulated_clients::{CLIENTS_FLAG, serve_clients};
 pub use steps::{ClusterSteps, FaultCommand, LeaderProbe, Step, Timeout};
-#[doc(inline)]
-pub use targets_clients::{answer, clients, description, diagnosis, template};
-pub use workload::Workload;
+pub use targets_clients::maelstrom::is_missing_key;
+pub use targets_clients::roles::{Role, Topology, TopologyNode, Upgrade};
+pub use targets_clients::seat::CONFIG_DIRECTORY;
+pub use targets_clients::workload::Workload;
 
-use crate::address_book::AddressBook;
-use crate::client::AnyClient;
-use crate::core::masking_client::MaskingClient;
-use crate::core::simulation::Simulation;
-use crate::interfaces::Interface;
-use crate::node::{NodeConfig, NodeError};
-use crate::remote_client::Language;
-use crate::secrets;
-use crate::system::{ClientSeat, Draw, Setup, SetupError, SimulationSpec, System};
-use clients::{ConfigError, Connection, SqlForms, StorableHeaders};
-use description::{Ready, Speaks};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use targets_clients::{launch, maelstrom, roles, seat, workload};
+use targets_clients::clients::{ConfigError, Connection, SqlForms, StorableHeaders};
+use targets_clients::description::{Ready, Speaks};
+use targets_core::address_book::AddressBook;
+use targets_core::client::AnyClient;
+use targets_core::interfaces::Interface;
+use targets_core::masking_client::MaskingClient;
+use targets_core::node::{NodeConfig, NodeError};
+use targets_core::remote_client::Language;
+use targets_core::secrets;
+use targets_core::simulation::Simulation;
+use targets_core::system::{ClientSeat, Draw, Setup, SetupError, SimulationSpec, System};
 
 /// The protocol that a node's file names if its system is one of these: all that there is to know
 /// stands in the file.
@@ -176,9 +175,17 @@ impl SystemConfig {
     pub fn with_value_size(&self, value_size: Option<(u32, u32)>) -> Result<Self, ConfigError> {
         if let Some((min, max)) = value_size {
             let file = &self.description;
-            clients::Encoding::check_padding(&file.client, file.interface()?, file.driver()?)?;
-            if min.max(max) as usize > clients::VALUE_BYTES_MAX {
-                return Err(format!("the limit is {} bytes", clients::VALUE_BYTES_MAX).into());
+            targets_clients::clients::Encoding::check_padding(
+                &file.client,
+                file.interface()?,
+                file.driver()?,
+            )?;
+            if min.max(max) as usize > targets_clients::clients::VALUE_BYTES_MAX {
+                return Err(format!(
+                    "the limit is {} bytes",
+                    targets_clients::clients::VALUE_BYTES_MAX
+                )
+                .into());
             }
         }
         Ok(Self { value_size, ..self.clone() })
@@ -206,7 +213,9 @@ impl SystemConfig {
     /// # Errors
     /// One is unreadable, too large, or has an unknown placeholder.
     pub fn read_files(&mut self) -> Result<(), ConfigError> {
-        let named = |text: &str| seat::files_in(text).map(str::to_owned).collect::<Vec<_>>();
+        let named = |text: &str| {
+            targets_clients::seat::files_in(text).map(str::to_owned).collect::<Vec<_>>()
+        };
         let mut paths = named(&serde_json::to_string(&self.description).unwrap_or_default());
         while let Some(path) = paths.pop() {
             if self.files.contains_key(&path) {
@@ -237,7 +246,7 @@ impl SystemConfig {
     /// The port of a node that its users connect to, if the file names one. `nodes` are the
     /// addresses of all.
     pub fn service_port(&self, node: usize, nodes: &[std::net::SocketAddr]) -> Option<u16> {
-        start::service_port(&self.description, seat::Seat::new(node, nodes))
+        start::service_port(&self.description, targets_clients::seat::Seat::new(node, nodes))
     }
 
     /// A checksum of the description and its templates.
@@ -316,7 +325,7 @@ pub fn run(file: &Path, config: &NodeConfig) -> Result<(), NodeError> {
     let configuration = read.map_err(refuse)?;
     let system = &configuration.description.system;
     Err(match system.speaks {
-        Some(Speaks::Maelstrom) => maelstrom::become_node(
+        Some(Speaks::Maelstrom) => targets_clients::maelstrom::become_node(
             file,
             config,
             system,
@@ -351,7 +360,7 @@ impl System for ExternalSystem {
         {
             configuration
                 .ready_headers
-                .extend(clients::storable_headers(&self.0.description.client));
+                .extend(targets_clients::clients::storable_headers(&self.0.description.client));
         }
         Ok(serde_json::to_value(configuration).expect("a description holds nothing but data"))
     }
@@ -390,7 +399,8 @@ impl System for ExternalSystem {
 
     fn beside(&self, book: AddressBook) -> Option<Box<dyn FnOnce() + Send>> {
         self.0.description.system.speaks.map(|Speaks::Maelstrom| {
-            Box::new(move || maelstrom::serve_beside(&book)) as Box<dyn FnOnce() + Send>
+            Box::new(move || targets_clients::maelstrom::serve_beside(&book))
+                as Box<dyn FnOnce() + Send>
         })
     }
 

@@ -1,8 +1,8 @@
 //! `nodes = [3, 5]`: the cluster sizes that a hunt may choose from.
 
 use super::SystemConfig;
-use super::clients::ConfigError;
-use super::template::NODES_MAX;
+use targets_clients::clients::ConfigError;
+use targets_clients::template::NODES_MAX;
 
 impl SystemConfig {
     /// The cluster sizes that the file lists, with the default first; empty if it gives no choice.

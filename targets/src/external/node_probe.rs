@@ -2,22 +2,22 @@
 
 use super::greeting::look;
 use super::{ExternalSystem, SystemConfig, is_missing_key};
-use crate::address_book::AddressBook;
-use crate::client::Client;
-use crate::environments::cluster::port_probe::{ANSWER_WITHIN, reacts_to_close};
-use crate::environments::cluster::shell::{NodeShell, PortCheck};
-use crate::environments::cluster::{ClientsNetwork, NODE_PORT, RealCluster};
-use crate::interfaces::Interface;
-use crate::links::NodeId;
-use crate::remote_client::ClientOptions;
-use crate::system::{ClientSeat, System};
-use checkers::history::{Op, Outcome};
-use checkers::still_answering::Probe;
+use checkers_core::history::{Op, Outcome};
+use checkers_core::still_answering::Probe;
 use std::io::{self, Read};
 use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use targets_core::address_book::AddressBook;
+use targets_core::client::Client;
+use targets_core::interfaces::Interface;
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
+use targets_core::system::{ClientSeat, System};
+use targets_linux::cluster::port_probe::{ANSWER_WITHIN, reacts_to_close};
+use targets_linux::cluster::shell::{NodeShell, PortCheck};
+use targets_linux::cluster::{ClientsNetwork, NODE_PORT, RealCluster};
 
 /// How long a tunnel may take to open its port again after a kill, or to pass on a refusal.
 const TUNNEL_DELAY: Duration = Duration::from_millis(200);

@@ -2,23 +2,23 @@
 //! readiness, teardown, leader probes and faults.
 
 use super::SystemConfig;
-use super::clients::{self, HttpProbe, Page};
 use super::conditions::{MISMATCH, inequality};
-use super::description::Command;
 use super::membership::Membership;
-use super::roles::Topology;
-use super::seat::Seat;
 use super::steps::{RequestLine, Step, Timeout};
-use crate::address_book::AddressBook;
-use crate::environments::cluster::{ClientsNetwork, NodeCommand, NodeShell, RealCluster, log};
-use crate::links::NodeId;
-use crate::secrets::{mask, mask_quoted};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Write;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use targets_clients::clients::{self, HttpProbe, Page};
+use targets_clients::description::Command;
+use targets_clients::roles::Topology;
+use targets_clients::seat::Seat;
+use targets_core::address_book::AddressBook;
+use targets_core::links::NodeId;
+use targets_core::secrets::{mask, mask_quoted};
+use targets_linux::cluster::{ClientsNetwork, NodeCommand, NodeShell, RealCluster, log};
 
 const LOGGED_BYTES_MAX: usize = 64 << 10;
 const RETRY_EVERY: Duration = Duration::from_millis(200);
@@ -343,7 +343,7 @@ impl Operator {
         let start =
             self.topology.nodes()[seat.me].role.over(&self.config.description.system, false);
         let variable = |(name, value): (String, String)| Ok((name, seat.fill(&value)?));
-        let filled = || -> Result<_, super::template::UnknownPlace> {
+        let filled = || -> Result<_, targets_clients::template::UnknownPlace> {
             let environment =
                 start.environment.into_iter().map(variable).collect::<Result<_, _>>()?;
             Ok((seat.fill_words(&command.words().unwrap_or_default())?, environment))

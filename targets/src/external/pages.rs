@@ -1,8 +1,8 @@
 //! Reads a listing as services print it: in pages, and as JSON. Pure.
 
-use super::clients::Page;
 use super::effects::Effects;
 use serde_json::Value;
+use targets_clients::clients::Page;
 
 /// A line of a listing that keeps a missing value from counting as lost.
 #[doc(hidden)]

@@ -1,18 +1,18 @@
 //! Runs listings and invariants.
 
-use super::clients::BODY_BYTES_MAX;
 use super::conditions::{accidental_match, is_false_condition};
 use super::effects::Effects;
 use super::operator::{Operator, StepError, shown};
 use super::pages;
 use super::steps::{Step, Timeout};
-use crate::inspection::{CommandResult, OUTPUT_BYTES_MAX, Query};
-use crate::links::NodeId;
-use crate::secrets::{mask, mask_quoted};
-use checkers::service::listing::parse_line;
+use checkers_core::service::listing::parse_line;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Instant;
+use targets_clients::clients::BODY_BYTES_MAX;
+use targets_core::inspection::{CommandResult, OUTPUT_BYTES_MAX, Query};
+use targets_core::links::NodeId;
+use targets_core::secrets::{mask, mask_quoted};
 
 /// Decoding and masking may shorten an output that has reached its limit.
 const LIMIT_MARGIN_BYTES: usize = 16 << 10;

@@ -1,9 +1,9 @@
 //! `[vary]`: settings with several values, of which a run takes one for each `{vary:NAME}`.
 
-use super::clients::ConfigError;
 use super::file::SystemFile;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use targets_clients::clients::ConfigError;
 
 impl SystemFile {
     /// The values of each setting as text; the first is the default.

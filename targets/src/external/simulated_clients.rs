@@ -6,18 +6,7 @@ use super::leader::LeaderWatch;
 use super::operator::Operator;
 use super::start::await_ready;
 use super::{ExternalSystem, SystemConfig};
-use crate::address_book::AddressBook;
-use crate::client::Client;
-use crate::environments::cluster::{NODE_PORT, NodeCommand, NodeShell};
-use crate::environments::linux::namespace::address;
-use crate::environments::servers::messages::{Notice, Order, json_line};
-use crate::environments::virtual_time::DATA_DIRECTORY;
-use crate::interfaces::Interface;
-use crate::links::{Endpoint, NodeId};
-use crate::remote_client::ClientOptions;
-use crate::system::{ClientSeat, SimulationSpec, System};
-use crate::{node_names, threads};
-use checkers::history::{Datum, Op};
+use checkers_core::history::{Datum, Op};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -30,6 +19,17 @@ use std::sync::atomic::{AtomicI32, AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use targets_core::address_book::AddressBook;
+use targets_core::client::Client;
+use targets_core::interfaces::Interface;
+use targets_core::links::{Endpoint, NodeId};
+use targets_core::remote_client::ClientOptions;
+use targets_core::system::{ClientSeat, SimulationSpec, System};
+use targets_core::{node_names, threads};
+use targets_linux::cluster::{NODE_PORT, NodeCommand, NodeShell};
+use targets_linux::linux::namespace::address;
+use targets_tracer::servers::messages::{Notice, Order, json_line};
+use targets_tracer::virtual_time::DATA_DIRECTORY;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::unix::pipe;
 
@@ -59,7 +59,9 @@ impl ClientSettings {
         let SimulationSpec { nodes, clients, op_timeout, .. } = *spec;
         let interface = Interface::ALL.iter().position(|it| *it == spec.interface);
         let mut config = SystemConfig { folder, ..config.clone() };
-        config.ready_headers.extend(super::clients::storable_headers(&config.description.client));
+        config
+            .ready_headers
+            .extend(targets_clients::clients::storable_headers(&config.description.client));
         Self { config, interface: interface.expect("it lists all"), nodes, clients, op_timeout }
     }
 }

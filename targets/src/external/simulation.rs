@@ -1,21 +1,22 @@
 //! Which systems of a user can run in the simulator, and how their nodes start there.
 
-use super::description::{Speaks, Start};
-use super::seat::Seat;
+use super::SystemConfig;
 use super::simulated_clients::{CLIENTS_FLAG, ClientSettings, SETTINGS_FILE, server_addresses};
-use super::template::escape_foreign_braces;
-use super::workload::Workload;
-use super::{SystemConfig, maelstrom};
-use crate::core::simulation::Simulation;
-use crate::environment::Capabilities;
-use crate::environments::linux::namespace::address;
-use crate::environments::servers::{self, Launches, Lines, ServerWorld, Transport};
-use crate::environments::virtual_time::{ASSERTIONS, DATA_DIRECTORY, Launch, ProcessSpec};
-use crate::links::LinkMatrix;
-use crate::system::SimulationSpec;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::io;
+use targets_clients::description::{Speaks, Start};
+use targets_clients::maelstrom;
+use targets_clients::seat::Seat;
+use targets_clients::template::escape_foreign_braces;
+use targets_clients::workload::Workload;
+use targets_core::environment::Capabilities;
+use targets_core::links::LinkMatrix;
+use targets_core::simulation::Simulation;
+use targets_core::system::SimulationSpec;
+use targets_linux::linux::namespace::address;
+use targets_tracer::servers::{self, Launches, Lines, ServerWorld, Transport};
+use targets_tracer::virtual_time::{ASSERTIONS, DATA_DIRECTORY, Launch, ProcessSpec};
 
 /// Any other variable of the user's shell would make a replay depend on that shell.
 const INHERITED: [&str; 2] = ["HOME", "PATH"];
@@ -154,7 +155,7 @@ impl SystemConfig {
         for (start, user) in starts {
             let mut variables = fixed_variables();
             let user = user.filter(|it| !it.is_empty() && nix::unistd::geteuid().is_root());
-            let account = user.map(super::launch::find_account).transpose()?;
+            let account = user.map(targets_clients::launch::find_account).transpose()?;
             let user = account.as_ref().map(|it| (it.uid, it.gid));
             variables.extend(
                 account.map(|it| ("HOME".into(), it.home.unwrap_or(DATA_DIRECTORY.into()))),

@@ -9,19 +9,9 @@
 //! What it prints goes into the node's log, since the controller reads standard output.
 
 use super::SystemConfig;
-use super::clients::{self, ClientDriver, HttpProbe};
-use super::description::Ready;
 use super::file::SystemFile;
-use super::launch::{command, data_folder, write_files};
-use super::roles::{Role, Topology, TopologyNode};
-use super::seat::Seat;
 use super::steps::RequestLine;
 use super::supervisor::supervise;
-use crate::environments::cluster::NODE_PORT;
-use crate::environments::cluster::process::{REJOINED, UPGRADED};
-use crate::environments::linux::sys::{exit_now, leave_behind};
-use crate::links::NodeId;
-use crate::node::{NodeConfig, NodeError, Status};
 use nix::errno::Errno;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::{Pid, getpid};
@@ -31,6 +21,16 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
+use targets_clients::clients::{self, ClientDriver, HttpProbe};
+use targets_clients::description::Ready;
+use targets_clients::launch::{command, data_folder, write_files};
+use targets_clients::roles::{Role, Topology, TopologyNode};
+use targets_clients::seat::Seat;
+use targets_core::links::NodeId;
+use targets_core::node::{NodeConfig, NodeError, Status};
+use targets_linux::cluster::NODE_PORT;
+use targets_linux::cluster::process::{REJOINED, UPGRADED};
+use targets_linux::linux::sys::{exit_now, leave_behind};
 
 /// How often it is asked whether a node is ready.
 const ASK_EVERY: Duration = Duration::from_millis(20);
@@ -317,7 +317,7 @@ mod tests {
             let role = json!({"port": 5432, "clients": false, "ready": ready});
             let role = serde_json::from_value(role).unwrap();
             let asked = question(&file, &role, Seat::new(0, &nodes())).unwrap().unwrap();
-            assert_eq!(asked.driver.map(super::clients::ClientDriver::name), driver);
+            assert_eq!(asked.driver.map(targets_clients::clients::ClientDriver::name), driver);
         }
     }
 

@@ -1,15 +1,15 @@
 //! Commands and requests of a system's file that are not client operations: `[cluster]`, `[leader]`
 //! and `[faults.NAME]`.
 
-use super::clients::ClientConfig;
-use super::description::Command;
-use crate::user_input::parse_duration;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{self, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
+use targets_clients::clients::ClientConfig;
+use targets_clients::description::Command;
+use targets_core::user_input::parse_duration;
 
 /// How long a command may take, and a readiness check may fail, by default.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -133,7 +133,7 @@ impl Timeout {
 }
 
 impl TryFrom<String> for Timeout {
-    type Error = crate::user_input::DurationError;
+    type Error = targets_core::user_input::DurationError;
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
         parse_duration(&text).map(Self)

@@ -1,10 +1,10 @@
 //! `[workload]`: operations of a user's own domain, and the program that checks their history.
 
-use super::clients::{ClientDriver, ConfigError, Operation};
-use super::description::{Command, Meanings, Request};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use targets_clients::clients::{ClientDriver, ConfigError, Operation};
+use targets_clients::description::{Command, Meanings, Request};
 
 /// The function that the workload of such operations needs of a system.
 pub const ANY_OPERATION: &str = "(those of [workload])";

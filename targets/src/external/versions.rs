@@ -1,15 +1,15 @@
 //! Asks running nodes for their versions: as `[cluster] version` says, or else in the protocol of a
 //! built-in client.
 
-use super::clients::VERSION;
 use super::operator::Operator;
 use super::steps::{Step, Timeout};
-use crate::client::{AnyClient, Client};
-use crate::links::NodeId;
-use crate::secrets::mask;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use serde_json::Value;
 use std::time::Duration;
+use targets_clients::clients::VERSION;
+use targets_core::client::{AnyClient, Client};
+use targets_core::links::NodeId;
+use targets_core::secrets::mask;
 
 const CHARS_MAX: usize = 200;
 

@@ -1,7 +1,7 @@
 //! Which targets there are.
 
-pub use crate::interfaces::Interface;
-pub use crate::system::{Breaks, PlantedBug, Target, TargetOption};
+pub use targets_core::interfaces::Interface;
+pub use targets_core::system::{Breaks, PlantedBug, Target, TargetOption};
 
 use crate::systems;
 use std::sync::OnceLock;

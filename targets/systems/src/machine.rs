@@ -13,17 +13,17 @@ mod lock_queues;
 
 pub use lock_queues::LockQueues;
 
-use crate::interfaces::counter::CounterRequest;
-use crate::interfaces::ids::IdsRequest;
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::log::{LogRequest, POLL_MAX};
-use crate::interfaces::queue::QueueRequest;
-use crate::interfaces::set::SetRequest;
-use crate::interfaces::txn::{Micro, TxnRequest};
-use crate::interfaces::{Reply, Request, Value};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Debug;
+use targets_core::interfaces::counter::CounterRequest;
+use targets_core::interfaces::ids::IdsRequest;
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::log::{LogRequest, POLL_MAX};
+use targets_core::interfaces::queue::QueueRequest;
+use targets_core::interfaces::set::SetRequest;
+use targets_core::interfaces::txn::{Micro, TxnRequest};
+use targets_core::interfaces::{Reply, Request, Value};
 
 /// A state machine that a replicated log drives. It is deterministic: copies that are set up alike
 /// and apply the same requests at the same times of the log are equal.
@@ -255,8 +255,8 @@ impl StateMachine for Store {
 #[cfg(test)]
 mod tests {
     use super::Store;
-    use crate::interfaces::{Answer, Interface, Reply};
-    use checkers::history::{Datum, Op, Outcome};
+    use checkers_core::history::{Datum, Op, Outcome};
+    use targets_core::interfaces::{Answer, Interface, Reply};
 
     /// What a client is answered, as it stands in the history.
     fn ask(store: &mut Store, interface: Interface, f: &'static str, value: &str) -> String {

@@ -6,10 +6,10 @@ use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
-use targets::kv::{KvRequest, KvResponse};
-use targets::node::call::CallError;
-use targets::node::wire::Caller;
-use targets::node::{DiskProbe, DiskStep, NodeError, Status, WalError};
+use targets_core::interfaces::kv::{KvRequest, KvResponse};
+use targets_core::node::call::CallError;
+use targets_core::node::wire::Caller;
+use targets_core::node::{DiskProbe, DiskStep, NodeError, Status, WalError};
 
 const WRITE: KvRequest = KvRequest::Write { key: 1, value: 2 };
 

@@ -5,12 +5,12 @@ use crate::node_support::{Cluster, PATIENCE, Raw, block_on, connect, read, reque
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
-use targets::environment::NodeEvent;
-use targets::kv::{KvRequest, KvResponse};
-use targets::links::NodeId;
-use targets::node::call::Connection;
-use targets::node::wire::{CLIENT_FRAME_BYTES_MAX, Caller, Hello, frame};
-use targets::node::{NodeConfig, NodeError, parse_status};
+use targets_core::environment::NodeEvent;
+use targets_core::interfaces::kv::{KvRequest, KvResponse};
+use targets_core::links::NodeId;
+use targets_core::node::call::Connection;
+use targets_core::node::wire::{CLIENT_FRAME_BYTES_MAX, Caller, Hello, frame};
+use targets_core::node::{NodeConfig, NodeError, parse_status};
 
 const READ: KvRequest = KvRequest::Read { key: 1 };
 const NODE_FILE: &str = "TRIBUNAL_TEST_NODE_FILE";
@@ -140,7 +140,7 @@ fn node_process() {
     let Some(file) = std::env::var_os(NODE_FILE) else { return };
     let config = NodeConfig::read(file.as_ref()).unwrap();
     let toy = ToyConfig { nodes: config.nodes.len() as u8, mode: Mode::Correct };
-    panic!("{}", targets::node::run::<Toy>(config, toy).unwrap_err());
+    panic!("{}", targets_core::node::run::<Toy>(config, toy).unwrap_err());
 }
 
 /// Starts a node process and waits until it says that it serves.

@@ -1,19 +1,19 @@
 //! No answer, however odd, lets a client call an operation failed that took place, or done one that
 //! did not: the checkers would accuse an innocent system.
 
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use serde_json::json;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use targets::client::Client;
-use targets::interfaces::Interface;
-use targets::links::NodeId;
 use targets::own::{Configuration, OwnSystem};
-use targets::remote_client::ClientOptions;
-use targets::seed::{Seed, Stream};
-use targets::system::{ClientSeat, System};
+use targets_core::client::Client;
+use targets_core::interfaces::Interface;
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
+use targets_core::seed::{Seed, Stream};
+use targets_core::system::{ClientSeat, System};
 
 const OPERATIONS: i64 = 400;
 

@@ -2,7 +2,7 @@
 
 use goldenscript::Runner;
 use std::error::Error;
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 
 /// Plays all scripts of a folder in `tests/all`, each from the beginning.
 pub(crate) fn play<R: Runner + Default>(folder: &str) -> std::io::Result<()> {

@@ -6,18 +6,18 @@
 //! is expected.
 
 use crate::scripts::nodes;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use goldenscript::Context;
 use std::error::Error;
 use std::fmt::Write as _;
 use std::time::Duration;
-use targets::environment::{Environment, NodeEvent};
-use targets::interfaces::Interface;
-use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
-use targets::protocol::Note;
-use targets::seed::Seed;
-use targets::service::Service;
-use targets::sim::{Advanced, Calm, World, WorldSpec};
+use targets_core::environment::{Environment, NodeEvent};
+use targets_core::interfaces::Interface;
+use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
+use targets_core::protocol::Note;
+use targets_core::seed::Seed;
+use targets_core::service::Service;
+use targets_core::sim::{Advanced, Calm, World, WorldSpec};
 
 const MS: u64 = 1_000_000;
 

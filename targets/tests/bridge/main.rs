@@ -15,12 +15,12 @@ use node::Seen;
 use prerequisite::{Prerequisite, why_command_fails};
 use std::process::{Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
-use targets::docker::compose;
-use targets::docker::engine::Engine;
-use targets::environment::{Environment, NodeEvent};
-use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
 use targets::local::{Fabric, Local, LocalSpec};
-use targets::seed::Seed;
+use targets_core::environment::{Environment, NodeEvent};
+use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
+use targets_core::seed::Seed;
+use targets_docker::compose;
+use targets_docker::engine::Engine;
 
 const TEST: &str = "slow::containers_of_others_see_what_was_asked_of_their_links";
 const NAMES: [&str; 3] = ["a", "b", "c"];

@@ -6,10 +6,10 @@ use crate::prerequisite::Prerequisite;
 use std::fs;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
-use targets::environment::{Clock, Environment, NodeEvent};
-use targets::links::NodeId;
 use targets::local::Local;
 use targets::local::enclosure::Enclosed;
+use targets_core::environment::{Clock, Environment, NodeEvent};
+use targets_core::links::NodeId;
 
 const FIRST: NodeId = NodeId(0);
 const HOUR_S: u64 = 3600;

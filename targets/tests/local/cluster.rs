@@ -5,11 +5,11 @@ use crate::prerequisite::Prerequisite;
 use std::net::UdpSocket;
 use std::path::Path;
 use std::time::{Duration, Instant};
-use targets::environment::{Environment, LinkSeen, NodeEvent, NodeNews};
-use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
 use targets::local::enclosure::Enclosed;
 use targets::local::{BuildError, Fabric, Local, LocalSpec};
-use targets::seed::Seed;
+use targets_core::environment::{Environment, LinkSeen, NodeEvent, NodeNews};
+use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
+use targets_core::seed::Seed;
 
 /// Longer than anything takes that happens at all.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);

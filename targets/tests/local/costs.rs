@@ -6,11 +6,11 @@ use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use targets::environment::{Clock, Environment, NodeEvent};
-use targets::links::NodeId;
 use targets::local::enclosure::Enclosed;
 use targets::local::{Fabric, Local, LocalSpec};
-use targets::protocol::Note;
+use targets_core::environment::{Clock, Environment, NodeEvent};
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
 
 const FIRST: NodeId = NodeId(0);
 const CALLS: u32 = 1_000_000;

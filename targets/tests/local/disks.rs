@@ -3,10 +3,10 @@
 use crate::cluster::{await_news, shell, with_disks};
 use std::fs;
 use std::path::Path;
-use targets::environment::{Disk, Environment, NodeEvent};
-use targets::links::NodeId;
 use targets::local::enclosure::Enclosed;
 use targets::local::{Local, LocalSpec};
+use targets_core::environment::{Disk, Environment, NodeEvent};
+use targets_core::links::NodeId;
 
 const FIRST: NodeId = NodeId(0);
 

@@ -7,10 +7,10 @@ use crate::prerequisite::{Prerequisite, why_command_fails};
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
-use targets::environment::{Disk, Environment};
-use targets::links::NodeId;
 use targets::local::enclosure::Enclosed;
 use targets::local::{Local, LocalSpec};
+use targets_core::environment::{Disk, Environment};
+use targets_core::links::NodeId;
 
 const ETCD_NODES: u8 = 3;
 

@@ -7,10 +7,10 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::time::{Duration, Instant};
-use targets::environment::{Environment, LinkSeen};
-use targets::links::{Endpoint, Link, LinkMatrix};
 use targets::local::enclosure::Enclosed;
 use targets::local::{Fabric, Local};
+use targets_core::environment::{Environment, LinkSeen};
+use targets_core::links::{Endpoint, Link, LinkMatrix};
 
 const CLIENTS: Endpoint = Endpoint::Clients;
 const ROUND: Duration = Duration::from_secs(10);

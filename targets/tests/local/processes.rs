@@ -4,12 +4,12 @@ use crate::cluster::{Echo, N1, PATIENCE, await_news, await_true, build, running,
 use std::net::{TcpListener, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
-use targets::environment::{Environment, EnvironmentError, NodeEvent, ProcessSeen};
-use targets::links::{Endpoint, LinkMatrix, NodeId};
 use targets::local::doctor::{Finding, State, examine};
 use targets::local::enclosure::Enclosed;
 use targets::local::refusal::{Facts, Piece};
 use targets::local::{BuildError, Fabric, Local};
+use targets_core::environment::{Environment, EnvironmentError, NodeEvent, ProcessSeen};
+use targets_core::links::{Endpoint, LinkMatrix, NodeId};
 
 const FIRST: NodeId = NodeId(0);
 

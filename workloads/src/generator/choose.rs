@@ -8,7 +8,7 @@
 //! Both are done when all children are.
 
 use super::{BoxGenerator, Context, Generator, Next, Update};
-use targets::seed::Stream;
+use targets_core::seed::Stream;
 
 /// See [`mix`] and [`mix_weighted`].
 #[derive(Debug)]

@@ -4,9 +4,9 @@
 //! it has nothing left. Threads take turns.
 
 use super::{Context, Generator, Next, Rotation};
-use checkers::history::Op;
+use checkers_core::history::Op;
 use std::collections::VecDeque;
-use targets::seed::Stream;
+use targets_core::seed::Stream;
 
 /// See [`ops`], [`once`] and [`repeat`].
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@
 //! | cycle | passed on | begins anew |
 
 use super::{Context, Generator, Next, ThreadId, Update};
-use checkers::history::{Op, Outcome};
+use checkers_core::history::{Op, Outcome};
 use std::collections::BTreeSet;
 
 /// How many operations in a row a filter refuses before it lets the runner breathe.

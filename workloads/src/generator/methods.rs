@@ -4,10 +4,10 @@ use super::{
     BoxGenerator, Concat, Cycle, Filter, Generator, Limit, Map, OnThreads, Paced, Synchronize,
     ThreadId, TimeLimit, UntilOk, concat,
 };
-use checkers::history::Op;
+use checkers_core::history::Op;
 use std::ops::Range;
 use std::time::Duration;
-use targets::seed::Stream;
+use targets_core::seed::Stream;
 
 /// Methods of every generator.
 pub trait GeneratorExt: Generator + Sized {

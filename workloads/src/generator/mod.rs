@@ -53,7 +53,7 @@ pub use pacing::{Paced, Sleep, TimeLimit, sleep};
 pub use split::{EachThread, OnThreads, Reserve, each_thread, reserve};
 pub use threads::{Rotation, Threads};
 
-use checkers::history::{Op, Outcome};
+use checkers_core::history::{Op, Outcome};
 
 /// A worker that runs one operation at a time. Threads are numbered from zero; the process number
 /// that a thread acts under changes when it loses track of an operation.

@@ -11,7 +11,7 @@
 
 use super::{Context, Generator, Next, Update};
 use std::time::Duration;
-use targets::seed::Stream;
+use targets_core::seed::Stream;
 
 /// How late an operation may be and still be made up for. Timers wake up to a millisecond late:
 /// without this, ten thousand operations a second would become one thousand. More would let a burst

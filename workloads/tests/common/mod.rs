@@ -7,10 +7,10 @@
 // Each test binary compiles this file and uses its own part of it.
 #![allow(dead_code)]
 
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use std::fmt::Write as _;
 use std::time::Duration;
-use targets::seed::Seed;
+use targets_core::seed::Seed;
 use workloads::generator::{
     BoxGenerator, GeneratorExt, any, concat, each_thread, from_fn, mix, mix_weighted, once, ops,
     phases, repeat, reserve, sleep,
@@ -60,7 +60,7 @@ struct Builder {
 }
 
 impl Builder {
-    fn stream(&mut self) -> targets::seed::Stream {
+    fn stream(&mut self) -> targets_core::seed::Stream {
         self.streams += 1;
         self.seed.stream(&format!("test {}", self.streams))
     }

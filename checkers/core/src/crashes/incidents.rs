@@ -14,7 +14,6 @@ const EXIT_DELAY_NS: u64 = 5_000_000_000;
 
 /// An exit, or a failure in the log of a process that lived on.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Incident<'a> {
     pub index: usize,
     /// Nothing if it is from a log without times.

@@ -8,7 +8,6 @@ pub use crate::compat::messages::is_clean_exit;
 pub use crate::history::model::adapter::{
     CONTACT_LOST, KILLED_AGAIN, KILLED_BY_PROBE, LOG_GAP_NOTE, LOG_MATCH_NOTE, RESTART_FAILED,
 };
-#[doc(hidden)]
 pub use {
     incidents::{Incident, incidents, watched_until_ns},
     rules::{FailureKind, RULES, Rule, Ruling},
@@ -56,7 +55,6 @@ impl DiskFault {
 
 /// A panic, a failed assertion or a sanitizer's error in the log of a node, or a child's crash.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct LoggedPanic {
     pub node: String,
     /// Nothing if the log has no times.

@@ -13,7 +13,6 @@ pub(super) const SUPERVISED_GRACE_NS: u64 = 10_000_000_000;
 /// What a runtime has reported in a log, or the kernel about a child process. The mildest is first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum FailureKind {
     /// An exception that ended one request, and that the server's library has caught.
     InRequest,
@@ -30,7 +29,6 @@ pub enum FailureKind {
 
 /// The mildest comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub enum Ruling {
     Note(Reason),
     Warning,
@@ -55,7 +53,6 @@ pub(super) struct Facts {
 }
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Rule {
     pub condition: &'static str,
     pub ruling: Ruling,

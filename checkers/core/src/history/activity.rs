@@ -8,7 +8,6 @@ use super::{Event, EventType, Process, Symbols, Value};
 pub(crate) const NO_ANSWER: &str = "vacuous: nothing was acknowledged, so nothing was tested";
 
 /// Why a history without an effective write is not valid.
-#[doc(hidden)]
 pub const NO_WRITE: &str = "vacuous: no write succeeded, so nothing was tested";
 
 /// Functions that put nothing into an object.

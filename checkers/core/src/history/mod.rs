@@ -22,7 +22,6 @@ pub mod fault_action;
 pub mod import;
 pub mod independent;
 pub mod jsonl;
-#[doc(hidden)]
 pub mod model;
 mod nil;
 pub mod notes;
@@ -31,7 +30,6 @@ mod paired;
 pub mod pairing;
 mod quote;
 mod remark;
-#[doc(hidden)]
 pub mod rename;
 mod symbols;
 pub mod trace;

@@ -17,7 +17,6 @@ use crate::reason::Reason;
 use serde::{Deserialize, Serialize};
 
 /// A fault may take effect this long before its note reaches the history.
-#[doc(hidden)]
 pub const NOTE_DELAY_NS: u64 = 1_000_000_000;
 
 /// The parts of a run, in order.

@@ -12,7 +12,6 @@ pub const NEVER_CONTACTED: &str = "the command never contacted the cluster over 
 
 /// The calls of one role to another that have the same command, or the same method and path.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Call {
     pub caller: String,
     pub server: String,
@@ -32,7 +31,6 @@ pub struct Call {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Calls {
     pub calls: Vec<Call>,
 }

@@ -240,7 +240,6 @@ pub fn check(claim: &str, history: &History, _: &Budget<'_>) -> Judgement {
 }
 
 /// Evidence for each kind of violation, of which [`check`] reports the first.
-#[doc(hidden)]
 pub fn by_kind(history: &History) -> Vec<(String, OrderEvidence)> {
     let Some((index, listing)) = Listing::all_in(history).last() else { return Vec::new() };
     let submissions = Submissions::of(history);

@@ -16,7 +16,6 @@ const VALUE_CHARS_MAX: usize = 120;
 /// How the command did when it was run again after healing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum Recovery {
     Passed,
     /// It passed only after a restart of the service, or failed although it leaves no data.
@@ -27,7 +26,6 @@ pub enum Recovery {
 
 /// What a listing has gained since the cluster started.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct NewEffects {
     pub count: usize,
     /// The first value that occurs more than once, and how often.
@@ -36,7 +34,6 @@ pub struct NewEffects {
 
 #[derive(Debug, thiserror::Error)]
 #[error("expected only values, but got JSON objects; set `pointer` in [effects]")]
-#[doc(hidden)]
 pub struct NestedListing;
 
 impl NewEffects {
@@ -75,7 +72,6 @@ fn count_values(outputs: &[&str]) -> Result<BTreeMap<String, usize>, NestedListi
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct AttemptResult {
     /// Whether the fault met its call; nothing for the baseline, which has no fault.
     pub was_hit: Option<bool>,

@@ -125,13 +125,11 @@ impl Listing {
 }
 
 /// Every run of digits in a text.
-#[doc(hidden)]
 pub fn numbers_in(text: &str) -> impl Iterator<Item = i64> {
     text.split(|c: char| !c.is_ascii_digit()).flat_map(str::parse)
 }
 
 /// The values of a trimmed line; nothing if it has other text.
-#[doc(hidden)]
 pub fn parse_line(line: &str) -> Option<Vec<i64>> {
     let integer = |text: &str| text.trim().trim_matches('"').parse().ok();
     match line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {

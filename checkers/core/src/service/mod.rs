@@ -10,13 +10,10 @@
 //!   test_command   the command of `tribunal exec`
 //! ```
 
-#[doc(hidden)]
 pub mod calls;
 pub mod effects;
-#[doc(hidden)]
 pub mod exploration;
 pub mod listing;
-#[doc(hidden)]
 pub mod supervision;
 pub mod test_command;
 #[cfg(test)]
@@ -108,7 +105,6 @@ pub fn output_excerpt(output: &str) -> String {
 }
 
 /// The record at this index as evidence, with the span of time that it is about.
-#[doc(hidden)]
 pub fn record_evidence<R: Record>(
     index: usize,
     (start_ns, end_ns): (u64, u64),
@@ -134,7 +130,6 @@ fn violation(ops: Vec<EvidenceOp>, sentence: String) -> Verdict {
 
 /// An `audit` step of a scenario that has failed, or that a repetition has to take too.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct AuditStep {
     pub step: String,
     /// Since the main phase began.

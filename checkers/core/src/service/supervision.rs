@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Supervised {
     pub nodes: Vec<String>,
     /// For each, the nodes that it was seen to depend on. If none is known, any node may be one.

@@ -102,7 +102,6 @@ impl Evaluation {
 }
 
 /// Evidence for each invariant that does not hold, with its command or step.
-#[doc(hidden)]
 pub fn by_name(history: &History) -> Vec<(String, OrderEvidence)> {
     let mut all = Vec::new();
     for (index, mut evaluation) in Evaluation::all_in(history) {

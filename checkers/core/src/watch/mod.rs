@@ -110,7 +110,6 @@ pub fn each(history: &History, reads_are_current: bool) -> Vec<OrderEvidence> {
 }
 
 /// The same with the name of each kind.
-#[doc(hidden)]
 pub fn by_kind(history: &History, reads_are_current: bool) -> Vec<(String, OrderEvidence)> {
     find(history, &operations::parse(history), reads_are_current)
 }

@@ -19,10 +19,10 @@ mod sweep;
 pub(super) mod tests;
 pub(super) mod words;
 
-use crate::budget::Budget;
-use crate::history::History;
-use crate::verdict::OrderEvidence;
 use case::Case;
+use checkers_core::budget::Budget;
+use checkers_core::history::History;
+use checkers_core::verdict::OrderEvidence;
 use reduce::Reducer;
 pub(super) use subject::{Named, Subject};
 

@@ -21,7 +21,7 @@ use super::orders::Slot;
 use super::search;
 use super::subject::Subject;
 use super::sweep::{self, Cuts};
-use crate::history::Datum;
+use checkers_core::history::Datum;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::atomic::AtomicBool;
 

@@ -6,7 +6,7 @@ use super::super::frontier;
 use super::super::model::{Model, Monitored, Part, Timed};
 use super::super::numbers::{Names, StateId};
 use super::case::{INITIAL, Piece};
-use crate::history::Datum;
+use checkers_core::history::Datum;
 
 /// A part of a history with its model.
 pub(in super::super) trait Subject {

@@ -8,9 +8,9 @@ use super::case::{Case, Piece};
 use super::reduce::{Reducer, at_the_start};
 use super::subject::{Named, Subject};
 use super::{find, sweep};
-use crate::budget::Budget;
-use crate::history::{Datum, Event, EventType, History, Process};
-use crate::verdict::OrderEvidence;
+use checkers_core::budget::Budget;
+use checkers_core::history::{Datum, Event, EventType, History, Process};
+use checkers_core::verdict::OrderEvidence;
 use proptest::prelude::*;
 use std::collections::VecDeque;
 

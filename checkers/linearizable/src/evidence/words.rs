@@ -6,9 +6,9 @@ use super::case::{Case, Piece};
 use super::orders::{self, OPS_MAX, Order, Slot};
 use super::reduce;
 use super::subject::Subject;
-use crate::history::History;
-use crate::verdict::{EvidenceOp, EvidenceStep, OrderEvidence};
-use crate::words::quoted;
+use checkers_core::history::History;
+use checkers_core::verdict::{EvidenceOp, EvidenceStep, OrderEvidence};
+use checkers_core::words::quoted;
 
 /// More operations than this are not shown.
 pub(in super::super) const OPS_SHOWN_MAX: usize = 200;

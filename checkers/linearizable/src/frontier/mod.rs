@@ -22,7 +22,7 @@ mod tests;
 use super::engine::{Engine, Found, Limits, Outcome};
 use super::model::{Model, Part, Timed};
 use super::numbers::{self, Numbered, Numbers};
-use crate::nearly_sorted::NearlySorted;
+use checkers_core::nearly_sorted::NearlySorted;
 use depth::Depth;
 pub(super) use front::{Exhausted, Frontier};
 

@@ -29,8 +29,8 @@ use super::model::{Answer, Call, Misfit, Model};
 use super::object::Object;
 use super::objects::{self, WithModel};
 use super::semantics::Semantics;
-use crate::history::pairing::{Processes, Step};
-use crate::history::{Datum, Event, EventType, Symbols};
+use checkers_core::history::pairing::{Processes, Step};
+use checkers_core::history::{Datum, Event, EventType, Symbols};
 
 /// A checker that takes events as they come.
 pub struct Live {

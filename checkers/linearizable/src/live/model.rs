@@ -2,7 +2,7 @@
 
 use super::super::model::{Answer, Call, Misfit, Model};
 use super::super::semantics::{FailedCas, NilRead, Semantics};
-use crate::history::Datum;
+use checkers_core::history::Datum;
 
 /// A register under these semantics, with or without cas.
 #[derive(Clone, Debug)]

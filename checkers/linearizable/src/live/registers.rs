@@ -8,8 +8,8 @@ use super::model::{Access, Register};
 use super::shelf::{Shelf, Shelved};
 use super::zones::{Ambiguous, Carried, Handle, Zones};
 use super::{At, Judge, Stop, call, misfit, no_order, too_large};
-use crate::history::{EventType, Symbol, Symbols};
-use crate::nearly_sorted::NearlySorted;
+use checkers_core::history::{EventType, Symbol, Symbols};
+use checkers_core::nearly_sorted::NearlySorted;
 use rustc_hash::FxHashMap;
 
 /// An open operation.
@@ -304,8 +304,8 @@ impl Registers {
 #[cfg(test)]
 mod tests {
     use super::{EventType, Registers, Semantics, Symbols};
-    use crate::history::{Datum, Event, Process};
-    use crate::linearizable::Live;
+    use crate::Live;
+    use checkers_core::history::{Datum, Event, Process};
 
     #[test]
     fn concurrent_operations_on_a_key_that_was_given_up_are_ignored() {

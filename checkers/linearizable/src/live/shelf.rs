@@ -3,7 +3,7 @@
 
 use super::super::model::{Call, Misfit, Model};
 use super::super::numbers::{ClassId, Names, Numbers, StateId};
-use crate::history::Datum;
+use checkers_core::history::Datum;
 
 /// Operations by tag. The parts have numbers of their own, since each frontier forgets what it
 /// needs no more; [`Numbers`] speaks of the selected part.

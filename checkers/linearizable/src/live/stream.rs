@@ -5,7 +5,7 @@ use super::super::semantics::{Open, Semantics};
 use super::lag::{End, Lag, Stuck};
 use super::shelf::{Shelf, Shelved};
 use super::{At, Judge, Stop, call, misfit, no_order, too_large};
-use crate::history::{Datum, EventType, Symbol, Symbols};
+use checkers_core::history::{Datum, EventType, Symbol, Symbols};
 use rustc_hash::FxHashMap;
 
 /// An open operation: what the queue and the shelf call it, and the part that it acts on if it

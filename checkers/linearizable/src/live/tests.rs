@@ -4,10 +4,10 @@
 use super::super::{Object, check, check_model};
 use super::model::Register;
 use super::{Ending, Live, Violation};
-use crate::budget::Budget;
-use crate::history::{Event, EventType, History, Process, Symbol, Value};
-use crate::linearizable::semantics::{FailedCas, NilRead, Open, Semantics};
-use crate::verdict::Verdict;
+use crate::semantics::{FailedCas, NilRead, Open, Semantics};
+use checkers_core::budget::Budget;
+use checkers_core::history::{Event, EventType, History, Process, Symbol, Value};
+use checkers_core::verdict::Verdict;
 use proptest::prelude::*;
 
 const BYTES_MAX: u64 = 64 << 20;
@@ -353,7 +353,8 @@ fn every_object_is_judged_while_events_come() {
         let adds = [(0, Invoke, "add", 3), (1, Invoke, "add", 4), (0, Ok, "add", 3)];
         [&adds[..], &[(2, Invoke, "read", 0), (2, Ok, "read", found), (1, Ok, "add", 4)]].concat()
     };
-    let semantics = Semantics { initial: crate::history::Datum::Int(0), ..Semantics::STRICT };
+    let semantics =
+        Semantics { initial: checkers_core::history::Datum::Int(0), ..Semantics::STRICT };
     let cases = [
         (Object::FifoQueue, Semantics::STRICT, queue(1), true),
         (Object::FifoQueue, Semantics::STRICT, queue(2), false),

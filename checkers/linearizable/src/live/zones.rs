@@ -27,7 +27,7 @@
 mod tests;
 
 use super::model::Access;
-use crate::history::Datum;
+use checkers_core::history::Datum;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
 

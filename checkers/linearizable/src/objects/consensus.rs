@@ -23,8 +23,8 @@
 
 use super::super::model::{Answer, Call, Misfit, Model, Monitored, Part};
 use super::super::semantics::{NilRead, Semantics};
-use crate::history::Datum;
-use crate::words::quoted;
+use checkers_core::history::Datum;
+use checkers_core::words::quoted;
 
 /// The longest value that is quoted, in characters.
 const VALUE_CHARS_MAX: usize = 60;
@@ -194,7 +194,7 @@ mod tests {
     use super::super::super::engine::NEVER;
     use super::super::agreement::{Said, compare, on_all, part, parts};
     use super::*;
-    use crate::history::Process;
+    use checkers_core::history::Process;
     use proptest::prelude::*;
 
     fn undecided() -> Consensus {

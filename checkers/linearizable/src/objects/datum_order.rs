@@ -3,7 +3,7 @@
 //! Numbers come first, by what they are worth; then everything else by its JSON text. So `9 < 10`
 //! and `1.5 < 2`, but `"10" < "9"` and `[10] < [9]`.
 
-use crate::history::Datum;
+use checkers_core::history::Datum;
 use serde_json::{Number, Value};
 use std::cmp::Ordering;
 
@@ -73,7 +73,7 @@ impl Worth {
 #[cfg(test)]
 mod tests {
     use super::compare;
-    use crate::history::Datum;
+    use checkers_core::history::Datum;
     use std::cmp::Ordering;
 
     #[test]

@@ -22,12 +22,11 @@ mod chain;
 mod seen;
 
 use super::super::engine::{Found, Limits, Outcome};
-use super::super::frontier;
 use super::super::model::{Answer, Call, Misfit, Model, Monitored, Part};
-use super::super::register;
 use super::super::semantics::{FailedCas, NilRead, Semantics};
-use crate::history::Datum;
+use super::super::{frontier, register};
 use chain::Chain;
+use checkers_core::history::Datum;
 use seen::Seen;
 use std::sync::Arc;
 

@@ -12,8 +12,8 @@
 //! same node. Real time does not matter: a leader may learn of its election late.
 
 use super::super::model::{Answer, Call, Misfit, Model, Monitored, Part};
-use crate::history::Datum;
-use crate::words::quoted;
+use checkers_core::history::Datum;
+use checkers_core::words::quoted;
 use serde_json::Value;
 
 /// The longest name of a node that is quoted, in characters.
@@ -132,7 +132,7 @@ fn elected(value: &Datum) -> Result<Option<LeaderOp>, Misfit> {
 mod tests {
     use super::super::agreement::{on_all, part};
     use super::*;
-    use crate::history::Process;
+    use checkers_core::history::Process;
 
     fn lead(node: i64) -> LeaderOp {
         LeaderOp { term: 3, node: Datum::Int(node) }

@@ -24,8 +24,8 @@
 
 use super::super::model::{Answer, Call, Misfit, Model, Monitored, Part};
 use super::super::semantics::{NilRead, Semantics};
-use crate::history::Datum;
-use crate::nearly_sorted::NearlySorted;
+use checkers_core::history::Datum;
+use checkers_core::nearly_sorted::NearlySorted;
 use rustc_hash::FxHashMap;
 
 /// A register that keeps the greatest.

@@ -2,7 +2,7 @@
 
 use super::super::engine::NEVER;
 use super::super::model::{Part, Timed};
-use crate::nearly_sorted::NearlySorted;
+use checkers_core::nearly_sorted::NearlySorted;
 
 /// What happens at one index of a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

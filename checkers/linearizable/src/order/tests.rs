@@ -5,8 +5,8 @@ use super::super::model::Model;
 use super::super::oracle::some_order;
 use super::super::{Object, Semantics, calls, check};
 use super::{linearize, linearize_model, verify};
-use crate::budget::Budget;
-use crate::verdict::Verdict;
+use checkers_core::budget::Budget;
+use checkers_core::verdict::Verdict;
 use proptest::prelude::*;
 
 /// Whatever has an order is given one, and nothing else is.

@@ -12,13 +12,12 @@
 use super::super::engine::{self, Limits, Outcome};
 use super::case::{self, Case, Piece};
 use super::decide::decide;
-use super::explain;
 use super::op::{Effect, INITIAL, KeyHistory, KeyOp, NEVER, Problem, ValueId};
-use super::sight;
 use super::view::Window;
-use crate::budget::Budget;
-use crate::history::History;
-use crate::verdict::OrderEvidence;
+use super::{explain, sight};
+use checkers_core::budget::Budget;
+use checkers_core::history::History;
+use checkers_core::verdict::OrderEvidence;
 use std::sync::atomic::AtomicBool;
 
 /// Evidence of more operations than this is tried again as a window.

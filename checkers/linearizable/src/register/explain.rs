@@ -6,8 +6,8 @@ use super::super::evidence::words::{NOTE_OVERLAPS, OPS_SHOWN_MAX, WHY_NOT_OPTION
 use super::case::{Case, Piece};
 use super::op::{Effect, INITIAL, KeyHistory, KeyOp, NEVER};
 use super::sentence::{self, Words};
-use crate::history::History;
-use crate::verdict::{EvidenceOp, EvidenceStep, OrderEvidence};
+use checkers_core::history::History;
+use checkers_core::verdict::{EvidenceOp, EvidenceStep, OrderEvidence};
 
 /// Puts the evidence into words.
 pub(super) fn explain(history: &History, key: &KeyHistory, case: &Case) -> OrderEvidence {

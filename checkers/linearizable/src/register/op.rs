@@ -2,7 +2,7 @@
 //! event indices.
 
 pub(super) use super::super::engine::NEVER;
-use crate::history::Datum;
+use checkers_core::history::Datum;
 
 /// A value of one key, numbered in order of first sight. The initial value is number zero.
 pub(super) type ValueId = u32;

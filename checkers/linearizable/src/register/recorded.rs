@@ -3,7 +3,7 @@
 
 use super::super::model::{Answer, Call, Misfit, Model};
 use super::super::semantics::{FailedCas, NilRead, Semantics};
-use crate::history::Datum;
+use checkers_core::history::Datum;
 
 /// A register per key.
 pub(super) struct Recorded<'a> {

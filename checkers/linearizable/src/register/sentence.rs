@@ -8,11 +8,11 @@
 use super::super::evidence::orders::Order;
 use super::case::{Case, Piece};
 use super::op::{Effect, INITIAL, KeyHistory, KeyOp, NEVER, ValueId};
-use crate::history::History;
-use crate::history::pairing::Operation;
-use crate::provenance;
-use crate::verdict::EvidenceStep;
-use crate::words::{quoted, seconds};
+use checkers_core::history::History;
+use checkers_core::history::pairing::Operation;
+use checkers_core::provenance;
+use checkers_core::verdict::EvidenceStep;
+use checkers_core::words::{quoted, seconds};
 
 /// The longest value that a sentence quotes, in characters: values come from the system on trial.
 const VALUE_CHARS_MAX: usize = 60;
@@ -31,7 +31,7 @@ impl Words<'_> {
         let text = known.map_or_else(|| "another value".to_owned(), ToString::to_string);
         let bounded = text.chars().take(VALUE_CHARS_MAX);
         let mut shown: String =
-            bounded.map(|c| if crate::words::is_control(c) { ' ' } else { c }).collect();
+            bounded.map(|c| if checkers_core::words::is_control(c) { ' ' } else { c }).collect();
         if text.chars().nth(VALUE_CHARS_MAX).is_some() {
             shown.push_str("...");
         }

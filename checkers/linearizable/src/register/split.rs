@@ -4,7 +4,7 @@ use super::super::calls::Unfit;
 use super::super::semantics::{FailedCas, Open, Semantics};
 use super::op::{Effect, KeyHistory, KeyOp, NEVER, ValueId};
 use super::values::Values;
-use crate::history::{Event, EventType, History, Symbol, pairing};
+use checkers_core::history::{Event, EventType, History, Symbol, pairing};
 use rustc_hash::FxHashMap;
 
 /// A history by keys.

@@ -4,7 +4,7 @@
 //! many more places than there are values, whatever numbers a history names.
 
 use super::op::{INITIAL, ValueId};
-use crate::history::{Datum, Symbols, Value};
+use checkers_core::history::{Datum, Symbols, Value};
 use rustc_hash::FxHashMap;
 
 /// Places that a table may always have.
@@ -154,7 +154,7 @@ fn compact(datum: &Datum) -> Option<Value> {
 #[cfg(test)]
 mod tests {
     use super::Values;
-    use crate::history::{Datum, Symbols, Value};
+    use checkers_core::history::{Datum, Symbols, Value};
     use std::collections::BTreeMap;
 
     /// A value has one number in whatever form it comes, and wherever the table ends when it comes.

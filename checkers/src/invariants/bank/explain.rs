@@ -14,8 +14,8 @@
 
 use super::super::shape::Item;
 use super::super::subject::{NONE, Seen, show};
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History};
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History};
 use rustc_hash::FxHashMap;
 
 const CANDIDATES_MAX: usize = 48;

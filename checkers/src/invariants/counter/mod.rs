@@ -21,11 +21,11 @@ mod sums;
 
 use super::shape::Item;
 use super::subject::{FinalReads, Found, NONE, Part, Seen, figure, parts};
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History};
 use crate::invariants::Invariant;
-use crate::nearly_sorted::NearlySorted;
-use crate::verdict::Judgement;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History};
+use checkers_core::nearly_sorted::NearlySorted;
+use checkers_core::verdict::Judgement;
 use std::collections::BTreeMap;
 use sums::Sums;
 

@@ -13,8 +13,8 @@
 //! name the same one, the second wrote over what the first had changed.
 
 use super::{Found, Greatest, Lock, Use};
-use crate::history::Process;
-use crate::history::pairing::Operation;
+use checkers_core::history::Process;
+use checkers_core::history::pairing::Operation;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 impl Lock {

@@ -13,8 +13,8 @@
 //! acquire said no length lasts until somebody ends it.
 
 use super::{Found, Greatest, Lock};
-use crate::history::pairing::Operation;
-use crate::history::{History, Process};
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{History, Process};
 
 /// An acquire that was granted.
 #[derive(Clone, Copy, Debug)]

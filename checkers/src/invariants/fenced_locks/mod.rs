@@ -44,10 +44,10 @@ mod tests;
 
 use super::Complaints;
 use super::reading::{Done, Doubts, operations};
-use crate::history::pairing::Operation;
-use crate::history::{Datum, EventType, History, Process, Symbol, Value};
 use crate::invariants::Invariant;
-use crate::verdict::Judgement;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{Datum, EventType, History, Process, Symbol, Value};
+use checkers_core::verdict::Judgement;
 use holds::{Clock, Grant, Renewal};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;

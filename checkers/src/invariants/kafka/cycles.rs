@@ -12,8 +12,8 @@
 use super::Found;
 use super::logs::{Logs, NONE};
 use super::read::Records;
-use crate::history::EventType;
-use crate::transactions::graph::{Dep, Edges, Graph, components};
+use checkers_core::history::EventType;
+use checkers_transactions::graph::{Dep, Edges, Graph, components};
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 

@@ -21,9 +21,9 @@ use super::super::subject::figure;
 use super::logs::{Logs, NONE, found_text};
 use super::read::{Records, Step};
 use super::{Found, cycles, positions};
-use crate::history::{EventType, History};
 use crate::invariants::Invariant;
-use crate::verdict::Judgement;
+use checkers_core::history::{EventType, History};
+use checkers_core::verdict::Judgement;
 
 pub(in super::super) fn check(claim: &str, history: &History) -> Judgement {
     let mut doubts = Doubts::default();

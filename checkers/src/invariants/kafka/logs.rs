@@ -15,8 +15,8 @@ use super::super::reading::Doubts;
 use super::Found;
 use super::coverage::Coverage;
 use super::read::{Records, Step};
-use crate::history::EventType;
-use crate::history::pairing::Operation;
+use checkers_core::history::EventType;
+use checkers_core::history::pairing::Operation;
 
 /// No step, no place.
 pub(super) const NONE: u32 = u32::MAX;

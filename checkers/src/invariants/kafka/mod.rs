@@ -49,10 +49,10 @@ mod tests;
 use super::Complaints;
 use super::reading::{Doubts, quantiles};
 use super::subject::{figure, show};
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History};
 use crate::invariants::Invariant;
-use crate::verdict::Judgement;
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History};
+use checkers_core::verdict::Judgement;
 use logs::Logs;
 use read::Records;
 

@@ -15,7 +15,7 @@ use super::super::subject::figure;
 use super::Found;
 use super::logs::{Logs, found_text};
 use super::read::{Kind, Records, Send};
-use crate::history::{EventType, Process};
+use checkers_core::history::{EventType, Process};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 

@@ -2,8 +2,8 @@
 
 use super::super::reading::{Dense, Done, Doubts, Names, operations};
 use super::super::shape::Item;
-use crate::history::pairing::Operation;
-use crate::history::{EventType, History, Process, Value};
+use checkers_core::history::pairing::Operation;
+use checkers_core::history::{EventType, History, Process, Value};
 
 /// What a step is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use super::super::reading::tests::{history, said};
 use super::super::{Invariant, Options, check as judge};
-use crate::verdict::Judgement;
+use checkers_core::verdict::Judgement;
 use proptest::prelude::*;
 
 const KINDS: [&str; 13] = [

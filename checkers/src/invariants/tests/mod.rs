@@ -7,8 +7,8 @@
 mod slow;
 
 use super::{Invariant, Options, check};
-use crate::history::{Datum, Event, EventType, History, Process, import};
-use crate::verdict::{Judgement, Verdict};
+use checkers_core::history::{Datum, Event, EventType, History, Process, import};
+use checkers_core::verdict::{Judgement, Verdict};
 use proptest::prelude::*;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;

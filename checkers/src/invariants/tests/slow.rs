@@ -1,7 +1,7 @@
 //! The definitions, without any short cut: every operation is compared with every other one.
 
 use super::{NEVER, Op};
-use crate::history::EventType::{Fail, Info, Ok};
+use checkers_core::history::EventType::{Fail, Info, Ok};
 use std::collections::BTreeSet;
 
 /// Names of figures and what they are.

@@ -24,7 +24,7 @@
 //! too. Every model of the lattice contains Adya's read uncommitted, and that has one order of the
 //! versions of each key.
 
-use checkers::transactions::lattice::Model;
+use checkers_transactions::lattice::Model;
 
 /// How a transaction ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -15,8 +15,8 @@
 //! on `after[i + 1]`, which are the others.
 
 use super::orders::{Orders, Seen};
-use crate::transactions::graph::{Dep, Edges};
-use crate::transactions::table::{KeyId, Mop, Table, TxnId};
+use crate::graph::{Dep, Edges};
+use crate::table::{KeyId, Mop, Table, TxnId};
 
 /// The edges of a table, with what is left to be known.
 #[derive(Debug)]

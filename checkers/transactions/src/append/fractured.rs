@@ -13,9 +13,9 @@
 
 use super::orders::Orders;
 use super::tally::Tally;
-use crate::transactions::atom::Atom;
-use crate::transactions::lattice::Anomaly;
-use crate::transactions::table::{KeyId, List, Mop, Table, TxnId};
+use crate::atom::Atom;
+use crate::lattice::Anomaly;
+use crate::table::{KeyId, List, Mop, Table, TxnId};
 use rustc_hash::FxHashMap;
 
 /// Transactions of more micro-operations than this have their appends in a map.

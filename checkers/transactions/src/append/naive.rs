@@ -1,9 +1,9 @@
 //! The rules of list-append said as plainly as possible, to hold the fast ones against: lists of
 //! numbers, every pair of transactions, no positions.
 
-use crate::history::EventType;
-use crate::transactions::graph::Dep;
-use crate::transactions::lattice::Anomaly;
+use crate::graph::Dep;
+use crate::lattice::Anomaly;
+use checkers_core::history::EventType;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A micro-operation.

@@ -10,8 +10,8 @@
 //! and all appended by somebody. Then a read is a number, and everything about it is found at that
 //! position. The few other keys are *tangled*: their reads are looked at element by element.
 
-use crate::transactions::atom::Atom;
-use crate::transactions::table::{KeyId, List, Mop, Stored, Table, TxnId};
+use crate::atom::Atom;
+use crate::table::{KeyId, List, Mop, Stored, Table, TxnId};
 use rustc_hash::FxHashMap;
 
 /// No position, no transaction.

@@ -13,9 +13,9 @@
 use super::fractured::Fractures;
 use super::orders::{NONE, Orders};
 use super::tally::Tally;
-use crate::transactions::atom::Atom;
-use crate::transactions::lattice::Anomaly;
-use crate::transactions::table::{KeyId, List, Mop, Stored, Table, Txn, TxnId};
+use crate::atom::Atom;
+use crate::lattice::Anomaly;
+use crate::table::{KeyId, List, Mop, Stored, Table, Txn, TxnId};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// What comes before a micro-operation on the same key.

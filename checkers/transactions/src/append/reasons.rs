@@ -3,11 +3,11 @@
 use super::Append;
 use super::orders::{NONE, Seen};
 use super::tally::Words;
-use crate::transactions::atom::Atom;
-use crate::transactions::explain;
-use crate::transactions::finding::{Reason, Reasons};
-use crate::transactions::graph::Dep;
-use crate::transactions::table::{KeyId, List, Mop, TxnId};
+use crate::atom::Atom;
+use crate::explain;
+use crate::finding::{Reason, Reasons};
+use crate::graph::Dep;
+use crate::table::{KeyId, List, Mop, TxnId};
 
 impl Reasons for Append<'_> {
     fn precedence(&self) -> &'static [Dep] {

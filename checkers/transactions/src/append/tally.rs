@@ -1,12 +1,11 @@
 //! What was found without a cycle: of each anomaly the smallest example, and how many there are.
 
-use crate::transactions::atom::Atom;
-use crate::transactions::explain;
-use crate::transactions::finding::Finding;
-use crate::transactions::lattice::Anomaly;
-use crate::transactions::table::{KeyId, Table, TxnId};
-use crate::transactions::tally;
-use crate::words::quoted;
+use crate::atom::Atom;
+use crate::finding::Finding;
+use crate::lattice::Anomaly;
+use crate::table::{KeyId, Table, TxnId};
+use crate::{explain, tally};
+use checkers_core::words::quoted;
 
 /// So much of a key, an element or a list is quoted.
 const QUOTED_CHARS_MAX: usize = 60;

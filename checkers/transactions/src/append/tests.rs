@@ -2,11 +2,11 @@
 
 use super::naive::{self, Naive, NaiveTxn};
 use super::*;
-use crate::history::{Event, EventType, Process, Symbols, Value};
-use crate::transactions::collect::{Collector, Kind};
-use crate::transactions::finding::Reasons;
-use crate::transactions::graph::Dep;
-use crate::transactions::lattice::Anomaly;
+use crate::collect::{Collector, Kind};
+use crate::finding::Reasons;
+use crate::graph::Dep;
+use crate::lattice::Anomaly;
+use checkers_core::history::{Event, EventType, Process, Symbols, Value};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,7 +45,7 @@ fn found(history: &[&str]) -> Vec<String> {
     let table = lines(history);
     let (inferred, _) = infer(&table);
     assert_eq!(inferred.unjudged, None);
-    let say = |finding: &crate::transactions::finding::Finding| {
+    let say = |finding: &crate::finding::Finding| {
         format!("{}: {}", finding.anomaly.name(), finding.sentence)
     };
     inferred.findings.iter().map(say).collect()

@@ -8,9 +8,9 @@
 
 use super::orders::{NONE, Orders};
 use super::tally::Tally;
-use crate::transactions::atom::Atom;
-use crate::transactions::lattice::Anomaly;
-use crate::transactions::table::{KeyId, Mop, Stored, Table, TxnId};
+use crate::atom::Atom;
+use crate::lattice::Anomaly;
+use crate::table::{KeyId, Mop, Stored, Table, TxnId};
 use std::collections::BTreeMap;
 
 pub(super) fn check(table: &Table, orders: &Orders, tally: &mut Tally<'_>) {

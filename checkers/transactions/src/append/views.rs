@@ -25,12 +25,12 @@
 use super::Append;
 use super::orders::{NONE, Slot};
 use super::tally::Words;
-use crate::transactions::atom::Atom;
-use crate::transactions::cycles::{Cycle, Step, classify};
-use crate::transactions::finding::Finding;
-use crate::transactions::graph::{Dep, Graph, components};
-use crate::transactions::lattice::{self, Anomaly, Model, Models};
-use crate::transactions::table::{KeyId, List, Mop, TxnId};
+use crate::atom::Atom;
+use crate::cycles::{Cycle, Step, classify};
+use crate::finding::Finding;
+use crate::graph::{Dep, Graph, components};
+use crate::lattice::{self, Anomaly, Model, Models};
+use crate::table::{KeyId, List, Mop, TxnId};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::VecDeque;
 

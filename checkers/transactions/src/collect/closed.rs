@@ -13,9 +13,9 @@
 
 use super::tree::expected;
 use super::{Kind, Reads, Rows, micro};
-use crate::history::jsonl::parse_i64;
-use crate::transactions::atom::Atom;
-use crate::transactions::table::{KeyId, Mop, Predicate, Test, Timestamps, TxnId};
+use crate::atom::Atom;
+use crate::table::{KeyId, Mop, Predicate, Test, Timestamps, TxnId};
+use checkers_core::history::jsonl::parse_i64;
 use serde_json::Value as Json;
 
 impl Rows {

@@ -11,8 +11,8 @@
 //! wrong if something is.
 
 use super::{Kind, Reads, Rows};
-use crate::transactions::atom::Atom;
-use crate::transactions::table::{KeyId, List, Mop, Timestamps};
+use crate::atom::Atom;
+use crate::table::{KeyId, List, Mop, Timestamps};
 
 /// So many digits are always smaller than 2^31.
 const DIGITS_MAX: usize = 9;

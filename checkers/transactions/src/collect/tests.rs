@@ -1,8 +1,8 @@
 //! What is taken for a transaction, and what is refused and why.
 
 use super::*;
-use crate::history::Symbols;
-use crate::transactions::table::TxnId;
+use crate::table::TxnId;
+use checkers_core::history::Symbols;
 
 /// Events as `process type value`, one a line; what is shown is the table.
 fn collected(kind: Kind, lines: &[&str]) -> Result<Table, Misfit> {

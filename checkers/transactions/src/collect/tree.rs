@@ -1,9 +1,9 @@
 //! The long way: any JSON, and every mistake named.
 
 use super::{Kind, QUOTED_CHARS_MAX, Reads, Rows, micro};
-use crate::transactions::atom::Atom;
-use crate::transactions::table::{KeyId, List, Mop, Timestamps};
-use crate::words::quoted;
+use crate::atom::Atom;
+use crate::table::{KeyId, List, Mop, Timestamps};
+use checkers_core::words::quoted;
 use serde_json::Value as Json;
 
 impl Rows {

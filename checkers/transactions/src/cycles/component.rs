@@ -4,10 +4,10 @@ use super::local::{Local, NONE, Parts};
 use super::spec::{FORBIDS, SPECS, Spec};
 use super::witness::{Hops, Purse, Walk};
 use super::{Cycle, Search, Step, simple};
-use crate::budget::Budget;
-use crate::transactions::graph::{Dep, Deps, Graph};
-use crate::transactions::lattice::{self, Anomalies, Anomaly, Model, Models};
-use crate::transactions::table::TxnId;
+use crate::graph::{Dep, Deps, Graph};
+use crate::lattice::{self, Anomalies, Anomaly, Model, Models};
+use crate::table::TxnId;
+use checkers_core::budget::Budget;
 
 /// No more cycles of one kind are shown of one component, when all are asked for.
 const CYCLES_MAX: usize = 256;

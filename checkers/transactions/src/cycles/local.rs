@@ -9,7 +9,7 @@
 //! pairs, and in a small component all of them: then the reason that names a pair is known at once,
 //! and there is less to walk through.
 
-use crate::transactions::graph::{Dep, Deps, Graph, tarjan};
+use crate::graph::{Dep, Deps, Graph, tarjan};
 use std::collections::BTreeMap;
 
 /// No vertex.

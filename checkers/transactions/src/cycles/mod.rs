@@ -18,7 +18,7 @@ mod witness;
 use super::graph::{Dep, Graph, components};
 use super::lattice::{Anomalies, Anomaly};
 use super::table::TxnId;
-use crate::budget::Budget;
+use checkers_core::budget::Budget;
 pub(super) use spec::classify;
 
 use component::{Component, Rules, Searched};

@@ -13,8 +13,8 @@
 use super::local::{Local, Parts};
 use super::spec::{Automaton, DEAD, Spec};
 use super::witness::{Hops, Purse, is};
-use crate::budget::Budget;
-use crate::transactions::graph::Dep;
+use crate::graph::Dep;
+use checkers_core::budget::Budget;
 
 /// No way is longer than this.
 const LENGTH_MAX: usize = 24;

@@ -17,8 +17,8 @@
 //! (vertex, state) finds the shortest cycle of a kind. After Elle (`elle.txn`), which takes a
 //! cycle for what its edges are named, each by the first reason it has.
 
-use crate::transactions::graph::{Dep, Deps};
-use crate::transactions::lattice::Anomaly;
+use crate::graph::{Dep, Deps};
+use crate::lattice::Anomaly;
 
 /// What the dependencies of a cycle are, without predicates and orders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

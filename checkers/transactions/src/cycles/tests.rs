@@ -2,8 +2,8 @@
 
 use super::spec::{FORBIDS, SPECS, classify};
 use super::*;
-use crate::transactions::graph::{Deps, Edges};
-use crate::transactions::lattice;
+use crate::graph::{Deps, Edges};
+use crate::lattice;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 

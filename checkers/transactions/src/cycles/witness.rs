@@ -17,8 +17,8 @@
 
 use super::local::{Local, NONE, Parts};
 use super::spec::{Automaton, DEAD, Spec, classify};
-use crate::budget::Budget;
-use crate::transactions::graph::{Dep, Deps};
+use crate::graph::{Dep, Deps};
+use checkers_core::budget::Budget;
 
 /// What a cycle with exactly one of them begins with.
 const RW: [Dep; 2] = [Dep::Rw, Dep::Rwp];

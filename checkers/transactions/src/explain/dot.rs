@@ -1,7 +1,7 @@
 //! The evidence as a graph in the DOT language, for whoever has graphviz.
 
 use super::{op_name, plain};
-use crate::verdict::AnomalyEvidence;
+use checkers_core::verdict::AnomalyEvidence;
 use petgraph::dot::{Config, Dot};
 use petgraph::graph::DiGraph;
 
@@ -61,7 +61,7 @@ fn escaped(text: &str) -> String {
         match character {
             '"' | '\\' => out.extend(['\\', character]),
             '\n' => out.push_str("\\n"),
-            control if crate::words::is_control(control) => {
+            control if checkers_core::words::is_control(control) => {
                 out.extend(control.escape_unicode().skip(1));
             }
             plain => out.push(plain),

@@ -25,8 +25,8 @@ use super::finding::{Finding, Reason, Reasons};
 use super::graph::Dep;
 use super::lattice::{Anomaly, Boundary};
 use super::table::{KeyId, Table, TxnId};
-use crate::verdict::{AnomalyEvidence, EvidenceEdge, EvidenceOp, FoundAnomaly};
-use crate::words::quoted;
+use checkers_core::verdict::{AnomalyEvidence, EvidenceEdge, EvidenceOp, FoundAnomaly};
+use checkers_core::words::quoted;
 use prose::Hop;
 use std::collections::BTreeMap;
 

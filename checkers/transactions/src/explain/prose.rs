@@ -12,7 +12,7 @@ use super::super::finding::Reason;
 use super::super::graph::Dep;
 use super::super::table::{Table, TxnId};
 use super::{name, plain};
-use crate::words::{quoted, seconds};
+use checkers_core::words::{quoted, seconds};
 
 /// Steps that are told from each end of a long cycle.
 const TOLD_END: usize = 4;

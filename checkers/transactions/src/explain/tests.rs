@@ -7,7 +7,7 @@ use super::super::graph::Dep;
 use super::super::lattice::{Anomaly, Boundary};
 use super::super::table::{KeyId, List, Mop, Table, Txn, TxnId};
 use super::*;
-use crate::history::{EventType, Process};
+use checkers_core::history::{EventType, Process};
 
 /// Transactions one after another; transaction `n` begins at index `n` and completes at
 /// `count + n`, so that all of them overlap.

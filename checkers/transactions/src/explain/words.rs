@@ -9,8 +9,8 @@
 
 use super::super::atom::Atom;
 use super::super::table::{KeyId, Mop, Table, TxnId};
-use crate::verdict::EvidenceMop;
-use crate::words::quoted;
+use checkers_core::verdict::EvidenceMop;
+use checkers_core::words::quoted;
 
 /// Elements of a list that are shown from each of its ends.
 const LIST_END: usize = 4;

@@ -118,7 +118,7 @@ pub(crate) fn tarjan(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transactions::graph::{Dep, Edges};
+    use crate::graph::{Dep, Edges};
     use proptest::prelude::*;
 
     fn graph(txns: usize, auxiliary: usize, edges: &[(u32, u32)]) -> Graph {

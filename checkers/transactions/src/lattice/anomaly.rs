@@ -1,7 +1,7 @@
 //! The anomalies by name: what goes wrong in a history, as Adya (1999), Elle (VLDB 2020), Cerone,
 //! Bernardi and Gotsman (CONCUR 2015) and Berenson et al. (SIGMOD 1995) call it.
 
-use crate::transactions::sets::set_of;
+use crate::sets::set_of;
 
 macro_rules! anomalies {
     ($($variant:ident = $name:literal,)*) => {

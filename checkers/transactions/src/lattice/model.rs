@@ -1,6 +1,6 @@
 //! The consistency models by name, weak ones first.
 
-use crate::transactions::sets::set_of;
+use crate::sets::set_of;
 
 macro_rules! models {
     (@friendly $canonical:literal) => { $canonical };

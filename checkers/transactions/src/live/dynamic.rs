@@ -10,9 +10,9 @@
 //! Transactions come in the order of completion and most edges lead on, so hardly anything is
 //! ever traded. Edges stand in one column, chained per vertex in both directions.
 
-use crate::transactions::cycles::{Cycle, Step, classify};
-use crate::transactions::graph::Dep;
-use crate::transactions::table::TxnId;
+use crate::cycles::{Cycle, Step, classify};
+use crate::graph::Dep;
+use crate::table::TxnId;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::VecDeque;
 

@@ -14,9 +14,9 @@
 
 use super::dynamic::NONE;
 use super::{Edge, push};
-use crate::transactions::atom::Atom;
-use crate::transactions::graph::Dep;
-use crate::transactions::table::KeyId;
+use crate::atom::Atom;
+use crate::graph::Dep;
+use crate::table::KeyId;
 use rustc_hash::FxHashMap;
 
 /// All keys.

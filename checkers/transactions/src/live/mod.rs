@@ -30,7 +30,7 @@ use super::collect::{Collector, Kind, Misfit};
 use super::cycles::Cycle;
 use super::graph::Dep;
 use super::table::{Mop, Stored, Table, TxnId};
-use crate::history::{Event, EventType, Process};
+use checkers_core::history::{Event, EventType, Process};
 use dynamic::{Dynamic, NONE};
 use keys::Keys;
 use rustc_hash::FxHashMap;

@@ -1,9 +1,9 @@
 //! The watch against the whole analysis of every prefix.
 
 use super::*;
-use crate::history::{Symbol, Symbols, Value};
-use crate::transactions::graph::components;
-use crate::transactions::{append, order};
+use crate::graph::components;
+use crate::{append, order};
+use checkers_core::history::{Symbol, Symbols, Value};
 use proptest::prelude::*;
 
 /// A transaction of the test: what it appends, and how many elements it reads of which key.

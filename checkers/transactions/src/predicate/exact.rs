@@ -7,9 +7,9 @@
 use super::PAIRS_MAX;
 use super::reads::{Split, predicate_reads, splits, version_set};
 use super::universe::{State, Universe, Writer};
-use crate::transactions::atom::Atom;
-use crate::transactions::facts::{Facts, Seen};
-use crate::transactions::table::{KeyId, Mop, Table, TxnId};
+use crate::atom::Atom;
+use crate::facts::{Facts, Seen};
+use crate::table::{KeyId, Mop, Table, TxnId};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// Who read from whom, and who came before whom: transactions by their rows.

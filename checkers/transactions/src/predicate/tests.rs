@@ -3,12 +3,11 @@
 use super::super::collect::{Collector, Kind, Misfit};
 use super::super::finding::Reasons;
 use super::super::lattice::Model;
-use super::super::prove;
 use super::super::register::fixture::hops;
-use super::super::{Options, check_table};
+use super::super::{Options, check_table, prove};
 use super::*;
-use crate::budget::Budget;
-use crate::history::{Event, EventType, Process, Symbols, Value};
+use checkers_core::budget::Budget;
+use checkers_core::history::{Event, EventType, Process, Symbols, Value};
 use proptest::collection::vec;
 use proptest::prelude::*;
 

@@ -22,7 +22,7 @@ use super::super::explain::name;
 use super::super::graph::Graph;
 use super::super::table::{KeyId, Mop, Table, TxnId};
 use super::CYCLE;
-use crate::nearly_sorted::NearlySorted;
+use checkers_core::nearly_sorted::NearlySorted;
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

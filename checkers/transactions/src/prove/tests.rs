@@ -1,13 +1,13 @@
 //! What can be proved, and that nothing is proved that has no order.
 
 use super::*;
-use crate::history::{Event, EventType, Process, Symbols, Value};
-use crate::transactions::collect::{Collector, Kind};
-use crate::transactions::graph::{Dep, Edges};
-use crate::transactions::lattice::Anomaly;
-use crate::transactions::options::Sources;
-use crate::transactions::register::fixture::table;
-use crate::transactions::register::infer;
+use crate::collect::{Collector, Kind};
+use crate::graph::{Dep, Edges};
+use crate::lattice::Anomaly;
+use crate::options::Sources;
+use crate::register::fixture::table;
+use crate::register::infer;
+use checkers_core::history::{Event, EventType, Process, Symbols, Value};
 use proptest::collection::vec;
 use proptest::prelude::*;
 

@@ -7,7 +7,7 @@
 
 use super::super::collect::{Collector, Kind};
 use super::super::table::Table;
-use crate::history::{Event, EventType, Process, Symbols, Value};
+use checkers_core::history::{Event, EventType, Process, Symbols, Value};
 use std::fmt::Write as _;
 
 /// The micro-operations as JSON.

@@ -20,7 +20,7 @@
 use super::super::options::Sources;
 use super::super::table::{KeyId, Table};
 use super::versions::{Touch, Version, Versions};
-use crate::history::Process;
+use checkers_core::history::Process;
 use rustc_hash::FxHashMap;
 
 /// Where an edge between versions comes from.

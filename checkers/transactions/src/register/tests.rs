@@ -5,8 +5,8 @@ use super::super::graph::Dep;
 use super::super::options::Sources;
 use super::fixture::{hops, table};
 use super::*;
-use crate::transactions::finding::Finding;
-use crate::transactions::table::TxnId;
+use crate::finding::Finding;
+use crate::table::TxnId;
 
 const NONE: Sources =
     Sources { writes_follow_reads: false, sequential_keys: false, linearizable_keys: false };

@@ -8,9 +8,9 @@
 //!
 //! So lists say themselves in which order they were written, but for what nobody read.
 
-use crate::transactions::atom::Atom;
-use crate::transactions::facts::{Facts, Seen};
-use crate::transactions::table::{KeyId, Mop, Stored, Table};
+use crate::atom::Atom;
+use crate::facts::{Facts, Seen};
+use crate::table::{KeyId, Mop, Stored, Table};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// Who read from whom, and who came before whom: transactions by their rows.

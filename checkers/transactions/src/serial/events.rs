@@ -15,7 +15,7 @@
 use super::lists::Lists;
 use super::problem::{NONE, Problem, count};
 use super::{Beside, Isolation};
-use crate::nearly_sorted::NearlySorted;
+use checkers_core::nearly_sorted::NearlySorted;
 
 /// Events, and which are known to come before which.
 #[derive(Debug)]

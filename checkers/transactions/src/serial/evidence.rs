@@ -11,14 +11,14 @@ use super::events::{Choice, Events};
 use super::problem::{NONE, Problem};
 use super::refutation::{self, Refutation, Taken};
 use super::{Beside, Isolation};
-use crate::transactions::atom::Atom;
-use crate::transactions::cycles::{Cycle, Step};
-use crate::transactions::explain::{self, name};
-use crate::transactions::finding::{Finding, Reason, Reasons};
-use crate::transactions::graph::Dep;
-use crate::transactions::lattice::{self, Anomaly, Models};
-use crate::transactions::table::{KeyId, Mop, Table, TxnId};
-use crate::verdict::AnomalyEvidence;
+use crate::atom::Atom;
+use crate::cycles::{Cycle, Step};
+use crate::explain::{self, name};
+use crate::finding::{Finding, Reason, Reasons};
+use crate::graph::Dep;
+use crate::lattice::{self, Anomaly, Models};
+use crate::table::{KeyId, Mop, Table, TxnId};
+use checkers_core::verdict::AnomalyEvidence;
 
 /// So many steps are told; the others are counted.
 const TOLD_MAX: usize = 5;

@@ -41,7 +41,7 @@ use super::facts::Facts;
 use super::lattice::Model;
 use super::predicate::Exact;
 use super::table::Table;
-use crate::budget::Budget;
+use checkers_core::budget::Budget;
 use events::Events;
 pub(super) use evidence::Refuted;
 use problem::Problem;

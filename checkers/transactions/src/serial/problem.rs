@@ -10,9 +10,9 @@
 //! nobody saw may as well never have happened, and is left out.
 
 use super::lists::Lists;
-use crate::transactions::facts::Facts;
-use crate::transactions::order;
-use crate::transactions::table::{KeyId, Table, TxnId};
+use crate::facts::Facts;
+use crate::order;
+use crate::table::{KeyId, Table, TxnId};
 use rustc_hash::FxHashMap;
 use std::ops::Range;
 

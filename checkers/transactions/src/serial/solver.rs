@@ -19,7 +19,7 @@ use super::events::{Choice, Events};
 use super::order::{Asks, Order};
 use super::problem::{NONE, count};
 use super::successions::Successions;
-use crate::budget::Budget;
+use checkers_core::budget::Budget;
 use rustc_hash::FxHashMap;
 
 /// After so many contradictions the search begins anew with what it learnt: early guesses may have

@@ -2,8 +2,8 @@
 //! that differ in how transactions overlap.
 
 use super::{Beside, Decided, Isolation, Serial};
-use crate::budget::Budget;
-use crate::transactions::register::fixture::table;
+use crate::register::fixture::table;
+use checkers_core::budget::Budget;
 use proptest::collection::vec;
 use proptest::prelude::any;
 use proptest::test_runner::Config;

@@ -15,10 +15,10 @@
 
 use super::order::{Base, NONE};
 use super::{Later, Spent};
-use crate::budget::Budget;
-use crate::transactions::facts::Facts;
-use crate::transactions::lattice::Model;
-use crate::transactions::table::KeyId;
+use crate::facts::Facts;
+use crate::lattice::Model;
+use crate::table::KeyId;
+use checkers_core::budget::Budget;
 use std::ops::Range;
 
 /// How many sessions are looked at together: a clock is four cache lines.

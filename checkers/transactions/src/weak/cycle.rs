@@ -9,9 +9,9 @@
 //! best so far.
 
 use super::order::Base;
-use crate::transactions::cycles::Step;
-use crate::transactions::graph::{Dep, Deps, Graph};
-use crate::transactions::table::TxnId;
+use crate::cycles::Step;
+use crate::graph::{Dep, Deps, Graph};
+use crate::table::TxnId;
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 use std::collections::hash_map::Entry;

@@ -16,15 +16,15 @@
 use super::cycle::{self, Walk};
 use super::order::Base;
 use super::{Later, Level, Rule};
-use crate::transactions::atom::Atom;
-use crate::transactions::cycles::{Cycle, Step};
-use crate::transactions::explain::{self, name};
-use crate::transactions::facts::Facts;
-use crate::transactions::finding::{Finding, Reason, Reasons};
-use crate::transactions::graph::{Dep, Graph};
-use crate::transactions::lattice::{self, Anomalies, Anomaly, Models};
-use crate::transactions::table::{KeyId, Mop, TxnId};
-use crate::verdict::AnomalyEvidence;
+use crate::atom::Atom;
+use crate::cycles::{Cycle, Step};
+use crate::explain::{self, name};
+use crate::facts::Facts;
+use crate::finding::{Finding, Reason, Reasons};
+use crate::graph::{Dep, Graph};
+use crate::lattice::{self, Anomalies, Anomaly, Models};
+use crate::table::{KeyId, Mop, TxnId};
+use checkers_core::verdict::AnomalyEvidence;
 
 /// Transactions that are named on the way from one to another.
 const NAMED_MAX: usize = 5;

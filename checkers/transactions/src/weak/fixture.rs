@@ -7,10 +7,10 @@
 //!   p3 ok: a z 1, l z 1.2        lists: an append, and a read of 1 and 2
 //! ```
 
-use crate::history::{EventType, Process};
-use crate::transactions::Table;
-use crate::transactions::atom::{Atom, Atoms};
-use crate::transactions::table::{KeyId, List, Mop, Txn};
+use crate::Table;
+use crate::atom::{Atom, Atoms};
+use crate::table::{KeyId, List, Mop, Txn};
+use checkers_core::history::{EventType, Process};
 use std::collections::BTreeMap;
 
 /// The table of these lines. Transaction `n` is invoked at index `2 n` and completes at `2 n + 1`,

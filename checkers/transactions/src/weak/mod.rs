@@ -48,8 +48,8 @@ use super::facts::Facts;
 use super::lattice::Model;
 use super::options::{Options, Sources};
 use super::table::{KeyId, Table};
-use crate::budget::Budget;
-use crate::verdict::{Evidence, Judgement, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::verdict::{Evidence, Judgement, Verdict};
 use order::{Base, Order};
 
 /// A promise that can be decided completely.
@@ -240,6 +240,6 @@ fn decide(
     }
 }
 
-fn invalid(evidence: crate::verdict::AnomalyEvidence) -> Verdict {
+fn invalid(evidence: checkers_core::verdict::AnomalyEvidence) -> Verdict {
     Verdict::Invalid { evidence: Box::new(Evidence::Anomalies(evidence)) }
 }

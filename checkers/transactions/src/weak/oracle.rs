@@ -4,9 +4,9 @@
 //! reader counts as seen: `t2` commits before `t1` (Biswas and Enea, OOPSLA 2019, figure 3).
 
 use super::Level;
-use crate::transactions::Table;
-use crate::transactions::atom::Atom;
-use crate::transactions::table::{KeyId, Mop, TxnId};
+use crate::Table;
+use crate::atom::Atom;
+use crate::table::{KeyId, Mop, TxnId};
 
 /// A read of another's write: the key, and who wrote it; nobody is the initial state.
 type Read = (KeyId, Option<usize>);

@@ -1,9 +1,9 @@
 //! The order that is there without inference, and whether a graph has an order at all.
 
 use super::Later;
-use crate::transactions::facts::Facts;
-use crate::transactions::graph::{Dep, Edges, Graph};
-use crate::transactions::table::{Txn, TxnId};
+use crate::facts::Facts;
+use crate::graph::{Dep, Edges, Graph};
+use crate::table::{Txn, TxnId};
 use rustc_hash::FxHashMap;
 
 /// Sessions: the transactions of each process that count, in its order.

@@ -2,9 +2,9 @@
 
 use super::fixture::table;
 use super::{Level, check, oracle};
-use crate::budget::Budget;
-use crate::transactions::Table;
-use crate::verdict::{AnomalyEvidence, Evidence, Verdict};
+use crate::Table;
+use checkers_core::budget::Budget;
+use checkers_core::verdict::{AnomalyEvidence, Evidence, Verdict};
 use proptest::collection::vec;
 use proptest::prelude::{Strategy as _, any};
 use proptest::test_runner::Config;

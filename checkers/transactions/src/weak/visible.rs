@@ -9,8 +9,8 @@
 //! writes costs at most n^1.5 steps (AWDIT, section 4).
 
 use super::Later;
-use crate::transactions::facts::Facts;
-use crate::transactions::table::{KeyId, TxnId};
+use crate::facts::Facts;
+use crate::table::{KeyId, TxnId};
 
 /// Whom the reader reads a key from.
 #[derive(Clone, Copy)]

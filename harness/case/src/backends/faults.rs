@@ -2,10 +2,9 @@
 
 use super::{Backend, all_backends};
 use nemesis::fault::Need;
-use nemesis::registry::display_name;
-use nemesis::registry::{FaultType, Feature};
-use targets::environment::Capabilities;
-use targets::environments::cluster::Deployment;
+use nemesis::registry::{FaultType, Feature, display_name};
+use targets_core::environment::Capabilities;
+use targets_linux::cluster::Deployment;
 
 /// Why a backend never supports a fault for a user's program, or else for a bundled system.
 pub(crate) fn why_never(

@@ -1,8 +1,8 @@
 //! The guard rails of an environment that others use: the checks before, during and after a run.
 
 use super::health::{HealthCheck, HealthWatch};
-use crate::exit::Failure;
-use crate::store::RunDir;
+use harness_config::exit::Failure;
+use harness_store::RunDir;
 use nemesis::catalogue::Entry;
 use nemesis::scenario::Roster;
 use std::net::SocketAddr;
@@ -16,7 +16,6 @@ const HEALTHY_AFTER_HEAL_WITHIN: Duration = Duration::from_secs(10);
 /// What was looked at, and its state: an error if it is not known to be healthy.
 pub(crate) type Finding = (String, Result<String, String>);
 
-#[doc(hidden)]
 pub trait Guard: std::fmt::Debug + Send + Sync {
     /// Why a fault that the environment supports is not allowed.
     fn why_not(&self, fault: &Entry) -> Option<String>;

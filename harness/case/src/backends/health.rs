@@ -1,6 +1,6 @@
 //! `abort-unless`: the operator's own check that the environment is fit to go on.
 
-use crate::terminal::screen::harmless;
+use harness_config::terminal::screen::harmless;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
-use targets::external::clients::status_of;
-use targets::threads;
+use targets_clients::clients::status_of;
+use targets_core::threads;
 
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 const CHECK_WITHIN: Duration = Duration::from_secs(5);
@@ -20,7 +20,6 @@ const FAILURES_MAX: u32 = 3;
 
 /// A URL that answers with 2xx, or a script that succeeds on this machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct HealthCheck {
     text: String,
     directory: PathBuf,
@@ -35,7 +34,6 @@ pub(super) struct Unhealthy {
 
 /// Checks until it is dropped.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct HealthWatch {
     _alive: Sender<()>,
 }

@@ -4,22 +4,22 @@
 //! test, and the guardian, which waits for it.
 
 use super::{Backend, Launch, Preparation, Site};
-use crate::config::values::Fabric;
-use crate::control::{UP_COMMAND, host_ports};
-use crate::exit::{Ending, Failure, conclude};
-use crate::store::RunDir;
-use crate::terminal::output::tell;
-use crate::terminal::screen::{listing, say};
-use crate::terminal::shell;
+use harness_config::config::values::Fabric;
+use harness_config::control::{UP_COMMAND, host_ports};
+use harness_config::exit::{Ending, Failure, conclude};
+use harness_config::terminal::output::tell;
+use harness_config::terminal::screen::{listing, say};
+use harness_config::terminal::shell;
+use harness_store::RunDir;
 use nemesis::fault::Need;
 use nemesis::ledger::{self, Mode};
 use std::process::ExitCode;
 use std::sync::Arc;
-use targets::environment::Capabilities;
-use targets::environments::linux::enclosure::{self, Enclosed, Ended, Entered};
-use targets::environments::linux::refusal::Facts;
-use targets::environments::local::doctor::{State, beside, examine};
-use targets::environments::local::{self, Loopback, Namespaces};
+use targets_core::environment::Capabilities;
+use targets_linux::linux::enclosure::{self, Enclosed, Ended, Entered};
+use targets_linux::linux::refusal::Facts;
+use targets_linux::local::doctor::{State, beside, examine};
+use targets_linux::local::{self, Loopback, Namespaces};
 
 pub(super) struct Local;
 

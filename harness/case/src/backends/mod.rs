@@ -11,7 +11,6 @@ mod health;
 mod kubernetes;
 mod local;
 pub mod on;
-#[doc(hidden)]
 pub mod registry;
 mod selection;
 pub mod signals;
@@ -24,18 +23,18 @@ pub use faults::{missing_feature, not_injected, requirements, supporting};
 pub use selection::Selection;
 pub(crate) use selection::SelectionError;
 
-use crate::config::CaseSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::{Ending, Failure};
-use crate::store::RunDir;
+use harness_config::config::CaseSpec;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::{Ending, Failure};
+use harness_store::RunDir;
 use nemesis::fault::Need;
 use nemesis::ledger::Mode;
 use nemesis::registry::FaultType;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::{Arc, OnceLock};
-use targets::environment::Capabilities;
-use targets::environments::cluster::Deployment;
+use targets_core::environment::Capabilities;
+use targets_linux::cluster::Deployment;
 
 /// Every backend, in the order in which lists show them.
 const BACKENDS: &[&dyn Backend] =
@@ -50,7 +49,6 @@ pub fn all_backends() -> impl Iterator<Item = &'static &'static dyn Backend> + C
 }
 
 /// One environment. `argument` is always what follows the colon in `--on NAME:ARGUMENT`.
-#[doc(hidden)]
 pub trait Backend: Sync {
     /// Its name after `--on`.
     fn name(&self) -> &'static str;
@@ -232,7 +230,6 @@ fn rebase_file(argument: &str, directory: &Path) -> String {
 }
 
 /// What a backend prepares for.
-#[doc(hidden)]
 pub struct Launch<'a> {
     pub argument: Option<&'a str>,
     pub system: SystemUnderTest,
@@ -245,7 +242,6 @@ pub struct Launch<'a> {
 }
 
 /// The result of preparing an environment.
-#[doc(hidden)]
 pub enum Preparation {
     /// This process is the controller. `finish` is called when the run has ended.
     Here { site: Box<Site>, finish: Option<Box<dyn FnOnce()>> },
@@ -261,7 +257,6 @@ impl From<Site> for Preparation {
 
 /// An environment that is ready for a run.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Site {
     /// For people: `local (network namespaces, ordinary user)`.
     pub name: String,
@@ -276,7 +271,6 @@ pub struct Site {
 
 /// What the nodes of a site are.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub enum Nodes {
     /// Real processes, marked with the tag.
     Real { deployment: Arc<dyn Deployment>, tag: String },
@@ -308,7 +302,6 @@ impl Site {
 }
 
 /// Something that a run has left behind.
-#[doc(hidden)]
 pub struct LeftOver {
     /// The run's tag.
     pub run: String,

@@ -11,9 +11,9 @@
 //! A controller locks both directories while it lives.
 
 use super::all_backends;
-use crate::exit::Failure;
-use crate::store::RunDir;
-use crate::terminal::output::tell;
+use harness_config::exit::Failure;
+use harness_config::terminal::output::tell;
+use harness_store::RunDir;
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, symlink};

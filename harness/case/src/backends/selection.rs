@@ -1,19 +1,18 @@
 //! A value of `--on`: a backend and its argument.
 
 use super::{Backend, all_backends, faults, local, sim};
-use crate::config::CaseSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::Failure;
-use crate::terminal::suggest;
+use harness_config::config::CaseSpec;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::Failure;
+use harness_config::terminal::suggest;
 use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
-use targets::environment::Capabilities;
-use targets::sim::Calm;
+use targets_core::environment::Capabilities;
+use targets_core::sim::Calm;
 
 /// The environment that a run is to take place in.
 #[derive(Clone)]
-#[doc(hidden)]
 pub struct Selection {
     pub backend: &'static dyn Backend,
     argument: Option<String>,
@@ -21,7 +20,6 @@ pub struct Selection {
 
 /// Why a text is no value of `--on`.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum SelectionError {
     #[error(
         "{}",
@@ -94,7 +92,7 @@ impl Selection {
         let specific = [
             ("link-delay", spec.link_delay != calm.link_delay_us),
             ("sync-delay", spec.sync_delay != calm.sync_us),
-            ("fabric", spec.fabric != crate::config::values::Fabric::Auto),
+            ("fabric", spec.fabric != harness_config::config::values::Fabric::Auto),
             ("branch", !spec.branch.is_empty()),
             ("keep-data", spec.keep_data),
             ("compose", spec.compose.is_some()),

@@ -1,14 +1,14 @@
 //! `--on sim`: deterministic simulation inside this process.
 
 use super::{Backend, Launch, Preparation, Site};
-use crate::config::CaseSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::{Ending, Failure};
-use crate::terminal::screen::say;
+use harness_config::config::CaseSpec;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::say;
 use nemesis::fault::Need;
 use nemesis::registry::{FaultType, Feature};
-use targets::environment::Capabilities;
 use targets::external::SystemConfig;
+use targets_core::environment::Capabilities;
 
 pub(super) struct Simulator;
 
@@ -53,7 +53,7 @@ impl Backend for Simulator {
 
     fn diagnose(&self, _: Option<&str>) -> Result<Ending, Failure> {
         say("bundled systems have no requirements");
-        if let Some(why) = targets::environments::virtual_time::why_unavailable() {
+        if let Some(why) = targets_tracer::virtual_time::why_unavailable() {
             say(&format!("your own programs cannot be simulated: {why}"));
             return Ok(Ending::Unknown);
         }

@@ -1,7 +1,7 @@
 //! The settings of `--check`, from the command line to a validated case.
 
 use crate::case::CaseDraft;
-use crate::config::checks::Checks;
+use harness_config::config::checks::Checks;
 
 fn parse(flags: &str) -> Result<Checks, String> {
     let options = CaseDraft::parse(["raft"].into_iter().chain(flags.split(' ')));

@@ -1,10 +1,10 @@
 //! Which cases can have a disk model, stated survivors, and a check of their crash states.
 
 use super::TestCase;
-use crate::exit::Failure;
+use harness_config::exit::Failure;
 use nemesis::scenario::Scenario;
-use targets::catalogue::Interface;
-use targets::environment::Capabilities;
+use targets_core::environment::Capabilities;
+use targets_systems::catalogue::Interface;
 
 impl TestCase {
     /// Why its crash states cannot be checked from one recording.

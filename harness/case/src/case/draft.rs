@@ -3,15 +3,14 @@
 use super::TestCase;
 use crate::backends::Selection;
 use crate::backends::docker::antithesis;
-use crate::config::CaseSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::Failure;
+use harness_config::config::CaseSpec;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::Failure;
 use std::path::Path;
 use targets::external::SystemConfig;
 
 /// Settings that have not been validated yet, with the system that they name.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct CaseDraft {
     pub system: SystemUnderTest,
     pub spec: CaseSpec,
@@ -28,7 +27,7 @@ impl CaseDraft {
         if !spec.antithesis {
             return SystemUnderTest::find(&spec.target);
         }
-        if targets::catalogue::target(&spec.target).is_some() {
+        if targets_systems::catalogue::target(&spec.target).is_some() {
             let what = format!("{0} is a bundled system: for a directory, use ./{0}", spec.target);
             return Err(Failure::Usage(format!("--antithesis: {what}")));
         }
@@ -83,7 +82,7 @@ impl CaseDraft {
         let system = environment.backend.complete_system(environment.argument(), system)?;
         environment.configure(system, &mut spec)?;
         environment.refuse_foreign_flags(&spec)?;
-        crate::config::jepsen_values::resolve_concurrency(&mut spec)?;
+        harness_config::config::jepsen_values::resolve_concurrency(&mut spec)?;
         Ok((Self { system, spec }, environment))
     }
 }

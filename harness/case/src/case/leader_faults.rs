@@ -7,8 +7,8 @@
 
 use crate::backends::not_injected;
 use crate::case::{TestCase, stands_for};
-use crate::exit::Failure;
-use checkers::reason::Reason;
+use checkers_core::reason::Reason;
+use harness_config::exit::Failure;
 use nemesis::catalogue::Entry;
 use reports::Warnings;
 

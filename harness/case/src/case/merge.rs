@@ -3,10 +3,10 @@
 
 use super::{CaseDraft, scenarios};
 use crate::backends::{Selection, all_backends};
-use crate::config::PartialSpec;
-use crate::config::system_file::{SystemUnderTest, excerpt};
-use crate::exit::Failure;
-use crate::terminal::suggest;
+use harness_config::config::PartialSpec;
+use harness_config::config::system_file::{SystemUnderTest, excerpt};
+use harness_config::exit::Failure;
+use harness_config::terminal::suggest;
 use serde_json::Value;
 use std::path::Path;
 use targets::external::SystemConfig;

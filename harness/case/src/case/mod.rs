@@ -18,23 +18,23 @@ mod service;
 mod stored;
 
 // `Part` is the former name of `RunPart`.
-pub use crate::store::scripted::{RunPart, RunPart as Part, ScriptedOp};
 pub use draft::CaseDraft;
+pub use harness_store::scripted::{RunPart, RunPart as Part, ScriptedOp};
 pub use merge::settings_of;
 pub use resolve::{bug, last_value, random_seed, stands_for, workload};
 
 use crate::backends::{Launch, Preparation, Selection, Site, registry};
-use crate::config::CaseSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::{Ending, Failure, conclude};
-use crate::store::RunDir;
+use harness_config::config::CaseSpec;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::{Ending, Failure, conclude};
+use harness_store::RunDir;
 use nemesis::catalogue::Entry;
 use nemesis::plan::PlannedFault;
 use nemesis::sweep;
 use std::process::ExitCode;
 use std::time::Duration;
-use targets::catalogue::{PlantedBug, Target};
-use targets::seed::Seed;
+use targets_core::seed::Seed;
+use targets_systems::catalogue::{PlantedBug, Target};
 use workloads::catalogue::Workload;
 
 /// What a cluster is given to recover between two rounds of a repeated schedule.
@@ -45,7 +45,6 @@ const ROUND_KEYS: i64 = 1_000_000;
 
 /// A case whose settings are valid, with what their names refer to.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct TestCase {
     pub spec: CaseSpec,
     pub system: SystemUnderTest,
@@ -168,7 +167,7 @@ impl TestCase {
             finish();
         }
         if registry::is_unhealed(run) {
-            crate::exit::note_remaining_faults(&self.spec.store);
+            harness_config::exit::note_remaining_faults(&self.spec.store);
         } else if ending.is_err() {
             run.remove_if_unused();
         }

@@ -1,14 +1,14 @@
 //! The nodes of a run: their names, and what their roles allow.
 
 use super::TestCase;
-use crate::config::CaseSpec;
+use harness_config::config::CaseSpec;
 use nemesis::scenario::Roster;
 use serde::Deserialize;
 use serde_json::Value;
-use targets::catalogue::Target;
 use targets::external::{SystemConfig, SystemFile};
-use targets::links::NodeId;
-use targets::node_names::{self, NodeLabel};
+use targets_core::links::NodeId;
+use targets_core::node_names::{self, NodeLabel};
+use targets_systems::catalogue::Target;
 
 impl TestCase {
     /// The description of a user's system, without its secrets.

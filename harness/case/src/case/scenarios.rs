@@ -1,16 +1,16 @@
 //! The scenarios of a run: the one of `--scenario`, and the schedules of faults with targets.
 
 use super::TestCase;
-use crate::config::CaseSpec;
-use crate::config::branch::{Branch, LaterFaults};
-use crate::config::toml_error::Location;
-use crate::exit::Failure;
+use harness_config::config::CaseSpec;
+use harness_config::config::branch::{Branch, LaterFaults};
+use harness_config::config::toml_error::Location;
+use harness_config::exit::Failure;
 use nemesis::fault::Need;
 use nemesis::registry::{FaultSelection, FaultType};
 use nemesis::scenario::{Audit, Roster, Scenario, schedule};
 use std::io::Read;
 use std::path::Path;
-use targets::environment::Capabilities;
+use targets_core::environment::Capabilities;
 
 const FILE_BYTES_MAX: u64 = 100 << 10;
 
@@ -181,7 +181,7 @@ pub(super) fn inline(spec: &mut CaseSpec, roster: &Roster) -> Result<(), Failure
 fn parse(origin: &str, text: &str, roster: &Roster) -> Result<Scenario, Failure> {
     Scenario::parse(text, roster).map_err(|error| {
         let Location { line, column, excerpt, .. } = Location::of(text, error.span.clone());
-        let message = crate::config::toml_error::shorten(&error.message);
+        let message = harness_config::config::toml_error::shorten(&error.message);
         Failure::Usage(format!(
             "{origin}: line {line}, column {column}\n{excerpt}\n{message}\n\
              see docs/reference/scenarios.md"

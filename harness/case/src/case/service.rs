@@ -2,17 +2,17 @@
 
 use super::TestCase;
 use crate::backends::{Nodes, Site, missing_feature};
-use crate::config::checks::{CheckSetting, FIRST_START};
-use checkers::service::calls::Calls;
-use checkers::service::listing::Guarantee;
-use checkers::service::supervision::Supervised;
-use checkers::service::test_command;
+use checkers_core::service::calls::Calls;
+use checkers_core::service::listing::Guarantee;
+use checkers_core::service::supervision::Supervised;
+use checkers_core::service::test_command;
+use harness_config::config::checks::{CheckSetting, FIRST_START};
 use nemesis::registry::FaultType;
 use nemesis::scenario::{Roster, Scenario};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use targets::catalogue::Interface;
 use targets::external::Effects;
+use targets_systems::catalogue::Interface;
 use workloads::catalogue::{Phases, Workload};
 use workloads::generator::from_fn;
 use workloads::question::Question;

@@ -1,15 +1,15 @@
 //! The case of a stored run, and the command that repeats it.
 
 use super::{CaseDraft, TestCase};
-use crate::config::checks::{CheckSetting, Checks, FACT};
-use crate::config::system_file::SystemUnderTest;
-use crate::config::{CaseSpec, PartialSpec};
-use crate::control::UP_COMMAND;
-use crate::exit::Failure;
-use crate::store::RunRecord;
+use harness_config::config::checks::{CheckSetting, Checks, FACT};
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::config::{CaseSpec, PartialSpec};
+use harness_config::control::UP_COMMAND;
+use harness_config::exit::Failure;
+use harness_store::RunRecord;
 use serde::Deserialize;
-use targets::environment::Capabilities;
 use targets::external::SystemConfig;
+use targets_core::environment::Capabilities;
 
 impl TestCase {
     /// The case of a stored run. It needs neither the system's file nor the environment.
@@ -58,8 +58,12 @@ impl TestCase {
     /// The settings that determine the history, with no value left to a default that may change.
     pub fn stored_spec(&self) -> CaseSpec {
         let (workload, rate) = (self.workload.name.to_owned(), Some(self.rate_per_s()));
-        let command =
-            self.spec.command.iter().map(|it| targets::secrets::mask(it).into_owned()).collect();
+        let command = self
+            .spec
+            .command
+            .iter()
+            .map(|it| targets_core::secrets::mask(it).into_owned())
+            .collect();
         CaseSpec { workload, rate, command, seed: Some(self.seed.0), ..self.spec.portable() }
     }
 

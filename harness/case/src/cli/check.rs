@@ -1,8 +1,8 @@
 //! The command line of `tribunal check`.
 
 use crate::cli::examples;
-use crate::config::values::{StoreArgs, duration};
 use clap::{Args, ValueEnum};
+use harness_config::config::values::{StoreArgs, duration};
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
 //! The flags of `tribunal exec`, `tribunal up` and `tribunal do`.
 
 use super::{StoreArgs, examples};
-use crate::config::PartialSpec;
-use crate::config::values::AttemptMode;
 use clap::Args;
+use harness_config::config::PartialSpec;
+use harness_config::config::values::AttemptMode;
 use std::path::PathBuf;
 
 const EXPLORATION: &str = "Exploration";
@@ -40,7 +40,6 @@ pub const SETTINGS: [&str; 26] = [
 
 #[derive(Debug, Args)]
 #[command(after_help = examples::EXEC)]
-#[doc(hidden)]
 pub struct ExecFlags {
     #[command(flatten)]
     pub given: PartialSpec,
@@ -55,7 +54,6 @@ pub struct ExecFlags {
 
 #[derive(Debug, Default, Args)]
 #[command(next_help_heading = EXPLORATION)]
-#[doc(hidden)]
 pub struct ExploreFlags {
     /// Run the command once for each call that it causes and each fault of that call
     ///
@@ -77,7 +75,6 @@ pub struct ExploreFlags {
 
 #[derive(Debug, Args)]
 #[command(after_help = examples::UP)]
-#[doc(hidden)]
 pub struct UpFlags {
     #[command(flatten)]
     pub given: PartialSpec,
@@ -111,7 +108,6 @@ pub(super) fn adjust_flags(command: clap::Command) -> clap::Command {
 
 #[derive(Debug, Args)]
 #[command(after_help = examples::DO)]
-#[doc(hidden)]
 pub struct DoFlags {
     /// Scenario steps, separated by semicolons
     #[arg(value_name = "STEP", required_unless_present_any = ["json", "test"])]

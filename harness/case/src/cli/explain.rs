@@ -1,14 +1,13 @@
 //! The flags of `tribunal explain`.
 
 use super::{StoreArgs, examples};
-use crate::config::values::duration;
-use crate::terminal::Progress;
 use clap::Args;
+use harness_config::config::values::duration;
+use harness_config::terminal::Progress;
 use std::time::Duration;
 
 #[derive(Debug, Args)]
 #[command(after_help = examples::EXPLAIN)]
-#[doc(hidden)]
 pub struct ExplainFlags {
     /// An invalid simulated run: a name, a path, or "latest"
     #[arg(default_value = "latest")]

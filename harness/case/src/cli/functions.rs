@@ -5,7 +5,6 @@ use clap::Args;
 /// They stand beside the released `CheckArgs`, which cannot grow.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Function names")]
-#[doc(hidden)]
 pub struct FunctionArgs {
     /// Check operations of the function FROM as the model's function TO; may be repeated
     #[arg(long, value_name = "FROM=TO", value_parser = mapping)]

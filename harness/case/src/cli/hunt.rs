@@ -2,11 +2,11 @@
 
 use crate::backends::on::On;
 use crate::cli::examples;
-use crate::config::PartialSpec;
-use crate::config::values::{StopOn, StoreArgs, clients, duration};
-use crate::shard::Shard;
-use crate::terminal::Progress;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command};
+use harness_config::config::PartialSpec;
+use harness_config::config::values::{StopOn, StoreArgs, clients, duration};
+use harness_config::shard::Shard;
+use harness_config::terminal::Progress;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -62,7 +62,6 @@ pub struct HuntArgs {
 }
 
 #[derive(Debug, Default, Args)]
-#[doc(hidden)]
 pub struct HuntFlags {
     /// Environment of the nodes [default: sim for a bundled system, otherwise as for `run`]
     #[arg(long, value_name = "ENVIRONMENT")]
@@ -89,7 +88,7 @@ pub struct HuntFlags {
     pub strategy: Option<String>,
     /// What survives a power failure: ext4, posix or bytes [default: ext4]
     #[arg(long, value_name = "MODEL")]
-    pub disk_model: Option<targets::persistence::DiskModel>,
+    pub disk_model: Option<targets_core::persistence::DiskModel>,
     /// Flags of `run` for every case; they also work without `--`
     #[arg(value_name = "RUN FLAGS", last = true)]
     pub run_flags: Vec<String>,

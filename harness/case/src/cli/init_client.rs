@@ -6,7 +6,6 @@ use clap::builder::{EnumValueParser, TypedValueParser};
 use clap::parser::ValueSource;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-#[doc(hidden)]
 pub enum InitClient {
     /// HTTP requests, defined in the system file
     Http,

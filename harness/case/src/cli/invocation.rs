@@ -16,13 +16,13 @@ use crate::cli::{
     MemberArgs, MergeArgs, ReplayArgs, ReportArgs, ServeArgs, ShowArgs, ShrinkArgs, StoreArgs,
     SuiteArgs, TryArgs, examples,
 };
-use crate::config::values::duration;
-use crate::config::{PartialSpec, jepsen_values};
-use crate::terminal::Progress;
-use crate::terminal::colour::Color;
-use crate::terminal::preferences::{PROGRESS_VARIABLE, Preferences, VERBOSE_VARIABLE};
 use clap::parser::ValueSource;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
+use harness_config::config::values::duration;
+use harness_config::config::{PartialSpec, jepsen_values};
+use harness_config::terminal::Progress;
+use harness_config::terminal::colour::Color;
+use harness_config::terminal::preferences::{PROGRESS_VARIABLE, Preferences, VERBOSE_VARIABLE};
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -30,14 +30,13 @@ use std::time::Duration;
 /// Tests distributed systems: runs them under fault injection, records the history of client
 /// operations, and checks it against a consistency model
 #[derive(Debug, Parser)]
-#[command(name = "tribunal", version = crate::store::build_id::VERSION)]
+#[command(name = "tribunal", version = harness_store::build_id::VERSION)]
 #[command(max_term_width = 100, arg_required_else_help = true)]
 #[command(
     after_help = "Exit codes: 0 valid, 1 violation, 2 unknown, 3 nothing to do, 10 setup failed, \
                   11 a run was aborted or its files or output could not be written, 12 faults may \
                   remain, 13 interrupted, 64 usage error, 70 internal error."
 )]
-#[doc(hidden)]
 pub struct Invocation {
     /// The command.
     #[command(subcommand)]
@@ -54,7 +53,6 @@ pub struct Invocation {
 
 /// What `tribunal` can do.
 #[derive(Debug, Subcommand)]
-#[doc(hidden)]
 pub enum Action {
     /// Run a system under fault injection, record the history, and check it
     Run(Box<RunFlags>),
@@ -223,7 +221,6 @@ pub enum Action {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-#[doc(hidden)]
 pub enum SchemaFile {
     /// The suite file of `tribunal suite`
     Suite,
@@ -233,7 +230,6 @@ pub enum SchemaFile {
 
 #[derive(Debug, Default, Args)]
 #[command(after_help = examples::RUN)]
-#[doc(hidden)]
 pub struct RunFlags {
     #[command(flatten)]
     pub given: PartialSpec,
@@ -249,7 +245,6 @@ pub struct RunFlags {
 }
 
 #[derive(Debug, Default, Args)]
-#[doc(hidden)]
 pub struct InitFlags {
     /// Describe a service with a database, whose requests are retried and have side effects
     #[arg(long)]
@@ -277,7 +272,6 @@ pub struct InitFlags {
 }
 
 #[derive(Debug, Default, Args)]
-#[doc(hidden)]
 pub struct ReplayFlags {
     /// For simulated programs: stop at this time of the run, and keep the nodes' files
     #[arg(long, value_name = "TIME", value_parser = duration)]

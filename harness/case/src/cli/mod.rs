@@ -2,33 +2,26 @@
 
 pub mod check;
 pub(crate) mod examples;
-#[doc(hidden)]
 pub mod exec;
-#[doc(hidden)]
 pub mod explain;
-#[doc(hidden)]
 pub mod functions;
 pub mod hunt;
-#[doc(hidden)]
 pub mod init_client;
-#[doc(hidden)]
 pub mod invocation;
 mod overview;
-#[doc(hidden)]
 pub mod system_schema;
-#[doc(hidden)]
 pub mod verify;
 
 pub use crate::backends::on::On;
 pub use crate::compat::cli::{Cli, Command, RunArgs, SchemaOf};
 pub use crate::compat::services::ServiceArgs;
-pub use crate::config::values::{Fabric, StopOn, StoreArgs};
-pub use crate::terminal::Progress;
+pub use harness_config::config::values::{Fabric, StopOn, StoreArgs};
+pub use harness_config::terminal::Progress;
 
-use crate::config::values::duration;
-use crate::shard::Shard;
-use crate::store::export::Format;
 use clap::{Args, ValueEnum};
+use harness_config::config::values::duration;
+use harness_config::shard::Shard;
+use harness_store::export::Format;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,15 +1,14 @@
 //! The flags of `tribunal verify`.
 
 use super::{StoreArgs, examples};
-use crate::config::values::duration;
-use crate::terminal::Progress;
 use clap::Args;
+use harness_config::config::values::duration;
+use harness_config::terminal::Progress;
 use std::path::PathBuf;
 use std::time::Duration;
 
 #[derive(Debug, Args)]
 #[command(after_help = examples::VERIFY)]
-#[doc(hidden)]
 pub struct VerifyFlags {
     /// A finding's file, a directory of such files, or the identifier of one that is below the
     /// current directory

@@ -9,15 +9,15 @@ use crate::cli::{
     MemberArgs, MergeArgs, ReplayArgs, ReportArgs, ServeArgs, ShowArgs, ShrinkArgs, StoreArgs,
     SuiteArgs, TryArgs, examples,
 };
-use crate::config::values::{
-    Fabric, StopOn, clients, count_range, duration, mix, node_count, us_range,
-};
-use crate::config::{CaseSpec, PartialSpec};
-use crate::exit::Failure;
-use crate::terminal::Progress;
-use crate::terminal::colour::Color;
 use clap::builder::{EnumValueParser, PossibleValue, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use harness_config::config::values::{
+    Fabric, StopOn, clients, count_range, duration, mix, node_count, us_range,
+};
+use harness_config::config::{CaseSpec, PartialSpec};
+use harness_config::exit::Failure;
+use harness_config::terminal::Progress;
+use harness_config::terminal::colour::Color;
 use std::ffi::OsStr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,7 +25,7 @@ use std::time::Duration;
 /// Tests distributed systems: runs them under fault injection, records the history of client
 /// operations, and checks it against a consistency model
 #[derive(Debug, Parser)]
-#[command(name = "tribunal", version = crate::store::build_id::VERSION)]
+#[command(name = "tribunal", version = harness_store::build_id::VERSION)]
 #[command(max_term_width = 100, arg_required_else_help = true)]
 #[command(
     after_help = "Exit codes: 0 valid, 1 violation, 2 unknown, 3 nothing to do, 10 setup failed, \
@@ -346,8 +346,10 @@ impl RunArgs {
     pub(super) fn from_spec(mut spec: CaseSpec) -> Self {
         spec.options.extend(spec.vary.iter().map(|(name, value)| format!("vary.{name}={value}")));
         spec.options.extend(spec.checks.iter().map(|setting| format!("check.{setting}")));
-        for (name, values) in
-            spec.flags().into_iter().filter(|it| crate::config::NEWER_FLAGS.contains(&it.0))
+        for (name, values) in spec
+            .flags()
+            .into_iter()
+            .filter(|it| harness_config::config::NEWER_FLAGS.contains(&it.0))
         {
             spec.options.extend(values.iter().map(|value| format!("{name}={value}")));
         }

@@ -1,11 +1,11 @@
 //! The configuration of the bundled Raft as a typed value. Other code asks
-//! [`System::configure`](targets::system::System::configure), which serves every system.
+//! [`System::configure`](targets_core::system::System::configure), which serves every system.
 
 use super::request::Request;
-use crate::exit::Failure;
-use targets::catalogue::{Interface, PlantedBug};
+use harness_config::exit::Failure;
 use targets::raft::{Bug, RaftConfig};
-use targets::system::Setup;
+use targets_core::system::Setup;
+use targets_systems::catalogue::{Interface, PlantedBug};
 
 /// The options that Raft's configuration has.
 const OPTIONS: [&str; 4] = ["reads", "election-timeout", "heartbeat", "snapshot-every"];
@@ -47,8 +47,8 @@ mod tests {
     use super::raft_config;
     use crate::cli::{Cli, Command};
     use crate::compat::request::Request;
-    use crate::exit::Failure;
     use clap::Parser;
+    use harness_config::exit::Failure;
     use targets::raft::Reads;
 
     fn request(line: &str) -> Request {

@@ -1,18 +1,18 @@
 //! A validated run, as it was released.
 
 pub use crate::case::resolve::{DEFAULT_WORKLOAD, bug, default_workload, random_seed, workload};
-pub use crate::terminal::shell::quoted;
+pub use harness_config::terminal::shell::quoted;
 
 use super::cli::RunArgs;
 use super::system_file::find;
 use crate::case::{CaseDraft, TestCase};
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::Failure;
-use crate::terminal::shell;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::Failure;
+use harness_config::terminal::shell;
 use nemesis::catalogue::Entry;
 use nemesis::plan::PlannedFault;
-use targets::catalogue::{PlantedBug, Target};
-use targets::seed::Seed;
+use targets_core::seed::Seed;
+use targets_systems::catalogue::{PlantedBug, Target};
 use workloads::catalogue::{Phases, Settings, Workload};
 use workloads::choice::{Balancing, NodeChoice, Policy};
 

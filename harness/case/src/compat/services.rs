@@ -2,10 +2,10 @@
 //! `--nodes a,b,c` which services of it; `--on ssh:a,b,c` says which hosts. Without them `--nodes`
 //! is a number.
 
-use crate::config::CaseSpec;
-use crate::config::values::service_names;
-use crate::exit::Failure;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, ValueHint, value_parser};
+use harness_config::config::CaseSpec;
+use harness_config::config::values::service_names;
+use harness_config::exit::Failure;
 use std::path::PathBuf;
 
 /// Which services are the nodes.
@@ -75,8 +75,8 @@ pub(crate) fn hosts_of(on: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use crate::cli::{Cli, Command};
-    use crate::config::values::node_count as count;
     use clap::Parser;
+    use harness_config::config::values::node_count as count;
 
     #[test]
     fn nodes_are_a_number_or_services() {

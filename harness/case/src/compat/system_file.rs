@@ -1,33 +1,31 @@
 //! The released functions that find a user's system by name, in a registry of this process. The
 //! program itself passes a [`SystemUnderTest`] instead, and never reads the registry.
 
-pub use crate::config::system_file::FILE_NAME;
+pub use harness_config::config::system_file::FILE_NAME;
 
 use super::cli::RunArgs;
 use crate::backends::{docker, ssh};
 use crate::case::{CaseDraft, settings_of};
 use crate::cli::invocation::{Action, Invocation};
-use crate::config::system_file::{SystemUnderTest, is_path, load};
-use crate::config::{CaseSpec, PartialSpec};
-use crate::exit::Failure;
+use harness_config::config::system_file::{SystemUnderTest, is_path, load};
+use harness_config::config::{CaseSpec, PartialSpec};
+use harness_config::exit::Failure;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
-use targets::catalogue::{self, Target};
-use targets::docker::Own;
 use targets::external::SystemConfig;
-use targets::hosts::Running;
 use targets::own::Configuration;
 use targets::own::description::Start;
+use targets_docker::Own;
+use targets_ssh::Running;
+use targets_systems::catalogue::{self, Target};
 
 static KNOWN: Mutex<Vec<SystemUnderTest>> = Mutex::new(Vec::new());
 
-#[doc(hidden)]
 pub fn known(name: &str) -> Option<SystemUnderTest> {
     let known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     known.iter().rfind(|system| system.argument == name).copied()
 }
 
-#[doc(hidden)]
 pub fn remember(system: SystemUnderTest) -> SystemUnderTest {
     if system.configuration.is_some() {
         KNOWN.lock().unwrap_or_else(PoisonError::into_inner).push(system);
@@ -36,7 +34,6 @@ pub fn remember(system: SystemUnderTest) -> SystemUnderTest {
 }
 
 /// The bundled system of this name, the one that was provided under it, or the one in that file.
-#[doc(hidden)]
 pub fn find(name: &str) -> Result<SystemUnderTest, Failure> {
     match known(name) {
         Some(system) if catalogue::target(name).is_none() => Ok(system),
@@ -67,7 +64,6 @@ pub fn read(path: &Path) -> Result<Configuration, Failure> {
     released(path, &load(path)?)
 }
 
-#[doc(hidden)]
 pub fn released(path: &Path, config: &SystemConfig) -> Result<Configuration, Failure> {
     Configuration::try_from(config)
         .map_err(|error| Failure::Usage(format!("{}: {error}", path.display())))
@@ -107,7 +103,6 @@ pub fn with_its_flags(args: RunArgs) -> Result<RunArgs, Failure> {
 }
 
 /// Released types do not say which flags were given; the arguments of this process may.
-#[doc(hidden)]
 pub fn merge_with_file(system: SystemUnderTest, spec: CaseSpec) -> Result<CaseDraft, Failure> {
     let Ok(Action::Run(flags)) = Invocation::parse_words(std::env::args_os()).map(|it| it.command)
     else {

@@ -2,8 +2,8 @@
 
 use crate::compat::system_file::provide;
 use serde_json::json;
-use targets::catalogue::Interface;
 use targets::own::Configuration;
+use targets_systems::catalogue::Interface;
 
 fn configuration(client: &serde_json::Value) -> Configuration {
     let system = json!({"name": "mykv", "start": "./kv --id={id}"});

@@ -4,7 +4,7 @@
 use super::keys::{Key, Keys, Takes, VERDICTS};
 use super::mistake::BadSuite;
 use super::{RUNS_MAX, Test};
-use crate::terminal::suggest;
+use harness_config::terminal::suggest;
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};

@@ -27,8 +27,8 @@ mod schema;
 pub use mistake::BadSuite;
 pub use schema::schema;
 
-use crate::terminal::suggest;
 use draft::{Draft, Item, Source};
+use harness_config::terminal::suggest;
 use keys::Keys;
 use std::collections::BTreeSet;
 use toml::de::{DeTable, DeValue};

@@ -2,7 +2,7 @@
 
 use super::keys::{Key, Keys, Takes, VERDICTS};
 use serde_json::{Map, Value, json};
-use targets::catalogue;
+use targets_systems::catalogue;
 use workloads::catalogue::WORKLOADS;
 
 /// The schema of a suite.

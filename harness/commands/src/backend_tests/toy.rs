@@ -3,9 +3,9 @@
 //! `--on toy:REASON` is the simulator on a site whose disks cannot fail, for that reason. It never
 //! supports clock faults.
 
-use crate::backends::{Backend, Launch, Preparation, Site};
-use crate::exit::{Ending, Failure};
-use targets::environment::Capabilities;
+use harness_case::backends::{Backend, Launch, Preparation, Site};
+use harness_config::exit::{Ending, Failure};
+use targets_core::environment::Capabilities;
 
 pub(crate) struct Toy;
 

@@ -1,8 +1,8 @@
 //! What its image and its ports say about a Compose service.
 
 use super::super::init_service::REDIS;
-use crate::backends::docker::compose_file::ComposeService;
-use crate::cli::init_client::InitClient;
+use harness_case::backends::docker::compose_file::ComposeService;
+use harness_case::cli::init_client::InitClient;
 
 /// Software that an application calls.
 #[derive(Debug, PartialEq, Eq)]

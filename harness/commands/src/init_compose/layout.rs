@@ -1,13 +1,13 @@
 //! Guesses which services of a Compose project get requests and faults. Pure.
 
 use super::images::{BACKENDS, Kind, kind_of, words};
-use crate::backends::docker::compose_file::ComposeService;
-use crate::cli::init_client::InitClient;
-use crate::cli::invocation::InitFlags;
+use harness_case::backends::docker::compose_file::ComposeService;
+use harness_case::cli::init_client::InitClient;
+use harness_case::cli::invocation::InitFlags;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use targets::external::SystemFile;
-use targets::user_input::unknown_name;
+use targets_core::user_input::unknown_name;
 
 /// Debuggers and SSH, which a project for development publishes beside its API.
 const OTHER_PORTS: [u16; 7] = [22, 2345, 5005, 5678, 9003, 9229, 9230];

@@ -2,8 +2,8 @@
 //! the name of a variable, and never copied. Pure.
 
 use super::images::Backend;
-use crate::backends::docker::compose_file::ComposeService;
-use crate::cli::init_client::InitClient;
+use harness_case::backends::docker::compose_file::ComposeService;
+use harness_case::cli::init_client::InitClient;
 use std::collections::BTreeSet;
 
 #[derive(Debug)]

@@ -13,12 +13,12 @@ mod tests;
 
 use super::init_registers;
 use super::init_service::{DEFAULT_PORT, quoted, test_tables};
-use crate::backends::docker::compose_file::{self, ComposeService};
-use crate::cli::InitArgs;
-use crate::cli::init_client::InitClient;
-use crate::cli::invocation::InitFlags;
-use crate::exit::Failure;
-use crate::terminal::screen::{harmless, say};
+use harness_case::backends::docker::compose_file::{self, ComposeService};
+use harness_case::cli::InitArgs;
+use harness_case::cli::init_client::InitClient;
+use harness_case::cli::invocation::InitFlags;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::{harmless, say};
 use images::{Backend, Kind, kind_of};
 use layout::Layout;
 use login::Login;

@@ -3,7 +3,7 @@
 //! Only pages that Tribunal writes are shown as pages. Whatever a system on trial may have left in
 //! its folder is text.
 
-use crate::store::RunDir;
+use harness_store::RunDir;
 use nemesis::registry::display_name;
 use reports::stored::{StoredRow, store_page};
 use std::fs::{self, File};

@@ -10,10 +10,10 @@
 mod answer;
 mod request;
 
-use crate::cli::ServeArgs;
-use crate::exit::{Ending, Failure};
-use crate::terminal::screen::say;
 use answer::Answer;
+use harness_case::cli::ServeArgs;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::say;
 use harness_run::run::runner::interrupt::Interrupts;
 use std::fs;
 use std::io::{ErrorKind, Read, Write};

@@ -1,9 +1,9 @@
 //! The files of a suite that has ended, and what a CI server is told of it.
 
 use super::github;
-use crate::exit::{Ending, Failure};
-use crate::store::write_whole;
-use crate::terminal::screen::{harmless_sentence, say};
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::{harmless_sentence, say};
+use harness_store::write_whole;
 use reports::suite::{Outcome, STYLE, SuiteFacts, SuiteResults};
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -63,7 +63,7 @@ pub(crate) fn write(folder: &Path, mut results: SuiteResults) -> Result<(), Fail
         write_whole(&folder.join(name), text.as_bytes())?;
     }
     for test in &results.facts.tests {
-        crate::store::page_links::link_to_suite(&folder.join(test.directory()), folder);
+        harness_store::page_links::link_to_suite(&folder.join(test.directory()), folder);
     }
     if let Some(page) = std::env::var_os("GITHUB_STEP_SUMMARY") {
         // A page that cannot be written is no reason to lose the result.
@@ -79,7 +79,7 @@ pub(crate) fn write(folder: &Path, mut results: SuiteResults) -> Result<(), Fail
     }
     say(&format!("\n{}\n   report  {}", results.counts(), folder.join("index.html").display()));
     if results.facts.tests.iter().any(|it| it.verdict.as_deref() == Some("unknown")) {
-        say(crate::terminal::remedies::describe([]).trim_end());
+        say(harness_config::terminal::remedies::describe([]).trim_end());
     }
     Ok(())
 }

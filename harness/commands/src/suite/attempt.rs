@@ -1,8 +1,8 @@
 //! One run of a test, and what the suite reports of it.
 
-use crate::case::CaseDraft;
-use crate::exit::Ending;
-use crate::terminal::shell;
+use harness_case::case::CaseDraft;
+use harness_config::exit::Ending;
+use harness_config::terminal::shell;
 use harness_run::run::executor::outcome::CaseOutcome;
 use harness_run::run::executor::{self, Execution, ExecutionError, Output};
 use harness_run::run::trial::warnings;
@@ -61,7 +61,8 @@ pub(super) fn attempt(options: &CaseDraft, store: &Path, cancelled: &dyn Fn() ->
         let interrupted = ending == Ending::Interrupted;
         return Attempt { interrupted, warnings, ..without_verdict(&last_lines) };
     };
-    warnings.reasons = checkers::verdict::unknown_reasons(&run.judgements().unwrap_or_default());
+    warnings.reasons =
+        checkers_core::verdict::unknown_reasons(&run.judgements().unwrap_or_default());
     let has_report = run.file("report.html").is_file();
     Attempt {
         verdict: Some(verdict),

@@ -1,9 +1,9 @@
 //! What the page of a suite shows of each test, read from the files that the test has stored.
 
-use crate::search::journal::Journal;
-use crate::search::verify::{Answer, Verification};
-use crate::store::{RunDir, tested};
 use crate::verify::{DIRECTORY, RESULTS};
+use harness_search::journal::Journal;
+use harness_search::verify::{Answer, Verification};
+use harness_store::{RunDir, tested};
 use reports::suite::{SuiteResults, TestDetails, TestFacts, TestFinding};
 use std::collections::BTreeMap;
 use std::path::Path;

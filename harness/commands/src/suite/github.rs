@@ -1,7 +1,7 @@
 //! GitHub's runner, which obeys lines of standard output that look like its commands.
 
-use crate::terminal::inert;
-use crate::terminal::output::say_verbatim;
+use harness_config::terminal::inert;
+use harness_config::terminal::output::say_verbatim;
 use reports::suite::SuiteResults;
 use std::fs::File;
 use std::io::Read;

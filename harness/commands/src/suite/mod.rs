@@ -15,17 +15,17 @@ mod hunt;
 mod selection;
 mod verify;
 
-use crate::case::CaseDraft;
-use crate::cli::SuiteArgs;
-use crate::exit::{Ending, Failure};
-use crate::store::origin;
-use crate::terminal::activity::Activity;
-use crate::terminal::colour::{Tone, paint};
-use crate::terminal::screen::{harmless, harmless_sentence, say};
-use crate::terminal::shell;
+use harness_case::case::CaseDraft;
+use harness_case::cli::SuiteArgs;
 use harness_case::suite::Test;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::activity::Activity;
+use harness_config::terminal::colour::{Tone, paint};
+use harness_config::terminal::screen::{harmless, harmless_sentence, say};
+use harness_config::terminal::shell;
 use harness_run::run::executor;
 use harness_run::run::runner::interrupt::Interrupts;
+use harness_store::origin;
 use reports::Warnings;
 use reports::suite::{Outcome, SuiteFacts, SuiteResults, TestFacts};
 use selection::Selection;
@@ -77,7 +77,7 @@ pub(super) fn suite(args: &SuiteArgs, deny_warnings: bool) -> Result<Ending, Fai
         started_at: started_at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
         tests: found,
         seconds: began.elapsed().as_secs_f64(),
-        version: crate::store::build_id::VERSION.to_owned(),
+        version: harness_store::build_id::VERSION.to_owned(),
         origin: origin::known().into_iter().chain(builds).collect(),
         earlier: Vec::new(),
     };
@@ -105,9 +105,9 @@ pub(super) fn suite(args: &SuiteArgs, deny_warnings: bool) -> Result<Ending, Fai
 /// The images or programs that the run or the hunt with this report has tested.
 fn build_under_test(report: &std::path::Path) -> Option<String> {
     let directory = report.parent()?;
-    let mut facts = match crate::store::RunDir::at(directory.to_owned()).record() {
+    let mut facts = match harness_store::RunDir::at(directory.to_owned()).record() {
         Ok(record) => BTreeMap::from_iter(record.facts.options),
-        Err(_) => crate::search::journal::Journal::read(directory).ok()?.origin,
+        Err(_) => harness_search::journal::Journal::read(directory).ok()?.origin,
     };
     facts.remove(origin::BUILD)
 }
@@ -175,7 +175,7 @@ impl Suite<'_> {
         // What an earlier suite left in this place is not what this test does.
         let _ = fs::remove_dir_all(&store);
         let running = format!("running {}", harmless(&test.name));
-        let _activity = Activity::begin(crate::terminal::Progress::Auto, &running);
+        let _activity = Activity::begin(harness_config::terminal::Progress::Auto, &running);
         let mut retried = Vec::new();
         let attempt = loop {
             let cancelled = || self.interrupts.interrupted();

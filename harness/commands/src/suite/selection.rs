@@ -1,12 +1,12 @@
 //! Which tests a suite is asked for: all of the file, a filter's, a shard's, or those that failed.
 
 use super::artefacts;
-use crate::case::CaseDraft;
-use crate::cli::SuiteArgs;
-use crate::exit::Failure;
-use crate::search::shard::Shard;
+use harness_case::case::CaseDraft;
+use harness_case::cli::SuiteArgs;
 use harness_case::suite::filter::Filter;
 use harness_case::suite::{self, Test};
+use harness_config::exit::Failure;
+use harness_config::shard::Shard;
 use reports::Warnings;
 use reports::suite::{Outcome, SuiteFacts, TestFacts};
 use std::collections::BTreeMap;

@@ -1,15 +1,13 @@
 //! `tribunal try --on sim`: whether two simulated runs of a user's system are the same.
 
-use crate::backends::Selection;
-use crate::case::CaseDraft;
-use crate::case::TestCase;
-use crate::case::settings_of;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::{Ending, Failure};
-use crate::terminal::screen::{harmless_sentence, say};
-use checkers::history::EventType;
-use checkers::reason::Reason;
-use checkers::verdict::Verdict;
+use checkers_core::history::EventType;
+use checkers_core::reason::Reason;
+use checkers_core::verdict::Verdict;
+use harness_case::backends::Selection;
+use harness_case::case::{CaseDraft, TestCase, settings_of};
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::{harmless_sentence, say};
 use harness_run::run::runner::interrupt::Interrupts;
 use harness_run::run::trial::programs::{first_difference, play};
 use harness_run::run::trial::simulated::try_out;

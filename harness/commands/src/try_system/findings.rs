@@ -1,10 +1,10 @@
 //! What a try has found wrong: each cause once, with the nodes that show it.
 
-use crate::store::log_excerpts::log_end;
-use crate::terminal::screen::harmless_sentence;
+use harness_config::terminal::screen::harmless_sentence;
+use harness_store::log_excerpts::log_end;
 use std::fmt::Write as _;
 use std::path::PathBuf;
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 
 /// What is wrong, in the order in which it was found.
 #[derive(Debug, Default)]
@@ -56,7 +56,7 @@ impl std::fmt::Display for Findings {
 #[cfg(test)]
 mod tests {
     use super::Findings;
-    use targets::links::NodeId;
+    use targets_core::links::NodeId;
 
     #[test]
     fn a_cause_that_all_nodes_show_is_told_once() {

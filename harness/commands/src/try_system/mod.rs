@@ -6,21 +6,20 @@ mod findings;
 mod queries;
 mod talk;
 
-use crate::backends::{Nodes, Selection, Site};
-use crate::case::settings_of;
-use crate::case::{CaseDraft, TestCase};
-use crate::cli::TryArgs;
-use crate::config::PartialSpec;
-use crate::config::system_file::{self, SystemUnderTest};
-use crate::exit::{Ending, Failure, conclude};
-use crate::store::RunDir;
-use crate::store::log_excerpts::log_end;
-use crate::terminal::activity::Activity;
-use crate::terminal::screen::say;
+use harness_case::backends::{Nodes, Selection, Site};
+use harness_case::case::{CaseDraft, TestCase, settings_of};
+use harness_case::cli::TryArgs;
+use harness_config::config::PartialSpec;
+use harness_config::config::system_file::{self, SystemUnderTest};
+use harness_config::exit::{Ending, Failure, conclude};
+use harness_config::terminal::activity::Activity;
+use harness_config::terminal::screen::say;
 use harness_run::run::cluster::{self, Cluster};
 use harness_run::run::cluster_steps::ClusterSteps;
 use harness_run::run::needs;
 use harness_run::run::runner::interrupt::Interrupts;
+use harness_store::RunDir;
+use harness_store::log_excerpts::log_end;
 use std::cell::Cell;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -28,10 +27,10 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use talk::Talk;
-use targets::environment::{Environment as _, NodeEvent, NodeNews};
-use targets::environments::cluster::{ClientsNetwork, Deployment, RealCluster};
 use targets::external::SystemFile;
-use targets::links::NodeId;
+use targets_core::environment::{Environment as _, NodeEvent, NodeNews};
+use targets_core::links::NodeId;
+use targets_linux::cluster::{ClientsNetwork, Deployment, RealCluster};
 
 /// When somebody who waits is told why. By then the log of a node says what it listens on.
 const WAITS_IN_SILENCE: Duration = Duration::from_secs(6);
@@ -116,11 +115,11 @@ fn talk(tried: &Tried, site: &Site) -> Result<Ending, Failure> {
         if begun.elapsed() > WAITS_IN_SILENCE && !explained.replace(true) {
             explain_wait(case, run);
         }
-        crate::backends::signals::is_pending_within(Duration::ZERO)
+        harness_case::backends::signals::is_pending_within(Duration::ZERO)
     };
     let (Cluster { mut environment, addresses, network, .. }, steps) =
         cluster::start_with(case, run, &**deployment, tag, &|_| false, &explain)?;
-    if crate::backends::signals::is_pending_within(Duration::ZERO) {
+    if harness_case::backends::signals::is_pending_within(Duration::ZERO) {
         return Ok(Ending::Interrupted);
     }
     say(&format!("all nodes are ready after {:.1} s", begun.elapsed().as_secs_f64()));
@@ -169,7 +168,7 @@ fn examine(
         // Teardown steps may need it.
         let _ = environment.start(victim);
     }
-    let file = crate::terminal::shell::quoted(&case.spec.target);
+    let file = harness_config::terminal::shell::quoted(&case.spec.target);
     say(&format!("\nthe responses match the system file. To test it: tribunal run {file}"));
     Ok(Ending::Valid)
 }

@@ -1,15 +1,15 @@
 //! Tries the listing and the invariants of a service, after one submission to each node.
 
-use crate::backends::signals::is_pending_within;
-use crate::case::TestCase;
-use crate::exit::Failure;
-use crate::terminal::screen::say;
-use checkers::service::listing::Listing;
-use checkers::service::output_excerpt;
+use checkers_core::service::listing::Listing;
+use checkers_core::service::output_excerpt;
+use harness_case::backends::signals::is_pending_within;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::say;
 use harness_run::run::test_data::FIRST_KEY;
 use std::time::{Duration, Instant};
-use targets::environments::cluster::Deployment;
-use targets::inspection::{CommandResult, Evaluation, Query, StartQuery};
+use targets_core::inspection::{CommandResult, Evaluation, Query, StartQuery};
+use targets_linux::cluster::Deployment;
 use workloads::submissions;
 
 const PATIENCE: Duration = Duration::from_secs(10);

@@ -2,31 +2,31 @@
 //! something that shows it.
 
 use super::findings::Findings;
-use crate::case::TestCase;
-use crate::exit::Failure;
-use crate::store::RunDir;
-use crate::terminal::screen::{harmless, harmless_sentence, say};
-use checkers::history::{Datum, Op, Outcome};
-use checkers::integrity::is_unreadable;
+use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::integrity::is_unreadable;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::{harmless, harmless_sentence, say};
 use harness_run::run::{cluster, greeting};
+use harness_store::RunDir;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use targets::catalogue::Interface;
-use targets::client::{AnyClient, Client};
-use targets::environments::cluster::Deployment;
-use targets::external::SystemFile;
-use targets::external::answer::Heard;
-use targets::external::clients::{ClientDriver, is_for_good};
-use targets::external::{diagnosis, is_missing_key};
-use targets::interfaces::topic::TopicRequest;
-use targets::links::NodeId;
-use targets::remote_client::ClientOptions;
-use targets::seed::Stream;
-use targets::system::ClientSeat;
-use targets::tap::Tap;
+use targets::external::{SystemFile, is_missing_key};
+use targets_clients::answer::Heard;
+use targets_clients::clients::{ClientDriver, is_for_good};
+use targets_clients::diagnosis;
+use targets_core::client::{AnyClient, Client};
+use targets_core::interfaces::topic::TopicRequest;
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
+use targets_core::seed::Stream;
+use targets_core::system::ClientSeat;
+use targets_core::tap::Tap;
+use targets_linux::cluster::Deployment;
+use targets_systems::catalogue::Interface;
 use workloads::user_operations::UserOperations;
 
 /// How long a cluster may refuse everything: a new one has a leader to elect.
@@ -187,7 +187,7 @@ impl<'a> Talk<'a> {
         };
         let value = self.submission.map(|first| Datum::Int(first + i64::from(node.0)));
         ops.extend(value.map(|value| Op {
-            f: checkers::service::effects::SUBMIT,
+            f: checkers_core::service::effects::SUBMIT,
             key: None,
             value,
         }));

@@ -6,7 +6,6 @@ use std::fmt;
 use std::str::FromStr;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Branch {
     /// Since the main phase began.
     pub at_ms: u64,
@@ -18,7 +17,6 @@ pub struct Branch {
 /// What becomes of the faults that have not begun.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum LaterFaults {
     Kept,
     Dropped,
@@ -27,7 +25,6 @@ pub enum LaterFaults {
 
 #[derive(Debug, thiserror::Error)]
 #[error("expected TIME:SEED, TIME:SEED:none or TIME:SEED:STEPS, such as 8.4s:7")]
-#[doc(hidden)]
 pub struct BranchSyntax;
 
 impl FromStr for Branch {

@@ -66,7 +66,6 @@ const PATTERN_BYTES_MAX: usize = 1 << 20;
 
 /// A setting that cannot be followed.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum ChecksError {
     #[error("expected KEY=VALUE, such as durability=false")]
     Syntax,
@@ -79,7 +78,6 @@ pub enum ChecksError {
 /// One value of `--check`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum CheckSetting {
     /// The name of a check, or `all`.
     Enable(String),
@@ -129,7 +127,6 @@ impl fmt::Display for CheckSetting {
 
 /// What a run is checked for besides its consistency model.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Checks {
     /// The checks whose findings are shown and do not change the verdict.
     relaxed: Vec<&'static str>,

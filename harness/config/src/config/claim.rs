@@ -2,8 +2,8 @@
 
 use crate::terminal::suggest;
 use checkers::consistency::Consistency;
-use checkers::transactions::lattice::{self, Model};
-use targets::catalogue::Interface;
+use checkers_transactions::lattice::{self, Model};
+use targets_systems::catalogue::Interface;
 use workloads::eventual::EVENTUAL;
 
 /// The consistency model of this name; the strongest that the interface knows if nothing is said.
@@ -38,7 +38,7 @@ pub fn known(interface: Interface, claimed: Option<&str>) -> Result<&'static str
 #[cfg(test)]
 mod tests {
     use super::known;
-    use targets::catalogue::Interface;
+    use targets_systems::catalogue::Interface;
 
     #[test]
     fn a_claim_is_one_that_somebody_can_judge() {

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::time::Duration;
-use targets::persistence::DiskModel;
+use targets_core::persistence::DiskModel;
 
 pub(super) const DEFAULT_STORE: &str = "store";
 

@@ -11,10 +11,10 @@ use crate::exit::Failure;
 use crate::terminal::suggest;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use targets::catalogue::{self, Interface, Target};
-use targets::external::clients::{ClientDriver, ConfigError, SqlForms};
-use targets::external::description::Start;
 use targets::external::{ExternalSystem, SystemConfig, SystemFile};
+use targets_clients::clients::{ClientDriver, ConfigError, SqlForms};
+use targets_clients::description::Start;
+use targets_systems::catalogue::{self, Interface, Target};
 
 /// What a description is called where nothing else is said.
 pub const FILE_NAME: &str = "tribunal.toml";
@@ -22,7 +22,6 @@ pub const FILE_NAME: &str = "tribunal.toml";
 /// A system under test: a bundled one, or a user's with its description. Descriptions are leaked,
 /// because a [`Target`] lives for ever and a process reads few of them.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct SystemUnderTest {
     /// What stands for it on a command line: a bundled system's name, or a path. The target's own
     /// name does not identify it, since a description may choose any name.
@@ -126,7 +125,7 @@ pub fn is_path(argument: &str) -> bool {
 pub fn load(path: &Path) -> Result<SystemConfig, Failure> {
     let file = file_of(path);
     let shown = file.display();
-    let text = &targets::user_input::read_settings_file(&file).map_err(|error| {
+    let text = &targets_core::user_input::read_settings_file(&file).map_err(|error| {
         Failure::Usage(format!(
             "{shown} cannot be read: {error}\nto create one: tribunal init\nfor a bundled system: \
              tribunal list targets\nfor an Antithesis test directory: tribunal run --antithesis DIR"

@@ -29,7 +29,6 @@ const MESSAGE_END_CHARS: usize = 500;
 
 /// A place in a text.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Location {
     /// Counted from one.
     pub line: usize,
@@ -79,7 +78,7 @@ pub fn describe(text: &str, error: &toml::de::Error) -> String {
     // serde says: unknown field `a`, expected one of `b`, `c`
     let mut names = error.message().split('`').skip(1).step_by(2);
     let unknown = names.next().filter(|_| error.message().starts_with("unknown "));
-    let nearest = unknown.and_then(|name| targets::user_input::nearest(name, names));
+    let nearest = unknown.and_then(|name| targets_core::user_input::nearest(name, names));
     let hint = nearest.map(|name| format!("\ndid you mean `{name}`?")).unwrap_or_default();
     located(text, error) + &hint
 }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
-use targets::external::clients::VALUE_BYTES_MAX;
+use targets_clients::clients::VALUE_BYTES_MAX;
 
 /// Where stored runs are.
 #[derive(Clone, Debug, Args)]
@@ -49,7 +49,7 @@ impl Fabric {
 /// Reads a duration with a unit: `500ms`, `30s`, `2m`, `1h30m`.
 pub fn duration(text: &str) -> Result<Duration, String> {
     // Jepsen's flags take a number of seconds.
-    targets::user_input::parse_duration(text).map_err(|error| match text.parse::<u32>() {
+    targets_core::user_input::parse_duration(text).map_err(|error| match text.parse::<u32>() {
         Ok(seconds) => format!("{error}; for seconds, write {seconds}s"),
         Err(_) => error.to_string(),
     })
@@ -156,7 +156,6 @@ pub fn mix(text: &str) -> Result<(u32, u32, u32), String> {
 /// What an attempt of an exploration does after it has healed its fault and checked the invariants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum AttemptMode {
     /// Nothing more
     Once,

@@ -2,7 +2,7 @@
 
 use super::{Node, Socket, variables};
 use crate::terminal::output::{say, say_verbatim};
-use checkers::service::test_command::CommandEnd;
+use checkers_core::service::test_command::CommandEnd;
 use serde_json::json;
 use std::io;
 
@@ -32,7 +32,7 @@ pub(super) async fn hold_cluster(
     say_verbatim(&document.to_string());
     // The runtime would wait for a blocking task of its own when the run ends first.
     let (sender, closed) = tokio::sync::oneshot::channel();
-    targets::threads::spawn("input", move || {
+    targets_core::threads::spawn("input", move || {
         let _ = sender.send(io::copy(&mut io::stdin(), &mut io::sink()));
     });
     let _ = closed.await;

@@ -51,7 +51,7 @@ pub fn start_relay(run: &Path) -> io::Result<Child> {
 
 /// The whole life of a relay, whose standard output is its listening socket.
 pub fn relay() -> io::Result<()> {
-    targets::threads::spawn("input", || {
+    targets_core::threads::spawn("input", || {
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
         std::process::exit(0)
     });

@@ -35,7 +35,6 @@ pub const UP_COMMAND: [&str; 2] = ["tribunal", "up"];
 const MESSAGE_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Request {
     /// The controller sends the nodes, and the supervisor sends them back as the command reaches
     /// them. [`CommandOrder`]s follow. Closing the connection stops the command.
@@ -55,7 +54,6 @@ pub enum Request {
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum CommandOrder {
     /// Answered with how the command has ended.
     Start,
@@ -64,7 +62,6 @@ pub enum CommandOrder {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Node {
     pub name: String,
     pub role: String,
@@ -91,7 +88,6 @@ impl Node {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
-#[doc(hidden)]
 pub enum StepError {
     /// Nothing was done.
     #[error("{0}")]
@@ -101,7 +97,6 @@ pub enum StepError {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Reply {
     pub error: Option<StepError>,
     /// The document of `tribunal do --json`.
@@ -109,7 +104,6 @@ pub struct Reply {
 }
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Connection(pub BufReader<UnixStream>);
 
 impl Connection {
@@ -128,7 +122,6 @@ impl Connection {
 
 /// The path of a socket, in a directory that only its user can enter.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Socket(pub PathBuf);
 
 impl Socket {

@@ -1,10 +1,12 @@
 //! Runs the command of `tribunal exec`, or stands in for one under `tribunal up`, and ends it with
 //! the run.
 
-use super::{CommandOrder, Node, Request, Socket, UP_COMMAND, VARIABLE};
-use super::{descendants, forwarding, holding, host_ports, variables};
+use super::{
+    CommandOrder, Node, Request, Socket, UP_COMMAND, VARIABLE, descendants, forwarding, holding,
+    host_ports, variables,
+};
 use crate::config::CaseSpec;
-use checkers::service::test_command::CommandEnd;
+use checkers_core::service::test_command::CommandEnd;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::{Pid, getppid};
 use serde::{Deserialize, Serialize};
@@ -34,7 +36,6 @@ struct Settings {
 
 /// Dropping it waits until the command is gone, so its connection has to be closed first.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Supervisor {
     process: Child,
     socket: Socket,
@@ -164,7 +165,7 @@ async fn tee(
     let mut log = socket.open(&Request::Output).await?.0.into_inner().into_std()?;
     log.set_nonblocking(false)?;
     let (mut reader, writer) = io::pipe()?;
-    targets::threads::spawn("output", move || {
+    targets_core::threads::spawn("output", move || {
         let mut buffer = [0; 8192];
         while let Ok(length @ 1..) = reader.read(&mut buffer) {
             let _ = output.write_all(&buffer[..length]).and_then(|()| output.flush());

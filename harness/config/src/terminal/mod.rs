@@ -1,14 +1,11 @@
 //! What the program prints, and how untrusted text is kept from controlling a terminal.
 
-#[doc(hidden)]
 pub mod activity;
 pub mod colour;
 pub mod inert;
 pub mod output;
-#[doc(hidden)]
 pub mod preferences;
 pub mod progress;
-#[doc(hidden)]
 pub mod remedies;
 pub mod screen;
 pub mod shell;

@@ -18,13 +18,11 @@ pub fn say(text: &str) {
 }
 
 /// The same for a JSON document.
-#[doc(hidden)]
 pub fn say_json(document: &serde_json::Value) {
     say_verbatim(&inert::json(document));
 }
 
 /// The same for this program's own CI commands and for shell scripts, which must stay as they are.
-#[doc(hidden)]
 pub fn say_verbatim(text: &str) {
     let printed = activity::make_room(|| {
         let mut out = anstream::stdout().lock();
@@ -45,6 +43,6 @@ pub fn lost() -> Option<&'static str> {
 /// Prints a remark on standard error, if anybody is listening.
 pub fn tell(text: &str) {
     // An error may quote a placeholder after it was filled in.
-    let text = inert::output(&targets::secrets::mask(text));
+    let text = inert::output(&targets_core::secrets::mask(text));
     let _ = activity::make_room(|| writeln!(anstream::stderr().lock(), "{text}"));
 }

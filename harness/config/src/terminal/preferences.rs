@@ -9,7 +9,6 @@ pub const PROGRESS_VARIABLE: &str = "TRIBUNAL_PROGRESS";
 static CHOSEN: OnceLock<Preferences> = OnceLock::new();
 
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Preferences {
     pub is_verbose: bool,
     /// Replaces `--progress auto`, and applies to the commands that lack that flag.

@@ -1,6 +1,6 @@
 //! What follows an unknown verdict: a remedy for each reason, and its place in the manual.
 
-use checkers::reason::Reason;
+use checkers_core::reason::Reason;
 use std::collections::BTreeSet;
 
 const GUIDE: &str = "docs/guides/fix-unknown.md";

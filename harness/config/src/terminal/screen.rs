@@ -5,15 +5,15 @@
 pub use crate::terminal::output::say;
 
 use crate::terminal::inert;
-use checkers::fault_names::display_name;
-use checkers::history::History;
-use checkers::reason::Reason;
-use checkers::service::test_command;
-use checkers::stats::{Counts, Stats};
-use checkers::transactions::explain::{definition, op_name, plain};
-use checkers::verdict::{
+use checkers_core::fault_names::display_name;
+use checkers_core::history::History;
+use checkers_core::reason::Reason;
+use checkers_core::service::test_command;
+use checkers_core::stats::{Counts, Stats};
+use checkers_core::verdict::{
     AnomalyEvidence, Evidence, EvidenceOp, FoundAnomaly, Judgement, OrderEvidence, Verdict,
 };
+use checkers_transactions::explain::{definition, op_name, plain};
 use reports::{RunFacts, Warnings};
 use std::fmt::Write;
 use tabled::builder::Builder;
@@ -27,7 +27,7 @@ const ENGINE_FIGURES: [&str; 4] = [
     "indeterminate operations that matter",
     "decided by",
     "configurations explored",
-    checkers::verdict::VIOLATED_FIGURE,
+    checkers_core::verdict::VIOLATED_FIGURE,
 ];
 
 /// Transactions of an anomaly in a counterexample.
@@ -54,20 +54,18 @@ pub fn harmless_sentence(text: &str) -> String {
 }
 
 /// The same for each line of a text.
-#[doc(hidden)]
 pub fn harmless_lines(text: &str) -> String {
     Vec::from_iter(text.lines().map(harmless_sentence)).join("\n")
 }
 
 fn harmless_up_to(text: &str, chars_max: usize) -> String {
-    let text = targets::secrets::mask(text);
+    let text = targets_core::secrets::mask(text);
     let shown: String = text.chars().take(chars_max).collect();
     let cut = if shown.len() < text.len() { "…" } else { "" };
     inert::without_commands(&inert::without_controls(&shown)) + cut
 }
 
 /// Warnings and notes, each after an empty line.
-#[doc(hidden)]
 pub fn warnings(warnings: &Warnings) -> String {
     let lines =
         warnings.labelled().map(|(label, text)| format!("\n{}: {text}\n", label.to_uppercase()));
@@ -80,7 +78,6 @@ pub fn opening(facts: &RunFacts, folder: &str, claim: &str) -> String {
     opening_with(facts, folder, claim, facts.repeat_command.contains(" --claim "))
 }
 
-#[doc(hidden)]
 pub fn opening_with(facts: &RunFacts, folder: &str, claim: &str, is_imposed: bool) -> String {
     let mut text = String::new();
     let bug = facts.bug.as_ref().map_or(String::new(), |bug| format!(", planted bug {bug}"));
@@ -157,7 +154,6 @@ pub fn closing(
 }
 
 /// The same for a run, whose history shows the faults and whether any leader was reported.
-#[doc(hidden)]
 pub fn closing_of_run(
     verdict: &Verdict,
     judgements: &[Judgement],
@@ -539,7 +535,7 @@ fn wrap(text: &str, width: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::{counterexample, explanation, harmless, wrap};
-    use checkers::verdict::{
+    use checkers_core::verdict::{
         AnomalyEvidence, Evidence, EvidenceEdge, EvidenceOp, FoundAnomaly, OrderEvidence,
     };
 

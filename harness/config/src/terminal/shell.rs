@@ -18,7 +18,6 @@ pub fn quoted(word: &str) -> String {
 }
 
 /// A command line that a shell reads as these words.
-#[doc(hidden)]
 pub fn command(words: &[String]) -> String {
     words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
 }

@@ -7,7 +7,7 @@ pub fn unknown<'a>(
     known: impl IntoIterator<Item = &'a str>,
     list: &str,
 ) -> String {
-    let nearest = targets::user_input::nearest(name, known);
+    let nearest = targets_core::user_input::nearest(name, known);
     let hint = nearest.map_or(String::new(), |n| format!("; did you mean \"{n}\"?"));
     format!("unknown {kind} {name:?}{hint}\nsee: {list}")
 }

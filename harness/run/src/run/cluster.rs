@@ -1,12 +1,12 @@
 //! A bundled target's cluster: built, started, and serving.
 
-use crate::case::TestCase;
-use crate::exit::Failure;
 use crate::run::cluster_steps::ClusterSteps;
 use crate::run::runner::nemesis_thread::EXIT_POLL;
-use crate::store::RunDir;
-use crate::store::log_excerpts::log_end;
-use crate::terminal::screen::harmless_sentence;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::harmless_sentence;
+use harness_store::RunDir;
+use harness_store::log_excerpts::log_end;
 use nemesis::fault::Need;
 use nemesis::sweep;
 use nix::sys::statvfs::statvfs;
@@ -15,20 +15,20 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use targets::catalogue::Interface;
-use targets::client::AnyClient;
-use targets::environment::{Environment, NodeEvent, NodeNews};
-use targets::environments::cluster::{
+use targets::external::{CONFIG_DIRECTORY, TopologyNode};
+use targets_code::protocol::AWAITS_TRACER;
+use targets_core::client::AnyClient;
+use targets_core::environment::{Environment, NodeEvent, NodeNews};
+use targets_core::fresh_keys::FreshKeys;
+use targets_core::links::NodeId;
+use targets_core::node::NodeConfig;
+use targets_core::protocol::Note;
+use targets_core::threads;
+use targets_linux::cluster::{
     ClientsNetwork, ClusterSpec, Deployment, NodeFile, NodeSpec, RealCluster,
 };
-use targets::environments::code::protocol::AWAITS_TRACER;
-use targets::environments::linux::child_watch::ChildWatch;
-use targets::external::{CONFIG_DIRECTORY, TopologyNode};
-use targets::fresh_keys::FreshKeys;
-use targets::links::NodeId;
-use targets::node::NodeConfig;
-use targets::protocol::Note;
-use targets::threads;
+use targets_linux::linux::child_watch::ChildWatch;
+use targets_systems::catalogue::Interface;
 
 /// How long the nodes may take until all of them serve and, where they elect, one leads: a fraction
 /// of a second, and much longer on a busy machine.
@@ -146,7 +146,7 @@ fn check_support(case: &TestCase, deployment: &dyn Deployment) -> Result<(), Fai
         case.refuse_step(step, &why)
     } else {
         return case
-            .check_steps(|fault| crate::backends::missing_feature(deployment, fault))
+            .check_steps(|fault| harness_case::backends::missing_feature(deployment, fault))
             .map_err(Failure::SetUp);
     };
     Err(Failure::SetUp(refusal))
@@ -277,7 +277,7 @@ fn did_not_start(run: &RunDir, node: NodeId, how: &str) -> Failure {
         )),
         false => log_end(&log_of(run, node)),
     };
-    let hint = match checkers::crashes::is_clean_exit(how) {
+    let hint = match checkers_core::crashes::is_clean_exit(how) {
         true => ", which suggests that it daemonized: a node must stay in the foreground",
         false => "",
     };

@@ -1,32 +1,31 @@
 //! What a system's file adds to a running cluster: set-up and teardown, the search for its leader,
 //! and faults that are commands.
 
-use crate::case::TestCase;
-use crate::exit::Failure;
 use crate::run::prepared_data::CacheEntry;
 use crate::run::shortcuts::Shortcuts;
-use crate::store::RunDir;
-use crate::terminal::screen::{harmless, harmless_lines, harmless_sentence};
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::{harmless, harmless_lines, harmless_sentence};
+use harness_store::RunDir;
 use nemesis::engine::CommandRunner;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
-use targets::address_book::AddressBook;
-use targets::client::AnyClient;
-use targets::environments::cluster::RealCluster;
 use targets::external::{LeaderWatch, Operator, StepError, SystemFile};
-use targets::inspection::{CommandResult, Query, StartQuery};
-use targets::links::NodeId;
-use targets::remote_client::ClientOptions;
-use targets::system::ClientSeat;
-use targets::threads;
+use targets_core::address_book::AddressBook;
+use targets_core::client::AnyClient;
+use targets_core::inspection::{CommandResult, Query, StartQuery};
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
+use targets_core::system::ClientSeat;
+use targets_core::threads;
+use targets_linux::cluster::RealCluster;
 
 /// So many lines of a step's output are shown.
 const OUTPUT_LINES: usize = 12;
 
 /// The steps of a user's system, for as long as its cluster runs.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct ClusterSteps {
     file: SystemFile,
     operator: Arc<Operator>,

@@ -1,14 +1,14 @@
 //! `--coverage`: where a run records it, and what is said about it.
 
 use super::shortcuts::Shortcuts;
-use crate::exit::Failure;
-use crate::store::RunDir;
-use crate::terminal::screen::harmless_sentence;
-use checkers::reason::Reason;
+use checkers_core::reason::Reason;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::harmless_sentence;
+use harness_store::RunDir;
 use reports::Warnings;
 use std::path::{Path, absolute};
-use targets::environments::code::coverage::{self, DIRECTORY, LCOV, Summary};
-use targets::environments::code::protocol::CoverageFiles;
+use targets_code::coverage::{self, DIRECTORY, LCOV, Summary};
+use targets_code::protocol::CoverageFiles;
 
 /// The file of a run that tells its tracers that a fault has begun.
 pub(super) const FAULT_MARKER: &str = ".has-faults";

@@ -3,16 +3,16 @@
 
 pub use targets::external::greeting::look;
 
-use crate::case::TestCase;
-use crate::exit::Failure;
-use crate::store::log_excerpts::log_end;
-use crate::terminal::screen::harmless_sentence;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::harmless_sentence;
+use harness_store::log_excerpts::log_end;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use targets::external::greeting::await_answers;
-use targets::remote_client::ClientOptions;
-use targets::system::ClientSeat;
+use targets_core::remote_client::ClientOptions;
+use targets_core::system::ClientSeat;
 
 /// Asks until every node has answered something, and one of them what was asked: others may not
 /// lead. Must run in the clients' network.
@@ -38,6 +38,6 @@ pub fn greet(case: &TestCase, addresses: &Arc<[SocketAddr]>, log: &Path) -> Resu
         "{}: {}{hint}\nto see its responses: tribunal try {}",
         silence.summary(),
         harmless_sentence(&silence.why),
-        crate::terminal::shell::quoted(&case.spec.target),
+        harness_config::terminal::shell::quoted(&case.spec.target),
     )))
 }

@@ -1,17 +1,17 @@
 //! Programs that somebody's own system needs on this machine. Nothing is ever installed: people are
 //! told how.
 
-use crate::backends::Selection;
-use crate::case::CaseDraft;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::Failure;
-use crate::suite;
+use harness_case::backends::Selection;
+use harness_case::case::CaseDraft;
+use harness_case::suite;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::Failure;
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{self, Stdio};
 use std::time::{Duration, Instant};
-use targets::external::description::{Need, Start};
+use targets_clients::description::{Need, Start};
 
 /// How long a program may take to say its version.
 const VERSION_WITHIN: Duration = Duration::from_secs(10);
@@ -155,7 +155,7 @@ fn is_version(line: &str, wanted: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::{find, is_version};
-    use targets::external::description::Need;
+    use targets_clients::description::Need;
 
     #[test]
     fn a_version_is_found_in_what_programs_say() {

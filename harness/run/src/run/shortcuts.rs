@@ -11,7 +11,6 @@ const DATA_CACHE: &str = "TRIBUNAL_DATA_CACHE";
 const COVERAGE: &str = "TRIBUNAL_COVERAGE_DIRECTORY";
 
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Shortcuts {
     /// Whether a run without a violation leaves its report to the caller, who may delete the run.
     pub defers_report: bool,

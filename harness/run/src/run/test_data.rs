@@ -1,18 +1,18 @@
 //! The data of a run in a system that outlives it: keys that no other run has, and their removal.
 
-use crate::case::TestCase;
-use checkers::history::{Datum, EventType, History, Op, Outcome};
+use checkers_core::history::{Datum, EventType, History, Op, Outcome};
+use harness_case::case::TestCase;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
-use targets::catalogue::Interface;
-use targets::client::Client;
-use targets::external::clients::REMOVE;
-use targets::links::NodeId;
-use targets::remote_client::ClientOptions;
-use targets::system::ClientSeat;
+use targets_clients::clients::REMOVE;
+use targets_core::client::Client;
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
+use targets_core::system::ClientSeat;
+use targets_systems::catalogue::Interface;
 
 /// What the history's key 0 is in the system. A process has one real run, and no run has so many
 /// keys that the next one, which begins later, could meet them.
@@ -49,7 +49,7 @@ pub(crate) fn remove_if(
         true => remove(case, history, addresses, log).err()?.to_string(),
         false => "they are removed only after a valid run without --keep-data".to_owned(),
     };
-    let why = crate::terminal::screen::harmless_sentence(&why);
+    let why = harness_config::terminal::screen::harmless_sentence(&why);
     Some(format!("the keys of this run, from {} on, stay in the service: {why}", *FIRST_KEY))
 }
 

@@ -102,7 +102,6 @@ pub(super) fn served_functions(claims: &RunClaims<'_>) -> Vec<&'static str> {
 }
 
 /// `a linearizable`, `an atomic`.
-#[doc(hidden)]
 pub fn with_article(word: &str) -> String {
     let article = if word.starts_with(['a', 'e', 'i', 'o', 'u']) { "an" } else { "a" };
     format!("{article} {word}")

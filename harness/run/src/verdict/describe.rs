@@ -1,12 +1,12 @@
 //! What there is as JSON with typed fields, for `--json` of `list`, `show` and `run`.
 
-use crate::backends;
-use crate::store::{RunDir, RunRecord};
 use crate::verdict::judge::{CHECKERS, HistoryVerdict};
+use harness_case::backends;
+use harness_store::{RunDir, RunRecord};
 use nemesis::catalogue::GROUPS;
 use nemesis::registry::{self, FaultType, display_name, stored_name};
 use serde_json::{Value, json};
-use targets::catalogue::{Target, all};
+use targets_systems::catalogue::{Target, all};
 use workloads::catalogue::{WORKLOADS, Workload, that_fit};
 
 /// The thing of this name among faults, targets, workloads and checkers.
@@ -20,7 +20,6 @@ pub fn named(name: &str) -> Option<Value> {
     target.or_else(workload).or_else(|| fault(name)).or_else(checker)
 }
 
-#[doc(hidden)]
 pub fn target(target: &Target) -> Value {
     let claims = target.claims.iter();
     let claims =
@@ -43,7 +42,6 @@ pub fn target(target: &Target) -> Value {
     })
 }
 
-#[doc(hidden)]
 pub fn workload(workload: &Workload) -> Value {
     let options = workload.options.iter().map(|o| option([o.name, o.takes, o.default, o.about]));
     json!({
@@ -120,7 +118,7 @@ pub fn run(run: &RunDir, record: &RunRecord) -> Value {
 pub fn judged(run: &RunDir, record: &RunRecord, judged: &HistoryVerdict) -> Value {
     let mut document = self::run(run, record);
     document["verdict"] = json!(judged.verdict.word());
-    document["reasons"] = json!(checkers::verdict::unknown_reasons(&judged.judgements));
+    document["reasons"] = json!(checkers_core::verdict::unknown_reasons(&judged.judgements));
     document["judgements"] = json!(judged.judgements);
     document
 }

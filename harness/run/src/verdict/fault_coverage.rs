@@ -6,20 +6,19 @@
 //! | a fault or a class in `--faults` | once | `unknown` |
 //! | a class of `mixed` or `all` | once | a warning, if another fault took effect |
 
-use crate::case::{TestCase, stands_for};
-use crate::exit::Failure;
-use crate::terminal::screen::{harmless, harmless_sentence};
-use checkers::history::Event;
-use checkers::history::History;
-use checkers::history::model::{Effect, FaultSpan};
-use checkers::reason::Reason;
-use checkers::service::calls::{Calls, NEVER_CONTACTED};
-use checkers::service::{Attempt, Record};
+use checkers_core::history::model::{Effect, FaultSpan};
+use checkers_core::history::{Event, History};
+use checkers_core::reason::Reason;
+use checkers_core::service::calls::{Calls, NEVER_CONTACTED};
+use checkers_core::service::{Attempt, Record};
+use harness_case::case::{TestCase, stands_for};
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::{harmless, harmless_sentence};
 use nemesis::catalogue::{self, Class, Entry};
 use nemesis::plan::PlannedFault;
 use nemesis::registry::display_name;
 use std::collections::{BTreeMap, BTreeSet};
-use targets::external::clients::PROGRAM_HAS_EXITED;
+use targets_clients::clients::PROGRAM_HAS_EXITED;
 
 /// So many causes are explained, each with so many kinds of faults.
 const CAUSES_MAX: usize = 3;
@@ -72,7 +71,6 @@ impl Record for ClientAssertion {
 
 /// What became of the faults of a run.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct FaultCoverage {
     pub(crate) requested: usize,
     pub(crate) observed: usize,
@@ -264,7 +262,7 @@ impl FaultCoverage {
                 (see clients.log; it can report a wrong answer with the type `wrong`)";
             // Many programs end when their connection breaks.
             let latest_ns =
-                history.events()[first].time_ns + checkers::history::notes::NOTE_DELAY_NS;
+                history.events()[first].time_ns + checkers_core::history::notes::NOTE_DELAY_NS;
             let follows_fault =
                 history.model().first_fault().is_some_and(|at| at.time_ns <= latest_ns);
             let (list, text) = match ClientAssertion::all_in(history).next() {

@@ -1,15 +1,14 @@
 //! The faults that a run has injected, read back from its history: those of scenarios stand in no
 //! plan, and those of a plan may have been moved or have taken other nodes.
 
-use crate::case::TestCase;
-use checkers::history::History;
-use checkers::history::fault_action::FaultAction;
-use checkers::history::model::{FaultSpan, Moment};
-use checkers::history::notes::Phase;
-use checkers::service::AuditStep;
-use checkers::service::Record;
-use checkers::service::verify::Evaluation;
-use checkers::sorting::SharedSort;
+use checkers_core::history::History;
+use checkers_core::history::fault_action::FaultAction;
+use checkers_core::history::model::{FaultSpan, Moment};
+use checkers_core::history::notes::Phase;
+use checkers_core::service::verify::Evaluation;
+use checkers_core::service::{AuditStep, Record};
+use checkers_core::sorting::SharedSort;
+use harness_case::case::TestCase;
 use nemesis::engine::FiredTrigger;
 use nemesis::fault::{Fault, Victims};
 use nemesis::plan::PlannedFault;
@@ -18,7 +17,7 @@ use nemesis::scenario::step::{Action, StepKind, Target};
 use nemesis::scenario::{Roster, describe};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 
 /// The faults of scenarios, without their windows.
 pub fn unplanned(history: &History) -> Vec<PlannedFault> {
@@ -50,7 +49,6 @@ pub fn by_target(case: &TestCase, history: &History) -> BTreeMap<String, Vec<u32
 /// A fault of a run, as the step that injects it again. Times count from the start of the main
 /// phase.
 #[derive(Clone, Debug, PartialEq)]
-#[doc(hidden)]
 pub struct TimedStep {
     pub kind: StepKind,
     /// The name of its fault.

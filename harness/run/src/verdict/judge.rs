@@ -5,27 +5,26 @@
 pub use self::{HistoryVerdict as Sentence, RunClaims as Charge};
 
 pub use super::checks::CHECKERS;
-#[doc(hidden)]
 pub use super::claims::with_article;
 pub use super::claims::{CheckerInfo, RunClaims};
 
 use super::checks::{Run, judge_model, judge_vacuity};
-use crate::case::{self, TestCase};
-use crate::config::checks::Checks;
-use crate::exit::Failure;
-use crate::store::RunRecord;
 use crate::verdict::fault_coverage::{self, FaultCoverage};
-use checkers::budget::Budget;
 use checkers::consistency::{self, Consistency};
-use checkers::history::History;
 use checkers::invariants::{self, Invariant};
-use checkers::linearizable::order::{self, Linearization};
-use checkers::linearizable::{self, Object, Semantics};
-use checkers::reason::Reason;
-use checkers::stats::{self, Stats};
-use checkers::transactions::{self, Kind, Table};
-use checkers::vacuity::{self};
-use checkers::verdict::{Judgement, Verdict, decisive};
+use checkers_core::budget::Budget;
+use checkers_core::history::History;
+use checkers_core::reason::Reason;
+use checkers_core::stats::{self, Stats};
+use checkers_core::vacuity;
+use checkers_core::verdict::{Judgement, Verdict, decisive};
+use checkers_linearizable::order::{self, Linearization};
+use checkers_linearizable::{Object, Semantics};
+use checkers_transactions::{Kind, Table};
+use harness_case::case::{self, TestCase};
+use harness_config::config::checks::Checks;
+use harness_config::exit::Failure;
+use harness_store::RunRecord;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -66,7 +65,6 @@ pub fn judge(
 }
 
 /// Whether a run has exercised its workload, whatever became of its faults.
-#[doc(hidden)]
 pub fn workload_vacuity(case: &TestCase, history: &History) -> Judgement {
     let settings = case.settings();
     judge_vacuity(history, &claims_of(case, &settings), Some(FaultCoverage::default()))
@@ -109,7 +107,7 @@ pub struct TxnQuestion {
     /// The promise, in words.
     pub promise: String,
     /// What to look for.
-    pub options: transactions::Options,
+    pub options: checkers_transactions::Options,
 }
 
 /// What is asked of an object.
@@ -169,7 +167,9 @@ pub fn judge_object(
     let ObjectQuestion { object, promise, semantics } = question;
     let claim = format!("{name} claims {} {}", with_article(promise.name()), object.name());
     let check = |budget: &Budget<'_>| match promise {
-        Promise::Linearizable => linearizable::check(&claim, history, *object, semantics, budget),
+        Promise::Linearizable => {
+            checkers_linearizable::check(&claim, history, *object, semantics, budget)
+        }
         Promise::Weaker(weaker) => consistency::check(&claim, history, *weaker, semantics, budget),
     };
     let (mut judgement, stats) =
@@ -194,7 +194,6 @@ pub fn judge_invariant(
 }
 
 /// Judges a history by itself, as a run of this workload judges its consistency model.
-#[doc(hidden)]
 pub fn judge_workload(
     name: &str,
     history: &History,
@@ -230,7 +229,7 @@ pub fn judge_transactions(
     let TxnQuestion { kind, promise, options } = question;
     let claim = format!("{name} claims {promise} transactions");
     let judgement = judge_within(spend, &|| false, |budget| {
-        transactions::check_table(&claim, table, *kind, options, budget)
+        checkers_transactions::check_table(&claim, table, *kind, options, budget)
     });
     let stats = Stats { functions: vec![table.counts()], phases: Vec::new() };
     merged(vec![judgement], stats)
@@ -272,7 +271,6 @@ pub fn judge_run(
 }
 
 /// The same for a caller that has the case of the record, with what became of the faults.
-#[doc(hidden)]
 pub fn judge_recorded(
     case: Option<&TestCase>,
     record: &RunRecord,
@@ -322,7 +320,6 @@ pub fn judge_recorded(
 
 /// Judges a simulated run that was not stored, within a budget that is counted and not timed: the
 /// same on every machine, and without a thread that watches the clock.
-#[doc(hidden)]
 pub fn judge_in_memory(case: &TestCase, history: &History) -> HistoryVerdict {
     let (settings, faults) =
         (case.settings(), FaultCoverage::of(&case.spec.faults, &[], &case.plan, history));

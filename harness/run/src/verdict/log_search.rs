@@ -2,9 +2,9 @@
 
 use super::crash_reports::{CrashReport, LINE_CHARS_MAX, Located, ReportReader};
 use super::node_logs::{logs_of, shorten};
-use crate::config::checks::Checks;
-use checkers::crashes::FailureKind;
-use checkers::history::model::Exit;
+use checkers_core::crashes::FailureKind;
+use checkers_core::history::model::Exit;
+use harness_config::config::checks::Checks;
 use jiff::Timestamp;
 use regex::bytes::Regex;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -13,9 +13,9 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use targets::child_exits::ChildExit;
-use targets::environments::cluster::{LOG_GAP, LogWatch, without_stamp};
-use targets::links::NodeId;
+use targets_core::child_exits::ChildExit;
+use targets_core::links::NodeId;
+use targets_linux::cluster::{LOG_GAP, LogWatch, without_stamp};
 
 /// A longer line is matched in pieces.
 const LINE_BYTES_MAX: u64 = 1 << 20;
@@ -195,7 +195,7 @@ fn matching_part(line: &[u8], patterns: &[Regex]) -> Option<String> {
     }
     let hit = patterns.iter().find_map(|pattern| pattern.find(line))?;
     // A cut could separate a password from what identifies it.
-    let mask = |bytes| targets::secrets::mask_quoted(&String::from_utf8_lossy(bytes));
+    let mask = |bytes| targets_core::secrets::mask_quoted(&String::from_utf8_lossy(bytes));
     let (line, start) = (mask(line), mask(&line[..hit.start()]).len());
     Some(shorten(&line[line.floor_char_boundary(start.saturating_sub(LINE_CHARS_MAX / 2))..]))
 }

@@ -1,14 +1,14 @@
 //! What the logs of nodes add to a history: the lines before a crash.
 
 use super::crash_reports::{LINE_CHARS_MAX, ReportReader};
-use checkers::crashes::FailureKind;
+use checkers_core::crashes::FailureKind;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
-use targets::environments::cluster::without_stamp;
-use targets::links::NodeId;
-use targets::vec_map::VecMap;
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
+use targets_linux::cluster::without_stamp;
 
 /// So much of the end of a log is searched for the cause of a crash.
 const TAIL_BYTES: u64 = 256 << 10;
@@ -146,7 +146,7 @@ fn start_of_final_usage(lines: &[&str]) -> Option<usize> {
 }
 
 pub(super) fn shorten(line: &str) -> String {
-    targets::secrets::mask_credentials(line.trim()).chars().take(LINE_CHARS_MAX).collect()
+    targets_core::secrets::mask_credentials(line.trim()).chars().take(LINE_CHARS_MAX).collect()
 }
 
 #[cfg(test)]
@@ -199,7 +199,7 @@ mod tests {
             std::fs::create_dir_all(nodes.join("n1")).unwrap();
             std::fs::write(nodes.join("n1/stderr.log"), log).unwrap();
             let line = &CrashLogs::default().read(&nodes, NodeId(0))[0];
-            assert_eq!(targets::events::mask_line(line), "cannot read * because it is short");
+            assert_eq!(targets_core::events::mask_line(line), "cannot read * because it is short");
         }
     }
 }

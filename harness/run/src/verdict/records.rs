@@ -1,22 +1,21 @@
 //! The records that a history lacks, or that this version cannot read.
 
 use super::recovery::probed_expectation;
-use crate::case::TestCase;
 use checkers::audit::RollCall;
-use checkers::crashes::LoggedPanic;
-use checkers::history::History;
-use checkers::history::notes::Phase;
-use checkers::reason::Reason;
 use checkers::recovery::Probes;
-use checkers::service::supervision::Supervised;
-use checkers::service::verify::Evaluation;
-use checkers::service::{AuditStep, Record};
+use checkers_core::crashes::LoggedPanic;
+use checkers_core::history::History;
+use checkers_core::history::notes::Phase;
+use checkers_core::reason::Reason;
+use checkers_core::service::supervision::Supervised;
+use checkers_core::service::verify::Evaluation;
+use checkers_core::service::{AuditStep, Record};
+use harness_case::case::TestCase;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Why a run cannot pass, if only its environment knows that.
 #[derive(Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Doubt {
     pub reason: Reason,
     pub why: String,
@@ -56,7 +55,7 @@ pub(super) fn defects<'a>(
     {
         let name = history.text(history.events()[index].f);
         defects.entry(name).or_insert_with(|| {
-            let name = crate::terminal::screen::harmless(name);
+            let name = harness_config::terminal::screen::harmless(name);
             format!("event {index} is a `{name}` record that this version cannot read")
         });
     }

@@ -1,18 +1,18 @@
 //! Which runs have to serve again after their faults, and how soon. Pure.
 
-use crate::case::TestCase;
-use checkers::history::History;
-use checkers::history::fault_action::FaultKind;
-use checkers::history::model::{Effect, FaultSpan};
 use checkers::recovery::{CHECKER, Expectation};
-use checkers::verdict::Judgement;
+use checkers_core::history::History;
+use checkers_core::history::fault_action::FaultKind;
+use checkers_core::history::model::{Effect, FaultSpan};
+use checkers_core::verdict::Judgement;
+use harness_case::case::TestCase;
 use nemesis::fault::Fault;
 use nemesis::registry::{FaultType, Feature};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use targets::catalogue::Interface;
-use targets::links::NodeId;
+use targets_core::links::NodeId;
+use targets_systems::catalogue::Interface;
 
 /// After this, a run on real nodes is `unknown`.
 pub const SUSPECTED_AFTER: Duration = Duration::from_secs(30);

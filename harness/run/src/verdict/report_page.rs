@@ -1,27 +1,25 @@
 //! Writes the report of a stored run, with what its directory holds beside the history.
 
-use crate::case::TestCase;
-use crate::exit::Failure;
-use crate::store::crash_states::CrashStatesFile;
-use crate::store::history_file::{self, ReadAs};
-use crate::store::{self, RunDir, RunRecord, log_excerpts};
-use crate::terminal::shell;
 use crate::verdict::run_checks;
 use checkers::final_state::FinalState;
-use checkers::history::History;
-use checkers::history::trace::Trace;
-use checkers::verdict::{Judgement, Verdict};
+use checkers_core::history::History;
+use checkers_core::history::trace::Trace;
+use checkers_core::verdict::{Judgement, Verdict};
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal::shell;
+use harness_store::crash_states::CrashStatesFile;
+use harness_store::history_file::{self, ReadAs};
+use harness_store::{RunDir, RunRecord, log_excerpts};
 use reports::{Limits, RunContext, RunFacts};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
-#[doc(hidden)]
 pub const EXPLANATION_FILE: &str = "explanation.json";
 const CONTEXT_FILE: &str = "context.json";
 
 /// What relates the history of a run on real nodes to the world outside it.
 #[derive(Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct StoredContext {
     /// The history's time 0, in microseconds since the Unix epoch.
     pub origin_unix_us: i64,
@@ -43,7 +41,6 @@ impl StoredContext {
 }
 
 /// What a report is made from.
-#[doc(hidden)]
 pub struct Page<'a> {
     pub run: &'a RunDir,
     pub record: &'a RunRecord,
@@ -79,7 +76,7 @@ impl Page<'_> {
         {
             page = reports::navigation::with_parents_of(&page, &old);
         }
-        store::write_whole(path, page.as_bytes())?;
+        harness_store::write_whole(path, page.as_bytes())?;
         if context.is_in_run_directory {
             run.write(reports::STYLESHEET_NAME, reports::STYLE.as_bytes())?;
         }
@@ -88,7 +85,7 @@ impl Page<'_> {
 
     fn context(&self) -> RunContext {
         let mut context = RunContext::default();
-        context.tested_nodes = store::tested::read(self.run).unwrap_or_default().nodes;
+        context.tested_nodes = harness_store::tested::read(self.run).unwrap_or_default().nodes;
         let spec = self.run.record_and_case().ok().and_then(|(_, spec)| spec);
         // This also registers the secrets that are masked in the excerpts.
         if let Ok(case) = TestCase::of_stored(self.record, spec) {

@@ -1,11 +1,11 @@
 //! What the checks of the final state and of crashes need to know about a run.
 
-use crate::case::TestCase;
-use crate::config::checks::Checks;
 use crate::verdict::recovery::stopped_by_damage;
-use checkers::crashes::DiskFault;
 use checkers::final_state::{DataModel, Requirements, WriteOrder};
-use checkers::history::History;
+use checkers_core::crashes::DiskFault;
+use checkers_core::history::History;
+use harness_case::case::TestCase;
+use harness_config::config::checks::Checks;
 use nemesis::fault::Fault;
 use nemesis::plan::PlannedFault;
 use workloads::read_back;
@@ -59,7 +59,6 @@ pub(crate) fn requirements_after(
 }
 
 /// Those of a plan, and those that scenarios have injected.
-#[doc(hidden)]
 pub fn disk_faults(plan: &[PlannedFault], history: &History, names: &[String]) -> Vec<DiskFault> {
     let mut faults = Vec::new();
     for planned in plan.iter().chain(&super::injected::unplanned(history)) {

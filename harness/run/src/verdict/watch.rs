@@ -14,16 +14,16 @@
 //! Whatever is not found in this way is found when the run is over: the whole history is judged
 //! then, its final reads included.
 
-use crate::case::TestCase;
-use crate::config::values::StopOn;
 use crate::verdict::run_checks;
-use checkers::budget::Budget;
 use checkers::consistency::Consistency;
-use checkers::crashes;
-use checkers::history::model::Exit;
-use checkers::history::{Event, EventType, History, Process};
-use checkers::linearizable::{Live, Violation};
-use checkers::verdict::{Evidence, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::crashes;
+use checkers_core::history::model::Exit;
+use checkers_core::history::{Event, EventType, History, Process};
+use checkers_core::verdict::{Evidence, Verdict};
+use checkers_linearizable::{Live, Violation};
+use harness_case::case::TestCase;
+use harness_config::config::values::StopOn;
 use nemesis::plan::PlannedFault;
 use std::thread::{self, JoinHandle};
 use workloads::eventual::EVENTUAL;

@@ -1,7 +1,7 @@
 //! Chooses the instants to continue from, and finds the jumps in their failure rates. Pure.
 
-use crate::search::rate::Rate;
-use checkers::sorting::SharedSort;
+use crate::rate::Rate;
+use checkers_core::sorting::SharedSort;
 use std::collections::BTreeMap;
 
 /// A smaller rise is taken for noise.

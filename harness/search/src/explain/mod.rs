@@ -8,16 +8,17 @@ use super::observation::Observation;
 use super::pool::Pool;
 use super::rate::Rate;
 use super::runner::{AttemptError, Runner};
-use crate::case::TestCase;
-use crate::config::branch::{Branch, LaterFaults};
-use crate::exit::Failure;
-use crate::run::runner::recorder::Recorder;
-use crate::run::runner::simulated::{Inspection, play_with_programs};
-use crate::run::trial::programs::explain_difference;
-use crate::terminal::{self, progress::Progress};
-use crate::verdict::injected::TimedStep;
-use checkers::history::History;
+use checkers_core::history::History;
 use curve::{Curve, Point};
+use harness_case::case::TestCase;
+use harness_config::config::branch::{Branch, LaterFaults};
+use harness_config::exit::Failure;
+use harness_config::terminal;
+use harness_config::terminal::progress::Progress;
+use harness_run::run::runner::recorder::Recorder;
+use harness_run::run::runner::simulated::{Inspection, play_with_programs};
+use harness_run::run::trial::programs::explain_difference;
+use harness_run::verdict::injected::TimedStep;
 use reports::explanation::{Explanation, Moment, Sample};
 
 const MS: u64 = 1_000_000;
@@ -30,7 +31,6 @@ const TRACE_LINES_MAX: usize = 40;
 /// Hears of the current instant, and of the number of continuations so far.
 pub(crate) type Listener<'a> = dyn FnMut(u64, u64) + Send + 'a;
 
-#[doc(hidden)]
 pub struct Explainer<'a> {
     pub runner: &'a Runner<'a>,
     pub original: Observation,

@@ -2,14 +2,14 @@
 //! that a resumed hunt does not repeat them.
 
 use super::Search;
-use crate::case::TestCase;
-use crate::exit::{Ending, Failure};
-use crate::search::capacity::Purpose;
-use crate::search::observation::Observation;
-use crate::search::runner::{AttemptError, Phase};
-use crate::search::strategies::Calibration;
-use crate::store::RunDir;
-use checkers::reason::Reason;
+use crate::capacity::Purpose;
+use crate::observation::Observation;
+use crate::runner::{AttemptError, Phase};
+use crate::strategies::Calibration;
+use checkers_core::reason::Reason;
+use harness_case::case::TestCase;
+use harness_config::exit::{Ending, Failure};
+use harness_store::RunDir;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 

@@ -1,17 +1,17 @@
 //! Turns failing runs into findings, and minimizes those beside the search.
 
 use super::{POLL, STORED_MAX, Search};
-use crate::exit::Ending;
-use crate::search::capacity::Purpose;
-use crate::search::finding::Finding;
-use crate::search::journal::Journal;
-use crate::search::observation::Observation;
-use crate::search::rate::Rate;
-use crate::search::shrink::{Listener, ShrinkBudget, Shrinker};
-use crate::search::symptom::Symptom;
-use crate::search::triage::{Triage, repeat_with_weaker_faults, triage};
-use crate::store::RunDir;
-use crate::terminal::screen::harmless_sentence;
+use crate::capacity::Purpose;
+use crate::finding::Finding;
+use crate::journal::Journal;
+use crate::observation::Observation;
+use crate::rate::Rate;
+use crate::shrink::{Listener, ShrinkBudget, Shrinker};
+use crate::symptom::Symptom;
+use crate::triage::{Triage, repeat_with_weaker_faults, triage};
+use harness_config::exit::Ending;
+use harness_config::terminal::screen::harmless_sentence;
+use harness_store::RunDir;
 use std::collections::BTreeSet;
 use std::thread::ScopedJoinHandle;
 use std::time::Instant;

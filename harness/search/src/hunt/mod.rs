@@ -21,20 +21,20 @@ use super::strategies::swarm::case_seed;
 use super::strategies::{Proposal, Strategy};
 use super::suspicious;
 use super::symptom::{CRASHES, Cause, Symptom, includes_all};
-use crate::case::{CaseDraft, TestCase};
-use crate::exit::{Ending, Failure};
-use crate::run::executor::outcome::CaseOutcome;
-use crate::run::trial::simulated::keep;
-use crate::store::RunDir;
-use crate::terminal::progress::Progress;
-use checkers::reason::Reason;
+use checkers_core::reason::Reason;
+use harness_case::case::{CaseDraft, TestCase};
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::progress::Progress;
+use harness_run::run::executor::outcome::CaseOutcome;
+use harness_run::run::trial::simulated::keep;
+use harness_store::RunDir;
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
-use targets::seed::Seed;
-use targets::sim::ProgramOutput;
+use targets_core::seed::Seed;
+use targets_core::sim::ProgramOutput;
 
 /// So many cases in a row without a verdict end the hunt.
 const FAILURES_MAX: u32 = 5;
@@ -54,7 +54,6 @@ const SAVE_EVERY: Duration = Duration::from_secs(2);
 const EXCHANGE_EVERY: Duration = Duration::from_secs(30);
 
 /// What to hunt.
-#[doc(hidden)]
 pub struct Hunt<'a> {
     pub strategy: &'a dyn Strategy,
     pub runner: &'a Runner<'a>,

@@ -2,12 +2,12 @@
 //! them again cannot tell whether they still occur.
 
 use super::Search;
-use crate::case::{CaseDraft, TestCase};
-use crate::search::capacity::Purpose;
-use crate::search::coverage::add_counts;
-use crate::search::finding::Finding;
-use crate::search::known::Listed;
-use crate::search::runner::AttemptError;
+use crate::capacity::Purpose;
+use crate::coverage::add_counts;
+use crate::finding::Finding;
+use crate::known::Listed;
+use crate::runner::AttemptError;
+use harness_case::case::{CaseDraft, TestCase};
 
 impl Search<'_> {
     /// The entries take turns, until each has occurred or has passed often enough.

@@ -1,11 +1,11 @@
 //! Reads the hunts that `merge` is given, and tells the current ones from leftovers in a store.
 
-use crate::config::PartialSpec;
-use crate::exit::Failure;
-use crate::search::directory;
-use crate::search::journal::Journal;
-use crate::terminal::screen::harmless;
-use checkers::sorting::SharedSort;
+use crate::directory;
+use crate::journal::Journal;
+use checkers_core::sorting::SharedSort;
+use harness_config::config::PartialSpec;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::harmless;
 use std::fs;
 use std::path::{Path, PathBuf};
 

@@ -1,8 +1,8 @@
 //! What clients did in a run that was played, with how it went.
 
-use crate::run::runner::script::scripted_operations;
-use crate::store::scripted::ScriptedOp;
-use checkers::history::{EventType, History};
+use checkers_core::history::{EventType, History};
+use harness_run::run::runner::script::scripted_operations;
+use harness_store::scripted::ScriptedOp;
 
 /// An operation that was done.
 #[derive(Clone, Debug)]

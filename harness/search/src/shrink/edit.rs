@@ -5,14 +5,14 @@
 
 use super::done::Done;
 use super::timeline::{Window, set_windows, windows};
-use crate::case::{RunPart, ScriptedOp, TestCase};
-use crate::config::CaseSpec;
+use harness_case::case::{RunPart, ScriptedOp, TestCase};
+use harness_config::config::CaseSpec;
 use nemesis::plan::PlannedFault;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use targets::environment::Capabilities;
-use targets::links::NodeId;
-use targets::seed::Seed;
+use targets_core::environment::Capabilities;
+use targets_core::links::NodeId;
+use targets_core::seed::Seed;
 
 /// A millisecond in nanoseconds.
 pub(super) const MS: u64 = 1_000_000;
@@ -41,7 +41,7 @@ pub(super) fn with_args(case: &TestCase, change: impl FnOnce(&mut CaseSpec)) -> 
     args.seed = Some(case.seed.0);
     change(&mut args);
     let changed = TestCase::validate(
-        crate::case::CaseDraft { system: case.system, spec: args },
+        harness_case::case::CaseDraft { system: case.system, spec: args },
         &Capabilities::ALL,
     )
     .ok()?;

@@ -26,8 +26,8 @@ pub use search::{Listener, Shrinker};
 
 use super::observation::Observation;
 use super::runner::Runner;
-use crate::case::TestCase;
-use crate::exit::Failure;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
 use std::time::Duration;
 
 /// How much may be tried.
@@ -69,7 +69,6 @@ pub struct Standing {
 }
 
 /// The smallest case that was found.
-#[doc(hidden)]
 pub struct Shrunk {
     pub best: Found,
     pub before: Standing,

@@ -1,10 +1,10 @@
 //! Measures how often a minimized scenario fails, and makes a real one fail more often.
 
 use super::search::{Mode, Shrinker};
-use crate::search::rate::Rate;
-use crate::search::recipe::Recipe;
-use crate::verdict::injected::{EVENT_WITHIN_MS_MIN, TimedStep};
-use checkers::sorting::SharedSort;
+use crate::rate::Rate;
+use crate::recipe::Recipe;
+use checkers_core::sorting::SharedSort;
+use harness_run::verdict::injected::{EVENT_WITHIN_MS_MIN, TimedStep};
 use nemesis::scenario::step::{Action, EventStep, StepKind, Target};
 use std::cmp::Reverse;
 

@@ -12,21 +12,21 @@
 
 use super::done::{Done, done, in_order_of};
 use super::{ShrinkBudget, Standing, edit};
-use crate::case::{RunPart, ScriptedOp, TestCase};
-use crate::config::checks::CheckSetting;
-use crate::search::capacity::Purpose;
-use crate::search::observation::Observation;
-use crate::search::pool::Pool;
-use crate::search::rate::Rate;
-use crate::search::recipe::{Identity, Recipe};
-use crate::search::runner::{AttemptError, Runner};
-use crate::search::symptom::{CRASHES, Symptom};
+use crate::capacity::Purpose;
+use crate::observation::Observation;
+use crate::pool::Pool;
+use crate::rate::Rate;
+use crate::recipe::{Identity, Recipe};
+use crate::runner::{AttemptError, Runner};
+use crate::symptom::{CRASHES, Symptom};
 use checkers::signature::Anomaly;
-use checkers::verdict::{Judgement, Verdict};
+use checkers_core::verdict::{Judgement, Verdict};
+use harness_case::case::{RunPart, ScriptedOp, TestCase};
+use harness_config::config::checks::CheckSetting;
 use nemesis::scenario::Scenario;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
-use targets::seed::{Seed, Stream};
+use targets_core::seed::{Seed, Stream};
 
 /// So much virtual time is spent on the attempts at one candidate, in nanoseconds.
 const ATTEMPTS_NS: u64 = 200_000_000_000;
@@ -52,7 +52,6 @@ const SEEDS: u64 = 1_000_000_000;
 
 /// A case that breaks the claim.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Found {
     /// The case. If its operations are scripted, they are what clients did.
     pub case: TestCase,
@@ -96,7 +95,6 @@ impl Found {
 /// Hears of each better case: its faults, a run of it that failed, and its rate as far as known.
 type Improved<'a> = dyn FnMut(&Recipe, Option<&mut Observation>, Rate) + 'a;
 
-#[doc(hidden)]
 pub struct Listener<'a> {
     pub improved: &'a mut Improved<'a>,
     pub progress: &'a mut dyn FnMut(&Standing),
@@ -114,7 +112,6 @@ pub(super) enum Mode {
 /// A run of a candidate that has failed like the original.
 pub(super) type Failing = (Found, Observation);
 
-#[doc(hidden)]
 pub struct Shrinker<'a> {
     pub(super) runner: &'a Runner<'a>,
     pub(super) listener: Listener<'a>,

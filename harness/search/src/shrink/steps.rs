@@ -3,11 +3,11 @@
 use super::ddmin;
 use super::reliability::{MEASURED_RUNS, SCREENED_RUNS};
 use super::search::{Mode, Shrinker};
-use crate::config::branch::{Branch, LaterFaults};
-use crate::search::rate::Rate;
-use crate::search::recipe::Recipe;
-use crate::verdict::injected::TimedStep;
-use checkers::sorting::SharedSort;
+use crate::rate::Rate;
+use crate::recipe::Recipe;
+use checkers_core::sorting::SharedSort;
+use harness_config::config::branch::{Branch, LaterFaults};
+use harness_run::verdict::injected::TimedStep;
 use nemesis::registry::Feature;
 use nemesis::scenario::step::{Action, StepKind, Target, implicit_target};
 use std::cmp::Reverse;

@@ -3,9 +3,9 @@
 //!
 //! A case stores the steps that a plan can hold as its plan, and the others as `at TIME; STEP`.
 
-use crate::case::TestCase;
-use crate::verdict::injected::{TimedStep, timed_steps};
-use checkers::history::History;
+use checkers_core::history::History;
+use harness_case::case::TestCase;
+use harness_run::verdict::injected::{TimedStep, timed_steps};
 use nemesis::catalogue;
 use nemesis::fault::Fault;
 use nemesis::plan::PlannedFault;
@@ -13,7 +13,7 @@ use nemesis::scenario::Scenario;
 use nemesis::scenario::step::{Action, StepKind, Target};
 use serde::Deserialize;
 use std::time::Duration;
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 
 #[derive(Clone)]
 pub(super) struct Window {

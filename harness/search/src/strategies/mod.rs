@@ -12,17 +12,16 @@ use super::observation::Observation;
 use super::profile::Profile;
 use super::scheduler::Scheduler;
 use super::symptom::Cause;
-use crate::case::{CaseDraft, TestCase};
-use crate::config::PartialSpec;
-use crate::exit::Failure;
-use crate::terminal::suggest;
 use grammar::{CrashKnowledge, Grammar};
+use harness_case::case::{CaseDraft, TestCase};
+use harness_config::config::PartialSpec;
+use harness_config::exit::Failure;
+use harness_config::terminal::suggest;
 use serde::{Deserialize, Serialize};
-use targets::seed::Seed;
+use targets_core::seed::Seed;
 
 const STRATEGIES: [&str; 5] = ["swarm", "mixed", "crash-states", "events", "guided"];
 
-#[doc(hidden)]
 pub struct Proposal {
     pub case: TestCase,
     /// The row of the grammar that it was drawn from.
@@ -31,7 +30,6 @@ pub struct Proposal {
 
 /// What a run of the calibration means for the hunt.
 #[derive(Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Calibration {
     /// It is a case, and may be a finding.
     Counted,
@@ -47,7 +45,6 @@ pub(crate) type Measure<'a> =
 
 /// What a strategy has learned. The journal stores it, so that a hunt can be resumed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Knowledge {
     pub profile: Option<Profile>,
     pub coverage: Coverage,
@@ -67,7 +64,6 @@ pub struct Knowledge {
     pub(crate) free_bytes: Option<u64>,
 }
 
-#[doc(hidden)]
 pub trait Strategy: Send + Sync {
     /// Finds out what faults the system can get, before the first case.
     fn calibrate(&self, _measure: &Measure<'_>) -> Result<Option<Profile>, Failure> {

@@ -18,21 +18,20 @@
 //! Pure: the same seed and pins give the same words on every machine; no floating point.
 
 use super::{Knowledge, Measure, Proposal, Strategy};
-use crate::backends::Selection;
-use crate::case::{CaseDraft, TestCase};
-use crate::config::CaseSpec;
-use crate::config::PartialSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::Failure;
-use crate::search::profile::Profile;
-use crate::search::symptom::Cause;
+use crate::profile::Profile;
+use crate::symptom::Cause;
+use harness_case::backends::Selection;
+use harness_case::case::{CaseDraft, TestCase};
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::config::{CaseSpec, PartialSpec};
+use harness_config::exit::Failure;
 use nemesis::catalogue::{Class, Entry, FAULTS};
 use nemesis::registry::{self, FaultSelection, Hunted};
 use std::time::Duration;
-use targets::catalogue::{Interface, PlantedBug, Target};
-use targets::environment::Capabilities;
-use targets::seed::{Seed, Stream};
-use targets::system::Draw;
+use targets_core::environment::Capabilities;
+use targets_core::seed::{Seed, Stream};
+use targets_core::system::Draw;
+use targets_systems::catalogue::{Interface, PlantedBug, Target};
 use workloads::catalogue::{that_fit, workload};
 
 /// So many cases are validated before the first one runs.
@@ -92,7 +91,8 @@ pub fn draw_case(
     given: &PartialSpec,
     case_seed: u64,
 ) -> Result<TestCase, Failure> {
-    let bug = given.bug.iter().flatten().next().map(|name| crate::case::bug(system.target, name));
+    let bug =
+        given.bug.iter().flatten().next().map(|name| harness_case::case::bug(system.target, name));
     let drawn = draw(system.target, bug.transpose()?, given, case_seed);
     // The draw has combined these with its own.
     let others = PartialSpec { faults: None, options: None, seed: None, ..given.clone() };

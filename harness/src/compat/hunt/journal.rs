@@ -6,13 +6,13 @@
 #[doc(no_inline)]
 pub use self::StoredFinding as Kept;
 
-pub use crate::store::build_id::build;
+pub use harness_store::build_id::build;
 
 use super::{FINDINGS_MAX, Finding, HuntProgress, HuntSpec};
-use crate::config::PartialSpec;
-use crate::exit::Failure;
-use crate::search::journal::{self as current, Subject};
-use crate::search::{directory, finding, migrate};
+use harness_config::config::PartialSpec;
+use harness_config::exit::Failure;
+use harness_search::journal::Subject;
+use harness_search::{directory, finding, journal as current, migrate};
 use nix::fcntl::Flock;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

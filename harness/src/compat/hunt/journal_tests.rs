@@ -3,12 +3,12 @@
 use super::{Began, Journal, StoredFinding};
 use crate::hunt::swarm::Pinned;
 use crate::hunt::{EndReason, Finding, HuntProgress, HuntResult, HuntSpec, Shard, screen};
-use crate::search::tally::Tally;
+use harness_search::tally::Tally;
 use serde_json::json;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
-use targets::catalogue::target;
+use targets_systems::catalogue::target;
 
 fn spec() -> HuntSpec {
     HuntSpec {

@@ -7,19 +7,30 @@ pub mod swarm;
 // Former names, for programs that were written with them.
 #[doc(no_inline)]
 pub use self::{EndReason as Why, HuntNews as News, HuntProgress as Reach, HuntResult as Ended};
-pub use crate::search::shard::Shard;
-pub use crate::search::{matrix, tally};
+pub use harness_config::shard::Shard;
 
-use crate::exit::Failure;
-use crate::search::pool::Pool;
-use crate::search::{Capacity, Purpose, finding};
+/// The detection matrix.
+pub mod matrix {
+    pub use harness_search::matrix::{
+        Caught, Closing, Hunted, MatrixRow, Row, Smaller, closing, markdown, on_page, table,
+    };
+}
+
+/// What a hunt keeps of its cases: counters.
+pub mod tally {
+    pub use harness_search::tally::{Reached, Tally};
+}
+
 use attempt::TriedCase;
+use harness_config::exit::Failure;
+use harness_search::pool::Pool;
+use harness_search::{Capacity, Purpose, finding};
 use serde::{Deserialize, Serialize};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use swarm::Pinned;
 use tally::Tally;
-use targets::catalogue::{PlantedBug, Target};
+use targets_systems::catalogue::{PlantedBug, Target};
 
 /// So many findings are kept; further ones are only counted.
 pub const FINDINGS_MAX: usize = 1000;
@@ -126,14 +137,14 @@ pub struct HuntResult {
 pub mod attempt {
     //! One case of a hunt: from its words to what came of it.
 
-    pub use crate::run::executor::outcome::{CaseOutcome, TriedCase, Violation};
+    pub use harness_run::run::executor::outcome::{CaseOutcome, TriedCase, Violation};
     // Former names, for programs that were written with them.
     #[doc(no_inline)]
     pub use self::{CaseOutcome as Outcome, TriedCase as Tried};
 
     use crate::case::{Case, from_words};
-    use crate::exit::Failure;
-    use crate::search::observation::Observation;
+    use harness_config::exit::Failure;
+    use harness_search::observation::Observation;
 
     /// Tries a case. Nothing comes back if `stop` ended it early.
     pub fn attempt(

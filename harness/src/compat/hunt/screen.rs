@@ -1,20 +1,20 @@
 //! What a person reads of a hunt: the live line, findings as they come, the closing screen.
 
-pub use crate::search::summary::span;
+pub use harness_search::summary::span;
 
 use super::journal::StoredFinding;
 use super::tally::Tally;
 use super::{EndReason, Finding, HuntProgress, HuntResult, HuntSpec};
-use crate::search::journal::Journal;
-use crate::search::migrate;
-use crate::terminal::progress::Progress;
-use crate::terminal::screen::harmless;
-use crate::terminal::{self, shell};
+use harness_config::terminal::progress::Progress;
+use harness_config::terminal::screen::harmless;
+use harness_config::terminal::{self, shell};
+use harness_search::journal::Journal;
+use harness_search::migrate;
 use serde_json::{Value, json};
 use std::fmt::Write;
 use std::path::Path;
 use std::time::{Duration, Instant};
-use targets::catalogue::Target;
+use targets_systems::catalogue::Target;
 
 /// The line that says how a hunt is getting on.
 #[derive(Debug)]

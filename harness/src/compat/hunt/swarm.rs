@@ -1,11 +1,11 @@
 //! Random configurations: every flag of a run from one seed.
 
-pub use crate::search::strategies::swarm::case_seed;
+pub use harness_search::strategies::swarm::case_seed;
 
-use crate::config::PartialSpec;
-use crate::search::strategies::swarm::{draw, has_option};
+use harness_config::config::PartialSpec;
+use harness_search::strategies::swarm::{draw, has_option};
 use std::time::Duration;
-use targets::catalogue::{PlantedBug, Target};
+use targets_systems::catalogue::{PlantedBug, Target};
 
 /// What the user has decided for every case of a hunt.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

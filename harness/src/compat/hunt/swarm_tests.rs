@@ -1,15 +1,15 @@
 //! Tests of the swarm: every case can be run, what is pinned stays pinned, everything comes up.
 
-use crate::case::TestCase;
 use crate::case::from_words;
-use crate::config::system_file::SystemUnderTest;
 use crate::hunt::swarm::{Pinned, case_seed, words};
-use crate::search::strategies::swarm::draw_case;
+use harness_case::case::TestCase;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_search::strategies::swarm::draw_case;
 use nemesis::catalogue::FAULTS;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use targets::catalogue::{Target, target};
-use targets::seed::Seed;
+use targets_core::seed::Seed;
+use targets_systems::catalogue::{Target, target};
 
 fn raft() -> &'static Target {
     target("raft").expect("it is bundled")

@@ -3,11 +3,11 @@
 use super::attempt::{CaseOutcome, TriedCase, Violation};
 use super::swarm::{Pinned, case_seed};
 use super::{EndReason, HuntNews, HuntProgress, HuntResult, HuntSpec, Shard, hunt};
-use crate::run::panics::Panicked;
+use harness_run::run::panics::Panicked;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use targets::catalogue::target;
+use targets_systems::catalogue::target;
 
 const BASE: u64 = 11;
 

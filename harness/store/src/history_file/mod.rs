@@ -9,16 +9,15 @@
 
 mod foreign;
 mod frames;
-#[doc(hidden)]
 pub mod memory;
 mod table;
 mod text;
 mod unpack;
 
-use crate::exit::Failure;
-use crate::terminal::screen;
-use checkers::history::import::{self, Format, ImportOptions};
-use checkers::history::jsonl::Reading;
+use checkers_core::history::import::{self, Format, ImportOptions};
+use checkers_core::history::jsonl::Reading;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -80,7 +79,6 @@ pub fn locate(path: &Path) -> Result<PathBuf, Failure> {
 }
 
 /// What to say if a directory was named, and only its log was found.
-#[doc(hidden)]
 pub fn note_on_fallback(named: &Path, found: &Path) -> Option<String> {
     (named != found && found.ends_with("jepsen.log")).then(|| {
         let (named, found) = (named.display(), found.display());

@@ -8,7 +8,7 @@
 //! Each event stays on the line of its row, so the reader's messages name the right line. A key or
 //! a value is JSON, or else text.
 
-use crate::store::export::restore_cell;
+use crate::export::restore_cell;
 use serde::de::IgnoredAny;
 use std::io::{self, BufRead, Cursor, ErrorKind, Read, Write as _};
 

@@ -11,7 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::fs;
 use std::process::{Child, Stdio};
-use targets::links::Link;
+use targets_core::links::Link;
 
 impl Staging {
     pub(super) fn write(&self, file: &str, text: &str) {

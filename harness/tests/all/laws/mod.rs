@@ -7,11 +7,11 @@ mod sabotage;
 mod slow;
 
 use crate::support::tribunal;
-use checkers::history::{Event, EventType, History, Process};
-use checkers::reason::Reason;
-use checkers::verdict::{Judgement, Verdict};
-use harness::progress::Progress;
+use checkers_core::history::{Event, EventType, History, Process};
+use checkers_core::reason::Reason;
+use checkers_core::verdict::{Judgement, Verdict};
 use harness_case::case::{CaseDraft, TestCase};
+use harness_config::terminal::progress::Progress;
 use harness_run::run::runner::recorder::Recorder;
 use harness_run::run::runner::simulated::play;
 use harness_run::verdict::judge::judge_in_memory;
@@ -19,8 +19,8 @@ use nemesis::registry::{FaultType, Hunted};
 use sabotage::Sabotage;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use targets::catalogue::{Interface, TARGETS, Target};
-use targets::seed::Seed;
+use targets_core::seed::Seed;
+use targets_systems::catalogue::{Interface, TARGETS, Target};
 use workloads::catalogue::{WORKLOADS, Workload, that_fit};
 use workloads::question::Question;
 
@@ -77,7 +77,7 @@ fn sabotaged_cases(sabotage: Sabotage, seed: u64, flags: &str) -> Vec<TestCase> 
 }
 
 fn record(case: &TestCase, recorder: Recorder) -> History {
-    let mut silent = Progress::new(harness::cli::Progress::None);
+    let mut silent = Progress::new(harness_case::cli::Progress::None);
     play(case, recorder, None, &|| false, &mut silent).unwrap().recorded.history
 }
 

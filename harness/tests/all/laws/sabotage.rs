@@ -3,21 +3,21 @@
 //! A second instance of the system, the shadow, gets a copy of the updates, with some left out or
 //! repeated. Requests then go to it, so the sabotage needs no knowledge of what they mean.
 
-use checkers::history::trace::Trace;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::trace::Trace;
+use checkers_core::history::{Datum, Op, Outcome};
 use serde_json::{Value, json};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
-use targets::catalogue::{Interface, Target};
-use targets::environment::{
+use targets_core::environment::{
     Capabilities, Environment, EnvironmentError, LinkCounters, LinkSeen, NodeNews, ProcessSeen,
 };
-use targets::links::{Endpoint, LinkMatrix, NodeId};
-use targets::node::{NodeConfig, NodeError};
-use targets::remote_client::Language;
-use targets::sim::{Advanced, Completion, Simulation};
-use targets::system::{Draw, Setup, SetupError, SimulationSpec, System};
+use targets_core::links::{Endpoint, LinkMatrix, NodeId};
+use targets_core::node::{NodeConfig, NodeError};
+use targets_core::remote_client::Language;
+use targets_core::sim::{Advanced, Completion, Simulation};
+use targets_core::system::{Draw, Setup, SetupError, SimulationSpec, System};
+use targets_systems::catalogue::{Interface, Target};
 use workloads::catalogue::Workload;
 
 /// The shadow misses or repeats the updates among so many first operations.

@@ -2,7 +2,7 @@
 //! `list` and `show`.
 
 use crate::tour::wrapped;
-use checkers::reason::Reason;
+use checkers_core::reason::Reason;
 use clap::{Arg, Command};
 use serde_json::Value;
 
@@ -101,7 +101,7 @@ fn command_section(command: &Command, run: &Command) -> String {
 }
 
 pub(crate) fn commands() -> String {
-    let mut parser = harness::parser();
+    let mut parser = harness_case::cli::invocation::parser();
     parser.build();
     let run = parser.find_subcommand("run").expect("a command");
     let visible = parser.get_subcommands().filter(|it| !it.is_hide_set());

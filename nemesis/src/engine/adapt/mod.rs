@@ -18,9 +18,9 @@ use crate::plan::PlannedFault;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use target::Obstacle;
-use targets::environment::Environment;
-use targets::links::Endpoint;
-use targets::vec_map::VecMap;
+use targets_core::environment::Environment;
+use targets_core::links::Endpoint;
+use targets_core::vec_map::VecMap;
 
 /// After so many attempts without effect, a kind loses its priority.
 const ATTEMPTS_MAX: u32 = 3;
@@ -256,7 +256,7 @@ impl Schedule {
                     self.effective.remove(id);
                     let layer = fault.planned.does.layer(cluster.environment.nodes());
                     let idle = layer.iter().filter(|_| seen["system_packets"]["all"] == 0);
-                    let links = idle.flat_map(targets::links::LinkMatrix::touched);
+                    let links = idle.flat_map(targets_core::links::LinkMatrix::touched);
                     self.idle_links.extend(links.map(|(from, to, _)| (from, to)));
                 }
                 Step::Skipped | Step::Healed | Step::HealFailed => {

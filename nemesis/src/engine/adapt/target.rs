@@ -5,8 +5,8 @@ use crate::catalogue::{Class, Entry};
 use crate::cluster::Cluster;
 use crate::fault::Fault;
 use crate::mechanisms::catalogued::{ELECTION_PATIENCE_MS, would_not_be_felt, would_stop};
-use targets::environment::Reason;
-use targets::links::Endpoint;
+use targets_core::environment::Reason;
+use targets_core::links::Endpoint;
 
 /// How often the nodes of each candidate are drawn.
 const DRAWS: usize = 4;

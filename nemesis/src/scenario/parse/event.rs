@@ -10,8 +10,8 @@ use super::{Parsed, Words, check};
 use crate::registry::{FaultType, Feature};
 use crate::scenario::step::Wording;
 use crate::scenario::{Action, EventStep, Target};
-use targets::events::{Context, Event, FileOperation};
-use targets::user_input::unknown_name;
+use targets_core::events::{Context, Event, FileOperation};
+use targets_core::user_input::unknown_name;
 
 /// How long a step waits for its event by default.
 const EVENT_WITHIN_MS: u64 = 60_000;

@@ -11,8 +11,8 @@ use crate::shape::Shape;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use targets::links::{Link, NodeId};
-use targets::user_input::unknown_name;
+use targets_core::links::{Link, NodeId};
+use targets_core::user_input::unknown_name;
 
 impl Words<'_> {
     pub(super) fn has_parameters(&self) -> bool {

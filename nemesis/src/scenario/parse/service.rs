@@ -13,9 +13,9 @@
 use super::{Parsed, Words};
 use crate::scenario::directed::{Directed, Effect, Wording};
 use crate::scenario::{Action, StepKind, Target};
-use targets::connections::{ConnectionEffect, ConnectionFault, Replies};
-use targets::links::Link;
-use targets::user_input::unknown_name;
+use targets_core::connections::{ConnectionEffect, ConnectionFault, Replies};
+use targets_core::links::Link;
+use targets_core::user_input::unknown_name;
 
 /// A user's command of the same name takes precedence.
 pub(super) const VERBS: [&str; 7] =

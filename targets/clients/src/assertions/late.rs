@@ -1,7 +1,7 @@
 //! Findings of clients that are not the result of an operation. They wait in a file beside the
 //! clients' log until the run ends.
 
-use checkers::assertions::Finding;
+use checkers_core::assertions::Finding;
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::path::{Path, PathBuf};

@@ -1,10 +1,10 @@
 //! Which assertions failed, from the lines that the SDKs write.
 
-use crate::secrets::mask_quoted;
-use checkers::assertions::Finding;
+use checkers_core::assertions::Finding;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
+use targets_core::secrets::mask_quoted;
 
 /// The longest record that is read. The details of an assertion can be large.
 const LINE_BYTES_MAX: usize = 8 << 20;
@@ -78,7 +78,6 @@ impl Lines {
 
 /// The distinct findings of one node, service or command.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Findings {
     source: String,
     failed: Vec<Finding>,

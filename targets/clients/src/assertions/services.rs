@@ -7,15 +7,15 @@ use super::output::{FALLBACK_FILE, OUTPUT_DIRECTORY, OUTPUT_FILE};
 use super::records::Findings;
 use super::spool::{Collector, Source};
 use super::tail::Tail;
-use crate::environments::docker::compose;
-use crate::environments::docker::engine::Engine;
-use crate::environments::docker::inside::ContainerView;
 use serde_json::Value;
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
 use std::path::Path;
 use std::time::{Duration, Instant};
+use targets_docker::compose;
+use targets_docker::engine::Engine;
+use targets_docker::inside::ContainerView;
 
 /// Where every service of a project that is started for a run mounts the same directory.
 pub const MOUNT_POINT: &str = "/tribunal-assertions";
@@ -33,7 +33,6 @@ pub fn services_without_output(file: &Path) -> io::Result<Vec<String>> {
     Ok(silent.map(|service| service.name).collect())
 }
 
-#[doc(hidden)]
 pub fn collect(file: &Path) -> io::Result<Vec<Collector>> {
     let (engine, services) = services(file)?;
     let is_mounted = |service: &&Service| {

@@ -10,7 +10,7 @@ use super::output::{FALLBACK_FILE, SDK_FILE};
 use super::records::{Findings, Satisfied};
 use super::sys;
 use super::tail::Tail;
-use checkers::assertions::Finding;
+use checkers_core::assertions::Finding;
 use nix::fcntl::{OFlag, openat, renameat};
 use nix::sys::stat::{Mode, fchmod};
 use nix::unistd::{Pid, UnlinkatFlags, gettid, unlinkat};
@@ -40,7 +40,6 @@ const SHARED_FILE: &str = "programs that started concurrently shared an assertio
 
 /// Reads on a thread of its own, until it is dropped.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Collector {
     source: String,
     requests: Sender<Request>,
@@ -84,7 +83,7 @@ impl Collector {
         let ((requests, inbox), (opened, ready)) = (channel(), channel());
         let findings = Findings::new(source);
         let satisfied = Satisfied::clone(&findings.satisfied);
-        crate::threads::try_spawn("assertions", move || {
+        targets_core::threads::try_spawn("assertions", move || {
             sys::hold_signals();
             match open() {
                 Ok(sources) => {

@@ -7,7 +7,7 @@ use super::spool::{Collector, send_writers_to_new_file};
 use super::sys;
 use super::tail::Tail;
 use crate::prerequisite::{Prerequisite, require_command};
-use checkers::assertions::Finding;
+use checkers_core::assertions::Finding;
 use serde_json::json;
 use std::fs::{self, File};
 use std::io::Write;

@@ -1,8 +1,8 @@
 //! The URL at which clients reach a node, such as `redis://user:{env:PASSWORD}@{ip}:6379`.
 
-use crate::external::description::{NODE_PLACES, without_password};
-use crate::external::seat::Seat;
-use crate::external::template::{self, Fill, UnknownPlace};
+use crate::description::{NODE_PLACES, without_password};
+use crate::seat::Seat;
+use crate::template::{self, Fill, UnknownPlace};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};

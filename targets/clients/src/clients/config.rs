@@ -3,7 +3,7 @@
 use super::error::ConfigError;
 use super::request::Operation;
 use super::{ClientDriver, all};
-use crate::external::description::{OPERATIONS, Request, without_password};
+use crate::description::{OPERATIONS, Request, without_password};
 use serde::de::{self, DeserializeOwned, DeserializeSeed, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -151,7 +151,7 @@ impl ClientConfig {
         });
         for Operation { headers, request, .. } in redacted.requests.values_mut() {
             headers.clear();
-            request.send = crate::secrets::mask_credentials(&request.send).into_owned();
+            request.send = targets_core::secrets::mask_credentials(&request.send).into_owned();
         }
         redacted
     }

@@ -2,18 +2,18 @@
 
 use super::config::ClientConfig;
 use super::error::ConfigError;
-use crate::address_book::AddressBook;
-use crate::client::{AnyClient, DynClient};
-use crate::external::description::Start;
-use crate::external::seat::Seat;
-use crate::interfaces::Interface;
-use crate::links::NodeId;
-use crate::remote_client::ClientOptions;
-use crate::tap::Tap;
+use crate::description::Start;
+use crate::seat::Seat;
 use std::path::Path;
+use targets_core::address_book::AddressBook;
+use targets_core::client::{AnyClient, DynClient};
+use targets_core::interfaces::Interface;
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
+use targets_core::tap::Tap;
 
 /// How an error begins that no retry resolves: a password does not change by being sent again.
-pub(super) const LOGIN_REFUSED: &str = checkers::logins::REFUSED;
+pub(super) const LOGIN_REFUSED: &str = checkers_core::logins::REFUSED;
 
 /// The error text for credentials that a node rejects. A run then stops waiting for that node.
 pub fn login_refused(reason: &str) -> String {

@@ -8,13 +8,13 @@
 //! Only an undamaged string is read back as its number, so a change anywhere in it is found.
 
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key};
-use crate::external::template;
-use crate::interfaces::Interface;
-use crate::seed::Seed;
-use checkers::watch;
+use crate::template;
+use checkers_core::watch;
 use serde::Deserialize;
 use serde_json::Value;
 use std::borrow::Cow;
+use targets_core::interfaces::Interface;
+use targets_core::seed::Seed;
 
 /// The largest size of a value, in bytes: half of the longest response of most clients.
 pub const VALUE_BYTES_MAX: usize = 512 << 10;
@@ -31,7 +31,6 @@ enum Values {
 }
 
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Encoding {
     prefix: Option<String>,
     are_strings: bool,

@@ -1,6 +1,6 @@
 //! Why a system's file is refused.
 
-use crate::external::template::UnknownPlace;
+use crate::template::UnknownPlace;
 
 /// A mistake in a system's file. No message contains a secret.
 #[derive(Debug, thiserror::Error)]
@@ -64,7 +64,7 @@ pub enum ConfigError {
         unknown: UnknownPlace,
     },
     /// A name that the file does not define.
-    #[error("{}", crate::user_input::unknown_name(kind, name, known))]
+    #[error("{}", targets_core::user_input::unknown_name(kind, name, known))]
     UnknownName {
         /// What it should name.
         kind: &'static str,

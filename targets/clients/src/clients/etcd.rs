@@ -2,7 +2,7 @@
 
 use super::shorthand::Shorthand;
 use super::{ClientConfig, Key, http};
-use crate::external::description::{Ready, Request, Start};
+use crate::description::{Ready, Request, Start};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

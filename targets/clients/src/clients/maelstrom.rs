@@ -1,12 +1,12 @@
 //! The driver for nodes that speak Maelstrom's protocol. `speaks` in `[system]` selects it.
 
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key};
-use crate::client::AnyClient;
-use crate::external::description::{Speaks, Start};
-use crate::external::maelstrom::{MaelstromClient, Plan};
-use crate::external::workload::Workload;
-use crate::interfaces::Interface;
+use crate::description::{Speaks, Start};
+use crate::maelstrom::{MaelstromClient, Plan};
+use crate::workload::Workload;
 use std::sync::Arc;
+use targets_core::client::AnyClient;
+use targets_core::interfaces::Interface;
 
 pub(super) const DRIVER: Driver = Driver;
 

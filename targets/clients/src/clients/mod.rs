@@ -33,19 +33,14 @@ mod wire;
 pub use commands::CommandClient;
 pub use config::{ClientConfig, Key};
 pub use connection::{Connection, login_refused};
-#[doc(hidden)]
 pub use encoding::Encoding;
 pub use encoding::VALUE_BYTES_MAX;
 pub use error::ConfigError;
 pub use http::HttpClient;
-#[doc(hidden)]
 pub use http::IGNORES_IF_NONE_MATCH;
-#[doc(hidden)]
 pub use http::{BODY_BYTES_MAX, HttpProbe, Page, StorableHeaders, storable_headers};
-#[doc(hidden)]
 pub use none::NAME as NO_CLIENT;
 pub use program::ProgramClient;
-#[doc(hidden)]
 pub use request::Operation;
 pub use serves::database_interface;
 pub use sql::forms::SqlForms;
@@ -53,12 +48,12 @@ pub use transport::NOT_TRUSTED;
 
 use super::description::Start;
 use super::seat::Seat;
-use crate::client::AnyClient;
-use crate::interfaces::Interface;
 use std::fmt::Debug;
 use std::io;
 use std::net::TcpStream;
 use std::sync::OnceLock;
+use targets_core::client::AnyClient;
+use targets_core::interfaces::Interface;
 
 /// Declares the module of each driver and lists its `DRIVER`. `scripts/format` names these files to
 /// `rustfmt`, which does not look into macros.
@@ -161,7 +156,7 @@ pub trait ClientDriver: Debug + Sync {
         true
     }
 
-    /// Whether [`Self::has`] also answers for the functions of [`checkers::watch`].
+    /// Whether [`Self::has`] also answers for the functions of [`checkers_core::watch`].
     fn supports_watches(&self) -> bool {
         false
     }
@@ -240,7 +235,6 @@ pub fn status_of(address: &str, patience: std::time::Duration) -> Result<u16, St
 pub const LEADER: &str = "tribunal-leader";
 
 /// The function that asks a server for its version. The result is a JSON string.
-#[doc(hidden)]
 pub const VERSION: &str = "tribunal-version";
 
 static ADDED: OnceLock<&'static [&'static dyn ClientDriver]> = OnceLock::new();
@@ -274,7 +268,6 @@ fn all() -> impl Iterator<Item = &'static dyn ClientDriver> {
 }
 
 /// The one driver that a file selects.
-#[doc(hidden)]
 pub fn select(
     system: &Start,
     client: &ClientConfig,
@@ -292,20 +285,17 @@ pub fn select(
     }
 }
 
-#[doc(hidden)]
 pub fn of_well_known_port(port: u16) -> Option<&'static dyn ClientDriver> {
     all().find(|driver| driver.well_known_port() == Some(port))
 }
 
 /// The error of a file that selects no client.
-#[doc(hidden)]
 pub fn missing_client() -> ConfigError {
     let with_keys = all().filter(|driver| !driver.keys().is_empty());
     ConfigError::NoClient { known: with_keys.map(ClientDriver::name).collect() }
 }
 
 /// The port at which clients reach a node.
-#[doc(hidden)]
 pub fn port(system: &Start, client: &ClientConfig, seat: Seat<'_>) -> Result<u16, ConfigError> {
     let driver = select(system, client)?;
     let node = seat.nodes[seat.me];
@@ -349,7 +339,6 @@ pub fn is_for_good(why: &str) -> bool {
 pub const PROGRAM_CANNOT_START: &str = "the client program cannot start";
 
 /// The error of an operation during which its client program has ended.
-#[doc(hidden)]
 pub const PROGRAM_HAS_EXITED: &str = "the client program has exited";
 
 #[cfg(test)]

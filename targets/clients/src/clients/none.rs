@@ -1,11 +1,10 @@
 //! The driver of a file without `[client]`, whose system is used only by `tribunal exec`.
 
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key};
-use crate::client::AnyClient;
-use crate::external::description::Start;
-use crate::interfaces::Interface;
+use crate::description::Start;
+use targets_core::client::AnyClient;
+use targets_core::interfaces::Interface;
 
-#[doc(hidden)]
 pub const NAME: &str = "(none)";
 pub(super) const DRIVER: Driver = Driver;
 

@@ -2,8 +2,8 @@
 //! lacks.
 
 use super::error::ConfigError;
-use crate::external::description::{Meanings, Request};
-use crate::external::template;
+use crate::description::{Meanings, Request};
+use crate::template;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -16,7 +16,6 @@ const RESULT_PLACEHOLDERS: &[&str] = &["body", "decode:/PLACE", "header:NAME", "
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(from = "Table")]
-#[doc(hidden)]
 pub struct Operation {
     #[serde(flatten)]
     pub(super) request: Request,

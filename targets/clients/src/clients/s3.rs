@@ -2,7 +2,7 @@
 
 use super::shorthand::Shorthand;
 use super::{ClientConfig, Key, Operation, http};
-use crate::external::description::Start;
+use crate::description::Start;
 use serde::Deserialize;
 use serde_json::json;
 

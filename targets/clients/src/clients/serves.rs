@@ -1,8 +1,8 @@
 //! The interface that a system serves: the one that `serves` names, or one that its operations fit.
 
 use super::error::ConfigError;
-use crate::external::description::Start;
-use crate::interfaces::Interface;
+use crate::description::Start;
+use targets_core::interfaces::Interface;
 
 /// What the functions say of the interface; the first that fits.
 const SERVED: &[(&[&str], Interface)] = &[

@@ -1,9 +1,9 @@
 //! A driver whose key stands for `http` and its requests.
 
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, http};
-use crate::client::AnyClient;
-use crate::external::description::Start;
-use crate::interfaces::Interface;
+use crate::description::Start;
+use targets_core::client::AnyClient;
+use targets_core::interfaces::Interface;
 
 #[derive(Debug)]
 pub(super) struct Shorthand {

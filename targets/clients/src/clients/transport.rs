@@ -1,9 +1,9 @@
 //! A TCP connection to a node, with or without TLS.
 
 use super::tls::Tls;
-use crate::unconnected::unconnected;
 use std::fmt::Debug;
 use std::net::{IpAddr, SocketAddr};
+use targets_core::unconnected::unconnected;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};

@@ -5,19 +5,19 @@
 use super::tls::Tls;
 use super::transport::{Transport, certificate_rejection, connect, secure};
 use super::{Connection, LEADER, REMOVE, VERSION};
-use crate::address_book::AddressBook;
-use crate::client::{AnyClient, Client};
-use crate::external::answer::unreadable;
-use crate::interfaces::{Answer, Interface, Reply, Request};
-use crate::links::NodeId;
-use crate::remote_client::ClientOptions;
-use crate::tap::Tap;
-use checkers::history::{Datum, Op, Outcome};
+use crate::answer::unreadable;
+use checkers_core::history::{Datum, Op, Outcome};
 use futures_util::FutureExt;
 use std::fmt::Debug;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use targets_core::address_book::AddressBook;
+use targets_core::client::{AnyClient, Client};
+use targets_core::interfaces::{Answer, Interface, Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
+use targets_core::tap::Tap;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::{Instant, timeout_at};
 

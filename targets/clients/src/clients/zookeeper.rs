@@ -12,15 +12,15 @@
 use super::encoding::{self, Encoding};
 use super::wire::{self, Dialect, NoReply, Wire};
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, database_interface};
-use crate::client::AnyClient;
-use crate::external::description::Start;
-use crate::external::seat::Seat;
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::{Interface, Reply, Request, Value};
-use crate::tap::Tap;
+use crate::description::Start;
+use crate::seat::Seat;
 use std::io::{Error, ErrorKind};
 use std::net::SocketAddr;
 use std::time::Duration;
+use targets_core::client::AnyClient;
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::{Interface, Reply, Request, Value};
+use targets_core::tap::Tap;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 type Result<T> = std::result::Result<T, NoReply>;
@@ -455,7 +455,7 @@ impl Dialect for ZooKeeper {
 #[cfg(test)]
 mod tests {
     use super::{Conversation, KvRequest, NoReply, Packet, Reply, Value, ZooKeeper, Zxid, node};
-    use crate::external::clients::Encoding;
+    use crate::clients::Encoding;
     use tokio::io::{AsyncWriteExt, BufReader};
 
     /// Performs a request, after the client has seen zxid 20 elsewhere, against a server whose

@@ -3,15 +3,15 @@
 
 use super::services::Services;
 use super::{LINE_BYTES_MAX, SERVICES};
-use crate::address_book::AddressBook;
-use crate::links::NodeId;
-use crate::seed::Seed;
 use futures_util::StreamExt;
 use serde_json::{Value, json};
 use std::cell::RefCell;
 use std::io;
 use std::rc::Rc;
 use std::time::Duration;
+use targets_core::address_book::AddressBook;
+use targets_core::links::NodeId;
+use targets_core::seed::Seed;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::task::LocalSet;

@@ -4,7 +4,7 @@
 //! that no name ever means two nodes, the last node is `n0` in messages and all others keep their
 //! names. A system whose command is told `{name}` relies on those names, and gets them in messages.
 
-use crate::external::description::Start;
+use crate::description::Start;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Names {

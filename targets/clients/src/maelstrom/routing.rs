@@ -2,8 +2,8 @@
 
 use super::names::Names;
 use super::services;
-use crate::external::description::Start;
-use crate::external::workload::Workload;
+use crate::description::Start;
+use crate::workload::Workload;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -9,9 +9,9 @@
 //!
 //! Source: <https://github.com/jepsen-io/maelstrom/blob/main/doc/services.md>
 
-use crate::seed::{Seed, Stream};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, VecDeque};
+use targets_core::seed::{Seed, Stream};
 
 /// What they are called.
 pub(super) const NAMES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
@@ -192,8 +192,8 @@ impl LastWriteWins {
 #[cfg(test)]
 mod tests {
     use super::Services;
-    use crate::seed::Seed;
     use serde_json::{Value, json};
+    use targets_core::seed::Seed;
 
     fn said(services: &mut Services, service: &str, node: &str, body: &Value) -> String {
         let answer = services.answer(service, node, body);

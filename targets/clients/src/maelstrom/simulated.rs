@@ -3,19 +3,19 @@
 use super::routing::{Route, Router};
 use super::services::Services;
 use super::words::{Words, unmatched};
-use crate::core::masking_client::mask_outcome;
-use crate::environments::servers::{Destination, LineProtocol, Lines};
-use crate::external::answer::{silence, unreadable};
-use crate::external::description::Start;
-use crate::external::exact_json;
-use crate::external::workload::Workload;
-use crate::interfaces::Interface;
-use crate::links::NodeId;
-use crate::secrets;
-use crate::system::SimulationSpec;
-use checkers::history::{Op, Outcome};
+use crate::answer::{silence, unreadable};
+use crate::description::Start;
+use crate::exact_json;
+use crate::workload::Workload;
+use checkers_core::history::{Op, Outcome};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
+use targets_core::interfaces::Interface;
+use targets_core::links::NodeId;
+use targets_core::masking_client::mask_outcome;
+use targets_core::secrets;
+use targets_core::system::SimulationSpec;
+use targets_tracer::servers::{Destination, LineProtocol, Lines};
 
 #[derive(Debug)]
 struct Maelstrom {
@@ -37,7 +37,6 @@ struct OpenRequest {
     unmatched: Option<&'static str>,
 }
 
-#[doc(hidden)]
 pub fn simulated_lines(system: &Start, workload: Workload, spec: &SimulationSpec) -> Lines {
     let nodes = usize::from(spec.nodes);
     let protocol = Maelstrom {

@@ -6,15 +6,15 @@
 //! Source: <https://github.com/jepsen-io/maelstrom/blob/main/doc/workloads.md>
 
 use super::polls::Polls;
-use crate::external::answer::{result, silence, success, unreadable};
-use crate::external::workload::Workload;
-use crate::interfaces::Interface;
-use crate::secrets::mask;
-use checkers::history::{Datum, Op, Outcome};
+use crate::answer::{result, silence, success, unreadable};
+use crate::workload::Workload;
+use checkers_core::history::{Datum, Op, Outcome};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use targets_core::interfaces::Interface;
+use targets_core::secrets::mask;
 
 /// Elements of one key lie so far from those of the next. JavaScript's numbers are exact up to
 /// 2^53, so there is room for thousands of millions of keys.
@@ -227,8 +227,8 @@ fn wrong_echo(asked: &Map<String, Value>, body: &Value) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::{Words, Workload};
-    use checkers::history::{Datum, Op, Outcome};
-    use checkers::integrity::is_unreadable;
+    use checkers_core::history::{Datum, Op, Outcome};
+    use checkers_core::integrity::is_unreadable;
     use serde_json::{Value, json};
 
     #[test]

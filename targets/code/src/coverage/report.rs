@@ -20,7 +20,6 @@ const FUNCTIONS_MAX: usize = 20;
 
 /// Sentences, which contain names from the programs.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Summary {
     pub programs: Vec<String>,
     /// Why the other programs have no coverage.

@@ -32,7 +32,6 @@ const ROUND_NS: u64 = 400_000_000;
 
 /// What matters of a packet.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct TcpSegment<'a> {
     pub from: SocketAddrV4,
     pub to: SocketAddrV4,
@@ -45,7 +44,6 @@ pub struct TcpSegment<'a> {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Decision {
     #[default]
     Pass,
@@ -163,7 +161,6 @@ struct ActiveFault {
 }
 
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Interceptor {
     faults: VecMap<u32, ActiveFault>,
     /// By the addresses of the caller and the server.

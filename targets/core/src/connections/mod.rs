@@ -10,9 +10,7 @@ mod responses;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
 pub use interceptor::{Decision, Interceptor, TcpSegment};
-#[doc(hidden)]
 pub use responses::ErrorResponse;
 
 use crate::links::Endpoint;
@@ -20,11 +18,9 @@ use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The id under which [`ConnectionEffect::Observe`] is active. No fault has it.
-#[doc(hidden)]
 pub const OBSERVER_ID: u32 = u32::MAX;
 
 /// Further variants of a call are taken for repetitions.
-#[doc(hidden)]
 pub const VARIANTS_MAX: usize = 100;
 
 /// What happens to a connection.
@@ -142,7 +138,6 @@ pub struct Hits {
 
 /// What a fault has done so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct InterceptionState {
     /// The caller of the first call that it has hit.
     pub first_caller: Option<Endpoint>,
@@ -152,7 +147,6 @@ pub struct InterceptionState {
 
 /// The calls of one name from one endpoint to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Call {
     pub caller: Endpoint,
     pub server: Endpoint,
@@ -170,7 +164,6 @@ pub struct Call {
 
 /// How often and when a call was made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct CallActivity {
     pub count: u64,
     pub first_ns: u64,

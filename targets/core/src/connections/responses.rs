@@ -12,7 +12,6 @@ const GOAWAY: u8 = 7;
 const ENDS_RESPONSE: u8 = 0x05;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct ErrorResponse {
     status: u16,
     /// The stream of an HTTP/2 request.

@@ -144,7 +144,6 @@ impl Event {
 
 /// What becomes of a held operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Release {
     Proceed,
     /// The disk reports an error.
@@ -155,7 +154,6 @@ pub enum Release {
 
 /// A file operation that has fired a trigger. The mutex keeps the public `World` `Sync`.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct HeldOperation(Mutex<Receiver<Release>>);
 
 impl HeldOperation {
@@ -413,7 +411,7 @@ impl Drop for ArmedTrigger {
 #[cfg(test)]
 mod tests {
     use super::{Context, Event, EventHub, NodeId, Trigger};
-    use crate::core::events::FileOperation;
+    use crate::events::FileOperation;
     use std::sync::Arc;
 
     fn write(path: &str) -> Event {

@@ -11,11 +11,9 @@ mod hub;
 mod pattern;
 
 pub use hub::{ArmedTrigger, EventCount, EventHub, Trigger};
-#[doc(hidden)]
 pub use hub::{HeldOperation, Release};
 pub use pattern::{mask_line, mask_path};
 
-#[doc(hidden)]
 pub use pattern::path_matches;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -103,7 +101,6 @@ impl FileOperation {
 /// of a failover, for example, from the ordinary ones of the same file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum Context {
     /// Any node has become the leader.
     Election,

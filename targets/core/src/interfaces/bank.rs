@@ -8,7 +8,7 @@
 //! A transfer that would overdraw an account is refused. How many accounts there are, and what they
 //! hold at first, is set up with the system.
 
-use checkers::history::{Datum, Op};
+use checkers_core::history::{Datum, Op};
 use serde::{Deserialize, Serialize};
 
 /// What a client asks.

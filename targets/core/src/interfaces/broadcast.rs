@@ -8,7 +8,7 @@
 //! To a node, the messages are one set, so it gets the requests of `set`.
 
 use super::set::SetRequest;
-use checkers::history::{Datum, Op};
+use checkers_core::history::{Datum, Op};
 
 /// The operation as a request to a node; nothing if the interface has none for it.
 pub fn request(op: &Op) -> Option<SetRequest> {

@@ -11,7 +11,7 @@
 //! A node that was not told how to vote says yes.
 
 use super::Value;
-use checkers::history::{Datum, Op};
+use checkers_core::history::{Datum, Op};
 use serde::{Deserialize, Serialize};
 
 /// What a client asks.

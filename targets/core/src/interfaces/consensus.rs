@@ -5,7 +5,7 @@
 //! | `propose` | a value | the value that is decided, its own or another's | nobody knows |
 //! | `learn` | | the decided value, nil if nothing is known to be decided | nothing happened |
 
-use checkers::history::{Datum, Op};
+use checkers_core::history::{Datum, Op};
 use serde::{Deserialize, Serialize};
 
 /// What a client asks.

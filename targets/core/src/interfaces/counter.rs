@@ -5,7 +5,7 @@
 //! | `add` | a number, which may be negative | the argument | nobody knows |
 //! | `read` | | the sum, 0 at first | nothing happened |
 
-use checkers::history::{Datum, Op};
+use checkers_core::history::{Datum, Op};
 use serde::{Deserialize, Serialize};
 
 /// What a client asks.

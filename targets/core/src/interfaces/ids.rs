@@ -4,7 +4,7 @@
 //! |---|---|---|---|
 //! | `generate` | | a number | nobody was shown one |
 
-use checkers::history::Op;
+use checkers_core::history::Op;
 use serde::{Deserialize, Serialize};
 
 /// What a client asks.

@@ -16,7 +16,7 @@
 
 use super::{Answer, Reply};
 use crate::links::NodeId;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use serde::{Deserialize, Serialize};
 
 /// What a client asks. A key that was never written reads as nothing.

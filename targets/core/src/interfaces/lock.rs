@@ -17,7 +17,7 @@
 //! the guarded store refuses one that is older than the newest, if the system promises that. A
 //! system of which the claim is `mutual-exclusion` promises only that no two hold a lock at once.
 
-use checkers::history::{Datum, Op};
+use checkers_core::history::{Datum, Op};
 use serde::{Deserialize, Serialize};
 
 /// What a client asks.

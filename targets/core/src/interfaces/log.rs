@@ -8,7 +8,7 @@
 //! A poll is answered with the next entries, at most [`POLL_MAX`] of them, and with none at the
 //! end.
 
-use checkers::history::{Datum, Op};
+use checkers_core::history::{Datum, Op};
 use serde::{Deserialize, Serialize};
 
 /// The most entries that one answer has.

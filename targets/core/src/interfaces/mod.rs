@@ -27,7 +27,7 @@ pub mod txn;
 use crate::environment::MemberChange;
 use crate::links::NodeId;
 use bank::BankRequest;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use commit::CommitRequest;
 use consensus::ConsensusRequest;
 use counter::CounterRequest;

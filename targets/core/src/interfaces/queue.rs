@@ -5,7 +5,7 @@
 //! | `enqueue` | a value | the argument | nobody knows |
 //! | `dequeue` | | the value taken out, nil if the queue was empty | nobody knows |
 
-use checkers::history::{Datum, Op};
+use checkers_core::history::{Datum, Op};
 use serde::{Deserialize, Serialize};
 
 /// What a client asks.

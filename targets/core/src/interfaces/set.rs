@@ -5,7 +5,7 @@
 //! | `add` | an element | the argument | nobody knows |
 //! | `read` | | the list of all elements | nothing happened |
 
-use checkers::history::{Datum, Op};
+use checkers_core::history::{Datum, Op};
 use serde::{Deserialize, Serialize};
 
 /// What a client asks.

@@ -14,7 +14,7 @@
 //! has every record of its key that was committed before it began, and it always names the key.
 
 use super::Value;
-use checkers::history::Op;
+use checkers_core::history::Op;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 

@@ -8,7 +8,7 @@
 //! list, as it is used; one that was never used reads as nil.
 
 use super::Value;
-use checkers::history::Op;
+use checkers_core::history::Op;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 

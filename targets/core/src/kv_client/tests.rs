@@ -7,7 +7,7 @@ use crate::interfaces::kv::{KvRequest, KvResponse};
 use crate::links::NodeId;
 use crate::node::call::{CallError, Connection};
 use crate::node::wire::{self, Caller, FrameDecoder, Hello, RequestNumber};
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use futures_util::StreamExt;
 use std::net::SocketAddr;
 use std::time::Duration;

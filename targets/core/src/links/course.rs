@@ -22,7 +22,6 @@ pub(crate) const QUEUE_NS_MAX: u64 = 1_000_000_000;
 
 /// One delivery of a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Delivery {
     /// When it leaves the link.
     pub at_ns: u64,
@@ -32,7 +31,6 @@ pub struct Delivery {
 
 /// What becomes of a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Fate {
     /// It is not delivered.
     Lost,
@@ -49,7 +47,6 @@ pub enum Fate {
 
 /// The state of a directed link: its stream, and how far its packets have come.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Course {
     pub(crate) stream: Stream,
     /// When the last packet that keeps its place leaves.

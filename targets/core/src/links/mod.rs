@@ -4,7 +4,6 @@
 //! fault asks for a *layer*, a matrix of its own; what a link does is its layers put together with
 //! [`Link::and`], so that two faults that meet on a link are both felt and either can end first.
 
-#[doc(hidden)]
 pub mod course;
 
 use serde::{Deserialize, Serialize};

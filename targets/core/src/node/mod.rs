@@ -60,7 +60,6 @@ pub const LOSES_POWER: &str = "TRIBUNAL_LOSES_POWER";
 pub const DISK_COMES: &str = "TRIBUNAL_DISK_COMES";
 
 /// What a disk that can fail is called in the table of mounts.
-#[doc(hidden)]
 pub const DISK_SOURCE: &str = "tribunal";
 
 /// How long a node waits for its disk.

@@ -27,11 +27,8 @@ pub use report::CrashReport;
 pub use request::{DiskOptions, DiskReply, DiskRequest, PowerFailures};
 pub use survivors::{Survivors, SurvivorsError};
 
-#[doc(hidden)]
 pub use pending::Pending;
-#[doc(hidden)]
 pub use states::StateSpace;
-#[doc(hidden)]
 pub use update::{
     BLOCK_BYTES, Block, Cell, Change, Inode, Kind, Mark, Operation, SyncScope, Update, Value,
 };

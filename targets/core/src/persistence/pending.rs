@@ -30,7 +30,6 @@ pub(super) struct Entry {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Pending {
     pub(super) model: DiskModel,
     pub(super) entries: BTreeMap<Mark, Entry>,

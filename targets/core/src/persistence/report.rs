@@ -5,7 +5,7 @@ use super::pending::Rule;
 use super::states::StateSpace;
 use super::survivors::Survivors;
 use super::update::Fate;
-use checkers::sorting::SharedSort;
+use checkers_core::sorting::SharedSort;
 use serde::{Deserialize, Serialize};
 
 /// So many updates are listed: those around a change of fate, and the last ones.

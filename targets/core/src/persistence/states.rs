@@ -31,7 +31,6 @@ impl Pattern {
 
 /// The pending updates by position.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct StateSpace<'a> {
     pub(super) model: DiskModel,
     pub(super) entries: Vec<&'a Entry>,

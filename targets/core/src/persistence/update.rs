@@ -10,7 +10,6 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
-#[doc(hidden)]
 pub const BLOCK_BYTES: u64 = 4096;
 pub(super) const SECTOR_BYTES: u64 = 512;
 
@@ -33,7 +32,6 @@ pub(super) fn hash(value: &impl Hash) -> u64 {
 
 /// A part of a file system that has one value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Cell {
     Size(Inode),
     /// Whatever lies beyond the size is zero.
@@ -53,7 +51,6 @@ impl Cell {
 
 /// The contents of a block without its trailing zeros.
 #[derive(Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Block {
     bytes: Box<[u8]>,
     #[serde(skip)]
@@ -78,7 +75,6 @@ impl PartialEq for Block {
 impl Eq for Block {}
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Value {
     /// 0 also stands for a block of zeros.
     Number(u64),
@@ -115,7 +111,6 @@ impl Value {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Change {
     pub cell: Cell,
     pub old: Value,
@@ -143,7 +138,6 @@ impl Change {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Kind {
     /// These bytes of one block are written.
     Write(Range<u64>),
@@ -164,7 +158,6 @@ pub enum Kind {
 
 /// What reaches the disk as a whole, unless the model tears blocks.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Update {
     pub kind: Kind,
     pub file: Inode,
@@ -224,7 +217,6 @@ impl Update {
 
 /// What a power failure does to an update.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Fate {
     Lost,
     Kept,
@@ -251,7 +243,6 @@ impl fmt::Display for Update {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum SyncScope {
     /// These bytes of a file, or the entries of a directory.
     Inode {
@@ -264,7 +255,6 @@ pub enum SyncScope {
 
 /// One system call.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Operation {
     Updates(Vec<Arc<Update>>),
     /// The end of a sync.

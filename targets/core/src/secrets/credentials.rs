@@ -16,14 +16,12 @@ const PARAMETER_SUFFIXES: [&str; 3] = ["token", "secret", "password"];
 static ISSUED: RwLock<BTreeSet<String>> = RwLock::new(BTreeSet::new());
 
 /// Masks a token that a server has issued to this process, from now on.
-#[doc(hidden)]
 pub fn register_token(token: &str) {
     let parts = words(token).map(|word| &token[word]).filter(|it| it.len() >= ISSUED_BYTES_MIN);
     ISSUED.write().unwrap_or_else(PoisonError::into_inner).extend(parts.map(str::to_owned));
 }
 
 /// Masks passwords and tokens in URLs, bearer tokens, and the tokens of logins.
-#[doc(hidden)]
 pub fn mask_credentials(text: &str) -> Cow<'_, str> {
     let issued = ISSUED.read().unwrap_or_else(PoisonError::into_inner);
     let (mut masked, mut copied) = (String::new(), 0);

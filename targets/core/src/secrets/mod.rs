@@ -14,7 +14,6 @@
 mod credentials;
 mod pattern;
 
-#[doc(hidden)]
 pub use credentials::{mask_credentials, register_token};
 
 use pattern::{Match, Pattern};
@@ -35,7 +34,6 @@ const WORD_BYTES_MIN: usize = 8;
 static REGISTERED: RwLock<Option<Arc<Secrets>>> = RwLock::new(None);
 
 /// Masks the value of every variable that this text names as `{env:NAME}`, from now on.
-#[doc(hidden)]
 pub fn register_named_in(text: &str) {
     let values = variables_in(text).filter_map(|name| std::env::var(name).ok());
     let mut registered = REGISTERED.write().unwrap_or_else(PoisonError::into_inner);
@@ -45,13 +43,11 @@ pub fn register_named_in(text: &str) {
 }
 
 /// The names in the `{env:NAME}` placeholders of a text.
-#[doc(hidden)]
 pub fn variables_in(text: &str) -> impl Iterator<Item = &str> {
     text.split("{env:").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0))
 }
 
 /// The secrets of this process, if it has any.
-#[doc(hidden)]
 pub fn registered() -> Option<Arc<Secrets>> {
     REGISTERED.read().unwrap_or_else(PoisonError::into_inner).clone()
 }
@@ -63,7 +59,6 @@ pub fn mask(text: &str) -> Cow<'_, str> {
 
 /// The same for text that is quoted from a system's output, which may also hold credentials that
 /// nobody declared. It is not for text that is compared or run again.
-#[doc(hidden)]
 pub fn mask_quoted(text: &str) -> String {
     mask_credentials(&mask(text)).into_owned()
 }
@@ -88,7 +83,6 @@ pub(super) enum End {
 }
 
 /// Values that must not be shown, and the patterns that find them.
-#[doc(hidden)]
 pub struct Secrets {
     values: Vec<String>,
     patterns: Vec<Pattern>,
@@ -160,7 +154,6 @@ impl Secrets {
 /// Masks one stream of output. It holds back only what may be the start of a secret, until the next
 /// write decides it or the writer is dropped.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct MaskingWriter<W: Write> {
     inner: W,
     secrets: Option<Arc<Secrets>>,

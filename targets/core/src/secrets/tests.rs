@@ -1,11 +1,11 @@
 //! Secrets in every encoding, split at every position.
 
 use super::{End, MaskingWriter, Secrets};
-use crate::core::masking_client::mask_outcome;
+use crate::masking_client::mask_outcome;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use checkers::history::{Datum, Outcome};
-use checkers::integrity::unreadable;
+use checkers_core::history::{Datum, Outcome};
+use checkers_core::integrity::unreadable;
 use serde_json::json;
 use std::io::Write;
 use std::sync::Arc;

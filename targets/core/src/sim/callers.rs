@@ -22,7 +22,7 @@ use crate::links::NodeId;
 use crate::protocol::{Protocol, RequestId};
 use crate::replica_history::Position;
 use crate::service::Answer;
-use checkers::history::{Op, Outcome};
+use checkers_core::history::{Op, Outcome};
 
 /// Hints that a client follows in one operation.
 const REDIRECTS_MAX: u8 = 2;

@@ -37,23 +37,19 @@ mod disk;
 mod environment;
 mod events;
 mod life;
-#[doc(hidden)]
 pub mod network;
 mod node;
 mod places;
-#[doc(hidden)]
 pub mod queue;
 mod simulation;
 mod speech;
-#[doc(hidden)]
 pub mod tracing;
 mod turn;
 
-pub use crate::core::simulation::{
+pub use crate::simulation::{
     Advanced, Calm, Completion, FaultCommands, ProgramOutput, ServerOptions, SimulatedServers,
     Simulation,
 };
-#[doc(hidden)]
 pub use life::failed;
 
 use crate::environment::NodeNews;
@@ -63,7 +59,7 @@ use crate::protocol::{Effect, Protocol};
 use crate::seed::{Seed, Stream};
 use crate::service::Service;
 use callers::{Caller, Cargo};
-use checkers::history::trace::Trace;
+use checkers_core::history::trace::Trace;
 use disk::Disks;
 use network::{Arrival, Network};
 use node::Node;
@@ -93,7 +89,6 @@ pub struct WorldSpec<P: Protocol> {
 }
 
 /// A world of a protocol whose type only this call knows: its code is built once for all of them.
-#[doc(hidden)]
 pub fn world<P: Service + Send + 'static>(
     spec: WorldSpec<P>,
     interface: Interface,

@@ -32,7 +32,6 @@ const NO_LINE: u16 = u16::MAX;
 
 /// How something travels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Transport {
     /// It may be lost, doubled and overtaken.
     Datagram,
@@ -43,7 +42,6 @@ pub enum Transport {
 
 /// Why something does not arrive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Loss {
     /// The link was cut, when it entered or when it came out.
     Cut,
@@ -66,7 +64,6 @@ impl Loss {
 
 /// What came of an arrival.
 #[derive(Debug)]
-#[doc(hidden)]
 pub enum Arrival<C> {
     /// Nothing: it is held, or was planned anew.
     Nothing,
@@ -131,7 +128,6 @@ struct Flight<C> {
 
 /// The links, and what is under way.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Network<C> {
     ports: usize,
     lines: Vec<Line>,

@@ -10,8 +10,8 @@
 //! ```
 
 use super::queue::Ticket;
-use crate::core::node_clock::SimulatedClocks;
 use crate::links::NodeId;
+use crate::node_clock::SimulatedClocks;
 use crate::protocol::{Effect, Protocol, RequestId};
 use crate::seed::Stream;
 use crate::timers::Timers;

@@ -12,7 +12,6 @@ pub type Ticket = u64;
 
 /// What will happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum What {
     /// A transmission comes out of its link.
     Arrival {
@@ -45,7 +44,6 @@ pub enum What {
 
 /// Something that comes up.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Due {
     /// When: nanoseconds of virtual time.
     pub at_ns: u64,
@@ -90,7 +88,6 @@ const SOON_MAX: usize = 32;
 
 /// Everything that is planned.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Queue {
     /// Arrivals and ends of work, the earliest last. They are few at a time and come up soon: in
     /// the heap each would rise past all timers.

@@ -5,8 +5,8 @@ use super::{Advanced, Simulation, World};
 use crate::links::NodeId;
 use crate::protocol::Protocol;
 use crate::seed::Seed;
-use checkers::history::Op;
-use checkers::history::trace::Trace;
+use checkers_core::history::Op;
+use checkers_core::history::trace::Trace;
 
 impl<P: Protocol + Send> Simulation for World<P> {
     fn now_ns(&self) -> u64 {

@@ -6,7 +6,7 @@ use crate::links::NodeId;
 use crate::protocol::Protocol;
 use crate::replica_history::Position;
 use crate::service::{Answer, Service};
-use checkers::history::{Op, Outcome};
+use checkers_core::history::{Op, Outcome};
 
 /// How clients speak with a protocol. Each function is that of [`Service`] with a similar name.
 pub(super) struct Speech<P: Protocol> {

@@ -2,7 +2,7 @@
 //! is made, unless a trace was asked for and the window is open.
 
 use crate::links::NodeId;
-use checkers::history::trace::{Trace, TraceEvent, Traced};
+use checkers_core::history::trace::{Trace, TraceEvent, Traced};
 use std::collections::BTreeSet;
 use std::fmt::{self, Write};
 
@@ -13,7 +13,6 @@ const TEXT_CHARS_MAX: usize = 400;
 
 /// Keeps the trace of a world.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Tracer {
     trace: Trace,
     /// The state of each node as it was last written down.

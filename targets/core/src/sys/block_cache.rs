@@ -146,7 +146,7 @@ impl Drop for EmptyOnDrop {
 #[cfg(test)]
 mod tests {
     use super::{CACHE, CACHED_BYTES_MAX, CLASSES, SizeClass, with_block_cache};
-    use crate::core::sys::LargePages;
+    use crate::sys::LargePages;
     use proptest::collection::vec;
     use proptest::prelude::*;
     use std::alloc::{GlobalAlloc, Layout};

@@ -7,7 +7,6 @@
 
 mod block_cache;
 
-#[doc(hidden)]
 pub use block_cache::with_block_cache;
 
 use block_cache::SizeClass;
@@ -29,7 +28,6 @@ static ZEROES_LAZILY: AtomicBool = AtomicBool::new(false);
 
 /// From now on, large zeroed blocks cost only the pages that are used. Every FUSE mount allocates
 /// 32 MiB and hardly touches them, and clearing those would be half the cost of a crash state.
-#[doc(hidden)]
 pub fn zero_large_blocks_lazily() {
     if !ZEROES_LAZILY.swap(true, Ordering::Relaxed) {
         // SAFETY: it only sets a parameter of the allocator, under the allocator's lock.

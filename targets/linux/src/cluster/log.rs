@@ -5,14 +5,14 @@
 //! kept, when the stream closes, and a [`LogWatch`](super::LogWatch) sees all of it.
 
 use super::log_watch::Watchers;
-use crate::secrets::{self, MaskingWriter};
-use crate::threads;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::path::Path;
 use std::process::Stdio;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
+use targets_core::secrets::{self, MaskingWriter};
+use targets_core::threads;
 
 /// The size at which a log is full.
 const LOG_BYTES_MAX: u64 = 16 << 20;
@@ -21,7 +21,7 @@ const LOG_BYTES_MAX: u64 = 16 << 20;
 const TAIL_BYTES: usize = 64 << 10;
 const WITH_TAILS_BYTES_MAX: u64 = 20 << 20;
 
-pub use crate::core::program_output::LOG_GAP;
+pub use targets_core::program_output::LOG_GAP;
 
 /// How long the last output of a dead process may take to reach its log.
 const DRAINED_WITHIN: Duration = Duration::from_secs(1);
@@ -29,7 +29,6 @@ const DRAINED_WITHIN: Duration = Duration::from_secs(1);
 /// Appends to a log, as one of possibly several writers. It never fails: a log that cannot be
 /// written, on a full disk, must not stop the node.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct LogFile {
     file: Option<File>,
     /// The end of what did not fit.
@@ -41,7 +40,6 @@ pub struct LogFile {
 
 /// Whether the lines of a log begin with their time. Watchers never see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Stamps {
     None,
     /// The time of writing is added.
@@ -161,7 +159,6 @@ pub fn stamped_log(path: &Path) -> impl Write + use<> {
 
 /// A thread that copies output to a log.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Copying(Receiver<()>);
 
 impl Copying {
@@ -194,7 +191,7 @@ impl Copying {
 #[cfg(test)]
 mod tests {
     use super::{LOG_BYTES_MAX, LOG_GAP, TAIL_BYTES, WITH_TAILS_BYTES_MAX, open};
-    use crate::environments::cluster::LogWatch;
+    use crate::cluster::LogWatch;
     use std::io::Write;
     use std::sync::mpsc::channel;
 

@@ -11,13 +11,7 @@
 //! is as in the simulated world (`sim::callers`): hints are followed, and patience ends.
 
 use super::output::NewsDesk;
-use crate::environment::{MemberChange, NodeEvent};
-use crate::interfaces::Answer;
-use crate::links::NodeId;
-use crate::node::call::{CallError, Connection};
-use crate::system::System;
-use crate::threads;
-use checkers::history::Outcome;
+use checkers_core::history::Outcome;
 use nix::sched::{CloneFlags, setns};
 use std::io;
 use std::net::SocketAddr;
@@ -25,6 +19,12 @@ use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use targets_core::environment::{MemberChange, NodeEvent};
+use targets_core::interfaces::Answer;
+use targets_core::links::NodeId;
+use targets_core::node::call::{CallError, Connection};
+use targets_core::system::System;
+use targets_core::threads;
 use tokio::time::Instant;
 
 /// Hints that a change follows.

@@ -15,49 +15,28 @@
 //! descriptor. After `kill -9` of the controller the kernel does the same.
 
 mod code;
-#[doc(hidden)]
 pub mod log;
 mod log_watch;
 mod members;
-#[doc(hidden)]
 pub mod names;
-#[doc(hidden)]
 pub mod network;
-#[doc(hidden)]
 pub mod output;
-#[doc(hidden)]
 pub mod port_probe;
-#[doc(hidden)]
 pub mod process;
-#[doc(hidden)]
 pub mod shell;
 mod spec;
 
 pub use super::linux::disk::recording_time_ns;
 pub use log::{LOG_GAP, stamped_log, without_stamp};
 pub use log_watch::LogWatch;
-#[doc(hidden)]
 pub use shell::{NodeCommand, NodeShell};
 pub use spec::{ClusterError, ClusterSpec, NODES_MAX, NodeFile, NodeLocation, NodeSpec};
 
-use crate::address_book::AddressBook;
-use crate::connections::{ConnectionFault, Hits, InterceptionState};
-use crate::environment::{
-    Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, MemberChange,
-    NodeEvent, NodeNews, ProcessSeen,
-};
-use crate::environments::linux::child_watch::ChildWatch;
-use crate::environments::linux::clock::Which;
-use crate::environments::linux::nursery::{self, Nursery};
-use crate::events::{Event, EventHub, FileDamage};
-use crate::links::{Endpoint, LinkMatrix, NodeId};
-use crate::persistence::{DiskReply, DiskRequest, Survivors};
-use crate::protocol::Note;
-use crate::seed::Seed;
-use crate::system::System;
-use crate::threads::at_once;
-use checkers::history::model::Exit;
-use checkers::sorting::SharedSort;
+use crate::linux::child_watch::ChildWatch;
+use crate::linux::clock::Which;
+use crate::linux::nursery::{self, Nursery};
+use checkers_core::history::model::Exit;
+use checkers_core::sorting::SharedSort;
 use members::Asker;
 use names::NameFile;
 use network::Network;
@@ -72,7 +51,19 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use targets_core::environment::Slowdown;
+use targets_core::address_book::AddressBook;
+use targets_core::connections::{ConnectionFault, Hits, InterceptionState};
+use targets_core::environment::{
+    Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, MemberChange,
+    NodeEvent, NodeNews, ProcessSeen, Slowdown,
+};
+use targets_core::events::{Event, EventHub, FileDamage};
+use targets_core::links::{Endpoint, LinkMatrix, NodeId};
+use targets_core::persistence::{DiskReply, DiskRequest, Survivors};
+use targets_core::protocol::Note;
+use targets_core::seed::Seed;
+use targets_core::system::System;
+use targets_core::threads::at_once;
 use targets_core::vec_map::VecMap;
 
 /// The port on which every node of a namespaced cluster serves.
@@ -165,7 +156,6 @@ pub trait Deployment: std::fmt::Debug + Send + Sync {
 }
 
 /// What a deployment assembles a cluster from.
-#[doc(hidden)]
 pub struct Parts {
     pub nodes: Vec<Box<dyn Place>>,
     pub desk: Arc<NewsDesk>,
@@ -181,7 +171,6 @@ pub struct Parts {
 
 /// How nodes that are children of this process are kept.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Children {
     pub(crate) nursery: Arc<Nursery>,
     /// Whether this process is PID 1, and so inherits the processes that nodes leave behind.
@@ -338,7 +327,7 @@ impl RealCluster {
     /// called after [`Self::add_disks`] and before the first start.
     pub fn watch_events(&mut self, nodes: &Path) {
         // Such runs are short, and mount a disk again after each power failure.
-        crate::sys::zero_large_blocks_lazily();
+        targets_core::sys::zero_large_blocks_lazily();
         let hub = Arc::new(EventHub::default());
         self.network.watch_events(&hub);
         let mut logs = Vec::new();
@@ -489,7 +478,6 @@ impl RealCluster {
     }
 }
 
-#[doc(hidden)]
 pub const NO_MEMBERS: &str = "this system does not support membership changes";
 
 impl Environment for RealCluster {

@@ -1,16 +1,15 @@
 //! Host names of nodes: files that take the place of `/etc/hosts` and `/etc/resolv.conf`, in mount
 //! namespaces that only nodes and clients have.
 
-use crate::environments::linux::nursery::enter_own_mounts;
-use crate::links::NodeId;
+use crate::linux::nursery::enter_own_mounts;
 use nix::mount::{MsFlags, mount};
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use targets_core::links::NodeId;
 
 /// A file of the run, and the file of the system that it hides.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct NameFile {
     pub source: PathBuf,
     pub target: &'static str,

@@ -1,20 +1,19 @@
 //! The links of a real cluster, and the implementation that the packet switch gives them.
 
 use super::{ClusterError, ClusterSpec, NODE_PORT};
-use crate::environment::{EnvironmentError, LinkCounters, LinkSeen};
-use crate::environments::linux::namespace;
-use crate::environments::linux::probe::Prober;
-use crate::environments::linux::switch::{Cables, Switch};
-use crate::events::EventHub;
-use crate::links::{Endpoint, LinkMatrix, NodeId};
+use crate::linux::namespace;
+use crate::linux::probe::Prober;
+use crate::linux::switch::{Cables, Switch};
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use targets_core::environment::{EnvironmentError, LinkCounters, LinkSeen};
+use targets_core::events::EventHub;
+use targets_core::links::{Endpoint, LinkMatrix, NodeId};
 
 /// The links between the nodes of a cluster and its clients.
-#[doc(hidden)]
 pub trait Network: std::fmt::Debug + Send {
     /// Makes every link do what the matrix says.
     fn set(&mut self, matrix: &LinkMatrix) -> Result<(), EnvironmentError>;
@@ -24,18 +23,18 @@ pub trait Network: std::fmt::Debug + Send {
 
     /// The packet switch, which faults of connections need.
     fn switch(&self) -> Result<&Switch, EnvironmentError> {
-        Err(crate::environment::unsupported("intercepting connections"))
+        Err(targets_core::environment::unsupported("intercepting connections"))
     }
 
     /// What has passed one link.
     fn counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters;
 
-    /// See [`Environment::service_packets`](crate::environment::Environment::service_packets).
+    /// See [`Environment::service_packets`](targets_core::environment::Environment::service_packets).
     fn service_packets(&self, _from: Endpoint, _to: Endpoint) -> Option<u64> {
         None
     }
 
-    /// See [`Environment::link_traffic`](crate::environment::Environment::link_traffic).
+    /// See [`Environment::link_traffic`](targets_core::environment::Environment::link_traffic).
     fn link_traffic(&self, _from: Endpoint, _to: Endpoint) -> Option<u64> {
         None
     }
@@ -74,7 +73,6 @@ pub trait Network: std::fmt::Debug + Send {
 
 /// Links that pass through the packet switch. The switch comes first, to be dropped first.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct SwitchedNetwork {
     pub switch: Switch,
     pub prober: Prober,
@@ -84,7 +82,6 @@ pub struct SwitchedNetwork {
 }
 
 /// Network namespaces that are cabled to the switch.
-#[doc(hidden)]
 pub struct Cabled {
     pub network: SwitchedNetwork,
     pub addresses: Vec<SocketAddr>,

@@ -3,13 +3,13 @@
 //! They are data of a system under test and bounded. A status line ends at [`LINE_BYTES_MAX`]; what
 //! a longer one holds beyond is skipped. At most [`NEWS_MAX`] news wait for the controller.
 
-use crate::environment::{NodeEvent, NodeNews};
-use crate::links::NodeId;
-use crate::protocol::Note;
 use std::collections::VecDeque;
 use std::io::{BufRead, BufReader, Read};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::{self, Thread};
+use targets_core::environment::{NodeEvent, NodeNews};
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
 
 /// The longest status line.
 const LINE_BYTES_MAX: u64 = 64 << 10;
@@ -20,7 +20,6 @@ const NOBODY: u64 = 0;
 
 /// Where news are collected.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct NewsDesk {
     parse: fn(&str) -> Option<NodeEvent>,
     state: Mutex<DeskState>,
@@ -122,8 +121,8 @@ pub fn read_status(stdout: impl Read, node: NodeId, generation: u64, desk: &News
 #[cfg(test)]
 mod tests {
     use super::{LINE_BYTES_MAX, NewsDesk, read_status};
-    use crate::environment::NodeEvent;
-    use crate::links::NodeId;
+    use targets_core::environment::NodeEvent;
+    use targets_core::links::NodeId;
 
     fn parse(line: &str) -> Option<NodeEvent> {
         (line == "serving").then_some(NodeEvent::Serving)

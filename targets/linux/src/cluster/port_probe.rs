@@ -4,7 +4,6 @@ use std::io::{self, Read};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::time::Duration;
 
-#[doc(hidden)]
 pub const ANSWER_WITHIN: Duration = Duration::from_millis(400);
 
 /// The kernel accepts connections for a paused server, but neither greets nor closes them.

@@ -16,16 +16,10 @@
 use super::log::Copying;
 use super::output::{NewsDesk, read_status};
 use super::shell::{LocalShell, NodeShell};
-use crate::environment::{Clock, Disk, EnvironmentError, NodeEvent, ProcessSeen};
-use crate::environments::linux::clock::{NodeClocks, SyncTarget, Which, follow};
-use crate::environments::linux::disk::NodeDisk;
-use crate::environments::linux::nursery::Nursery;
-use crate::environments::linux::relatives;
-use crate::environments::linux::sys;
-use crate::links::NodeId;
-use crate::node::LOSES_POWER;
-use crate::persistence::Survivors;
-use crate::threads;
+use crate::linux::clock::{NodeClocks, SyncTarget, Which, follow};
+use crate::linux::disk::NodeDisk;
+use crate::linux::nursery::Nursery;
+use crate::linux::{relatives, sys};
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::prctl;
@@ -40,6 +34,11 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use targets_core::child_exits::ChildExit;
+use targets_core::environment::{Clock, Disk, EnvironmentError, NodeEvent, ProcessSeen};
+use targets_core::links::NodeId;
+use targets_core::node::LOSES_POWER;
+use targets_core::persistence::Survivors;
+use targets_core::threads;
 
 /// How long the kernel may take to stop, continue or bury a process: a thread that waits for a slow
 /// disk cannot be stopped before the disk has answered.
@@ -48,7 +47,6 @@ const POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// How a node's program is called: `program args... FILE`.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Program {
     pub path: PathBuf,
     pub args: Vec<OsString>,
@@ -79,7 +77,6 @@ enum State {
 }
 
 /// Where a node runs, if it does: the process of a [`Node`], or a container.
-#[doc(hidden)]
 pub trait Place: std::fmt::Debug + Send {
     /// How often it has been started.
     fn generation(&self) -> u64;
@@ -240,7 +237,6 @@ pub trait Place: std::fmt::Debug + Send {
 
 /// One node's place: its folder, its network, and its process if it has one.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Node {
     id: NodeId,
     folder: PathBuf,
@@ -448,7 +444,7 @@ impl Place for Node {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command.envs(self.is_upgraded.then_some((UPGRADED, "1")));
         command.envs(self.has_rejoined.then_some((REJOINED, "1")));
-        let label = crate::node_names::installed().get(usize::from(self.id.0));
+        let label = targets_core::node_names::installed().get(usize::from(self.id.0));
         prepare_child(&mut command, self.network.clone(), label.map(|label| label.name.as_str()));
         self.clocks.begin();
         let clocks = self.follows_clocks.then(|| Arc::clone(&self.clocks));
@@ -589,7 +585,7 @@ pub fn empty(folder: &Path) -> io::Result<()> {
 }
 
 /// The file that tells a node who it is.
-pub const NODE_FILE: &str = crate::environments::linux::disk::NODE_FILE;
+pub const NODE_FILE: &str = crate::linux::disk::NODE_FILE;
 
 /// The path of that file.
 pub fn node_file(folder: &Path) -> PathBuf {

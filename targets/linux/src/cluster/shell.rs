@@ -1,10 +1,9 @@
 //! Commands on a node, beside its own processes: in its network and with its files. They are lists
 //! of words, and no shell of the operating system reads them.
 
-use crate::environments::linux::clock::{SyncTarget, follow};
-use crate::environments::linux::nursery::Nursery;
-use crate::environments::linux::sys;
-use crate::inspection::OUTPUT_BYTES_MAX;
+use crate::linux::clock::{SyncTarget, follow};
+use crate::linux::nursery::Nursery;
+use crate::linux::sys;
 use nix::sched::{CloneFlags, setns};
 use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::unistd::Pid;
@@ -16,11 +15,11 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
+use targets_core::inspection::OUTPUT_BYTES_MAX;
 
 const POLL_EVERY: Duration = Duration::from_millis(5);
 
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct NodeCommand {
     pub words: Vec<String>,
     pub environment: Vec<(String, String)>,
@@ -52,7 +51,6 @@ impl NodeCommand {
 
 /// What an agent can confirm about a port of its node.
 #[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize)]
-#[doc(hidden)]
 pub enum PortCheck {
     /// The processes that faults hit listen on it, or killing them has closed it.
     Owned,
@@ -61,7 +59,6 @@ pub enum PortCheck {
 }
 
 /// Runs commands on one node.
-#[doc(hidden)]
 pub trait NodeShell: std::fmt::Debug + Send + Sync {
     /// Waits for the command. Gives why it failed, if it did, and what it printed.
     fn run(
@@ -100,7 +97,6 @@ pub trait NodeShell: std::fmt::Debug + Send + Sync {
 
 /// The end of a command's output, shared with the thread that reads it.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct OutputTail(Arc<Mutex<Vec<u8>>>);
 
 impl OutputTail {

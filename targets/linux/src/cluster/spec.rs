@@ -3,14 +3,14 @@
 use super::names::NameFile;
 use super::output::NewsDesk;
 use super::process;
-use crate::environment::NodeEvent;
-use crate::links::NodeId;
-use crate::seed::Seed;
 use std::ffi::OsString;
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use targets_core::environment::NodeEvent;
+use targets_core::links::NodeId;
+use targets_core::seed::Seed;
 
 /// The most nodes that a run can have: their addresses end below the clients'.
 pub const NODES_MAX: u8 = 64;
@@ -55,7 +55,6 @@ pub struct NodeSpec {
 
 /// What an environment knows of where a node runs, for reports.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct NodeLocation {
     pub host: String,
     /// Its image, if the environment has chosen that.
@@ -73,7 +72,8 @@ impl ClusterSpec {
         node_file: NodeFile,
         seed: Seed,
     ) -> Self {
-        let (args, environment, parse_status) = (Vec::new(), Vec::new(), crate::node::parse_status);
+        let (args, environment, parse_status) =
+            (Vec::new(), Vec::new(), targets_core::node::parse_status);
         Self {
             nodes,
             run_dir,

@@ -7,8 +7,7 @@
 use super::clock::open_process;
 use super::process_stat::ProcessStat;
 use super::sys;
-use crate::links::NodeId;
-use checkers::history::model::Exit;
+use checkers_core::history::model::Exit;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::resource::{Resource, getrlimit};
 use std::collections::BTreeMap;
@@ -18,6 +17,7 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use targets_core::child_exits::{ChildExit, ChildExits, decode_wait_status};
+use targets_core::links::NodeId;
 
 /// A process that lives for less than this may be missed.
 const SCAN_INTERVAL_MS: u8 = 5;
@@ -70,7 +70,7 @@ impl ChildWatch {
         state.scanned = [state.last_id().ok_or(io::ErrorKind::InvalidData)?; 2];
         let state = Arc::new(Mutex::new(state));
         let weak = Arc::downgrade(&state);
-        crate::threads::try_spawn("children", move || {
+        targets_core::threads::try_spawn("children", move || {
             while let Some(state) = weak.upgrade() {
                 Self(state).observe_once();
             }

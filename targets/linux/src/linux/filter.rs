@@ -13,14 +13,12 @@ const OWNED: u32 = 2;
 pub(crate) const NESTED: u16 = 0x8000;
 /// Where an IPv4 header has its addresses.
 pub const SOURCE: u32 = 12;
-#[doc(hidden)]
 pub const DESTINATION: u32 = 16;
 /// How `nft` calls the type of an IPv4 address; it only matters to who lists the table.
 pub const IPV4_ADDRESS: u32 = 7;
 
 /// A table. Dropped, it is gone.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Table {
     socket: NetlinkSocket,
     name: String,
@@ -28,7 +26,6 @@ pub struct Table {
 }
 
 /// A transaction: all of it happens, or nothing.
-#[doc(hidden)]
 pub struct Change<'a> {
     table: &'a Table,
     batch: Batch,
@@ -145,7 +142,6 @@ fn frame_of_filters(b: &mut Batch) {
     b.fixed(&[0, 0, 0, libc::NFNL_SUBSYS_NFTABLES as u8]);
 }
 
-#[doc(hidden)]
 pub fn expression(b: &mut Batch, name: &str, data: impl FnOnce(&mut Batch)) {
     b.nest(1 | NESTED, |b| {
         b.attribute(1, &text(name));
@@ -157,7 +153,6 @@ fn number(b: &mut Batch, kind: u16, value: c_int) {
     b.attribute(kind, &(value as u32).to_be_bytes());
 }
 
-#[doc(hidden)]
 pub fn meta(b: &mut Batch, key: c_int) {
     expression(b, "meta", |b| {
         number(b, 1, libc::NFT_REG_1);
@@ -165,7 +160,6 @@ pub fn meta(b: &mut Batch, key: c_int) {
     });
 }
 
-#[doc(hidden)]
 pub fn compare(b: &mut Batch, operator: c_int, value: &[u8]) {
     expression(b, "cmp", |b| {
         number(b, 1, libc::NFT_REG_1);
@@ -184,12 +178,10 @@ pub fn load(b: &mut Batch, header: c_int, offset: u32, length: u32, register: c_
     });
 }
 
-#[doc(hidden)]
 pub fn address(b: &mut Batch, offset: u32, register: c_int) {
     load(b, libc::NFT_PAYLOAD_NETWORK_HEADER, offset, 4, register);
 }
 
-#[doc(hidden)]
 pub fn lookup(b: &mut Batch, set: &str, flags: c_int) {
     expression(b, "lookup", |b| {
         b.attribute(1, &text(set));
@@ -198,7 +190,6 @@ pub fn lookup(b: &mut Batch, set: &str, flags: c_int) {
     });
 }
 
-#[doc(hidden)]
 pub fn count(b: &mut Batch) {
     expression(b, "counter", |b| b.attribute(1, &0_u64.to_be_bytes()));
 }

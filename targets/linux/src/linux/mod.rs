@@ -13,30 +13,19 @@
 //!   refusal     why the machine refuses a mechanism, and how to allow it
 //! ```
 
-#[doc(hidden)]
 pub mod child_watch;
-#[doc(hidden)]
 pub mod clock;
-#[doc(hidden)]
 pub mod disk;
 pub mod enclosure;
-#[doc(hidden)]
 pub mod filter;
-#[doc(hidden)]
 pub mod namespace;
-#[doc(hidden)]
 pub mod netlink;
-#[doc(hidden)]
 pub mod nursery;
-#[doc(hidden)]
 pub mod probe;
-#[doc(hidden)]
 pub mod process_stat;
 pub mod refusal;
 pub(crate) mod relatives;
-#[doc(hidden)]
 pub mod switch;
-#[doc(hidden)]
 pub mod sys;
 
 pub use clock::{may_have_missed_syncs, report_syncs};

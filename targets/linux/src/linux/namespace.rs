@@ -18,18 +18,18 @@ use super::netlink::{Batch, FarEnd, LOOPBACK_INDEX, Mac, NearEnd, NetlinkError, 
 use super::probe::Socket;
 use super::refusal::{Facts, Piece, Refused};
 use super::sys;
-use crate::links::{Endpoint, LinkMatrix};
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns, unshare};
 use std::net::{Ipv4Addr, UdpSocket};
 use std::os::fd::{AsFd, OwnedFd};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use targets_core::links::{Endpoint, LinkMatrix};
 
 /// Where an endpoint hears probes.
 const PROBE_PORT: u16 = 7007;
 
-/// Beyond [`crate::environments::cluster::NODES_MAX`].
+/// Beyond [`crate::cluster::NODES_MAX`].
 const CLIENTS_HOST: u8 = 100;
 const PREFIX_BITS: u8 = 24;
 /// The index of every endpoint's `eth0`.
@@ -39,7 +39,6 @@ const PORT_INDEX: i32 = 10;
 
 /// Why the namespaces of a cluster could not be built.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum NamespaceError {
     #[error(transparent)]
     Refused(#[from] Refused),

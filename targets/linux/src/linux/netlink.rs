@@ -1,6 +1,6 @@
 //! netlink: requests that go to the kernel together, and the little of its routing part that joins
 //! namespaces: links, addresses, neighbours. What filters packets is in
-//! [`crate::environments::docker::bridge`].
+//! [`crate::docker::bridge`].
 //!
 //! A [`Batch`] holds several requests, each with the name of its object. They go to the kernel in
 //! one message and every one is acknowledged, so that an error names what it is about.
@@ -43,7 +43,6 @@ const ACK_WAIT: Duration = Duration::from_secs(10);
 /// The kernel refused to make or change something.
 #[derive(Debug, thiserror::Error)]
 #[error("{object}: {errno}")]
-#[doc(hidden)]
 pub struct NetlinkError {
     /// What was to be made: `the veth pair of n1`.
     pub(crate) object: String,
@@ -155,7 +154,6 @@ fn acknowledgements(datagram: &[u8]) -> impl Iterator<Item = (u32, i32)> {
 
 /// Requests that go to the kernel together.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Batch {
     bytes: Vec<u8>,
     objects: Vec<String>,

@@ -1,6 +1,5 @@
 //! The thread that forks nodes, with mounts of their own if it has entered some.
 
-use crate::threads;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use std::fs::File;
@@ -9,6 +8,7 @@ use std::os::fd::AsRawFd;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::sync::mpsc::{Sender, channel, sync_channel};
+use targets_core::threads;
 
 /// Something for the nursery to do.
 type Job = Box<dyn FnOnce() + Send>;
@@ -16,7 +16,6 @@ type Job = Box<dyn FnOnce() + Send>;
 /// The thread that forks nodes. It ends when it is dropped, and all nodes that still run end with
 /// it.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Nursery {
     jobs: Sender<Job>,
     /// The `/proc` that its nodes see, if that is not ours.

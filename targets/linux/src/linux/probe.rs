@@ -4,15 +4,14 @@
 //! What arrives late, twice, corrupted, from somewhere else or from a node that likes to forge is
 //! not counted. Sender and receiver are this process, so that one clock gives the one-way delay.
 
-use crate::environment::{EnvironmentError, LinkSeen};
-use crate::links::{Endpoint, LinkMatrix};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use std::io::ErrorKind;
 use std::net::{SocketAddr, UdpSocket};
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
+use targets_core::environment::{EnvironmentError, LinkSeen};
+use targets_core::links::{Endpoint, LinkMatrix};
 
-#[doc(hidden)]
 pub const PROBE_BYTES: usize = 30;
 /// More probes a link than this would measure the sockets' buffers.
 const COUNT_MAX: u32 = 10_000;
@@ -21,7 +20,6 @@ const SEND_BURST: usize = 32;
 
 /// From where an endpoint sends its probes, and where it hears those of others.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Socket {
     pub socket: UdpSocket,
     pub address: SocketAddr,
@@ -29,7 +27,6 @@ pub struct Socket {
 
 /// The probe sockets of a world, and the number of the last round.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Prober {
     /// By position; nothing for an endpoint that is away, whose links are not probed.
     sockets: Vec<Option<Socket>>,
@@ -39,7 +36,6 @@ pub struct Prober {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Probe {
     pub round: u64,
     pub from: u8,

@@ -1,18 +1,16 @@
 //! Plain processes on 127.0.0.1, for machines that refuse namespaces.
 
 use super::{child_processes, supported};
-use crate::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
-use crate::environments::cluster::network::Network;
-use crate::environments::cluster::{
-    Children, ClusterError, ClusterSpec, Deployment, Parts, RealCluster,
-};
-use crate::environments::linux::clock;
-use crate::environments::linux::nursery::Nursery;
-use crate::links::{Endpoint, LinkMatrix, NodeId};
+use crate::cluster::network::Network;
+use crate::cluster::{Children, ClusterError, ClusterSpec, Deployment, Parts, RealCluster};
+use crate::linux::clock;
+use crate::linux::nursery::Nursery;
 use socket2::{Domain, Socket, Type};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
+use targets_core::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
+use targets_core::links::{Endpoint, LinkMatrix, NodeId};
 
 const NO_LINKS: &str =
     "nodes share the loopback interface; `tribunal doctor` shows what network namespaces require";
@@ -91,7 +89,6 @@ impl Network for SharedInterface {
 #[error(
     "cannot allocate a port on 127.0.0.1 for {node}: {error}; stop programs that hold many ports"
 )]
-#[doc(hidden)]
 pub struct PortError {
     pub node: NodeId,
     pub error: std::io::Error,

@@ -9,7 +9,6 @@ pub mod doctor;
 mod loopback;
 
 pub use loopback::Loopback;
-#[doc(hidden)]
 pub use loopback::PortError;
 
 use super::cluster::network::Cabled;
@@ -18,10 +17,10 @@ use super::cluster::{Children, ClusterError, ClusterSpec, Deployment, Parts, Rea
 use super::linux::enclosure::Enclosed;
 use super::linux::nursery::Nursery;
 use super::linux::{clock, disk};
-use crate::environment::Capabilities;
-use crate::links::NodeId;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
+use targets_core::environment::Capabilities;
+use targets_core::links::NodeId;
 
 /// What processes of this machine support if the machine allows every mechanism.
 pub fn supported() -> Capabilities {

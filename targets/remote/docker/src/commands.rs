@@ -7,10 +7,10 @@
 //! The engine shows the folder and runs the command, so the container needs no program for that.
 
 use super::engine::{Answer, Engine, EngineError, copy_streams};
-use crate::interfaces::commands::When;
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::path::Path;
+use targets_core::interfaces::commands::When;
 
 /// Where Antithesis looks for test templates.
 pub const FOLDER: &str = "/opt/antithesis/test/v1";
@@ -88,7 +88,6 @@ pub enum Ended {
 
 /// One execution of a command in a container.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Execution {
     engine: Engine,
     container: String,
@@ -134,7 +133,7 @@ impl Execution {
             Err(EngineError::Refused { .. }) => return Ok(None),
             Err(error) => return Err(error),
         };
-        crate::environments::linux::clock::note_container_command();
+        targets_linux::linux::clock::note_container_command();
         let id = made["Id"].as_str().unwrap_or_default().to_owned();
         Ok(Some(Self { engine: engine.clone(), container: container.to_owned(), id, started_at }))
     }

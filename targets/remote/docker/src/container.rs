@@ -8,30 +8,30 @@
 //! watches over their health. [`Place::look_after`] finds out. What a fault holds down is put down
 //! again, and what has come back by itself is taken up again. Both are news.
 
-use crate::environment::{Clock, Disk, EnvironmentError, NodeEvent, ProcessSeen};
-use crate::environments::cluster::log::Copying;
-use crate::environments::cluster::output::{NewsDesk, read_status};
-use crate::environments::cluster::process::{NO_DISKS, Place, empty};
-use crate::environments::cluster::shell::NodeShell;
-use crate::environments::docker::engine::{Engine, EngineError, encoded};
-use crate::environments::docker::inside::ContainerView;
-use crate::environments::docker::logs::Output;
-use crate::environments::docker::project::Volume;
-use crate::environments::docker::recipe::{FOLDER_INSIDE, Recipe};
-use crate::environments::docker::shell::ContainerShell;
-use crate::environments::docker::{compose, gate};
-use crate::environments::linux::clock::{NodeClocks, Which, accept_syncs};
-use crate::environments::linux::disk::NodeDisk;
-use crate::links::NodeId;
-use crate::persistence::Survivors;
-use crate::protocol::Note;
-use crate::threads;
-use checkers::crashes::KILLED_AGAIN;
+use crate::engine::{Engine, EngineError, encoded};
+use crate::inside::ContainerView;
+use crate::logs::Output;
+use crate::project::Volume;
+use crate::recipe::{FOLDER_INSIDE, Recipe};
+use crate::shell::ContainerShell;
+use crate::{compose, gate};
+use checkers_core::crashes::KILLED_AGAIN;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError, channel};
 use std::time::{Duration, Instant};
+use targets_core::environment::{Clock, Disk, EnvironmentError, NodeEvent, ProcessSeen};
+use targets_core::links::NodeId;
+use targets_core::persistence::Survivors;
+use targets_core::protocol::Note;
+use targets_core::threads;
+use targets_linux::cluster::log::Copying;
+use targets_linux::cluster::output::{NewsDesk, read_status};
+use targets_linux::cluster::process::{NO_DISKS, Place, empty};
+use targets_linux::cluster::shell::NodeShell;
+use targets_linux::linux::clock::{NodeClocks, Which, accept_syncs};
+use targets_linux::linux::disk::NodeDisk;
 
 /// What a node works on an input, roughly: raft at 3000 operations a second.
 const INPUT_US: i64 = 50;

@@ -8,22 +8,22 @@ use super::copies::{EARLIER_DATA_LABEL, SHARED_STORAGE_LABEL};
 use super::engine::{Engine, EngineError};
 use super::project::{self, Volume};
 use super::recipe::Recipe;
-use crate::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
-use crate::environments::cluster::names::NameFile;
-use crate::environments::cluster::network::{Cabled, Network, SwitchedNetwork};
-use crate::environments::cluster::process::{NO_PACE, Place};
-use crate::environments::cluster::{
-    ClusterError, ClusterSpec, Deployment, NODE_PORT, NodeLocation, Parts, RealCluster,
-};
-use crate::environments::linux::probe::Prober;
-use crate::environments::linux::switch::Switch;
-use crate::environments::linux::{clock, disk};
-use crate::links::{Endpoint, LinkMatrix, NodeId};
-use crate::threads::at_once;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use targets_core::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
+use targets_core::links::{Endpoint, LinkMatrix, NodeId};
+use targets_core::threads::at_once;
+use targets_linux::cluster::names::NameFile;
+use targets_linux::cluster::network::{Cabled, Network, SwitchedNetwork};
+use targets_linux::cluster::process::{NO_PACE, Place};
+use targets_linux::cluster::{
+    ClusterError, ClusterSpec, Deployment, NODE_PORT, NodeLocation, Parts, RealCluster,
+};
+use targets_linux::linux::probe::Prober;
+use targets_linux::linux::switch::Switch;
+use targets_linux::linux::{clock, disk};
 
 /// The controller's own host name is only that of its container.
 fn engine_host() -> String {

@@ -2,8 +2,8 @@
 
 use super::engine::{Engine, EngineError, copy_streams};
 use super::{bridge, end_run, image, outer};
-use crate::environments::linux::{clock, disk};
 use serde_json::{Value, json};
+use targets_linux::linux::{clock, disk};
 
 /// One piece of what runs in containers need.
 #[derive(Debug)]

@@ -4,13 +4,13 @@
 //!
 //! Source: <https://docs.docker.com/reference/api/engine/version/v1.40/>; 1.40 is Docker 19.03.
 
-use crate::threads;
 use serde_json::{Value, json};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use targets_core::threads;
 
 /// The minor version of the API that is used if the engine has it: Docker 29.0 accepts none below.
 const MINOR_VERSION: u32 = 44;

@@ -9,8 +9,6 @@
 //! It lets the service pass until the controller closes it, so that Compose can start the project.
 
 use super::inside::ContainerView;
-use crate::environments::linux::clock::report_syncs;
-use crate::node::DISK_SOURCE;
 use nix::fcntl::{OFlag, openat};
 use nix::sys::stat::Mode;
 use std::ffi::OsString;
@@ -19,6 +17,8 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
+use targets_core::node::DISK_SOURCE;
+use targets_linux::linux::clock::report_syncs;
 
 /// Where a service has this program, and the directory that says whether the gate is closed.
 pub const PROGRAM: &str = "/.tribunal";

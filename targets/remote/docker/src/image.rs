@@ -17,7 +17,6 @@ pub(super) const PROGRAM: &str = "/tribunal";
 /// What a user's image says about its process. A node's first process is this program, which
 /// applies it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ImageDefaults {
     pub user: String,
     pub entrypoint: Vec<String>,

@@ -12,7 +12,6 @@ use std::path::{Path, PathBuf};
 
 /// A container during one of its lives.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct ContainerView {
     /// The directory of its first process.
     process: PathBuf,

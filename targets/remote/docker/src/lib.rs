@@ -22,13 +22,13 @@
 //! if the outer process is in a container, `project`, `copies` and `gate` are for Compose projects
 //! that a run starts, and `shell` runs the commands of a system's file.
 
-#[doc(hidden)]
+#![allow(missing_docs, reason = "for items that are not public API")]
+
 pub mod bridge;
 pub mod commands;
 pub mod compose;
 pub(crate) mod container;
 mod context;
-#[doc(hidden)]
 pub mod copies;
 mod deployment;
 pub mod doctor;
@@ -36,7 +36,6 @@ pub mod engine;
 pub mod gate;
 mod host_paths;
 mod image;
-#[doc(hidden)]
 pub mod inside;
 mod logs;
 pub mod outer;
@@ -45,14 +44,7 @@ mod recipe;
 mod shell;
 mod tidy;
 
-// What the modules of this crate import through `crate::`.
-use crate as environments;
-use crate as docker;
-use targets_core::{environment, interfaces, links, node, persistence, protocol, secrets, threads};
-use targets_linux::{cluster, linux};
-
 pub use host_paths::HostPaths;
-#[doc(hidden)]
 pub use image::ImageDefaults;
 pub use shell::undo_in_container;
 pub use tidy::{end_own_run, end_run};

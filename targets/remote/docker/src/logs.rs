@@ -3,11 +3,11 @@
 
 use super::compose::{self, Services};
 use super::engine::{Answer, Engine, EngineError, copy_streams};
-use crate::environments::cluster::log::{self, Copying, Stamps};
-use crate::threads;
 use std::io::{self, Read, Write};
 use std::path::Path;
 use std::time::Duration;
+use targets_core::threads;
+use targets_linux::cluster::log::{self, Copying, Stamps};
 
 /// So many lines from before the run are searched for status lines: they may say who leads.
 const EARLIER_LINES: u32 = 10_000;

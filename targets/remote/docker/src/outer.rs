@@ -7,12 +7,12 @@ use super::{
     CONTROLLER_LABEL, HostPaths, INSIDE, NAMESPACES_INSIDE, Own, Prepared, RUN_LABEL,
     SERVICES_LABEL, SOCKET_INSIDE, end_run, image, mount, mount_of_host, project,
 };
-use crate::links::NodeId;
-use crate::threads;
 use serde_json::{Value, json};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::channel;
+use targets_core::links::NodeId;
+use targets_core::threads;
 
 /// The commit and the job, which the controller's report names.
 const CI_VARIABLES: [&str; 6] =

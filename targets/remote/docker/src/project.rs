@@ -79,7 +79,6 @@ pub fn remove(engine: &Engine, name: &str) -> Result<(), EngineError> {
 ///
 /// # Errors
 /// What could not be removed.
-#[doc(hidden)]
 pub fn remove_state(engine: &Engine, name: &str) -> Result<(), EngineError> {
     engine.remove_all(&format!("{PROJECT}={name}"))?;
     delete_all(engine, ("volumes", "Name"), name)

@@ -4,13 +4,13 @@ use super::engine::{Engine, EngineError};
 use super::image::{self, ImageDefaults};
 use super::outer::STOP_SIGNAL;
 use super::{Own, Prepared, RUN_LABEL, extend, mount};
-use crate::environments::cluster::NodeSpec;
-use crate::environments::cluster::names::NameFile;
-use crate::environments::cluster::process::{NODE_FILE, REJOINED, UPGRADED};
-use crate::links::NodeId;
-use crate::node::{DISK_COMES, LOSES_POWER};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
+use targets_core::links::NodeId;
+use targets_core::node::{DISK_COMES, LOSES_POWER};
+use targets_linux::cluster::NodeSpec;
+use targets_linux::cluster::names::NameFile;
+use targets_linux::cluster::process::{NODE_FILE, REJOINED, UPGRADED};
 
 /// Where a node finds its directory.
 pub(super) const FOLDER_INSIDE: &str = "/node";

@@ -2,11 +2,11 @@
 
 use super::commands::{Ended, Execution};
 use super::engine::Engine;
-use crate::environments::cluster::shell::{NodeCommand, NodeShell, OutputTail};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::json;
 use std::time::Duration;
+use targets_linux::cluster::shell::{NodeCommand, NodeShell, OutputTail};
 
 /// How long the undo of a fault may take when its run is gone.
 const UNDO_WITHIN: Duration = Duration::from_secs(60);
@@ -39,7 +39,7 @@ impl ContainerShell {
             .map_err(|error| error.to_string())?
             .ok_or("its container is stopped or paused")?;
         let (running, (sender, ended)) = (execution.clone(), std::sync::mpsc::channel());
-        crate::threads::spawn("command", move || sender.send(running.run(&mut output)));
+        targets_core::threads::spawn("command", move || sender.send(running.run(&mut output)));
         let result = command.await_result(cancelled, || {
             Some(match ended.try_recv().ok()? {
                 Ok(Ended::Exited(0)) => Ok(()),
@@ -101,7 +101,7 @@ pub fn undo_in_container(container: &str, words: &[String]) -> Result<bool, Stri
 }
 
 fn fill_variables(word: &str) -> Result<String, String> {
-    crate::secrets::variables_in(word).try_fold(word.to_owned(), |word, name| {
+    targets_core::secrets::variables_in(word).try_fold(word.to_owned(), |word, name| {
         let value = std::env::var(name).map_err(|_| format!("the variable {name} is not set"))?;
         Ok(word.replace(&format!("{{env:{name}}}"), &value))
     })

@@ -1,10 +1,9 @@
 //! Taking away what a run has made, and giving back what it has borrowed.
 
-use super::compose;
 use super::engine::{Engine, EngineError};
-use super::{CONTROLLER_LABEL, RUN_LABEL, SERVICES_LABEL};
-use crate::threads;
+use super::{CONTROLLER_LABEL, RUN_LABEL, SERVICES_LABEL, compose};
 use serde_json::Value;
+use targets_core::threads;
 
 /// Removes the containers of a run, and lets services of others go on that it has killed or paused.
 /// Says how many were removed.

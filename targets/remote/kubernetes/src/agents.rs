@@ -6,10 +6,10 @@
 use super::kubectl::{Kubectl, KubernetesError, Process, wait_for};
 use super::pod::{Instance, Pod, PodWatch, items, text};
 use super::tunnel;
-use crate::environments::ssh::{self, PodAgent};
 use serde_json::{Value, json};
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
+use targets_ssh::PodAgent;
 
 /// The first argument that makes this program a part of a pod's agent; the second says which.
 pub const AGENT_FLAG: &str = "--pod-agent";
@@ -56,14 +56,14 @@ impl AgentKind {
 /// Why it cannot begin.
 pub fn serve(mode: &str) -> Result<(), String> {
     match mode.split_once('=').unwrap_or((mode, "")) {
-        ("network", _) => ssh::serve_host(true),
-        ("processes", _) => ssh::serve_container(),
+        ("network", _) => targets_ssh::serve_host(true),
+        ("processes", _) => targets_ssh::serve_container(),
         ("tunnel", address) => tunnel::serve(address),
         ("idle", kind) => {
             let mut used = Instant::now();
             while used.elapsed() < IDLE_FOR {
                 std::thread::sleep(Duration::from_secs(1));
-                if ssh::is_agent_running(kind == AgentKind::Processes.word()) {
+                if targets_ssh::is_agent_running(kind == AgentKind::Processes.word()) {
                     used = Instant::now();
                 }
             }

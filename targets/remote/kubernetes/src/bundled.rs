@@ -8,11 +8,11 @@ use super::lease::Lease;
 use super::pod::PodWatch;
 use super::relay::{Relay, Route};
 use super::tunnel::Tunnel;
-use crate::environments::cluster::NODE_PORT;
-use crate::environments::ssh::{Grants, Host, Hosts, Wanted};
-use crate::threads;
 use serde_json::{Value, json};
 use std::sync::Arc;
+use targets_core::threads;
+use targets_linux::cluster::NODE_PORT;
+use targets_ssh::{Grants, Host, Hosts, Wanted};
 
 const LABEL: (&str, &str) = ("tribunal/created-for", "bundled-system");
 const CONTAINER: &str = "node";

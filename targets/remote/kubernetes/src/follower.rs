@@ -14,15 +14,15 @@ use super::relay::{PortForward, Route};
 use super::selector::SelectedPod;
 use super::shared::{Expected, PodNode, Shared, lock};
 use super::tunnel::Tunnel;
-use crate::environment::{CONTACT_LOST, Clock, NodeEvent, SUPERVISOR_RESTART};
-use crate::environments::linux::clock::Which;
-use crate::environments::ssh::LEASE;
-use crate::protocol::Note;
-use checkers::crashes::KILLED_BY_PROBE;
-use checkers::history::model::Exit;
+use checkers_core::crashes::KILLED_BY_PROBE;
+use checkers_core::history::model::Exit;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use targets_core::environment::{CONTACT_LOST, Clock, NodeEvent, SUPERVISOR_RESTART};
+use targets_core::protocol::Note;
+use targets_linux::linux::clock::Which;
+use targets_ssh::LEASE;
 
 const LOOK_EVERY: Duration = Duration::from_millis(25);
 

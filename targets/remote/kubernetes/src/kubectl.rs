@@ -1,7 +1,5 @@
 //! Runs the user's `kubectl`, always with an explicit context and namespace.
 
-use crate::environments::linux::sys;
-use crate::threads;
 use nix::sys::prctl;
 use nix::sys::signal::{SigSet, Signal};
 use serde::{Deserialize, Serialize};
@@ -13,6 +11,8 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, Instant};
+use targets_core::threads;
+use targets_linux::linux::sys;
 
 /// The context that stands for the service account of the pod in which Tribunal runs.
 pub const IN_CLUSTER: &str = "in-cluster";

@@ -1,11 +1,11 @@
 //! One run at a time in a namespace: it holds a Lease, and another run takes over an expired one.
 
 use super::kubectl::{Kubectl, KubernetesError};
-use crate::threads;
 use serde_json::{Value, json};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
+use targets_core::threads;
 
 const GROUP: &str = "coordination.k8s.io";
 const NAME: &str = "leases/tribunal";

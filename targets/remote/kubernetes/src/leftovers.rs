@@ -14,7 +14,6 @@ use std::collections::BTreeMap;
 const READY_PODS: &str = "tribunal/ready-pods";
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Leftovers<'a> {
     kubectl: &'a Kubectl,
     expired_lease: Option<Value>,

@@ -16,6 +16,8 @@
 //!
 //! The agents are those of SSH hosts, with the same lease: every fault ends when they do.
 
+#![allow(missing_docs, reason = "for items that are not public API")]
+
 mod access;
 mod admission;
 mod agents;
@@ -37,28 +39,19 @@ mod shared;
 mod tunnel;
 mod workload;
 
-// What the modules of this crate import through `crate::`.
-use crate as environments;
-#[cfg(test)]
-use crate as kubernetes;
-use targets_core::{environment, links, protocol, seed, threads};
-use targets_linux::{cluster, linux};
-use targets_ssh as ssh;
-
 pub use access::{Access, OPT_IN_LABEL, Right, role};
 pub use admission::check_admission;
 pub use agents::{AGENT_FLAG, serve};
 pub use bundled::BundledPods;
 pub use deletion::Deletion;
 pub use kubectl::{IN_CLUSTER, Kubectl, KubernetesError};
-#[doc(hidden)]
 pub use leftovers::Leftovers;
 pub use leftovers::remove_leftovers;
 pub use selector::{PodSelector, SelectedPod, SelectionOptions};
 pub use workload::{Workload, WorkloadSpec};
 
-use crate::environment::Capabilities;
-use crate::environments::cluster::process::NO_PACE;
+use targets_core::environment::Capabilities;
+use targets_linux::cluster::process::NO_PACE;
 
 /// What pods support if everything is allowed.
 pub fn supported() -> Capabilities {

@@ -6,12 +6,12 @@
 use super::kubectl::{Kubectl, Process};
 use super::pod::{Instance, Pod};
 use super::shared::lock;
-use crate::environments::cluster::log::{self, Copying, LOG_GAP, Stamps};
 use jiff::Timestamp;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use targets_linux::cluster::log::{self, Copying, LOG_GAP, Stamps};
 
 /// A stream also ends with its container, which the pod's status shows a little later.
 const RESUME_AFTER: Duration = Duration::from_secs(2);

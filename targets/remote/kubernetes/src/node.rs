@@ -7,18 +7,18 @@ use super::logs::PodLog;
 use super::pod::Instance;
 use super::probes::{self, FaultKind};
 use super::shared::{Expected, PodNode, Shared, lock};
-use crate::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
-use crate::environments::cluster::output::NewsDesk;
-use crate::environments::cluster::process::Place;
-use crate::environments::cluster::shell::{NodeCommand, NodeShell, PortCheck};
-use crate::environments::linux::clock::Which;
-use crate::environments::ssh::run_command;
-use crate::threads;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use targets_core::child_exits::ChildExit;
+use targets_core::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
+use targets_core::threads;
+use targets_linux::cluster::output::NewsDesk;
+use targets_linux::cluster::process::Place;
+use targets_linux::cluster::shell::{NodeCommand, NodeShell, PortCheck};
+use targets_linux::linux::clock::Which;
+use targets_ssh::run_command;
 
 /// How long after a pause the pod's status may still lack a probe that the pause has failed.
 const READINESS_LAG: Duration = Duration::from_secs(3);
@@ -302,7 +302,7 @@ impl NodeShell for PodShell {
 
     fn addresses(&self) -> Option<Vec<SocketAddr>> {
         let addresses = lock(&self.shared.addresses);
-        let port = crate::environments::cluster::NODE_PORT;
+        let port = targets_linux::cluster::NODE_PORT;
         Some(addresses.iter().map(|it| (it[0], port).into()).collect())
     }
 

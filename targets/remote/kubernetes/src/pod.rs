@@ -1,8 +1,6 @@
 //! A pod as the API describes it, and a watch that keeps the pods of a selector current.
 
 use super::kubectl::{Kubectl, KubernetesError, Process};
-use crate::environments::cluster::NodeLocation;
-use crate::threads;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::BufReader;
@@ -10,6 +8,8 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
+use targets_core::threads;
+use targets_linux::cluster::NodeLocation;
 
 /// Mount points whose contents no system expects to keep.
 const SCRATCH_PATHS: [&str; 5] = ["/tmp", "/var/tmp", "/run", "/var/run", "/dev/shm"];

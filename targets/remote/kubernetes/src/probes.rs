@@ -2,10 +2,10 @@
 
 use super::kubectl::Kubectl;
 use super::pod::{Pod, text};
-use crate::links::NodeId;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
+use targets_core::links::NodeId;
 
 /// The probes whose failure restarts a container.
 const RESTARTING: [&str; 2] = ["livenessProbe", "startupProbe"];

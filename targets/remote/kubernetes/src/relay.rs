@@ -5,7 +5,6 @@
 
 use super::kubectl::{Kubectl, KubernetesError, Process};
 use super::tunnel::Tunnel;
-use crate::threads;
 use nix::poll::{PollFd, PollFlags, poll};
 use std::io::{self, BufRead, BufReader};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -13,6 +12,7 @@ use std::os::fd::AsFd;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use targets_core::threads;
 
 const RETRY_EVERY: Duration = Duration::from_millis(100);
 const CONNECTS_WITHIN: Duration = Duration::from_secs(1);
@@ -192,7 +192,7 @@ fn accept_until_refused(
 #[cfg(test)]
 mod tests {
     use super::{Relay, Route};
-    use crate::environments::kubernetes::kubectl::wait_for;
+    use crate::kubectl::wait_for;
     use std::io::Write;
     use std::net::{Ipv4Addr, TcpListener, TcpStream};
     use std::sync::Arc;

@@ -8,16 +8,16 @@ use super::pod::{Instance, Pod, PodWatch};
 use super::probes::{FaultActivity, FaultKind};
 use super::relay::{Relay, Route};
 use super::selector::SelectedPod;
-use crate::environment::{Clock, EnvironmentError, LinkCounters, LinkSeen, NodeEvent};
-use crate::environments::cluster::network::Network;
-use crate::environments::ssh::{AgentNetwork, Grants, PodAgent};
-use crate::links::{Endpoint, LinkMatrix, NodeId};
-use crate::seed::Seed;
 use std::collections::VecDeque;
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
+use targets_core::environment::{Clock, EnvironmentError, LinkCounters, LinkSeen, NodeEvent};
+use targets_core::links::{Endpoint, LinkMatrix, NodeId};
+use targets_core::seed::Seed;
+use targets_linux::cluster::network::Network;
+use targets_ssh::{AgentNetwork, Grants, PodAgent};
 
 /// What the run has done to a container that is about to end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,6 @@
 //!
 //! A frame is a connection's number (4 bytes), its kind (1), a length (2), and that many bytes.
 
-use crate::threads;
 use std::collections::HashMap;
 use std::io::{self, BufReader, Read, Write};
 use std::net::{IpAddr, Shutdown, SocketAddr, TcpStream};
@@ -13,6 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use targets_core::threads;
 
 /// Its payload is the port.
 const OPEN: u8 = 0;

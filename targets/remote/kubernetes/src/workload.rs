@@ -13,21 +13,21 @@ use super::relay::Relay;
 use super::replicas::Replicas;
 use super::selector::SelectedPod;
 use super::shared::{PodNetwork, PodNode, Shared, State, lock};
-use crate::environment::Capabilities;
-use crate::environments::cluster::process::Place;
-use crate::environments::cluster::{
-    ClusterError, ClusterSpec, Deployment, NODE_PORT, NodeLocation, Parts, RealCluster,
-};
-use crate::environments::ssh::{AgentNetwork, Grants};
-use crate::links::{LinkMatrix, NodeId};
-use crate::seed::Seed;
-use crate::threads;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
+use targets_core::environment::Capabilities;
+use targets_core::links::{LinkMatrix, NodeId};
+use targets_core::seed::Seed;
+use targets_core::threads;
+use targets_linux::cluster::process::Place;
+use targets_linux::cluster::{
+    ClusterError, ClusterSpec, Deployment, NODE_PORT, NodeLocation, Parts, RealCluster,
+};
+use targets_ssh::{AgentNetwork, Grants};
 
 /// What a run wants of existing pods.
 #[derive(Clone, Debug)]

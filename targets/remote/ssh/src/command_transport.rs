@@ -4,13 +4,13 @@
 use super::control_socket::ControlSocket;
 use super::progress::Upload;
 use super::transport::{Transport, Tunnel};
-use crate::threads;
 use std::io::{self, Read};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use targets_core::threads;
 
 /// So much is read of what a script prints.
 const OUTPUT_BYTES_MAX: u64 = 1 << 20;

@@ -3,16 +3,16 @@
 use super::nodes::reboot::HostPower;
 use super::nodes::{self, Remote};
 use super::{Host, Hosts, NO_POWER, PowerSwitch};
-use crate::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
-use crate::environments::cluster::network::Network;
-use crate::environments::cluster::process::{NO_PACE, Place};
-use crate::environments::cluster::{
-    ClusterError, ClusterSpec, Deployment, NodeLocation, Parts, RealCluster,
-};
-use crate::links::{Endpoint, LinkMatrix, NodeId};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use targets_core::environment::{Capabilities, EnvironmentError, LinkCounters, LinkSeen};
+use targets_core::links::{Endpoint, LinkMatrix, NodeId};
+use targets_linux::cluster::network::Network;
+use targets_linux::cluster::process::{NO_PACE, Place};
+use targets_linux::cluster::{
+    ClusterError, ClusterSpec, Deployment, NodeLocation, Parts, RealCluster,
+};
 
 /// What hosts support if the inventory grants everything.
 pub fn supported() -> Capabilities {
@@ -26,7 +26,6 @@ pub fn supported() -> Capabilities {
 /// A host cannot take its part.
 #[derive(Debug, thiserror::Error)]
 #[error("the host {name}: {why}")]
-#[doc(hidden)]
 pub struct HostError {
     pub name: String,
     pub why: String,

@@ -9,6 +9,8 @@
 //!
 //! The nodes themselves are the matter of `nodes`, which speaks with the agent.
 
+#![allow(missing_docs, reason = "for items that are not public API")]
+
 #[cfg(feature = "ssh")]
 mod bootstrap;
 pub mod client;
@@ -16,7 +18,6 @@ pub mod client;
 mod command_transport;
 #[cfg(feature = "ssh")]
 mod control_socket;
-#[doc(hidden)]
 pub mod deployment;
 mod nodes;
 #[cfg(feature = "ssh")]
@@ -31,29 +32,18 @@ mod settings;
 #[cfg(feature = "ssh")]
 mod transport;
 
-// What the modules of this crate import through `crate::`.
-use crate as environments;
-use crate as ssh;
-use targets_core::{environment, inspection, links, node, protocol, secrets, seed, threads};
-use targets_linux::{cluster, linux};
-
 pub use deployment::supported;
 pub use nodes::agent::serve as serve_host;
 pub use nodes::agent::serve_with_policy;
-#[doc(hidden)]
 pub use nodes::agent::{is_agent_running, serve_container};
-#[doc(hidden)]
 pub use nodes::command::run as run_command;
 pub use nodes::keeper::serve as keep_service;
 pub use nodes::links::serve as serve_packets;
 pub use nodes::policy::Policy;
-#[doc(hidden)]
 pub use nodes::power::{NO_POWER, PowerError, PowerSwitch};
 pub use nodes::selector::check as check_service;
-#[doc(hidden)]
 pub use nodes::words::Leftovers;
 pub use nodes::words::Survey;
-#[doc(hidden)]
 pub use nodes::{Network as AgentNetwork, pod::PodAgent};
 pub use settings::{DEFAULT_POLICY, HostSettings, POLICY_FLAG};
 

@@ -5,13 +5,13 @@
 //! channel.
 
 use super::transport::Tunnel;
-use crate::threads;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use socket2::Socket;
 use ssh2::{Channel, Session};
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
+use targets_core::threads;
 
 const BUFFER_BYTES: usize = 32 << 10;
 

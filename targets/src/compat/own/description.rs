@@ -4,11 +4,11 @@
 pub use crate::external::description::*;
 
 use crate::external::SystemFile;
-use crate::external::clients::ClientConfig;
-use crate::interfaces::Interface;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use targets_clients::clients::ClientConfig;
+use targets_core::interfaces::Interface;
 
 /// The whole file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

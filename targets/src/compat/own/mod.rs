@@ -8,18 +8,18 @@ pub use crate::external::clients::{
 };
 pub use crate::external::{PROTOCOL, Workload, answer, diagnosis, run, template};
 
-use crate::address_book::AddressBook;
-use crate::client::AnyClient;
-use crate::core::simulation::Simulation;
 use crate::external::{ExternalSystem, SystemConfig};
-use crate::interfaces::Interface;
-use crate::node::{NodeConfig, NodeError};
-use crate::remote_client::Language;
-use crate::system::{ClientSeat, Draw, Setup, SetupError, SimulationSpec, System};
 use description::Description;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
+use targets_core::address_book::AddressBook;
+use targets_core::client::AnyClient;
+use targets_core::interfaces::Interface;
+use targets_core::node::{NodeConfig, NodeError};
+use targets_core::remote_client::Language;
+use targets_core::simulation::Simulation;
+use targets_core::system::{ClientSeat, Draw, Setup, SetupError, SimulationSpec, System};
 
 /// What nodes and clients are told. [`SystemConfig`] succeeds it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

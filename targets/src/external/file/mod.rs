@@ -3,22 +3,22 @@
 
 mod validation;
 
-use super::clients::{self, ClientConfig, ClientDriver, ConfigError};
-use super::description::Start;
 use super::effects::Effects;
 use super::membership::Membership;
-use super::roles::{Proxy, Role, Topology};
 use super::steps::{ClusterSteps, FaultCommand, LeaderProbe, Step};
 use super::user_workload::{self, UserWorkload};
-use crate::environments::kubernetes::PodSelector;
-use crate::environments::ssh::Running;
-use crate::interfaces::Interface;
-use crate::user_input::unknown_name;
-use checkers::service::effects::SUBMIT;
-use checkers::watch;
+use checkers_core::service::effects::SUBMIT;
+use checkers_core::watch;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use targets_clients::clients::{self, ClientConfig, ClientDriver, ConfigError};
+use targets_clients::description::Start;
+use targets_clients::roles::{Proxy, Role, Topology};
+use targets_core::interfaces::Interface;
+use targets_core::user_input::unknown_name;
+use targets_kubernetes::PodSelector;
+use targets_ssh::Running;
 use validation::Validation;
 
 /// Answers of servers that do not know what will become of a request (RFC 9110, section 15.6).

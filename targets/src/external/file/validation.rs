@@ -1,18 +1,18 @@
 //! Mistakes in the roles, steps and placeholders of a system's file.
 
 use super::SystemFile;
-use crate::external::clients::ConfigError;
-use crate::external::description::{Command, Ready, Start, without_password};
 use crate::external::effects::Effects;
 use crate::external::membership::Membership;
-use crate::external::roles::Role;
-use crate::external::seat::Seat;
 use crate::external::steps::{LeaderProbe, RequestLine, Step};
-use crate::external::template::{self, UnknownPlace, escape_foreign_braces};
-use crate::node_names::{self, NodeLabel};
-use checkers::service::effects::SUBMIT;
+use checkers_core::service::effects::SUBMIT;
 use serde_json::Value;
 use std::net::{Ipv4Addr, SocketAddr};
+use targets_clients::clients::ConfigError;
+use targets_clients::description::{Command, Ready, Start, without_password};
+use targets_clients::roles::Role;
+use targets_clients::seat::Seat;
+use targets_clients::template::{self, UnknownPlace, escape_foreign_braces};
+use targets_core::node_names::{self, NodeLabel};
 
 /// Words of scenarios, which a role cannot be called.
 const RESERVED: [&str; 12] =

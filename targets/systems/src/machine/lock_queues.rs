@@ -9,11 +9,11 @@
 //! Nothing here knows what time it is. The numbers of owners that are gone have to be taken away by
 //! somebody who does.
 
-use crate::interfaces::lock::LockRequest;
-use crate::interfaces::{Reply, Value};
-use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use targets_core::interfaces::lock::LockRequest;
+use targets_core::interfaces::{Reply, Value};
+use targets_core::vec_map::VecMap;
 
 /// All locks, with what they guard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,15 +94,16 @@ impl LockQueues {
 #[cfg(test)]
 mod tests {
     use super::LockQueues;
-    use crate::interfaces::{Interface, Reply, Value};
-    use checkers::history::{Datum, Op};
+    use checkers_core::history::{Datum, Op};
+    use targets_core::interfaces::{Interface, Reply, Value};
 
     #[test]
     fn the_least_number_holds_a_lock_and_writes_what_it_guards() {
         let mut queues = LockQueues::default();
         let mut ask = |f, value: &str| {
             let op = Op { f, key: Some(3), value: Datum::from_json_text(value) };
-            let Some(crate::interfaces::Request::Lock(request)) = Interface::Lock.request(&op)
+            let Some(targets_core::interfaces::Request::Lock(request)) =
+                Interface::Lock.request(&op)
             else {
                 panic!("the interface has it")
             };

@@ -1,7 +1,7 @@
 //! Protocols that tests step by hand: what goes in, and what comes out.
 
-use crate::links::NodeId;
-use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
 
 /// Steps a node at this time of its clock.
 pub(crate) fn step<P: Protocol>(node: &mut P, now_ms: u64, input: Input<P>) -> Vec<Effect<P>> {

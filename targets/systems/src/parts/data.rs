@@ -7,9 +7,9 @@
 //! ```
 
 use super::history::{Beginning, Entry, History, Position};
-use crate::interfaces::{Reply, Request};
 use crate::machine::{StateMachine, Store};
 use serde::{Deserialize, Serialize};
+use targets_core::interfaces::{Reply, Request};
 
 /// A snapshot costs every entry since the last one the copying of so many keys at most: a large
 /// state is written less often.
@@ -203,9 +203,9 @@ impl Data {
 #[cfg(test)]
 mod tests {
     use super::{Data, Saved, Taken};
-    use crate::interfaces::Request;
-    use crate::interfaces::kv::KvRequest;
     use crate::parts::history::{Entry, Position};
+    use targets_core::interfaces::Request;
+    use targets_core::interfaces::kv::KvRequest;
 
     fn entry(epoch: u64, value: i64) -> Entry {
         let request = Request::Kv(KvRequest::Write { key: 1, value });

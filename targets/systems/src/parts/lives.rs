@@ -14,10 +14,10 @@
 //! *Recovering Shared Objects Without Stable Storage* (DISC 2017).
 
 use super::quorum;
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// How often nodes have begun again without their disks, as far as it is known. Those that never
 /// did are not listed.
@@ -111,7 +111,7 @@ impl Newcomer {
 #[cfg(test)]
 mod tests {
     use super::{Lives, Newcomer, Past};
-    use crate::links::NodeId;
+    use targets_core::links::NodeId;
 
     #[test]
     fn a_newcomer_is_a_founder_only_if_nobody_has_ever_promised_anything() {

@@ -4,9 +4,9 @@
 use super::data::{Data, Saved};
 use super::observer::{News, Observer, Report, View, seat};
 use super::step::Step;
-use crate::links::NodeId;
-use crate::protocol::Protocol;
 use serde::{Deserialize, Serialize};
+use targets_core::links::NodeId;
+use targets_core::protocol::Protocol;
 
 /// What nodes and the observer say to one another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

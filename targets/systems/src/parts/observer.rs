@@ -12,9 +12,9 @@
 //! no harm: the observer asks nobody to stop.
 
 use super::history::Position;
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// The node that decides: the last one.
 pub fn seat(nodes: &[NodeId]) -> NodeId {
@@ -189,8 +189,8 @@ impl Observer {
 #[cfg(test)]
 mod tests {
     use super::{Observer, Report, View};
-    use crate::links::NodeId;
     use crate::parts::history::Position;
+    use targets_core::links::NodeId;
 
     fn nodes(numbers: &[u8]) -> Vec<NodeId> {
         numbers.iter().copied().map(NodeId).collect()

@@ -8,7 +8,7 @@
 //! of another view. So a node never becomes a member that lacks something committed.
 
 use super::observer::View;
-use crate::links::NodeId;
+use targets_core::links::NodeId;
 
 /// A node that is to be a member again.
 #[derive(Clone, Copy, Debug)]

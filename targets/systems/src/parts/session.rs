@@ -6,10 +6,10 @@
 //!                        --read, seen 7--> node at 9     answers, and the client has seen 9
 //! ```
 
-use crate::interfaces::{Answer, Interface, Reply, Request};
 use crate::parts::history::Position;
-use checkers::history::{Op, Outcome};
+use checkers_core::history::{Op, Outcome};
 use serde::{Deserialize, Serialize};
+use targets_core::interfaces::{Answer, Interface, Reply, Request};
 
 /// What a client asks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,49 +48,54 @@ impl Told {
     }
 }
 
-/// The part of [`crate::service::Service`] that all protocols with sessions have in common.
+/// The part of [`targets_core::service::Service`] that all protocols with sessions have in common.
 macro_rules! serves_sessions {
     () => {
-        fn request(op: &checkers::history::Op) -> Option<Asked> {
-            Self::request_through($crate::interfaces::Interface::Kv, op)
+        fn request(op: &checkers_core::history::Op) -> Option<Asked> {
+            Self::request_through(targets_core::interfaces::Interface::Kv, op)
         }
 
-        fn answer(op: &checkers::history::Op, told: Told) -> $crate::interfaces::Answer {
-            Self::answer_through($crate::interfaces::Interface::Kv, op, told)
+        fn answer(op: &checkers_core::history::Op, told: Told) -> targets_core::interfaces::Answer {
+            Self::answer_through(targets_core::interfaces::Interface::Kv, op, told)
         }
 
-        fn lost(op: &checkers::history::Op, why: &'static str) -> checkers::history::Outcome {
-            Self::lost_through($crate::interfaces::Interface::Kv, op, why)
+        fn lost(
+            op: &checkers_core::history::Op,
+            why: &'static str,
+        ) -> checkers_core::history::Outcome {
+            Self::lost_through(targets_core::interfaces::Interface::Kv, op, why)
         }
 
         fn request_through(
-            interface: $crate::interfaces::Interface,
-            op: &checkers::history::Op,
+            interface: targets_core::interfaces::Interface,
+            op: &checkers_core::history::Op,
         ) -> Option<Asked> {
             Asked::of(Position::default(), interface, op)
         }
 
         fn answer_through(
-            interface: $crate::interfaces::Interface,
-            op: &checkers::history::Op,
+            interface: targets_core::interfaces::Interface,
+            op: &checkers_core::history::Op,
             told: Told,
-        ) -> $crate::interfaces::Answer {
+        ) -> targets_core::interfaces::Answer {
             told.answer(interface, op)
         }
 
         fn lost_through(
-            interface: $crate::interfaces::Interface,
-            op: &checkers::history::Op,
+            interface: targets_core::interfaces::Interface,
+            op: &checkers_core::history::Op,
             why: &'static str,
-        ) -> checkers::history::Outcome {
+        ) -> checkers_core::history::Outcome {
             let request = interface.request(op);
-            request.map_or(checkers::history::Outcome::Info(why.into()), |asked| asked.silence(why))
+            request.map_or(checkers_core::history::Outcome::Info(why.into()), |asked| {
+                asked.silence(why)
+            })
         }
 
         fn request_in(
             session: &Position,
-            interface: $crate::interfaces::Interface,
-            op: &checkers::history::Op,
+            interface: targets_core::interfaces::Interface,
+            op: &checkers_core::history::Op,
         ) -> Option<Asked> {
             Asked::of(*session, interface, op)
         }

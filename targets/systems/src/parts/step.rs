@@ -3,10 +3,10 @@
 //! Records gather until something must not happen before they are durable: an answer to a client,
 //! or a message that promises something.
 
-use crate::links::NodeId;
-use crate::protocol::{Context, Effect, Note, Protocol, RequestId};
 use std::borrow::Cow;
 use std::collections::VecDeque;
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Note, Protocol, RequestId};
 
 /// The surroundings of one step.
 #[derive(Debug)]

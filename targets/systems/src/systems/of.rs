@@ -1,17 +1,17 @@
 //! Makes a [`System`] of a protocol, for real nodes and for the simulator.
 
-use crate::core::system::{Bundled, Draw, Setup, SetupError, SimulationSpec, System};
-use crate::environment::MemberChange;
-use crate::environments::sim::{self, Simulation, WorldSpec};
-use crate::interfaces::{Answer, Interface};
-use crate::links::NodeId;
-use crate::node::{self, NodeConfig, NodeError, wire};
-use crate::remote_client::{Language, Through};
 use serde::Deserialize;
 use serde_json::Value;
 use std::fmt;
 use std::marker::PhantomData;
 use std::path::Path;
+use targets_core::environment::MemberChange;
+use targets_core::interfaces::{Answer, Interface};
+use targets_core::links::NodeId;
+use targets_core::node::{self, NodeConfig, NodeError, wire};
+use targets_core::remote_client::{Language, Through};
+use targets_core::sim::{self, Simulation, WorldSpec};
+use targets_core::system::{Bundled, Draw, Setup, SetupError, SimulationSpec, System};
 
 /// The system that a protocol makes.
 pub struct Of<P>(PhantomData<fn() -> P>);

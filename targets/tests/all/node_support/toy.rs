@@ -5,9 +5,9 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use targets::kv::{KvRequest, KvResponse};
-use targets::links::NodeId;
-use targets::protocol::{Context, Effect, Input, Note, Protocol, RequestId};
+use targets_core::interfaces::kv::{KvRequest, KvResponse};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Note, Protocol, RequestId};
 
 const PRIMARY: NodeId = NodeId(0);
 const RESEND_AFTER_NS: u64 = 20_000_000;

@@ -2,8 +2,8 @@
 
 use crate::scripts::play;
 use crate::staged::{Scenario, Staged};
-use targets::links::NodeId;
-use targets::systems::paxos::{Bug, Paxos, PaxosConfig};
+use targets_core::links::NodeId;
+use targets_systems::systems::paxos::{Bug, Paxos, PaxosConfig};
 
 impl Staged for Paxos {
     fn config(nodes: Vec<NodeId>, bug: Option<&str>) -> PaxosConfig {

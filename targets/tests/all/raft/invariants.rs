@@ -3,10 +3,10 @@
 use crate::support::Cluster;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use targets::kv::KvRequest;
-use targets::links::NodeId;
-use targets::protocol::Note;
 use targets::raft::{Command, Entry, Index, Raft, Term};
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
 
 /// What was seen so far.
 #[derive(Default)]

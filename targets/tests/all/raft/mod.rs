@@ -8,9 +8,9 @@ mod trial;
 
 use crate::support::World;
 use std::collections::BTreeSet;
-use targets::catalogue::{Breaks, target};
-use targets::links::NodeId;
 use targets::raft::{Bug, RaftConfig, Reads};
+use targets_core::links::NodeId;
+use targets_systems::catalogue::{Breaks, target};
 use trial::{Fault, Findings, Trial};
 
 /// Everything goes wrong, often; snapshots are frequent, and one host joins and leaves.

@@ -1,16 +1,16 @@
 //! Multi-Paxos on trial in the simulated world.
 
 use crate::sim::trial::{NODES, Trial, judge};
-use checkers::history::{Datum, Op, Outcome};
-use checkers::verdict::Verdict;
+use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::verdict::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use targets::environment::Environment;
-use targets::interfaces::Interface;
-use targets::links::NodeId;
 use targets::multipaxos::{Bug, Command, Config, MultiPaxos, Reads, Slot};
-use targets::seed::Seed;
-use targets::sim::{Advanced, Calm, World, WorldSpec};
+use targets_core::environment::Environment;
+use targets_core::interfaces::Interface;
+use targets_core::links::NodeId;
+use targets_core::seed::Seed;
+use targets_core::sim::{Advanced, Calm, World, WorldSpec};
 
 const EVERYTHING: &[&str] = &[
     "halves",

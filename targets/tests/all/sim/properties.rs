@@ -1,15 +1,15 @@
 //! What holds of every world, whatever is done to it.
 
 use crate::sim::toy::Toy;
-use checkers::history::trace::Trace;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::trace::Trace;
+use checkers_core::history::{Datum, Op, Outcome};
 use proptest::prelude::*;
 use std::time::Duration;
-use targets::environment::{Clock, Disk, Environment};
-use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
 use targets::raft::{Raft, RaftConfig};
-use targets::seed::Seed;
-use targets::sim::{Advanced, Calm, Completion, World, WorldSpec};
+use targets_core::environment::{Clock, Disk, Environment};
+use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
+use targets_core::seed::Seed;
+use targets_core::sim::{Advanced, Calm, Completion, World, WorldSpec};
 
 const MS: u64 = 1_000_000;
 const NODES: u8 = 3;

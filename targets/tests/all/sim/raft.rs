@@ -1,10 +1,10 @@
 //! Raft on trial in the simulated world.
 
 use crate::sim::trial::{NODES, Trial, judge};
-use checkers::verdict::Verdict;
+use checkers_core::verdict::Verdict;
 use std::collections::BTreeSet;
-use targets::links::NodeId;
 use targets::raft::{Bug, Raft, RaftConfig};
+use targets_core::links::NodeId;
 
 const EVERYTHING: &[&str] = &[
     "halves",

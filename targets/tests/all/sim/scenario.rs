@@ -7,17 +7,17 @@
 
 use crate::scripts::{node, play};
 use crate::sim::toy::Toy;
-use checkers::history::trace::{TraceEvent, Traced};
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::trace::{TraceEvent, Traced};
+use checkers_core::history::{Datum, Op, Outcome};
 use goldenscript::Context;
 use std::error::Error;
 use std::fmt::Write as _;
 use std::time::Duration;
-use targets::environment::{Clock, Disk, Environment, MemberChange, NodeEvent, ProcessSeen};
-use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
-use targets::protocol::Note;
-use targets::seed::Seed;
-use targets::sim::{Advanced, Calm, World, WorldSpec};
+use targets_core::environment::{Clock, Disk, Environment, MemberChange, NodeEvent, ProcessSeen};
+use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
+use targets_core::protocol::Note;
+use targets_core::seed::Seed;
+use targets_core::sim::{Advanced, Calm, World, WorldSpec};
 
 const MS: u64 = 1_000_000;
 const VERBS: [&str; 10] = [
@@ -255,7 +255,7 @@ fn status(world: &World<Toy>) -> String {
 }
 
 fn state(toy: &Toy) -> String {
-    use targets::service::Service;
+    use targets_core::service::Service;
     let rung: Vec<u64> = toy.rung_own_ns.iter().map(|ns| ns / MS).collect();
     format!("{}, timer rang at {rung:?} ms of its own", toy.describe())
 }

@@ -1,12 +1,12 @@
 //! A protocol of the tests' own: every operation makes a node do one thing that the world has to
 //! do right.
 
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use serde::{Deserialize, Serialize};
-use targets::environment::MemberChange;
-use targets::links::NodeId;
-use targets::protocol::{Context, Effect, Input, Note, Protocol, RequestId};
-use targets::service::{Answer, Service};
+use targets_core::environment::MemberChange;
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Note, Protocol, RequestId};
+use targets_core::service::{Answer, Service};
 
 /// What a node is asked: a verb and a number.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,15 +1,15 @@
 //! A protocol on trial in the simulated world: clients, every kind of fault, and the checker.
 
-use checkers::budget::Budget;
-use checkers::history::{Datum, Event, EventType, History, Op, Outcome, Process};
-use checkers::linearizable::{Object, Semantics, check};
-use checkers::verdict::Verdict;
+use checkers_core::budget::Budget;
+use checkers_core::history::{Datum, Event, EventType, History, Op, Outcome, Process};
+use checkers_core::verdict::Verdict;
+use checkers_linearizable::{Object, Semantics, check};
 use std::time::Duration;
-use targets::environment::{Clock, Disk, Environment, MemberChange, Strobe};
-use targets::links::{Endpoint, Link, LinkMatrix, NodeId};
-use targets::seed::{Seed, Stream};
-use targets::service::Service;
-use targets::sim::{Advanced, Calm, World, WorldSpec};
+use targets_core::environment::{Clock, Disk, Environment, MemberChange, Strobe};
+use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
+use targets_core::seed::{Seed, Stream};
+use targets_core::service::Service;
+use targets_core::sim::{Advanced, Calm, World, WorldSpec};
 
 const MS: u64 = 1_000_000;
 pub(crate) const NODES: u8 = 5;

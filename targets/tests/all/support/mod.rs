@@ -12,11 +12,11 @@
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use targets::kv::KvResponse;
-use targets::links::NodeId;
-use targets::protocol::{Context, Effect, Input, Note, Protocol, RequestId};
 use targets::raft::{Raft, RaftConfig, RaftMessage, RaftRecord, RaftRequest, RaftTimer};
-use targets::seed::{Seed, Stream};
+use targets_core::interfaces::kv::KvResponse;
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Note, Protocol, RequestId};
+use targets_core::seed::{Seed, Stream};
 
 pub(crate) const MS: u64 = 1_000_000;
 

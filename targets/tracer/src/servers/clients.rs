@@ -2,15 +2,15 @@
 
 use super::ServerWorld;
 use super::messages::{Notice, Order, json_line};
-use crate::core::simulation::{Completion, FaultCommands, Simulation};
-use crate::environment::{Environment, NodeEvent};
-use crate::environments::virtual_time::{Action, ProcessSpec};
-use crate::inspection::{CommandResult, Query, StartQuery};
-use crate::links::NodeId;
-use checkers::history::{Op, Outcome};
+use crate::virtual_time::{Action, ProcessSpec};
+use checkers_core::history::{Op, Outcome};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
+use targets_core::environment::{Environment, NodeEvent};
+use targets_core::inspection::{CommandResult, Query, StartQuery};
+use targets_core::links::NodeId;
+use targets_core::simulation::{Completion, FaultCommands, Simulation};
 use targets_core::vec_map::VecMap;
 
 /// As on real nodes.

@@ -1,9 +1,9 @@
 //! Carries out the decisions of the interceptor on simulated connections.
 
 use super::ServerWorld;
-use crate::connections::{Decision, Hits, Interceptor, TcpSegment};
-use crate::environments::virtual_time::{Content, Segment};
-use crate::links::Endpoint;
+use crate::virtual_time::{Content, Segment};
+use targets_core::connections::{Decision, Hits, Interceptor, TcpSegment};
+use targets_core::links::Endpoint;
 
 #[derive(Debug, Default)]
 pub(super) struct Connections {

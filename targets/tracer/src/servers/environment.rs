@@ -3,19 +3,19 @@
 use super::ServerWorld;
 use super::host::Host;
 use super::messages::Order;
-use crate::connections::{ConnectionFault, Hits, InterceptionState};
-use crate::environment::{
+use crate::virtual_time::Action;
+use std::sync::Arc;
+use std::time::Duration;
+use targets_core::connections::{ConnectionFault, Hits, InterceptionState};
+use targets_core::environment::{
     Capabilities, Clock, Disk, Environment, EnvironmentError, LinkCounters, LinkSeen, NodeNews,
     ProcessSeen,
 };
-use crate::environments::sim::failed;
-use crate::environments::sim::network::PROBES_MAX;
-use crate::environments::virtual_time::Action;
-use crate::events::{EventHub, FileDamage};
-use crate::links::{Endpoint, LinkMatrix, NodeId};
-use crate::persistence::{DiskReply, DiskRequest, Survivors};
-use std::sync::Arc;
-use std::time::Duration;
+use targets_core::events::{EventHub, FileDamage};
+use targets_core::links::{Endpoint, LinkMatrix, NodeId};
+use targets_core::persistence::{DiskReply, DiskRequest, Survivors};
+use targets_core::sim::failed;
+use targets_core::sim::network::PROBES_MAX;
 
 type Seen = Result<ProcessSeen, EnvironmentError>;
 
@@ -23,7 +23,7 @@ type Seen = Result<ProcessSeen, EnvironmentError>;
 pub fn capabilities() -> Capabilities {
     Capabilities {
         pace: Err("simulated programs have no CPU limit; use --on docker".to_owned()),
-        members: Err(crate::environments::cluster::NO_MEMBERS.to_owned()),
+        members: Err(targets_linux::cluster::NO_MEMBERS.to_owned()),
         ..Capabilities::ALL
     }
 }

@@ -2,18 +2,18 @@
 
 use super::ServerWorld;
 use super::messages::Order;
-use crate::core::node_clock::SimulatedClocks;
-use crate::environment::NodeEvent;
-use crate::environments::sim::queue::{Ticket, What};
-use crate::environments::virtual_time::{
+use crate::virtual_time::{
     Action, Content, FileEvent, Launch, Machine, MachineError, Report, Segment, Step,
 };
-use crate::events::{Event, HeldOperation};
-use crate::links::NodeId;
-use checkers::history::model::Exit;
+use checkers_core::history::model::Exit;
 use std::collections::VecDeque;
 use targets_core::child_exits::{ChildExit, decode_wait_status};
+use targets_core::environment::NodeEvent;
+use targets_core::events::{Event, HeldOperation};
+use targets_core::links::NodeId;
+use targets_core::node_clock::SimulatedClocks;
 use targets_core::program_output::ProgramOutput;
+use targets_core::sim::queue::{Ticket, What};
 
 /// A machine runs at most this far ahead of the world, whatever its clock does.
 const AHEAD_NS_MAX: u64 = 1_000_000;
@@ -57,7 +57,7 @@ pub(super) struct Host {
     ahead: VecDeque<(u64, Report)>,
     held: Option<HeldOperation>,
     /// What its disk has answered in the last step.
-    pub(super) disk_reply: Option<crate::persistence::DiskReply>,
+    pub(super) disk_reply: Option<targets_core::persistence::DiskReply>,
     log_line: Vec<u8>,
     /// A refused call that it has not shown to survive, and when that was.
     pub(super) failed_call: Option<(String, u64)>,
@@ -233,7 +233,7 @@ impl ServerWorld {
                 self.wake_now(at);
             }
             if let Some(how) =
-                refusal.map(|why| crate::secrets::mask(&why).into_owned()).or(report.end)
+                refusal.map(|why| targets_core::secrets::mask(&why).into_owned()).or(report.end)
             {
                 let is_expected =
                     self.hosts[at].is_stopping && !Exit::parse(&how).is_program_error();
@@ -294,7 +294,7 @@ impl ServerWorld {
             if part.ends_with(b"\n") {
                 let line = std::mem::take(line);
                 let text = String::from_utf8_lossy(line.trim_ascii_end());
-                self.search_line(NodeId(at as u8), crate::secrets::mask(&text).into_owned());
+                self.search_line(NodeId(at as u8), targets_core::secrets::mask(&text).into_owned());
             }
         }
     }

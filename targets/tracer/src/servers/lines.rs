@@ -2,13 +2,13 @@
 //! messages and acts as their clients, so no clients' machine runs.
 
 use super::ServerWorld;
-use crate::environments::sim::queue::{Ticket, What};
-use crate::environments::virtual_time::{Content, Segment};
-use crate::links::NodeId;
-use checkers::history::{Op, Outcome};
+use crate::virtual_time::{Content, Segment};
+use checkers_core::history::{Op, Outcome};
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
+use targets_core::links::NodeId;
+use targets_core::sim::queue::{Ticket, What};
 
 /// The longest line that a node may write.
 pub const LINE_BYTES_MAX: usize = 1 << 20;
@@ -17,7 +17,6 @@ pub const LINE_BYTES_MAX: usize = 1 << 20;
 const NOTICE_NS: u64 = 5_000_000;
 
 /// What the lines mean. Pure.
-#[doc(hidden)]
 pub trait LineProtocol: std::fmt::Debug + Send {
     /// The first line for a node that starts.
     fn greeting(&mut self, node: NodeId) -> String;
@@ -41,7 +40,6 @@ pub trait LineProtocol: std::fmt::Debug + Send {
 }
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub enum Destination {
     Nowhere,
     /// The node gets this line at once.
@@ -55,7 +53,6 @@ pub enum Destination {
 }
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Lines {
     protocol: Box<dyn LineProtocol>,
     op_timeout_ns: u64,

@@ -1,16 +1,15 @@
 //! What a world of servers and its clients' process tell each other, as lines of JSON.
 
-use crate::inspection::{CommandResult, Query};
-use crate::links::NodeId;
-use crate::protocol::Note;
-use checkers::history::{Datum, Outcome};
+use checkers_core::history::{Datum, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::PathBuf;
+use targets_core::inspection::{CommandResult, Query};
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
 
 /// From the world to the clients.
 #[derive(Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Order {
     /// Says which start of a node to wait for; none if it is down.
     AwaitReady {
@@ -51,7 +50,6 @@ pub enum Order {
 
 /// From the clients to the world.
 #[derive(Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Notice {
     Ready {
         node: NodeId,
@@ -89,7 +87,6 @@ pub enum Notice {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum SentOutcome {
     Ok(Value),
     Fail(String),
@@ -116,7 +113,6 @@ impl From<SentOutcome> for Outcome {
     }
 }
 
-#[doc(hidden)]
 pub fn json_line(message: &impl Serialize) -> Vec<u8> {
     let mut line = serde_json::to_vec(message).expect("it holds nothing but data");
     line.push(b'\n');

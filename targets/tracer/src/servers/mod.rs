@@ -28,32 +28,31 @@ mod traffic;
 pub use environment::capabilities;
 pub use lines::{Destination, LINE_BYTES_MAX, LineProtocol, Lines};
 
-use crate::core::simulation::{FaultCommands, ServerOptions, SimulatedServers};
-use crate::environment::{NodeEvent, NodeNews};
-use crate::environments::sim::network::Network;
-use crate::environments::sim::queue::{Due, Queue, What};
-use crate::environments::sim::tracing::Tracer;
-use crate::environments::sim::{Advanced, Completion, ProgramOutput, Simulation};
-use crate::environments::virtual_time::{Action, Content, CorePin, Launch, Machine};
-use crate::events::EventHub;
-use crate::links::NodeId;
-use crate::seed::Seed;
-use crate::system::SimulationSpec;
-use crate::traffic::TrafficWatch;
-use checkers::history::Op;
-use checkers::history::trace::Trace;
+use crate::virtual_time::{Action, Content, CorePin, Launch, Machine};
+use checkers_core::history::Op;
+use checkers_core::history::trace::Trace;
 use clients::Clients;
 use host::Host;
 use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use targets_core::environment::{NodeEvent, NodeNews};
+use targets_core::events::EventHub;
+use targets_core::links::NodeId;
+use targets_core::seed::Seed;
+use targets_core::sim::network::Network;
+use targets_core::sim::queue::{Due, Queue, What};
+use targets_core::sim::tracing::Tracer;
+use targets_core::sim::{Advanced, Completion, ProgramOutput, Simulation};
+use targets_core::simulation::{FaultCommands, ServerOptions, SimulatedServers};
+use targets_core::system::SimulationSpec;
+use targets_core::traffic::TrafficWatch;
 use targets_core::vec_map::VecMap;
 use tcp::{Moment, Tcp};
 
 /// How nodes and clients talk.
 #[derive(Debug)]
-#[doc(hidden)]
 pub enum Transport {
     /// Through sockets, with this process for the clients.
     Tcp(Launch),
@@ -63,7 +62,6 @@ pub enum Transport {
 
 /// How the processes of a world start.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Launches {
     /// For each node, its first and its upgraded version, each before and after a rejoin.
     pub nodes: Vec<[[Launch; 2]; 2]>,
@@ -75,7 +73,6 @@ pub struct Launches {
 }
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct ServerWorld {
     seed: Seed,
     launches: Launches,
@@ -278,7 +275,7 @@ impl SimulatedServers for ServerWorld {
         self.clients.fault_commands()
     }
 
-    fn queries(&self) -> Option<crate::inspection::StartQuery> {
+    fn queries(&self) -> Option<targets_core::inspection::StartQuery> {
         Some(self.clients.queries())
     }
 

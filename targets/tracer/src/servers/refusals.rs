@@ -5,9 +5,9 @@
 //! time.
 
 use super::ServerWorld;
-use crate::core::simulation::ProgramOutput;
-use crate::environment::Disk;
-use crate::environments::virtual_time::Action;
+use crate::virtual_time::Action;
+use targets_core::environment::Disk;
+use targets_core::simulation::ProgramOutput;
 
 /// Any exit so soon after a refusal is blamed on it.
 const SURVIVED_NS: u64 = 1_000_000_000;

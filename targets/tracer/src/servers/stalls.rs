@@ -1,9 +1,9 @@
 //! The active faults that stall threads, and what each has hit.
 
 use super::ServerWorld;
-use crate::connections::Hits;
-use crate::environments::virtual_time::Action;
-use crate::links::NodeId;
+use crate::virtual_time::Action;
+use targets_core::connections::Hits;
+use targets_core::links::NodeId;
 
 const RECORDED_MAX: usize = 1000;
 

@@ -4,11 +4,11 @@
 //! not simulated, so data still flows over a link whose opposite direction is cut. Datagrams pass
 //! as the link lets them, and so do lines, except that they are never duplicated.
 
-use crate::environments::sim::network::{Arrival, Network, Transport};
-use crate::environments::sim::queue::{Queue, Ticket, What};
-use crate::environments::virtual_time::{Content, Segment};
+use crate::virtual_time::{Content, Segment};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddrV4;
+use targets_core::sim::network::{Arrival, Network, Transport};
+use targets_core::sim::queue::{Queue, Ticket, What};
 
 /// The timeout doubles, as in Linux. It stops sooner, so that the time a cluster needs to recover
 /// is its own.
@@ -196,8 +196,8 @@ impl Tcp {
 #[cfg(test)]
 mod tests {
     use super::{Content, Moment, Network, Queue, Segment, Tcp, What};
-    use crate::links::{Endpoint, Link, LinkMatrix, NodeId};
-    use crate::seed::Seed;
+    use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
+    use targets_core::seed::Seed;
 
     /// What arrives of the numbers 0 to 30, sent a millisecond apart.
     fn transfer(seed: u64) -> Vec<Content> {

@@ -1,10 +1,10 @@
 //! How a trace shows the segments between nodes.
 
 use super::tcp::Transmission;
-use crate::environments::sim::tracing::Tracer;
-use crate::environments::virtual_time::{Content, Segment};
-use crate::links::NodeId;
+use crate::virtual_time::{Content, Segment};
 use serde_json::Value;
+use targets_core::links::NodeId;
+use targets_core::sim::tracing::Tracer;
 
 /// So much of the data is masked, of which a trace keeps only the beginning.
 const SHOWN_BYTES_MAX: usize = 2048;
@@ -36,7 +36,7 @@ fn describe(Segment { from, to, content }: &Segment) -> String {
         Content::Reset => return format!("reset: port {port}"),
     };
     let text = String::from_utf8_lossy(&bytes[..bytes.len().min(SHOWN_BYTES_MAX)]);
-    let text = crate::secrets::mask_quoted(&text);
+    let text = targets_core::secrets::mask_quoted(&text);
     let words = text.split(|it: char| !it.is_ascii_graphic()).filter(|word| !word.is_empty());
     format!("data: port {port}, {} bytes: {}", bytes.len(), Vec::from_iter(words).join(" "))
 }
@@ -48,5 +48,5 @@ fn describe_line(line: &str) -> String {
     let fields = fields.filter(|(name, _)| *name != "type");
     let fields: String = fields.map(|(name, value)| format!(" {name}={value}")).collect();
     let kind = message["body"]["type"].as_str().unwrap_or("message");
-    crate::secrets::mask_quoted(&format!("{kind}:{fields}"))
+    targets_core::secrets::mask_quoted(&format!("{kind}:{fields}"))
 }

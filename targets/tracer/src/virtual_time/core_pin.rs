@@ -1,12 +1,12 @@
 //! Keeps a world on one core. The simulator, its machines and their programs take turns, and a turn
 //! costs several times less when it does not wake another core.
 
-use crate::environments::linux::sys;
-use checkers::sorting::SharedSort;
+use checkers_core::sorting::SharedSort;
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use nix::unistd::{Pid, gettid};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
+use targets_linux::linux::sys;
 
 const WORLDS_PER_CORE_MAX: usize = 64;
 

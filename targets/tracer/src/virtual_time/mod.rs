@@ -17,7 +17,6 @@ mod wire;
 
 pub(crate) use core_pin::CorePin;
 pub(crate) use machine::Machine;
-#[doc(hidden)]
 pub use wire::{ASSERTIONS, DATA_DIRECTORY, Launch, ProcessSpec};
 pub(crate) use wire::{Action, Content, FileEvent, MachineError, Report, Segment, Step};
 

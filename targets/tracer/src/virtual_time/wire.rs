@@ -1,13 +1,13 @@
 //! What the simulator and a machine tell each other. A frame is a length (4 bytes) and `postcard`.
 
-use crate::environment::Disk;
-use crate::events::{FileDamage, FileOperation};
-use crate::persistence::{DiskReply, DiskRequest, Survivors};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddrV4};
+use targets_core::environment::Disk;
+use targets_core::events::{FileDamage, FileOperation};
+use targets_core::persistence::{DiskReply, DiskRequest, Survivors};
 
 /// Where every node sees its own data. It is in memory, and survives the node's restarts.
 pub const DATA_DIRECTORY: &str = "/dev/shm/disk/node/data";
@@ -23,7 +23,6 @@ pub(super) const OUTPUT_BYTES_MAX: usize = 64 << 20;
 
 /// A process to start.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ProcessSpec {
     pub words: Vec<String>,
     pub directory: String,
@@ -35,7 +34,6 @@ pub struct ProcessSpec {
 
 /// How to start a node. It lasts as long as all its processes do.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Launch {
     pub processes: Vec<ProcessSpec>,
     /// Paths and contents, written unless they exist.

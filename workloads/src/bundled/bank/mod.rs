@@ -13,11 +13,11 @@ use crate::final_rounds::FinalRounds;
 use crate::generator::{Context, Generator, Next, Rotation, Update};
 use crate::question::Question;
 use crate::workload::{Phases, Settings, SettingsError, Workload};
-use checkers::history::{Datum, Op, Outcome};
 use checkers::invariants::{self, Invariant};
+use checkers_core::history::{Datum, Op, Outcome};
 use serde_json::json;
-use targets::catalogue::Interface;
-use targets::seed::{Seed, Stream};
+use targets_core::seed::{Seed, Stream};
+use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

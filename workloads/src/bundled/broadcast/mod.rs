@@ -7,11 +7,11 @@
 use crate::generator::{Context, Generator, GeneratorExt, Next, Rotation, repeat};
 use crate::question::Question;
 use crate::workload::{Phases, Settings, SettingsError, Workload};
-use checkers::history::{Datum, Op};
 use checkers::invariants::{Invariant, Options};
+use checkers_core::history::{Datum, Op};
 use std::time::Duration;
-use targets::catalogue::Interface;
-use targets::seed::{Seed, Stream};
+use targets_core::seed::{Seed, Stream};
+use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

@@ -2,10 +2,10 @@
 
 use crate::generator::{Context, Generator, Next, Rotation, Update};
 use crate::templates::template_of;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use std::collections::BTreeSet;
-use targets::interfaces::commands::{RUN, When};
-use targets::seed::Stream;
+use targets_core::interfaces::commands::{RUN, When};
+use targets_core::seed::Stream;
 
 /// Of so many commands that are drawn, one runs at any time, if there is one.
 const ANYTIME_EVERY: u64 = 4;

@@ -1,8 +1,8 @@
 //! What test commands have found.
 
-use checkers::budget::Budget;
-use checkers::history::{EventType, History};
-use checkers::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::history::{EventType, History};
+use checkers_core::verdict::{Evidence, EvidenceOp, Judgement, OrderEvidence, Verdict};
 use rustc_hash::FxHashMap;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,7 +61,7 @@ pub(super) fn judge(claim: &str, history: &History, _: &Budget<'_>) -> Judgement
     ];
     for (command, times) in finders {
         figures.push((format!("times by {command}"), times.to_string()));
-        figures.push((checkers::verdict::VIOLATED_FIGURE.to_owned(), command.to_owned()));
+        figures.push((checkers_core::verdict::VIOLATED_FIGURE.to_owned(), command.to_owned()));
     }
     if !never.is_empty() {
         figures.push(("never ended by themselves".to_owned(), never.join(", ")));

@@ -3,13 +3,13 @@
 use super::WORKLOAD;
 use crate::simulate::{End, Schedule, Step, World, simulate};
 use crate::workload::Settings;
-use checkers::budget::Budget;
-use checkers::history::{Datum, Event, EventType, History, Op, Outcome, Process};
-use checkers::verdict::Verdict;
+use checkers_core::budget::Budget;
+use checkers_core::history::{Datum, Event, EventType, History, Op, Outcome, Process};
+use checkers_core::verdict::Verdict;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use targets::interfaces::commands::When;
-use targets::seed::Seed;
+use targets_core::interfaces::commands::When;
+use targets_core::seed::Seed;
 
 const COMMANDS: &[&str] = &[
     "main/first_a",

@@ -20,11 +20,11 @@ use crate::generator::{Context, Generator, Next, Rotation};
 use crate::keys::{KeyUse, Keys};
 use crate::question::Question;
 use crate::workload::{Phases, Settings, SettingsError, Workload};
-use checkers::history::{Datum, Op};
 use checkers::invariants::{self, Invariant};
+use checkers_core::history::{Datum, Op};
 use serde_json::json;
-use targets::catalogue::Interface;
-use targets::seed::{Seed, Stream};
+use targets_core::seed::{Seed, Stream};
+use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

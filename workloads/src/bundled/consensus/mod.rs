@@ -11,10 +11,10 @@ use crate::generator::{Context, Generator, Next, Rotation, Update};
 use crate::keys::{KeyUse, Keys};
 use crate::question::Question;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
-use checkers::history::{Datum, Op};
-use checkers::linearizable::Object;
-use targets::catalogue::Interface;
-use targets::seed::{Seed, Stream};
+use checkers_core::history::{Datum, Op};
+use checkers_linearizable::Object;
+use targets_core::seed::{Seed, Stream};
+use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {
@@ -83,10 +83,10 @@ mod tests {
     use super::{LEARN, PROPOSE, WORKLOAD};
     use crate::simulate::{World, simulate};
     use crate::workload::Settings;
-    use checkers::history::{Datum, Op, Outcome};
+    use checkers_core::history::{Datum, Op, Outcome};
     use std::collections::{BTreeMap, BTreeSet};
     use std::time::Duration;
-    use targets::seed::Seed;
+    use targets_core::seed::Seed;
 
     #[test]
     fn clients_race_with_different_values_and_every_key_is_learned_in_the_end() {

@@ -5,10 +5,10 @@ use crate::generator::{Context, Generator, Next, Rotation, Update, from_fn};
 use crate::question::Question;
 use crate::user_operations::UserOperations;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
-use checkers::history::{Op, Outcome};
-use targets::catalogue::Interface;
+use checkers_core::history::{Op, Outcome};
 use targets::external::user_workload::{ANY_OPERATION, OPERATIONS_OPTION};
-use targets::seed::Seed;
+use targets_core::seed::Seed;
+use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

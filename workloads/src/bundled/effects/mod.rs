@@ -6,11 +6,11 @@ use crate::generator::from_fn;
 use crate::question::Question;
 use crate::submissions::{FIRST_VALUE, IDEMPOTENT, first_value};
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
-use checkers::history::{Datum, Op};
-use checkers::service::effects::{CHECKER, SUBMIT, check};
+use checkers_core::history::{Datum, Op};
+use checkers_core::service::effects::{CHECKER, SUBMIT, check};
 use repeats::{Repeating, Unanswered};
-use targets::catalogue::Interface;
-use targets::seed::Seed;
+use targets_core::seed::Seed;
+use targets_systems::catalogue::Interface;
 
 const REPEATS: WorkloadOption = WorkloadOption {
     name: "repeats",

@@ -3,10 +3,10 @@
 //! A retry follows its predecessor, so retries alone never test a race between equal requests.
 
 use crate::generator::{BoxGenerator, Context, Generator, Next, ThreadId, Update};
-use checkers::history::{Datum, Op, Outcome};
-use checkers::service::effects::SUBMIT;
+use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::service::effects::SUBMIT;
 use std::collections::{BTreeSet, VecDeque};
-use targets::seed::Stream;
+use targets_core::seed::Stream;
 
 /// Sends some operations twice at once, and some again after their acknowledgement.
 #[derive(Debug)]
@@ -98,7 +98,7 @@ impl Generator for Unanswered {
 mod tests {
     use super::*;
     use crate::generator::{GeneratorExt, ops};
-    use targets::seed::Seed;
+    use targets_core::seed::Seed;
 
     const IDLE: Context<'_> = Context { now_ns: 0, free: &[0, 1], threads: &[0, 1] };
 

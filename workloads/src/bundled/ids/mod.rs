@@ -4,10 +4,10 @@ use crate::final_reads::{FinalReads, FinalReadsOptions};
 use crate::generator::repeat;
 use crate::question::Question;
 use crate::workload::{Phases, Settings, SettingsError, Workload};
-use checkers::history::{Datum, Op};
 use checkers::invariants::{Invariant, Options};
-use targets::catalogue::Interface;
-use targets::seed::Seed;
+use checkers_core::history::{Datum, Op};
+use targets_core::seed::Seed;
+use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

@@ -1,8 +1,8 @@
 //! One client: what it wants, what it believes to hold, and what it does next.
 
 use super::Shared;
-use checkers::history::{Datum, Op};
-use targets::seed::Stream;
+use checkers_core::history::{Datum, Op};
+use targets_core::seed::Stream;
 
 const MS: u64 = 1_000_000;
 

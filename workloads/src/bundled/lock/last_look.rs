@@ -2,7 +2,7 @@
 
 use crate::final_reads::{FinalReads, FinalReadsOptions};
 use crate::generator::{Context, Generator, Next, Update};
-use checkers::history::{Datum, Op};
+use checkers_core::history::{Datum, Op};
 
 /// The generator of the last phase. A lock that somebody had is asked for until its time is over.
 #[derive(Clone, Debug)]

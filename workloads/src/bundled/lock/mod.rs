@@ -32,12 +32,12 @@ use crate::generator::{Context, Generator, Next, Rotation, Update};
 use crate::keys::KeyUse;
 use crate::question::Question;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
-use checkers::history::Outcome;
 use checkers::invariants::{Invariant, Options};
+use checkers_core::history::Outcome;
 use client::Client;
 use last_look::LastLook;
-use targets::catalogue::Interface;
-use targets::seed::{Seed, Stream};
+use targets_core::seed::{Seed, Stream};
+use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

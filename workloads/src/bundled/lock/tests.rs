@@ -4,11 +4,11 @@ use super::{Locks, WORKLOAD};
 use crate::generator::{Generator, GeneratorExt};
 use crate::simulate::{End, Schedule, Step, World, simulate};
 use crate::workload::{Phases, Settings};
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use targets::seed::Seed;
+use targets_core::seed::Seed;
 
 const LENGTH_MS: i64 = 40;
 

@@ -9,11 +9,11 @@ use crate::keys::KeyUse;
 use crate::question::Question;
 use crate::txns;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
-use checkers::history::Op;
 use checkers::invariants::{Invariant, Options};
-use targets::catalogue::Interface;
-use targets::interfaces::txn::{self, Micro};
-use targets::seed::{Seed, Stream};
+use checkers_core::history::Op;
+use targets_core::interfaces::txn::{self, Micro};
+use targets_core::seed::{Seed, Stream};
+use targets_systems::catalogue::Interface;
 
 /// How many registers a group has.
 const GROUP: i64 = 3;

@@ -3,9 +3,9 @@
 use crate::question::Question;
 use crate::txns;
 use crate::workload::{Workload, WorkloadOption};
-use checkers::transactions::Kind;
-use targets::catalogue::Interface;
-use targets::interfaces::txn::Micro;
+use checkers_transactions::Kind;
+use targets_core::interfaces::txn::Micro;
+use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

@@ -8,11 +8,11 @@ use crate::keyed::Keyed;
 use crate::keys::KeyUse;
 use crate::question::Question;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
-use checkers::history::{Datum, Op};
 use checkers::invariants::{Invariant, Options};
-use checkers::linearizable::Object;
-use targets::catalogue::Interface;
-use targets::seed::{Seed, Stream};
+use checkers_core::history::{Datum, Op};
+use checkers_linearizable::Object;
+use targets_core::seed::{Seed, Stream};
+use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

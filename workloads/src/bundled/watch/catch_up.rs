@@ -3,8 +3,8 @@
 use super::cursors::Cursors;
 use crate::final_reads::{FinalReads, FinalReadsOptions};
 use crate::generator::{Context, Generator, Next, ThreadId, Update};
-use checkers::history::{Datum, Op, Outcome};
-use checkers::watch::GET;
+use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::watch::GET;
 use std::collections::BTreeMap;
 
 const PAUSE_NS: u64 = 50_000_000;

@@ -1,8 +1,8 @@
 //! How far the keys and their watchers have come.
 
 use crate::generator::{ThreadId, Update};
-use checkers::history::{Datum, Op, Outcome};
-use checkers::watch::{COMPACT, COMPACTED, DELETE, PUT, WATCH};
+use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::watch::{COMPACT, COMPACTED, DELETE, PUT, WATCH};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy)]

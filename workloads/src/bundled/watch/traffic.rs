@@ -7,10 +7,10 @@ use crate::distribution::KeyDistribution;
 use crate::generator::{Context, Generator, Next, Rotation, ThreadId, Update};
 use crate::keys::KeyUse;
 use crate::workload::{Settings, SettingsError, WorkloadOption};
-use checkers::history::{Datum, Op, Outcome};
-use checkers::watch::{COMPACT, DELETE, GET, GRANT, KEEP_ALIVE, PUT, REVISION};
+use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::watch::{COMPACT, DELETE, GET, GRANT, KEEP_ALIVE, PUT, REVISION};
 use std::collections::{BTreeSet, VecDeque};
-use targets::seed::Stream;
+use targets_core::seed::Stream;
 
 /// Watches restart, and compactions happen, at one of so many recent changes.
 const RECENT_MAX: usize = 32;

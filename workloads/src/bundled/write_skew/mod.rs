@@ -16,11 +16,11 @@ use crate::generator::{Context, Generator, Next, Rotation, ThreadId, Update};
 use crate::question::Question;
 use crate::txns;
 use crate::workload::{Phases, Settings, SettingsError, Workload, WorkloadOption};
-use checkers::history::{Op, Outcome};
-use checkers::transactions::Kind;
-use targets::catalogue::Interface;
-use targets::interfaces::txn::{self, Micro};
-use targets::seed::Seed;
+use checkers_core::history::{Op, Outcome};
+use checkers_transactions::Kind;
+use targets_core::interfaces::txn::{self, Micro};
+use targets_core::seed::Seed;
+use targets_systems::catalogue::Interface;
 
 /// What people are told of it, and who judges it.
 pub const WORKLOAD: Workload = Workload {

@@ -27,6 +27,5 @@ mod scan;
 mod write;
 
 pub use read::{Events, LINE_BYTES_MAX, Raw, ReadError, Reading, Torn, read};
-#[doc(hidden)]
 pub use read::{parse_i64, parse_pair};
 pub use write::Writer;

@@ -14,7 +14,6 @@ use serde_json::Value;
 
 /// Whether a fault took effect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Effect {
     /// It was requested, and has no result.
     #[default]
@@ -36,7 +35,6 @@ impl Effect {
 }
 
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct FaultSpan {
     pub id: u32,
     pub name: String,
@@ -85,7 +83,6 @@ impl FaultSpan {
 /// What was asked of a fault.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-#[doc(hidden)]
 pub struct Request {
     #[serde(skip)]
     pub text: String,
@@ -109,7 +106,6 @@ pub struct Request {
 
 /// One attempt to undo a fault.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Undo {
     pub at: Moment,
     pub is_healed: bool,

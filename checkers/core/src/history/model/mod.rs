@@ -19,7 +19,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The position of an event in its history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub struct Moment {
     pub index: usize,
     pub time_ns: u64,
@@ -27,7 +26,6 @@ pub struct Moment {
 
 /// A node has reported that it leads.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Leader {
     pub at: Moment,
     pub node: String,
@@ -36,7 +34,6 @@ pub struct Leader {
 
 /// Every list is in the order of the history.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct RunModel {
     pub phases: Vec<(Moment, Phase)>,
     pub faults: Vec<FaultSpan>,

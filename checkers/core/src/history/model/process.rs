@@ -4,7 +4,6 @@ use super::Moment;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Exit {
     Code(i32),
     Signal(i32),
@@ -31,7 +30,6 @@ impl Exit {
 }
 
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct ProcessExit {
     pub at: Moment,
     pub node: String,

@@ -3,10 +3,11 @@
 
 use super::super::model::{Access, Register};
 use super::{Handle, NEVER, Zones};
-use crate::history::Datum;
-use crate::linearizable::model::Timed;
-use crate::linearizable::oracle::some_order;
-use crate::linearizable::{engine, semantics::Semantics};
+use crate::engine;
+use crate::model::Timed;
+use crate::oracle::some_order;
+use crate::semantics::Semantics;
+use checkers_core::history::Datum;
 use proptest::prelude::*;
 
 const OPERATIONS: usize = 8;

@@ -11,9 +11,9 @@
 //! ```
 
 use super::ContainerOp;
-use crate::history::Datum;
-use crate::linearizable::model::Part;
-use crate::linearizable::phantom::{self, Touch};
+use crate::model::Part;
+use crate::phantom::{self, Touch};
+use checkers_core::history::Datum;
 use rustc_hash::FxHashMap;
 use std::ops::Range;
 

@@ -22,10 +22,10 @@ mod tangle;
 mod tests;
 
 use super::datum_order;
-use crate::history::Datum;
-use crate::linearizable::model::{Answer, Call, Misfit, Model, Monitored, Part};
-use crate::linearizable::semantics::Semantics;
-use crate::words::quoted;
+use crate::model::{Answer, Call, Misfit, Model, Monitored, Part};
+use crate::semantics::Semantics;
+use checkers_core::history::Datum;
+use checkers_core::words::quoted;
 use std::ops::Range;
 
 /// Which value is taken.

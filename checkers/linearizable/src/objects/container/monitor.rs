@@ -23,10 +23,10 @@
 use super::lives::{self, Fit, Life, Lives, Other, Wrong};
 use super::sweep::{self, Clash};
 use super::{ContainerOp, Discipline, sentence, stack, tangle};
-use crate::history::Datum;
-use crate::linearizable::model::{Monitored, Part};
-use crate::linearizable::objects::datum_order;
-use crate::nearly_sorted::NearlySorted;
+use crate::model::{Monitored, Part};
+use crate::objects::datum_order;
+use checkers_core::history::Datum;
+use checkers_core::nearly_sorted::NearlySorted;
 
 /// Whether there is an order, if every value is put once.
 pub(super) fn decide(discipline: Discipline, part: &Part<ContainerOp>) -> Monitored {

@@ -3,7 +3,7 @@
 use super::lives::{Life, Lives, Wrong};
 use super::sweep::Clash;
 use super::{ContainerOp, Discipline, value_text};
-use crate::linearizable::model::Part;
+use crate::model::Part;
 
 /// More values are not listed.
 const VALUES_MAX: usize = 6;

@@ -1,12 +1,12 @@
 //! The containers' monitor against brute force.
 
 use super::{Container, ContainerOp, Discipline};
-use crate::history::{Datum, Process};
-use crate::linearizable::engine::NEVER;
-use crate::linearizable::model::{Answer, Call, Misfit, Model, Monitored, Part, Timed};
-use crate::linearizable::oracle::{every_history, some_order};
-use crate::linearizable::semantics::Semantics;
+use crate::engine::NEVER;
+use crate::model::{Answer, Call, Misfit, Model, Monitored, Part, Timed};
+use crate::oracle::{every_history, some_order};
+use crate::semantics::Semantics;
 use ContainerOp::{Put, Take, TakeNothing, TakeUnknown};
+use checkers_core::history::{Datum, Process};
 use proptest::prelude::*;
 
 const DISCIPLINES: [Discipline; 5] = [

@@ -15,7 +15,7 @@ mod tests;
 
 use super::super::model::{Answer, Call, Misfit, Model, Monitored, Part};
 use super::super::semantics::{NilRead, Semantics};
-use crate::history::Datum;
+use checkers_core::history::Datum;
 
 /// A counter.
 #[derive(Clone, Copy, Debug)]

@@ -80,7 +80,7 @@ fn sums_beyond_64_bits_are_no_accident() {
 #[test]
 fn operations_are_read_with_their_defaults() {
     let call = |f, argument, answer| Call {
-        process: crate::history::Process::client(0),
+        process: checkers_core::history::Process::client(0),
         f,
         key: None,
         argument,

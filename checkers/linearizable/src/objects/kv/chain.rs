@@ -24,7 +24,7 @@ use super::super::super::engine::{Limits, Outcome};
 use super::super::super::model::{Model, Part, Timed};
 use super::super::super::register::{self, Effect};
 use super::{Content, Kv, KvOp, shown, text_of};
-use crate::history::Datum;
+use checkers_core::history::Datum;
 use rustc_hash::FxHashMap;
 
 /// Bytes compared to take values apart, at most.

@@ -14,7 +14,7 @@
 
 use super::super::super::model::{Call, Misfit, Model, Part};
 use super::{Content, Kv, KvOp};
-use crate::history::Datum;
+use checkers_core::history::Datum;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@ use super::super::super::model::{Answer, Call, Model, Monitored, Part};
 use super::super::super::oracle;
 use super::super::super::semantics::Semantics;
 use super::{Content, Kv, KvOp};
-use crate::history::{Datum, Process};
+use checkers_core::history::{Datum, Process};
 use proptest::prelude::*;
 use std::cell::Cell;
 

@@ -25,8 +25,8 @@ use super::super::super::engine::NEVER;
 use super::super::super::model::{Answer, Call, Misfit, Model, Monitored, Part};
 use super::LockOp;
 use super::permits::{Span, Stuck, order};
-use crate::history::Datum;
-use crate::nearly_sorted::NearlySorted;
+use checkers_core::history::Datum;
+use checkers_core::nearly_sorted::NearlySorted;
 use rustc_hash::FxHashMap;
 
 /// A lock with fencing tokens.

@@ -23,7 +23,7 @@ pub use reentrant::ReentrantMutex;
 pub use semaphore::Semaphore;
 
 use super::super::model::{Answer, Call, Misfit};
-use crate::history::{Datum, Process};
+use checkers_core::history::{Datum, Process};
 
 /// An operation on a lock, and whose it was.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -13,8 +13,8 @@
 
 use super::super::super::model::{Call, Misfit, Model, Monitored, Part, Timed};
 use super::{LockOp, reentrant};
-use crate::history::{Datum, Process};
-use crate::words::quoted;
+use checkers_core::history::{Datum, Process};
+use checkers_core::words::quoted;
 use rustc_hash::FxHashMap;
 
 /// The longest name of an owner, in characters.

@@ -23,7 +23,7 @@
 use super::super::super::engine::NEVER;
 use super::super::super::model::{Call, Misfit, Model, Monitored, Part};
 use super::LockOp;
-use crate::history::Process;
+use checkers_core::history::Process;
 use rustc_hash::FxHashMap;
 
 /// A lock that its holder may acquire again.

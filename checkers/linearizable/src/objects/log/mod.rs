@@ -24,8 +24,8 @@ mod tests;
 
 use super::super::model::{Answer, Call, Misfit, Model, Monitored, Part};
 use super::super::semantics::{NilRead, Semantics};
-use crate::history::Datum;
-use crate::words::quoted;
+use checkers_core::history::Datum;
+use checkers_core::words::quoted;
 use serde_json::Value;
 
 /// The longest value that is quoted, in characters.

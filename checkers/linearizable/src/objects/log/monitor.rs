@@ -24,7 +24,7 @@
 use super::super::super::model::{Monitored, Part};
 use super::super::sweep::{Moment, moments_of};
 use super::{LogOp, entries_in_turn, quote, text};
-use crate::history::Datum;
+use checkers_core::history::Datum;
 use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

@@ -2,7 +2,7 @@
 
 use super::super::agreement::{Said, compare, on_all, part, parts};
 use super::*;
-use crate::history::Process;
+use checkers_core::history::Process;
 use proptest::prelude::*;
 
 const LOG: Log = Log { first: 0, nil_read: NilRead::Found };

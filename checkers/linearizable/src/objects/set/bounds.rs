@@ -9,7 +9,7 @@ pub(super) struct Ask {
     pub(super) what: What,
     /// The index of the invocation.
     pub(super) from: u32,
-    /// The index of the completion, or [`NEVER`](crate::linearizable::engine::NEVER) for one that
+    /// The index of the completion, or [`NEVER`](crate::engine::NEVER) for one that
     /// may have happened or not: adds and removes only.
     pub(super) by: u32,
 }

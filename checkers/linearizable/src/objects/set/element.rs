@@ -20,7 +20,7 @@
 //! ```
 
 use super::bounds::{Ask, Bound, What, earliest_by, earliest_from, latest_from};
-use crate::linearizable::engine::NEVER;
+use crate::engine::NEVER;
 
 /// What can be said of one element at sight.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -23,9 +23,9 @@ mod monitor;
 mod tests;
 
 use super::datum_order;
-use crate::history::Datum;
-use crate::linearizable::model::{Answer, Call, Misfit, Model, Monitored, Part};
-use crate::linearizable::semantics::{NilRead, Semantics};
+use crate::model::{Answer, Call, Misfit, Model, Monitored, Part};
+use crate::semantics::{NilRead, Semantics};
+use checkers_core::history::Datum;
 use std::sync::Arc;
 
 /// What an operation asks of a set or a multiset, with its result.

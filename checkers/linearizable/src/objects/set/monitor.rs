@@ -13,11 +13,11 @@ use super::bounds::{Ask, What};
 use super::element::{self, Judged};
 use super::growing::{Clash, Growing, Whole};
 use super::{Set, SetOp};
-use crate::history::Datum;
-use crate::linearizable::engine::{Limits, Outcome};
-use crate::linearizable::frontier;
-use crate::linearizable::model::{Model, Monitored, Part, Timed};
-use crate::linearizable::objects::container::value_text;
+use crate::engine::{Limits, Outcome};
+use crate::frontier;
+use crate::model::{Model, Monitored, Part, Timed};
+use crate::objects::container::value_text;
+use checkers_core::history::Datum;
 use rustc_hash::FxHashMap;
 
 /// What the search may explore: so much, and so much for each operation; for all elements together,

@@ -1,12 +1,12 @@
 //! The sets' monitor against brute force.
 
 use super::{Set, SetOp, counted};
-use crate::history::{Datum, Process};
-use crate::linearizable::engine::NEVER;
-use crate::linearizable::model::{Answer, Call, Misfit, Model, Monitored, Part, Timed};
-use crate::linearizable::oracle::{every_history, some_order};
-use crate::linearizable::semantics::Semantics;
+use crate::engine::NEVER;
+use crate::model::{Answer, Call, Misfit, Model, Monitored, Part, Timed};
+use crate::oracle::{every_history, some_order};
+use crate::semantics::Semantics;
 use SetOp::{Add, Contains, Count, Remove};
+use checkers_core::history::{Datum, Process};
 use proptest::prelude::*;
 
 fn add(element: i64) -> SetOp {

@@ -12,18 +12,17 @@
 pub use super::project::Project;
 
 use super::storage::SharedMounts;
-use crate::config::{CaseSpec, system_file};
-use crate::exit::Failure;
-use crate::terminal::output::tell;
+use harness_config::config::{CaseSpec, system_file};
+use harness_config::exit::Failure;
+use harness_config::terminal::output::tell;
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use targets::environments::docker::Prepared;
-use targets::environments::docker::commands::{self, FOLDER};
-use targets::environments::docker::compose;
-use targets::environments::docker::engine::Engine;
 use targets::external::SystemConfig;
+use targets_docker::commands::{self, FOLDER};
+use targets_docker::engine::Engine;
+use targets_docker::{Prepared, compose};
 
 /// How Compose's file may be called, the usual name first.
 const FILES: [&str; 4] =

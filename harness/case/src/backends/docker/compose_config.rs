@@ -1,9 +1,9 @@
 //! What the output of `compose config` says about the nodes of a project, without any container.
 
-use crate::exit::Failure;
+use harness_config::exit::Failure;
 use std::collections::BTreeSet;
 use std::path::Path;
-use targets::user_input::unknown_name;
+use targets_core::user_input::unknown_name;
 use yaml_rust2::Yaml;
 
 /// Why a project cannot be started with these nodes.

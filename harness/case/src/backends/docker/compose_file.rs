@@ -2,13 +2,13 @@
 //! includes and override file. Nothing is created.
 
 use super::compose_config::{bridge_networks, is_enabled, keys, service_of};
-use crate::exit::Failure;
-use crate::terminal::screen::harmless_sentence;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::harmless_sentence;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
-use targets::user_input::read_settings_file;
+use targets_core::user_input::read_settings_file;
 use yaml_rust2::parser::{Event, Parser};
 use yaml_rust2::{Yaml, YamlLoader};
 
@@ -29,7 +29,6 @@ enum SizeError {
 
 /// A service that keeps running after `compose up`.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct ComposeService {
     pub name: String,
     pub image: String,
@@ -47,7 +46,6 @@ pub struct ComposeService {
 }
 
 /// The services of a file, without its jobs and those of inactive profiles.
-#[doc(hidden)]
 pub fn services(file: &Path) -> Result<Vec<ComposeService>, Failure> {
     check_file(file)?;
     let program = program().ok_or_else(|| {

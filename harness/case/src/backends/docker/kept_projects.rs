@@ -8,7 +8,7 @@
 //! the search, so `tribunal heal` or the next run removes those of a search that was killed.
 
 use super::overlay::{BackedVolume, ContainerLayout};
-use crate::terminal::output::tell;
+use harness_config::terminal::output::tell;
 use nemesis::sweep;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
@@ -16,14 +16,13 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use targets::environments::docker::engine::Engine;
-use targets::environments::docker::project;
+use targets_docker::engine::Engine;
+use targets_docker::project;
 
 const DIRECTORY_VARIABLE: &str = "TRIBUNAL_KEPT_PROJECTS";
 const OWNER_VARIABLE: &str = "TRIBUNAL_PROJECT_OWNER";
 
 /// The projects of one search. Dropping it removes them.
-#[doc(hidden)]
 pub struct KeptProjects {
     directory: PathBuf,
 }

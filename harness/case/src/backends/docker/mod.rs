@@ -1,5 +1,5 @@
 //! `--on docker`: what happens in the process that the user started, and how the controller finds
-//! itself in its container. See [`targets::environments::docker`].
+//! itself in its container. See [`targets_docker`].
 
 pub mod antithesis;
 mod compose_config;
@@ -14,15 +14,15 @@ mod requirements;
 mod storage;
 
 use super::{Backend, Launch, LeftOver, Preparation, Site};
-use crate::config::CaseSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::control::supervisor::Supervisor;
-use crate::exit::{Ending, Failure, conclude};
-use crate::store::RunDir;
-use crate::terminal::activity::Activity;
-use crate::terminal::output::tell;
-use crate::terminal::screen::{harmless, listing, say};
-use crate::terminal::shell;
+use harness_config::config::CaseSpec;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::control::supervisor::Supervisor;
+use harness_config::exit::{Ending, Failure, conclude};
+use harness_config::terminal::activity::Activity;
+use harness_config::terminal::output::tell;
+use harness_config::terminal::screen::{harmless, listing, say};
+use harness_config::terminal::shell;
+use harness_store::RunDir;
 use nemesis::ledger::Mode;
 use nemesis::sweep;
 use nix::sys::signal::{SigSet, Signal, kill};
@@ -36,14 +36,14 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use targets::environment::Capabilities;
-use targets::environments::cluster::Deployment;
-use targets::environments::docker::compose::{self, ComposeError};
-use targets::environments::docker::engine::{Engine, EngineError};
-use targets::environments::docker::outer::{Controller, Ended, Errand};
-use targets::environments::docker::{self, Own, Prepared, RUN_LABEL, doctor, end_own_run, end_run};
 use targets::external::SystemFile;
-use targets::threads;
+use targets_core::environment::Capabilities;
+use targets_core::threads;
+use targets_docker::compose::{self, ComposeError};
+use targets_docker::engine::{Engine, EngineError};
+use targets_docker::outer::{Controller, Ended, Errand};
+use targets_docker::{Own, Prepared, RUN_LABEL, doctor, end_own_run, end_run};
+use targets_linux::cluster::Deployment;
 
 /// How long a run that nobody waits for may take to end by itself.
 const SAVED_WITHIN: Duration = Duration::from_millis(1200);
@@ -327,12 +327,12 @@ fn sweep_left_overs(engine: &Engine) -> Vec<(String, Result<(), EngineError>)> {
     let left = tags.into_iter().filter(|tag| owner::is_gone(engine, tag));
     let mut swept: Vec<_> =
         left.map(|tag| (tag.clone(), end_run(engine, &tag).map(drop))).collect();
-    let mut projects = docker::project::registered(engine).unwrap_or_default();
+    let mut projects = targets_docker::project::registered(engine).unwrap_or_default();
     projects.retain(|(_, tag)| owner::is_gone(engine, tag));
     swept.extend(
         projects
             .into_iter()
-            .map(|(name, _)| (name.clone(), docker::project::remove(engine, &name))),
+            .map(|(name, _)| (name.clone(), targets_docker::project::remove(engine, &name))),
     );
     swept
 }

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use targets::environments::docker::copies::{Contents, Source, below};
+use targets_docker::copies::{Contents, Source, below};
 
 /// A bind mount. Its source has no symbolic links.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,8 +2,8 @@
 //! containers share the engine, and their process ids mean nothing here.
 
 use nemesis::sweep::{self, Owner};
-use targets::environments::docker::HostPaths;
-use targets::environments::docker::engine::Engine;
+use targets_docker::HostPaths;
+use targets_docker::engine::Engine;
 
 /// Ends the id of the container in a tag.
 const SEPARATOR: char = '@';

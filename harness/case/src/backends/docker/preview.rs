@@ -2,13 +2,13 @@
 
 use super::compose_file::{check_file, program, read_config};
 use super::{compose_config, no_services, project};
-use crate::exit::Failure;
-use crate::terminal::screen::harmless;
-use checkers::reason::Reason;
+use checkers_core::reason::Reason;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::harmless;
 use reports::Warnings;
 use std::path::Path;
-use targets::environments::docker::compose::{self, ComposeError};
-use targets::environments::docker::engine::Engine;
+use targets_docker::compose::{self, ComposeError};
+use targets_docker::engine::Engine;
 
 /// Validates the nodes, and says which project a run would use. What cannot be checked on this
 /// machine is a warning.

@@ -15,19 +15,19 @@ use super::mount_plan::MountPlan;
 use super::overlay::{ContainerLayout, Overlay};
 use super::owner;
 use super::storage::{self, SharedMounts};
-use crate::exit::Failure;
-use crate::store::log_excerpts::log_end;
-use crate::terminal::output::tell;
-use crate::terminal::shell;
+use harness_config::exit::Failure;
+use harness_config::terminal::output::tell;
+use harness_config::terminal::shell;
+use harness_store::log_excerpts::log_end;
 use nemesis::sweep;
 use std::fs::File;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
-use targets::environments::docker::compose::{self, ComposeError};
-use targets::environments::docker::engine::Engine;
-use targets::environments::docker::project;
+use targets_docker::compose::{self, ComposeError};
+use targets_docker::engine::Engine;
+use targets_docker::project;
 
 /// How long health checks may take until they have said something.
 const HEALTHY_WITHIN: Duration = Duration::from_secs(120);

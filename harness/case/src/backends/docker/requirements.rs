@@ -1,11 +1,11 @@
 //! What a run needs of Docker, for `tribunal doctor --suite`.
 
 use super::compose_file;
-use crate::config::CaseSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::terminal::shell;
-use targets::environments::docker::compose;
-use targets::environments::docker::engine::Engine;
+use harness_config::config::CaseSpec;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::terminal::shell;
+use targets_docker::compose;
+use targets_docker::engine::Engine;
 
 /// The images and the Compose project of a run, each with its state or with what is wrong.
 pub(super) fn requirements(

@@ -4,14 +4,14 @@ use super::compose_config::{ProjectError, keys, writes_to};
 use super::kept_projects::{ProjectLayout, runs_of_search};
 use super::mount_plan::MountPlan;
 use super::overlay::{BackedVolume, Overlay, real_path};
-use crate::config::CaseSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::Failure;
-use crate::terminal::output::tell;
-use crate::terminal::screen::harmless_sentence;
+use harness_config::config::CaseSpec;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::Failure;
+use harness_config::terminal::output::tell;
+use harness_config::terminal::screen::harmless_sentence;
 use std::path::{Path, PathBuf};
-use targets::environments::docker::copies::{self, CopyError, original_on_host};
-use targets::environments::docker::engine::Engine;
+use targets_docker::copies::{self, CopyError, original_on_host};
+use targets_docker::engine::Engine;
 use yaml_rust2::Yaml;
 
 pub(super) const REMEDY: &str = "mount it read-only (:ro), or replace it with a named volume; to \

@@ -1,11 +1,11 @@
 //! What follows `--on k8s:`: `CONTEXT/NAMESPACE`, or a cluster file that says more.
 
 use crate::backends::health::HealthCheck;
-use crate::exit::Failure;
+use harness_config::exit::Failure;
 use serde::Deserialize;
 use std::path::Path;
-use targets::environments::kubernetes::Kubectl;
-use targets::environments::ssh::Grants;
+use targets_kubernetes::Kubectl;
+use targets_ssh::Grants;
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -83,8 +83,8 @@ impl ClusterFile {
 
     fn read(text: &str, directory: &Path) -> Result<Self, String> {
         let text = text.trim_start_matches('\u{feff}');
-        let file: File =
-            toml::from_str(text).map_err(|it| crate::config::toml_error::describe(text, &it))?;
+        let file: File = toml::from_str(text)
+            .map_err(|it| harness_config::config::toml_error::describe(text, &it))?;
         Ok(Self {
             agent_image: file.agent_image,
             health: file.abort_unless.map(|it| HealthCheck::new(it, directory)).transpose()?,

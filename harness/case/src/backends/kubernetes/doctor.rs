@@ -1,9 +1,9 @@
 //! `tribunal doctor --on k8s:...`: the login, the label, the rights and admission, and the Role.
 
 use super::cluster_file::ClusterFile;
-use crate::exit::{Ending, Failure};
-use crate::terminal::screen::{harmless_sentence, listing, say};
-use targets::environments::kubernetes::{Access, KubernetesError, Right, check_admission, role};
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::{harmless_sentence, listing, say};
+use targets_kubernetes::{Access, KubernetesError, Right, check_admission, role};
 
 /// Stands for the agent's image where only admission is tried.
 const ANY_IMAGE: &str = "tribunal-agent";

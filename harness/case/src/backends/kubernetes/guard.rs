@@ -5,10 +5,10 @@ use super::holder;
 use crate::backends::guard::{Finding, Guard, health_finding, unhealthy_after_run};
 use crate::backends::health::HealthCheck;
 use crate::backends::registry;
-use crate::exit::Failure;
-use crate::store::RunDir;
-use crate::terminal::output::tell;
-use crate::terminal::screen::harmless_sentence;
+use harness_config::exit::Failure;
+use harness_config::terminal::output::tell;
+use harness_config::terminal::screen::harmless_sentence;
+use harness_store::RunDir;
 use nemesis::catalogue::{Class, Entry};
 use nemesis::ledger::Mode;
 use nemesis::scenario::Roster;
@@ -16,9 +16,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-use targets::environments::kubernetes::{
-    BundledPods, Kubectl, KubernetesError, Leftovers, Workload,
-};
+use targets_kubernetes::{BundledPods, Kubectl, KubernetesError, Leftovers, Workload};
 
 /// In a run's directory for as long as the namespace may hold its Lease or its pods.
 pub(super) const FILE: &str = "namespace.json";

@@ -7,26 +7,26 @@ mod roles;
 
 use super::guard::{Finding, require_healthy};
 use super::{Backend, Launch, Preparation, Site};
-use crate::config::CaseSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::{Ending, Failure};
-use crate::store::RunDir;
-use crate::terminal::activity::Activity;
-use crate::terminal::output::tell;
-use crate::terminal::screen::harmless_sentence;
 use cluster_file::{Allowed, ClusterFile};
 use guard::{NamespaceGuard, Pods};
+use harness_config::config::CaseSpec;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::activity::Activity;
+use harness_config::terminal::output::tell;
+use harness_config::terminal::screen::harmless_sentence;
+use harness_store::RunDir;
 use nemesis::ledger::Mode;
 use nemesis::registry::{FaultType, Feature};
 use std::path::Path;
 use std::sync::Arc;
-use targets::environment::Capabilities;
-use targets::environments::cluster::{Deployment, NODE_PORT};
-use targets::environments::kubernetes::{
-    self as pods, Access, BundledPods, Deletion, KubernetesError, Right, Workload, WorkloadSpec,
-};
 use targets::external::SystemConfig;
-use targets::seed::Seed;
+use targets_core::environment::Capabilities;
+use targets_core::seed::Seed;
+use targets_kubernetes::{
+    Access, BundledPods, Deletion, KubernetesError, Right, Workload, WorkloadSpec,
+};
+use targets_linux::cluster::{Deployment, NODE_PORT};
 
 pub(super) struct Kubernetes;
 
@@ -40,7 +40,7 @@ impl Backend for Kubernetes {
     }
 
     fn capabilities(&self) -> Capabilities {
-        pods::supported()
+        targets_kubernetes::supported()
     }
 
     fn refuses(&self, fault: &FaultType, is_program: bool) -> Option<&'static str> {

@@ -2,12 +2,12 @@
 
 use super::cluster_file::ClusterFile;
 use super::set_up_failure;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::Failure;
-use targets::environments::cluster::NODE_PORT;
-use targets::environments::kubernetes::{PodSelector, SelectedPod, SelectionOptions};
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::Failure;
 use targets::external::{SystemConfig, Topology};
-use targets::links::NodeId;
+use targets_core::links::NodeId;
+use targets_kubernetes::{PodSelector, SelectedPod, SelectionOptions};
+use targets_linux::cluster::NODE_PORT;
 
 const PODS_MAX: usize = 9;
 

@@ -5,15 +5,15 @@ use super::inventory::Inventory;
 use super::running_service;
 use crate::backends::guard::{Guard, require_healthy};
 use crate::backends::{Launch, Site};
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::Failure;
-use crate::terminal::screen::{harmless, harmless_sentence};
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::{harmless, harmless_sentence};
 use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs};
 use std::sync::Arc;
 use std::time::Duration;
-use targets::environments::cluster::NODE_PORT;
-use targets::environments::ssh::{self as hosts, Grants, Host, Hosts, Running, Survey};
-use targets::threads;
+use targets_core::threads;
+use targets_linux::cluster::NODE_PORT;
+use targets_ssh::{Grants, Host, Hosts, Running, Survey};
 
 const CONNECTS_WITHIN: Duration = Duration::from_secs(5);
 
@@ -115,7 +115,7 @@ pub(super) fn assigned(argument: &str, system: SystemUnderTest) -> Result<Invent
 pub(super) fn reach(inventory: &Inventory) -> Vec<(&str, Result<Host, String>)> {
     let wanted = inventory.hosts.iter().zip(&inventory.settings).collect();
     threads::at_once(wanted, |(wanted, settings)| {
-        (&*wanted.name, hosts::reach_with(wanted, settings))
+        (&*wanted.name, targets_ssh::reach_with(wanted, settings))
     })
 }
 
@@ -172,7 +172,7 @@ fn examine(host: &mut Host, running: &Running, is_balanced: bool) -> Result<Surv
     }
     let (name, address) = (&host.name, SocketAddr::from((host.address, host.port)));
     if let Some(notice) = dependents_notice(host, &survey) {
-        crate::terminal::output::tell(&format!("tribunal: {name}: {notice}"));
+        harness_config::terminal::output::tell(&format!("tribunal: {name}: {notice}"));
     }
     if survey.is_paused {
         return Err(format!(

@@ -5,16 +5,16 @@ use super::recovery::{self, Visited, VisitedHost};
 use crate::backends::guard::{Guard, unhealthy_after_run};
 use crate::backends::health::HealthCheck;
 use crate::backends::registry;
-use crate::exit::Failure;
-use crate::store::RunDir;
-use crate::terminal::screen::harmless_sentence;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::harmless_sentence;
+use harness_store::RunDir;
 use nemesis::catalogue::{Class, Entry};
 use nemesis::ledger::Mode;
 use nemesis::scenario::Roster;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use targets::environments::ssh::{Host, Hosts, PowerSwitch};
-use targets::links::NodeId;
+use targets_core::links::NodeId;
+use targets_ssh::{Host, Hosts, PowerSwitch};
 
 #[derive(Debug)]
 pub(super) struct HostGuard {

@@ -1,17 +1,15 @@
 //! Asks hosts what runs have left on them, undoes it, and checks their services.
 
 use crate::backends::guard::Finding;
-use crate::terminal::output::tell;
-use crate::terminal::screen::harmless;
+use harness_config::terminal::output::tell;
+use harness_config::terminal::screen::harmless;
 use nemesis::ledger::Mode;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
-use targets::environments::ssh::{
-    self as hosts, Host, HostSettings, Leftovers, ReachError, Running, Wanted,
-};
-use targets::threads;
+use targets_core::threads;
+use targets_ssh::{Host, HostSettings, Leftovers, ReachError, Running, Wanted};
 
 /// How long the agent of a killed run may hold its host, and a service may take to come back.
 const LOCK_FREE_WITHIN: Duration = Duration::from_secs(15);
@@ -93,7 +91,7 @@ impl HostToHeal {
         // The host's records may name another service.
         let mut settings = self.settings.clone();
         settings.service = None;
-        let host = hosts::connect(&self.wanted, &settings)?;
+        let host = targets_ssh::connect(&self.wanted, &settings)?;
         let leftovers = host.leftovers()?;
         Ok((host, leftovers))
     }

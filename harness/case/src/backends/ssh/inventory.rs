@@ -17,14 +17,14 @@
 
 use super::ansible;
 use crate::backends::health::HealthCheck;
-use crate::exit::Failure;
+use harness_config::exit::Failure;
 use jiff::civil::Time;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::Path;
-use targets::environments::cluster::NODE_PORT;
-use targets::environments::ssh::{DEFAULT_POLICY, Grants, HostSettings, PowerSwitch, Wanted};
+use targets_linux::cluster::NODE_PORT;
+use targets_ssh::{DEFAULT_POLICY, Grants, HostSettings, PowerSwitch, Wanted};
 
 /// How many hosts a run can have.
 const HOSTS_MAX: usize = 9;
@@ -134,14 +134,14 @@ impl File {
             if own.is_none() && self.hosts.len() != 1 && !script.contains("{host}") {
                 return Err(PowerSettingError::SameMachine(key));
             }
-            Ok(script.replace("{host}", &crate::terminal::shell::quoted(name)))
+            Ok(script.replace("{host}", &harness_config::terminal::shell::quoted(name)))
         };
         let timeout = self.boot_timeout.as_deref().unwrap_or(DEFAULT_BOOT_TIMEOUT);
         Ok(Some(PowerSwitch {
             off: command("power-off", &own.power_off, &self.power_off)?,
             on: command("power-on", &own.power_on, &self.power_on)?,
             directory: directory.to_owned(),
-            timeout: crate::config::values::duration(timeout)
+            timeout: harness_config::config::values::duration(timeout)
                 .map_err(PowerSettingError::Timeout)?,
         }))
     }
@@ -234,7 +234,7 @@ impl Inventory {
     fn read(text: &str, directory: &Path) -> Result<Self, String> {
         let text = text.trim_start_matches('\u{feff}');
         let file: File = toml::from_str(text)
-            .map_err(|error| crate::config::toml_error::describe(text, &error))?;
+            .map_err(|error| harness_config::config::toml_error::describe(text, &error))?;
         let hosts = match (&file.ansible, file.hosts.is_empty()) {
             (None, _) => file.hosts.iter().map(|name| (name.clone(), Vec::new())).collect(),
             (Some(ansible), true) => {
@@ -284,7 +284,7 @@ impl Inventory {
             settings.other_binary = file
                 .other_binary
                 .as_ref()
-                .map(|path| (directory.join(path), crate::store::build_id::VERSION.to_owned()));
+                .map(|path| (directory.join(path), harness_store::build_id::VERSION.to_owned()));
             inventory.roles[at].clone_from(&own.role);
         }
         Ok(inventory)
@@ -353,7 +353,7 @@ mod tests {
         let inventory = Inventory::read(text, ".".as_ref()).unwrap();
         let [a, b] = &inventory.hosts[..] else { panic!("{inventory:?}") };
         assert!(a.grants.pause && a.grants.links && !a.grants.kill && !a.grants.clock);
-        assert_eq!(b.grants, targets::environments::ssh::Grants::NONE);
+        assert_eq!(b.grants, targets_ssh::Grants::NONE);
         assert_eq!(b.address.unwrap().to_string(), "10.0.0.2");
         assert_eq!(a.never.len(), 1);
         let wrong = |text: &str| Inventory::read(text, ".".as_ref()).unwrap_err();

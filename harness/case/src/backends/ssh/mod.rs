@@ -10,18 +10,18 @@ mod recovery;
 
 use super::guard::Finding;
 use super::{Backend, Launch, Preparation};
-use crate::config::CaseSpec;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::{Ending, Failure};
-use crate::store::RunDir;
-use crate::terminal::activity::Activity;
-use crate::terminal::screen::{harmless, harmless_sentence, listing, say};
 use connect::{connect, reach};
+use harness_config::config::CaseSpec;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::activity::Activity;
+use harness_config::terminal::screen::{harmless, harmless_sentence, listing, say};
+use harness_store::RunDir;
 use inventory::Inventory;
 use nemesis::ledger::Mode;
 use std::path::Path;
-use targets::environment::Capabilities;
-use targets::environments::ssh::{self as hosts, Running};
+use targets_core::environment::Capabilities;
+use targets_ssh::Running;
 
 /// How far the clocks of hosts may be apart before that is said.
 const CLOCKS_APART_MAX_MS: u64 = 1000;
@@ -39,11 +39,11 @@ impl Backend for Ssh {
     }
 
     fn capabilities(&self) -> Capabilities {
-        hosts::supported()
+        targets_ssh::supported()
     }
 
     fn lacks_power(&self, argument: Option<&str>) -> Option<&'static str> {
-        (!argument.is_some_and(Inventory::grants_power)).then_some(hosts::NO_POWER)
+        (!argument.is_some_and(Inventory::grants_power)).then_some(targets_ssh::NO_POWER)
     }
 
     fn prepare(&self, launch: &Launch<'_>) -> Result<Preparation, Failure> {
@@ -115,7 +115,7 @@ pub(crate) fn running_service(system: SystemUnderTest) -> Option<Running> {
 }
 
 fn is_in_pods(service: &Running) -> bool {
-    targets::environments::kubernetes::PodSelector::parse(&service.process).is_some()
+    targets_kubernetes::PodSelector::parse(&service.process).is_some()
 }
 
 /// For other backends, which cannot reach such a service.
@@ -148,7 +148,7 @@ pub fn inventory(
     }
     if is_dry_run {
         let steps = inventory.hosts.iter().zip(&inventory.settings).map(|(wanted, settings)| {
-            let mut steps = hosts::steps(wanted);
+            let mut steps = targets_ssh::steps(wanted);
             if let Some((agent, _)) = &settings.agent {
                 steps.splice(1..3, [format!("start {agent} as root, within its policy")]);
             }

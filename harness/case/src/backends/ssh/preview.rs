@@ -2,13 +2,11 @@
 
 use super::connect::{assigned, dependents_notice, reach_all};
 use super::running_service;
-use crate::config::system_file::SystemUnderTest;
-use crate::exit::Failure;
-use crate::terminal::screen::harmless_sentence;
+use harness_config::config::system_file::SystemUnderTest;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::harmless_sentence;
 use std::collections::BTreeSet;
-use targets::environments::ssh::{
-    self as hosts, Grants, HostSettings, POLICY_FLAG, Policy, Wanted,
-};
+use targets_ssh::{Grants, HostSettings, POLICY_FLAG, Policy, Wanted};
 
 /// The processes, ports and commands of a service on each host. Nothing for nodes that a run
 /// starts.
@@ -81,7 +79,7 @@ pub(super) fn installation(wanted: &[Wanted], settings: &[HostSettings]) -> Vec<
             .into_iter()
             .collect();
         (policy.faults, policy.logs) = (fault_names(host.grants, settings), settings.logs.clone());
-        let user = hosts::login_of(&host.name, settings).unwrap_or_else(|| "USER".to_owned());
+        let user = targets_ssh::login_of(&host.name, settings).unwrap_or_else(|| "USER".to_owned());
         let text = format!(
             "# install -D -o root -m 755 tribunal {agent}\n\n\
              # /etc/sudoers.d/tribunal\n\

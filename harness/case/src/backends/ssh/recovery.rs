@@ -6,12 +6,12 @@ use super::inventory::Inventory;
 use crate::backends::guard::{Finding, health_finding};
 use crate::backends::health::HealthCheck;
 use crate::backends::registry;
-use crate::store::RunDir;
+use harness_store::RunDir;
 use nemesis::ledger::Mode;
 use serde::{Deserialize, Serialize};
 use std::net::Ipv4Addr;
-use targets::environments::ssh::{Grants, Host, HostSettings, PowerSwitch, Wanted};
-use targets::links::NodeId;
+use targets_core::links::NodeId;
+use targets_ssh::{Grants, Host, HostSettings, PowerSwitch, Wanted};
 
 /// In a run's directory for as long as its hosts are not known to be healed.
 pub(super) const FILE: &str = "hosts.json";

@@ -2,14 +2,14 @@
 
 use super::outcome::{TriedCase, outcome};
 use super::{Cost, Execution, ExecutionError, Output};
-use crate::backends::registry;
-use crate::case::TestCase;
-use crate::config::CaseSpec;
-use crate::exit::{Ending, note_remaining_faults};
 use crate::run::shortcuts::Shortcuts;
-use crate::store::RunDir;
-use crate::terminal::Progress;
-use crate::terminal::preferences::{PROGRESS_VARIABLE, VERBOSE_VARIABLE};
+use harness_case::backends::registry;
+use harness_case::case::TestCase;
+use harness_config::config::CaseSpec;
+use harness_config::exit::{Ending, note_remaining_faults};
+use harness_config::terminal::Progress;
+use harness_config::terminal::preferences::{PROGRESS_VARIABLE, VERBOSE_VARIABLE};
+use harness_store::RunDir;
 use nix::errno::Errno;
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{Signal, kill};
@@ -21,7 +21,7 @@ use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
-use targets::environments::linux::sys::between_fork_and_exec;
+use targets_linux::linux::sys::between_fork_and_exec;
 
 /// How often the caller is asked whether a run should end.
 const POLL: Duration = Duration::from_millis(100);

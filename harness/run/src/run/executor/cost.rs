@@ -1,6 +1,6 @@
 //! The time that runs have taken.
 
-use crate::store::RunDir;
+use harness_store::RunDir;
 use nix::unistd::{SysconfVar, sysconf};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -9,7 +9,6 @@ use std::time::Duration;
 const FIELDS_BEFORE_TIMES: usize = 11;
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Cost {
     pub runs: u64,
     pub wall_ms: u64,

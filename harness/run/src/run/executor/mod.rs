@@ -7,16 +7,15 @@ pub mod outcome;
 pub use child_process::{execute, execute_words};
 pub use cost::Cost;
 
-use crate::backends::Selection;
-use crate::exit::{Ending, Failure};
 use crate::run::shortcuts::Shortcuts;
-use crate::store::RunDir;
+use harness_case::backends::Selection;
+use harness_config::exit::{Ending, Failure};
+use harness_store::RunDir;
 use outcome::TriedCase;
 use std::path::{Path, PathBuf};
 
 /// What the caller wants of a run besides its outcome.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub enum Output<'a> {
     /// The run in a store that no other run uses meanwhile, and what it prints in a file there.
     Logged { store: &'a Path, log: &'static str },
@@ -28,7 +27,6 @@ pub enum Output<'a> {
 
 /// A run that came to an ending.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Execution {
     pub ending: Ending,
     /// Nothing if the run was not checked, or its verdict was not captured.
@@ -42,7 +40,6 @@ pub struct Execution {
 
 /// Why a run came to no ending.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum ExecutionError {
     #[error(transparent)]
     Refused(#[from] Failure),

@@ -1,7 +1,7 @@
 //! What came of one run, and what is counted of it.
 
 use crate::run::panics::Panicked;
-use checkers::verdict::{Judgement, Verdict};
+use checkers_core::verdict::{Judgement, Verdict};
 use std::collections::BTreeMap;
 
 /// What came of a case.
@@ -86,7 +86,7 @@ pub fn outcome(judgements: &[Judgement]) -> CaseOutcome {
 #[cfg(test)]
 mod tests {
     use super::{CaseOutcome, outcome};
-    use checkers::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
+    use checkers_core::verdict::{Evidence, Judgement, OrderEvidence, Verdict};
 
     fn judgement(checker: &str, verdict: Verdict) -> Judgement {
         let (checker, claim) = (checker.to_owned(), "it keeps its promise".to_owned());

@@ -8,22 +8,22 @@ use super::final_queries::PAUSE;
 use super::first_queries::{FirstQueries, VERIFY};
 use super::nemesis_thread::NemesisThread;
 use super::session::TestCommand;
-use crate::case::TestCase;
-use crate::config::values::AttemptMode;
 use crate::verdict::recovery::CONFIRMED_AFTER;
-use checkers::service::exploration::{AttemptResult, NewEffects, Recovery};
-use checkers::service::test_command::CommandEnd;
+use checkers_core::service::exploration::{AttemptResult, NewEffects, Recovery};
+use checkers_core::service::test_command::CommandEnd;
+use harness_case::case::TestCase;
+use harness_config::config::values::AttemptMode;
 use nemesis::engine::ClusterStatus;
 use nemesis::scenario::Scenario;
 use std::cell::OnceCell;
 use std::io;
 use std::sync::mpsc::TryRecvError;
 use std::time::{Duration, Instant};
-use targets::connections::Call;
 use targets::external::{PARTIAL_LISTING, is_operational_error};
-use targets::inspection::{CommandResult, Evaluation, Query, StartQuery};
-use targets::links::{Endpoint, NodeId};
-use targets::secrets::mask;
+use targets_core::connections::Call;
+use targets_core::inspection::{CommandResult, Evaluation, Query, StartQuery};
+use targets_core::links::{Endpoint, NodeId};
+use targets_core::secrets::mask;
 use tokio::time::sleep;
 
 const POLL: Duration = Duration::from_millis(10);
@@ -273,7 +273,7 @@ fn compare_listings(
 ) -> Result<NewEffects, String> {
     let mut lines = after.iter().flat_map(|it| it.output.lines());
     let error = lines.find(|line| *line == PARTIAL_LISTING || is_operational_error(line));
-    let error = error.map(checkers::service::output_excerpt);
+    let error = error.map(checkers_core::service::output_excerpt);
     if let Some(why) = Evaluation::new(None, 0, after).failure.or(error) {
         return Err(why);
     }

@@ -1,14 +1,14 @@
 //! Takes the branches of a simulated case when their time comes.
 
-use crate::case::TestCase;
-use crate::config::branch::{Branch, LaterFaults};
-use crate::exit::Failure;
-use checkers::sorting::SharedSort;
+use checkers_core::sorting::SharedSort;
+use harness_case::case::TestCase;
+use harness_config::config::branch::{Branch, LaterFaults};
+use harness_config::exit::Failure;
 use nemesis::engine::Engine;
 use nemesis::scenario::Scenario;
 use std::collections::VecDeque;
-use targets::seed::Seed;
-use targets::sim::Simulation;
+use targets_core::seed::Seed;
+use targets_core::sim::Simulation;
 
 /// Those that are still to come, with their steps.
 pub(super) struct Branches(VecDeque<(Branch, Option<Scenario>)>);

@@ -1,15 +1,15 @@
 //! Records the calls that were seen between nodes as calls between roles. Pure.
 
 use super::recorder::Recorder;
-use crate::case::TestCase;
-use checkers::service::calls::{CLIENTS, Call, Calls};
+use checkers_core::service::calls::{CLIENTS, Call, Calls};
+use harness_case::case::TestCase;
 use std::collections::{BTreeMap, BTreeSet};
-use targets::links::Endpoint;
-use targets::secrets::mask;
+use targets_core::links::Endpoint;
+use targets_core::secrets::mask;
 
 pub(super) fn record(
     case: &TestCase,
-    seen: Option<Vec<targets::connections::Call>>,
+    seen: Option<Vec<targets_core::connections::Call>>,
     now_ns: u64,
     recorder: &mut Recorder,
 ) {

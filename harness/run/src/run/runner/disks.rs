@@ -2,22 +2,22 @@
 
 use super::Recorded;
 use super::crash_states::{self, NodeDriver};
-use crate::case::TestCase;
-use crate::exit::Failure;
-use crate::store::RunDir;
-use crate::store::crash_states::{CrashStatesFile, IMAGES, UNKNOWN_SYNC_RANGE, image_path};
-use crate::terminal::progress::Progress;
-use crate::terminal::screen::harmless_sentence;
 use crate::verdict::records::Doubt;
-use checkers::history::jsonl::Writer;
-use checkers::reason::Reason;
-use checkers::verdict::Verdict;
+use checkers_core::history::jsonl::Writer;
+use checkers_core::reason::Reason;
+use checkers_core::verdict::Verdict;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal::progress::Progress;
+use harness_config::terminal::screen::harmless_sentence;
+use harness_store::RunDir;
+use harness_store::crash_states::{CrashStatesFile, IMAGES, UNKNOWN_SYNC_RANGE, image_path};
 use nemesis::scenario::Scenario;
 use reports::Warnings;
 use std::time::Instant;
-use targets::environment::{Disk, Environment};
-use targets::links::NodeId;
-use targets::persistence::{CrashReport, DiskOptions, DiskReply, DiskRequest, PowerFailures};
+use targets_core::environment::{Disk, Environment};
+use targets_core::links::NodeId;
+use targets_core::persistence::{CrashReport, DiskOptions, DiskReply, DiskRequest, PowerFailures};
 
 /// A scenario with at most so many faults, such as a minimized finding, keeps its crash images.
 const IMAGED_FAULTS_MAX: usize = 6;

@@ -10,10 +10,10 @@
 
 use super::round::Round;
 use super::scheduler::Scheduler;
-use crate::case::TestCase;
 use crate::verdict::run_checks;
 use checkers::final_state::{FinalState, Requirements};
-use checkers::history::History;
+use checkers_core::history::History;
+use harness_case::case::TestCase;
 use std::collections::VecDeque;
 use workloads::eventual::EVENTUAL;
 use workloads::read_back::ReadBack;

@@ -3,15 +3,15 @@
 
 use super::first_queries::{FirstQueries, VERIFY};
 use super::recorder::Recorder;
-use crate::case::TestCase;
-use checkers::history::History;
-use checkers::service::effects::Submissions;
-use checkers::service::listing::{Listing, numbers_in};
+use checkers_core::history::History;
+use checkers_core::service::effects::Submissions;
+use checkers_core::service::listing::{Listing, numbers_in};
+use harness_case::case::TestCase;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use targets::external::Effects;
-use targets::inspection::{CommandResult, Evaluation, Query};
-use targets::secrets::mask;
+use targets_core::inspection::{CommandResult, Evaluation, Query};
+use targets_core::secrets::mask;
 
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
 /// A shrinking backlog, or values that working workers have passed over, are awaited for so many

@@ -1,11 +1,11 @@
 //! Before the workload: runs the listing and `verify` once, to learn what they print on a cluster
 //! that nothing has happened to. Pure; a driver runs the commands.
 
-use crate::case::TestCase;
-use checkers::service::listing::parse_line;
+use checkers_core::service::listing::parse_line;
+use harness_case::case::TestCase;
 use std::collections::BTreeSet;
 use targets::external::{PARTIAL_LISTING, is_operational_error, names_failed_assertion};
-use targets::inspection::{CommandResult, Evaluation, Query};
+use targets_core::inspection::{CommandResult, Evaluation, Query};
 
 pub(super) const VERIFY: Query = Query::Invariant { name: None, nodes: None };
 

@@ -6,10 +6,10 @@
 //! once, however many signals the shell and the kernel send for it. Under nohup(1) it means
 //! nothing.
 
-use crate::backends::signals::heard;
-use crate::exit::Failure;
-use crate::terminal::output::tell;
-use crate::terminal::shell;
+use harness_case::backends::signals::heard;
+use harness_config::exit::Failure;
+use harness_config::terminal::output::tell;
+use harness_config::terminal::shell;
 use nix::sys::signal::{self, SigmaskHow, sigprocmask};
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -45,12 +45,11 @@ pub(crate) mod session;
 pub mod simulated;
 mod test_turns;
 
-#[doc(hidden)]
 pub use disks::doubt as doubt_about_disks;
 pub use real::{RealRun, event_loop};
 
-use checkers::history::History;
-use checkers::linearizable::Violation;
+use checkers_core::history::History;
+use checkers_linearizable::Violation;
 use std::io;
 
 /// What a run leaves for the checkers.

@@ -1,6 +1,6 @@
 //! Notices during the main phase that every operation fails, so that the nemesis can wait. Pure.
 
-use crate::terminal::progress::CompletionCounts;
+use harness_config::terminal::progress::CompletionCounts;
 
 /// Longer than a default fault and the election after it.
 const OUTAGE_NS: u64 = 4_000_000_000;

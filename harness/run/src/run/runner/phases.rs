@@ -9,15 +9,15 @@ use super::recovery_wait::RecoveryWait;
 use super::roll_call::RollCaller;
 use super::scheduler::Scheduler;
 use super::service_watch::AUDIT_OVERTIME;
-use crate::case::TestCase;
 use checkers::audit::RollCall;
-use checkers::crashes;
-use checkers::history::History;
-use checkers::history::notes::{Note, Phase};
-use checkers::service::Record;
+use checkers_core::crashes;
+use checkers_core::history::History;
+use checkers_core::history::notes::{Note, Phase};
+use checkers_core::service::Record;
+use harness_case::case::TestCase;
 use nemesis::engine::WorkerActivity;
 use std::time::Duration;
-use targets::inspection::{CommandResult, Query};
+use targets_core::inspection::{CommandResult, Query};
 
 /// How much longer the main phase may last for kinds of faults that have not had their turn.
 const UNTRIED_FAULTS_OVERTIME: Duration = Duration::from_secs(30);

@@ -12,21 +12,20 @@ use super::retries::Retries;
 use super::scheduler::Scheduler;
 use super::service_watch::ServiceWatch;
 use super::{Recorded, calls, session};
-use crate::case::TestCase;
-use crate::exit::Failure;
-use crate::terminal::progress::Progress;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal::progress::Progress;
 use nemesis::engine::WorkerActivity;
 use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
-use targets::client::Client;
-use targets::inspection::{CommandResult, Query, StartQuery};
+use targets_core::client::Client;
+use targets_core::inspection::{CommandResult, Query, StartQuery};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 /// How often another thread is asked whether it has finished.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// What the driver thread needs.
-#[doc(hidden)]
 pub struct RealRun<'a, C> {
     pub case: &'a TestCase,
     pub scheduler: Scheduler,

@@ -6,18 +6,18 @@
 //! checked.
 
 // The former name and place, for programs that were written with them.
-pub use crate::terminal::progress::CompletionCounts as Counts;
+pub use harness_config::terminal::progress::CompletionCounts as Counts;
 
-use crate::terminal::progress::CompletionCounts;
 use crate::verdict::watch::Watch;
 use checkers::final_state::EVERY_NODE_NOTE;
-use checkers::history::jsonl::Writer;
-use checkers::history::notes::{Note, text_note};
-use checkers::history::{Event, EventType, History, Op, Outcome, Process, Value};
-use checkers::linearizable::Violation;
+use checkers_core::history::jsonl::Writer;
+use checkers_core::history::notes::{Note, text_note};
+use checkers_core::history::{Event, EventType, History, Op, Outcome, Process, Value};
+use checkers_linearizable::Violation;
+use harness_config::terminal::progress::CompletionCounts;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 
 /// Rows wait at most this long for the kernel while the driver has idle moments.
 pub const FLUSH_AFTER_NS: u64 = 50_000_000;
@@ -36,7 +36,7 @@ pub struct Recorder {
     /// The first failure of the file. Recording goes on in memory: the verdict must not be lost
     /// because a disk is full.
     failure: Option<io::Error>,
-    node_names: Vec<checkers::history::Symbol>,
+    node_names: Vec<checkers_core::history::Symbol>,
     counts: CompletionCounts,
     /// Who looks on, if somebody does.
     watch: Option<Watch>,
@@ -116,7 +116,7 @@ impl Recorder {
     }
 
     /// Data of a service's checks.
-    pub(crate) fn record(&mut self, now_ns: u64, record: &impl checkers::service::Record) {
+    pub(crate) fn record(&mut self, now_ns: u64, record: &impl checkers_core::service::Record) {
         let event = record.to_event(self.tick(now_ns), &mut self.history.symbols);
         self.append(event);
     }

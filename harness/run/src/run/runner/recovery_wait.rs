@@ -8,9 +8,9 @@
 //! The final reads would otherwise give up on a system that is only slow.
 
 use super::scheduler::Scheduler;
-use crate::case::TestCase;
-use checkers::history::History;
 use checkers::recovery::{Expectation, Outage};
+use checkers_core::history::History;
+use harness_case::case::TestCase;
 use std::time::Duration;
 
 /// The pause before each burst.

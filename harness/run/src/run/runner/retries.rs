@@ -3,13 +3,13 @@
 //! To generators and checkers it stays one operation, and its attempts are notes of the history.
 
 use super::recorder::Recorder;
-use crate::case::TestCase;
-use checkers::history::{EventType, Op, Outcome};
-use checkers::service::Attempt;
+use checkers_core::history::{EventType, Op, Outcome};
+use checkers_core::service::Attempt;
+use harness_case::case::TestCase;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use targets::external::answer::retry_after;
-use targets::links::NodeId;
+use targets_clients::answer::retry_after;
+use targets_core::links::NodeId;
 use workloads::generator::ThreadId;
 
 /// Each further pause is four times as long, so that three retries outlast a usual outage.
@@ -79,7 +79,8 @@ impl Retries {
         // A stop cuts a pause short.
         (attempt.start_ns, attempt.end_ns) = (open.since_ns.min(now_ns), now_ns);
         // A retry that succeeds must not hide a damaged response from the integrity check.
-        let is_damaged = attempt.error.as_deref().is_some_and(checkers::integrity::is_unreadable);
+        let is_damaged =
+            attempt.error.as_deref().is_some_and(checkers_core::integrity::is_unreadable);
         let backoff = FIRST_PAUSE.saturating_mul(4_u32.saturating_pow(open.retried.into()));
         let asked = attempt.error.as_deref().and_then(retry_after).unwrap_or_default();
         let pause =
@@ -98,8 +99,8 @@ impl Retries {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use checkers::history::Datum;
-    use checkers::service::Record;
+    use checkers_core::history::Datum;
+    use checkers_core::service::Record;
 
     /// The operation's outcome, and the nodes of the recorded attempts.
     fn play(outcomes: &[Outcome]) -> (Outcome, Vec<String>) {
@@ -121,7 +122,7 @@ mod tests {
         retries.begin(0, &Op { f: "pay", key: None, value: Datum::Nil }, 0, &recorder);
         let pauses_ms = [None, None, Some(1), None, Some(5), Some(31)].map(|seconds| {
             let mut outcome = Outcome::Info("answered 503".into());
-            targets::external::answer::add_retry_after(&mut outcome, seconds);
+            targets_clients::answer::add_retry_after(&mut outcome, seconds);
             let next = retries.next_node((0, NodeId(0)), &mut outcome, 0, &mut recorder);
             next.map(|(_, pause)| pause.as_millis())
         });

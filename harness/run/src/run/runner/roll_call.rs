@@ -7,15 +7,15 @@
 //! The final roll call is for workloads whose final reads do not go to every node.
 
 use super::scheduler::{Scheduler, Sweep};
-use crate::case::TestCase;
 use crate::verdict::{recovery, run_checks};
 use checkers::audit::{CHECKER, RollCall};
-use checkers::history::{Datum, History, Op, Outcome};
+use checkers_core::history::{Datum, History, Op, Outcome};
+use harness_case::case::TestCase;
 use std::time::Duration;
-use targets::catalogue::Interface;
 use targets::external::greeting::look;
 use targets::external::is_missing_key;
-use targets::links::NodeId;
+use targets_core::links::NodeId;
+use targets_systems::catalogue::Interface;
 
 const PAUSE_NS: u64 = 100_000_000;
 

@@ -1,9 +1,9 @@
 //! One round of reads that each go to a given node: which thread does which. Pure.
 
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use std::collections::VecDeque;
 use std::ops::Range;
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 use workloads::generator::ThreadId;
 use workloads::read_back;
 
@@ -105,7 +105,7 @@ fn have_same_key(one: &Op, other: &Op) -> bool {
 #[cfg(test)]
 mod tests {
     use super::{Round, RoundStep};
-    use checkers::history::{Datum, Op, Outcome};
+    use checkers_core::history::{Datum, Op, Outcome};
     use std::collections::VecDeque;
 
     #[test]

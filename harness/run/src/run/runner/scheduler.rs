@@ -23,12 +23,12 @@ pub use self::NextStep as Step;
 
 use super::round::{Round, RoundStep};
 use super::script::{Cue, Script};
-use crate::case::TestCase;
-use crate::exit::Failure;
-use checkers::history::{Op, Outcome, Process};
+use checkers_core::history::{Op, Outcome, Process};
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
 use std::collections::BTreeMap;
-use targets::catalogue::Interface;
-use targets::links::NodeId;
+use targets_core::links::NodeId;
+use targets_systems::catalogue::Interface;
 use workloads::catalogue::Phases;
 use workloads::choice::NodeChoice;
 use workloads::generator::{Context, Generator, Next, ThreadId, Update};

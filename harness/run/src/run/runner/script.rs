@@ -11,13 +11,13 @@
 //! what its generator drew is written down, and everybody else draws from streams of their own.
 //! With something taken away, that is how shrinking tries smaller runs.
 
-use crate::store::scripted::{RunPart, ScriptedOp};
 use checkers::final_state::EVERY_NODE_NOTE;
-use checkers::history::notes::Phase;
-use checkers::history::pairing::{Operation, operations};
-use checkers::history::{History, Op};
+use checkers_core::history::notes::Phase;
+use checkers_core::history::pairing::{Operation, operations};
+use checkers_core::history::{History, Op};
+use harness_store::scripted::{RunPart, ScriptedOp};
 use std::collections::{BTreeMap, VecDeque};
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 use workloads::generator::ThreadId;
 
 /// An operation that nobody can do. Say it to whoever gave the script.
@@ -168,7 +168,6 @@ pub fn script_of(history: &History, threads: u32) -> Vec<ScriptedOp> {
 }
 
 /// As [`script_of`], each with the recorded operation.
-#[doc(hidden)]
 pub fn scripted_operations(history: &History, threads: u32) -> Vec<(ScriptedOp, Operation)> {
     let parts = parts(history);
     let nodes: BTreeMap<_, _> =
@@ -213,10 +212,10 @@ fn parts(history: &History) -> Vec<(usize, Option<RunPart>, u64)> {
 #[cfg(test)]
 mod tests {
     use super::{Cue, Script, ScriptError, script_of};
-    use crate::store::scripted::{RunPart, ScriptedOp};
-    use checkers::history::notes::{Note, Phase};
-    use checkers::history::{Datum, Op, Outcome, Process};
-    use targets::links::NodeId;
+    use checkers_core::history::notes::{Note, Phase};
+    use checkers_core::history::{Datum, Op, Outcome, Process};
+    use harness_store::scripted::{RunPart, ScriptedOp};
+    use targets_core::links::NodeId;
 
     const FUNCTIONS: &[&str] = &["read", "write"];
 

@@ -1,12 +1,12 @@
 //! What the simulated driver needs only for a user's programs.
 
-use crate::case::TestCase;
+use harness_case::case::TestCase;
 use nemesis::engine::CommandRunner;
 use std::sync::mpsc::Receiver;
 use targets::external::SystemFile;
-use targets::inspection::{CommandResult, Query, StartQuery};
-use targets::links::NodeId;
-use targets::sim::{FaultCommands, ServerOptions};
+use targets_core::inspection::{CommandResult, Query, StartQuery};
+use targets_core::links::NodeId;
+use targets_core::sim::{FaultCommands, ServerOptions};
 
 pub(super) fn server_options(case: &TestCase) -> ServerOptions {
     let mut options = ServerOptions::default();

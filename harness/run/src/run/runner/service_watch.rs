@@ -1,8 +1,8 @@
 //! Tells the audit steps of a scenario when the clients were last served. Pure.
 
-use crate::case::TestCase;
-use checkers::history::{EventType, History, Process};
 use checkers::recovery::Expectation;
+use checkers_core::history::{EventType, History, Process};
+use harness_case::case::TestCase;
 use nemesis::engine::ServiceReport;
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,29 +1,29 @@
-//! The main phase of `tribunal exec`: serves the [control socket](crate::control) until the command
+//! The main phase of `tribunal exec`: serves the [control socket](harness_config::control) until the command
 //! has ended. It runs in the clients' network.
 
 use super::driver::RunClock;
 use super::interrupt::Interrupts;
 use super::nemesis_thread::NemesisThread;
 use super::test_turns::TestTurns;
-use crate::backends::Site;
-use crate::case::TestCase;
-use crate::control::supervisor::Supervisor;
-use crate::control::{
+use checkers_core::service::test_command::{CommandEnd, NamedTest, TestRun};
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use harness_case::backends::Site;
+use harness_case::case::TestCase;
+use harness_config::control::supervisor::Supervisor;
+use harness_config::control::{
     CommandOrder, Connection, Node, Reply, Request, Socket, StepError, UP_COMMAND,
 };
-use crate::store::RunDir;
-use crate::terminal::screen::harmless_sentence;
-use checkers::service::test_command::{CommandEnd, NamedTest, TestRun};
-use futures_util::stream::{FuturesUnordered, StreamExt};
+use harness_config::terminal::screen::harmless_sentence;
+use harness_store::RunDir;
 use nemesis::engine::ClusterStatus;
 use nemesis::scenario::{Roster, Scenario};
 use serde_json::{Value, json};
 use std::cell::{Cell, RefCell};
 use std::io::{self, Write};
 use std::time::Duration;
-use targets::address_book::AddressBook;
-use targets::environments::cluster::{ClientsNetwork, stamped_log};
-use targets::secrets::mask;
+use targets_core::address_book::AddressBook;
+use targets_core::secrets::mask;
+use targets_linux::cluster::{ClientsNetwork, stamped_log};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
@@ -35,7 +35,6 @@ const SUPERVISOR_WITHIN: Duration = Duration::from_secs(60);
 const SIGNAL_DELAY: Duration = Duration::from_millis(200);
 const TURN_POLL: Duration = Duration::from_millis(10);
 
-#[doc(hidden)]
 pub struct Session<'a> {
     pub(crate) case: &'a TestCase,
     pub(crate) site: &'a Site,

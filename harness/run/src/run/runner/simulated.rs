@@ -10,10 +10,8 @@
 //! jumps to whatever happens next. Run time is zero when the main phase begins, and the world has
 //! lived for a moment by then: its nodes had to start and elect a leader.
 
-use super::Recorded;
 use super::branches::Branches;
 use super::crash_states::SimulatedNodes;
-use super::disks;
 use super::driver::NemesisReport;
 use super::first_queries::FirstQueries;
 use super::nemesis_thread::translate;
@@ -23,17 +21,18 @@ use super::retries::Retries;
 use super::scheduler::{NextStep, Scheduler};
 use super::servers::{SimulatedCommands, server_options};
 use super::service_watch::ServiceWatch;
-use crate::case::TestCase;
-use crate::exit::Failure;
-use crate::store::RunDir;
-use crate::terminal::progress::Progress;
-use crate::terminal::screen::harmless_lines;
+use super::{Recorded, disks};
 use crate::verdict::node_logs;
 use crate::verdict::watch::Watch;
-use checkers::history::Op;
-use checkers::history::notes::{FaultStep, Note};
-use checkers::history::trace::Trace;
+use checkers_core::history::Op;
+use checkers_core::history::notes::{FaultStep, Note};
+use checkers_core::history::trace::Trace;
 use futures_util::FutureExt;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal::progress::Progress;
+use harness_config::terminal::screen::harmless_lines;
+use harness_store::RunDir;
 use nemesis::engine::{Engine, EngineOptions, Happened, WorkerActivity};
 use nemesis::ledger::Ledger;
 use std::cell::OnceCell;
@@ -41,14 +40,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
-use targets::environment::{NodeEvent, NodeNews};
-use targets::events::EventHub;
-use targets::inspection::{CommandResult, Query};
-use targets::links::NodeId;
-use targets::protocol;
-use targets::sim::{Advanced, Calm, Completion, ProgramOutput, Simulation};
-use targets::sys::with_block_cache;
-use targets::system::SimulationSpec;
+use targets_core::environment::{NodeEvent, NodeNews};
+use targets_core::events::EventHub;
+use targets_core::inspection::{CommandResult, Query};
+use targets_core::links::NodeId;
+use targets_core::protocol;
+use targets_core::sim::{Advanced, Calm, Completion, ProgramOutput, Simulation};
+use targets_core::sys::with_block_cache;
+use targets_core::system::SimulationSpec;
 
 const MS: u64 = 1_000_000;
 
@@ -86,7 +85,6 @@ pub fn play(
 
 /// What is wanted of a simulated run beside its history.
 #[derive(Default)]
-#[doc(hidden)]
 pub struct Inspection<'a> {
     /// The window that a trace is kept of.
     pub trace_ns: Option<(u64, u64)>,
@@ -105,7 +103,6 @@ pub(crate) type LastLook<'a> = dyn Fn(&mut dyn Simulation, &Programs) -> Result<
 
 /// What external programs leave of a simulated run.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Programs {
     pub(crate) output: ProgramOutput,
     /// The world's time when the run began.

@@ -1,14 +1,14 @@
 //! Puts the failed assertions of a user's system into the history of its run.
 
 use super::late_notes;
-use crate::case::TestCase;
-use crate::exit::Failure;
 use crate::run::runner::Recorded;
-use crate::store::RunDir;
-use checkers::assertions::Finding;
+use checkers_core::assertions::Finding;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_store::RunDir;
 use targets::external::SystemConfig;
 use targets::external::assertions::{Assertions, services_without_output};
-use targets::sim::ProgramOutput;
+use targets_core::sim::ProgramOutput;
 
 /// Starts to collect, before the nodes start. Bundled systems have no such assertions.
 pub(super) fn start(case: &TestCase, run: &RunDir) -> Result<Option<Assertions>, Failure> {

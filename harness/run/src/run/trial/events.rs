@@ -1,17 +1,16 @@
 //! `events.json`: the events that a run has seen, and the faults that its environment supports.
 
-use crate::backends::{Nodes, Site, missing_feature};
-use crate::exit::Failure;
-use crate::store::RunDir;
+use harness_case::backends::{Nodes, Site, missing_feature};
+use harness_config::exit::Failure;
+use harness_store::RunDir;
 use nemesis::registry::{self, FaultType, Feature};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use targets::events::{EventCount, EventHub};
+use targets_core::events::{EventCount, EventHub};
 
 const FILE: &str = "events.json";
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct EventsFile {
     /// Each event as a step names it, for people.
     steps: Vec<String>,

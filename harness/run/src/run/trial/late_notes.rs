@@ -1,23 +1,23 @@
 //! Notes that are known only when the nodes are gone, added to the end of a finished history.
 
-use crate::case::TestCase;
 use crate::run::runner::{Recorded, disks};
-use crate::store::RunDir;
 use crate::verdict::fault_coverage::ClientAssertion;
 use crate::verdict::log_search::LogSearch;
 use crate::verdict::records::{Doubt, EvidenceComplete};
 use crate::verdict::report_page::StoredContext;
-use checkers::crashes::{FailureKind, LOG_GAP_NOTE, LOG_MATCH_NOTE, LoggedPanic};
-use checkers::history::jsonl::Writer;
-use checkers::history::model::{Exit, ProcessExit};
-use checkers::history::notes::text_note;
-use checkers::history::{Event, Symbols};
-use checkers::service::{Record, output_excerpt};
+use checkers_core::crashes::{FailureKind, LOG_GAP_NOTE, LOG_MATCH_NOTE, LoggedPanic};
+use checkers_core::history::jsonl::Writer;
+use checkers_core::history::model::{Exit, ProcessExit};
+use checkers_core::history::notes::text_note;
+use checkers_core::history::{Event, Symbols};
+use checkers_core::service::{Record, output_excerpt};
+use harness_case::case::TestCase;
+use harness_store::RunDir;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
-use targets::child_exits::ChildExits;
-use targets::external::clients::PROGRAM_HAS_EXITED;
 use targets::external::names_failed_assertion;
+use targets_clients::clients::PROGRAM_HAS_EXITED;
+use targets_core::child_exits::ChildExits;
 
 /// Appends an event for each item, in memory and in the history's file.
 pub(super) fn append<T>(

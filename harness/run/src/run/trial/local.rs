@@ -2,10 +2,6 @@
 
 use super::late_notes;
 use super::victim_probes::VictimProbes;
-use crate::backends::Site;
-use crate::backends::guard::Guard;
-use crate::case::TestCase;
-use crate::exit::Failure;
 use crate::run::cluster::{self, Cluster};
 use crate::run::cluster_steps::ClusterSteps;
 use crate::run::runner::crash_states::RealNodes;
@@ -18,23 +14,27 @@ use crate::run::runner::session::Session;
 use crate::run::runner::{RealRun, Recorded, disks};
 use crate::run::test_data::FIRST_KEY;
 use crate::run::{code_coverage, greeting};
-use crate::store::RunDir;
-use crate::terminal::activity::Activity;
-use crate::terminal::progress::Progress;
 use crate::verdict::log_search::LogSearch;
 use crate::verdict::report_page::StoredContext;
 use crate::verdict::watch::Watch;
-use checkers::history::notes::Note;
-use checkers::reason::Reason;
+use checkers_core::history::notes::Note;
+use checkers_core::reason::Reason;
+use harness_case::backends::Site;
+use harness_case::backends::guard::Guard;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal::activity::Activity;
+use harness_config::terminal::progress::Progress;
+use harness_store::RunDir;
 use nemesis::engine::{Adaptation, Engine, EngineOptions};
 use nemesis::fault::Need;
 use nemesis::ledger::{self, Ledger, Mode};
 use nemesis::registry::SLOW_CODE;
 use std::time::Duration;
-use targets::environment::Environment;
-use targets::environments::cluster::{ClientsNetwork, Deployment};
-use targets::remote_client::ClientOptions;
-use targets::system::ClientSeat;
+use targets_core::environment::Environment;
+use targets_core::remote_client::ClientOptions;
+use targets_core::system::ClientSeat;
+use targets_linux::cluster::{ClientsNetwork, Deployment};
 
 /// How long an undone fault may take to be seen undone, and a node to serve again. On an idle
 /// machine both take milliseconds; on a busy one a shorter wait would call what is healed broken.

@@ -23,26 +23,26 @@ mod user_checker;
 mod victim_probes;
 pub mod warnings;
 
-use crate::backends::{Nodes, Site};
-use crate::case::{TestCase, leader_faults, stands_for};
-use crate::config::checks;
-use crate::exit::{Ending, Failure};
 use crate::run::runner::Recorded;
 use crate::run::runner::interrupt::Interrupts;
 use crate::run::shortcuts::Shortcuts;
-use crate::store::{FORMAT, RunDir, RunRecord};
-use crate::terminal::activity::Activity;
-use crate::terminal::progress::Progress;
-use crate::terminal::screen::{self, say};
-use crate::terminal::{preferences, shell};
 use crate::verdict::describe;
 use crate::verdict::judge::{self, HistoryVerdict, Spend};
 use crate::verdict::records::Doubt;
 use crate::verdict::report_page::Page;
-use checkers::history::trace::Trace;
-use checkers::linearizable::Violation;
-use checkers::reason::Reason;
-use checkers::verdict::Judgement;
+use checkers_core::history::trace::Trace;
+use checkers_core::reason::Reason;
+use checkers_core::verdict::Judgement;
+use checkers_linearizable::Violation;
+use harness_case::backends::{Nodes, Site};
+use harness_case::case::{TestCase, leader_faults, stands_for};
+use harness_config::config::checks;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::activity::Activity;
+use harness_config::terminal::progress::Progress;
+use harness_config::terminal::screen::{self, say};
+use harness_config::terminal::{preferences, shell};
+use harness_store::{FORMAT, RunDir, RunRecord};
 use nemesis::catalogue::{Entry, fault};
 use nemesis::scenario::Scenario;
 use reports::{RunFacts, Warnings};
@@ -226,7 +226,7 @@ impl Trial<'_> {
         let mut later = warnings::of_history(self.case, &recorded, coverage);
         later.append(of_cluster);
         if case.system.configuration.is_some_and(|it| it.description.client.has_login()) {
-            let masked = crate::store::log_excerpts::mask_stored_credentials(run);
+            let masked = harness_store::log_excerpts::mask_stored_credentials(run);
             later.warn(Reason::CleanupFailed, masked.err().map(|failure| failure.to_string()));
         }
         later.warn(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict, run));
@@ -236,7 +236,7 @@ impl Trial<'_> {
             programs.as_ref().map(super::runner::simulated::Programs::differences),
         );
         let mut trace = None;
-        if let (Some(programs), checkers::verdict::Verdict::Invalid { .. }) =
+        if let (Some(programs), checkers_core::verdict::Verdict::Invalid { .. }) =
             (&programs, &judged.verdict)
             && !recorded.interrupted
             && !Shortcuts::of_this_process().is_verdict_only
@@ -253,7 +253,8 @@ impl Trial<'_> {
             interrupts.breach().map(|why| format!("the run was stopped early: {why}"));
         if let Some(guard) = guard {
             activity.update("cleaning up the cluster".to_owned());
-            let is_valid = judged.verdict == checkers::verdict::Verdict::Valid && failure.is_none();
+            let is_valid =
+                judged.verdict == checkers_core::verdict::Verdict::Valid && failure.is_none();
             let removal = |addresses| {
                 crate::run::test_data::remove_if(
                     is_valid,
@@ -283,7 +284,7 @@ impl Trial<'_> {
         );
         let judged = judged.with_late_doubt(&recorded.history);
         let is_brief =
-            judged.verdict == checkers::verdict::Verdict::Valid && !preferences::is_verbose();
+            judged.verdict == checkers_core::verdict::Verdict::Valid && !preferences::is_verbose();
         let shown =
             if is_brief { summary::without_scheduling_notes(&later) } else { later.clone() };
         if !case.spec.json && !shown.is_empty() {
@@ -374,9 +375,9 @@ fn facts(
         .cloned()
         .chain(own.into_iter().filter(|it| !case.is_exec() || it.0 == checks::FACT));
     let options = options
-        .chain(tested::record_nodes(case, site, run).map(|it| (crate::store::origin::BUILD, it)));
+        .chain(tested::record_nodes(case, site, run).map(|it| (harness_store::origin::BUILD, it)));
     let options =
-        options.map(|(name, value)| (name.to_owned(), value)).chain(crate::store::origin::known());
+        options.map(|(name, value)| (name.to_owned(), value)).chain(harness_store::origin::known());
     RunFacts {
         run: run.name(),
         target: case.target.name.to_owned(),
@@ -391,7 +392,7 @@ fn facts(
         clients: if case.is_exec() { 0 } else { args.clients },
         main_phase_ms: args.time.as_millis() as u64,
         started_at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
-        version: crate::store::build_id::VERSION.to_owned(),
+        version: harness_store::build_id::VERSION.to_owned(),
         interrupted: false,
         history_damage: None,
         repeat_command,
@@ -505,7 +506,7 @@ fn conclude(
         document["notes"] = warnings.notes.clone().into();
         document["codes"] =
             serde_json::json!(warnings)["codes"].as_array().cloned().unwrap_or_default().into();
-        crate::terminal::output::say_json(&document);
+        harness_config::terminal::output::say_json(&document);
     } else if ending == Ending::Valid && failures.is_empty() && !preferences::is_verbose() {
         say(&summary::of_valid_run(judged, &recorded.history, &report));
     } else {

@@ -1,26 +1,26 @@
 //! Simulated runs of external programs: their logs, what a replay depends on, and whether it is
 //! really the same.
 
-use crate::case::TestCase;
-use crate::exit::Failure;
 use crate::run::runner::recorder::Recorder;
 use crate::run::runner::simulated::{Inspection, Programs, Simulated, play_with_programs};
-use crate::store::RunDir;
-use crate::terminal;
-use crate::terminal::progress::Progress;
-use crate::terminal::screen::{harmless_sentence, say};
 use crate::verdict::report_page::StoredContext;
-use checkers::history::History;
-use checkers::history::trace::Trace;
-use checkers::reason::Reason;
+use checkers_core::history::History;
+use checkers_core::history::trace::Trace;
+use checkers_core::reason::Reason;
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal;
+use harness_config::terminal::progress::Progress;
+use harness_config::terminal::screen::{harmless_sentence, say};
+use harness_store::RunDir;
 use reports::Warnings;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Read;
 use targets::external::SystemConfig;
-use targets::links::NodeId;
-use targets::sim::{ProgramOutput, Simulation};
+use targets_core::links::NodeId;
+use targets_core::sim::{ProgramOutput, Simulation};
 
 /// What a replay depends on beside `run.json`: a value or a hash for each name.
 const DEPENDENCIES_FILE: &str = "programs.json";
@@ -31,10 +31,13 @@ pub(super) fn store(run: &RunDir, programs: &Programs) -> Result<(), Failure> {
         let path = crate::run::cluster::log_of(run, node);
         path.parent().map(fs::create_dir_all).transpose().map_err(unwritten)?;
         // Once more, because a program may have written a secret in two parts.
-        fs::write(path, targets::secrets::mask(log).as_bytes()).map_err(unwritten)?;
+        fs::write(path, targets_core::secrets::mask(log).as_bytes()).map_err(unwritten)?;
     }
     if !programs.output.clients_log.is_empty() {
-        run.write("clients.log", targets::secrets::mask(&programs.output.clients_log).as_bytes())?;
+        run.write(
+            "clients.log",
+            targets_core::secrets::mask(&programs.output.clients_log).as_bytes(),
+        )?;
     }
     let origin_us = ProgramOutput::EPOCH_SECONDS * 1_000_000 + programs.start_ns / 1000;
     let context = StoredContext { origin_unix_us: origin_us.cast_signed(), first_key: 0 };
@@ -82,7 +85,7 @@ fn dependencies(output: &ProgramOutput) -> BTreeMap<String, String> {
     let model = processors.lines().find_map(|it| it.strip_prefix("model name")?.split_once(": "));
     let machine = [
         ("the kernel".to_owned(), read("/proc/sys/kernel/osrelease").trim().to_owned()),
-        ("tribunal".to_owned(), crate::store::build_id::build().unwrap_or_default()),
+        ("tribunal".to_owned(), harness_store::build_id::build().unwrap_or_default()),
         ("the CPU".to_owned(), model.unwrap_or_default().1.to_owned()),
     ];
     let variables = SystemConfig::inherited_variables().into_iter();

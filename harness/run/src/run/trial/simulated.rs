@@ -1,34 +1,32 @@
 //! A trial in the simulated world.
 
 use super::{Stored, Trial, create_history, note_what_was_recorded, programs, store};
-use crate::backends::{Selection, Site};
-use crate::case::TestCase;
-use crate::exit::{Ending, Failure};
 use crate::run::panics;
 use crate::run::runner::interrupt::Interrupts;
 use crate::run::runner::recorder::Recorder;
 use crate::run::runner::scheduler::Scheduler;
 use crate::run::runner::simulated::{Inspection, Programs, Simulated, play_with_programs};
-use crate::store::{RunDir, RunRecord};
-use crate::terminal;
-use crate::terminal::progress::Progress;
-use crate::terminal::shell;
 use crate::verdict::judge::{self, HistoryVerdict, Spend};
 use crate::verdict::log_search::LogSearch;
-use checkers::history::History;
-use checkers::history::trace::Trace;
-use checkers::verdict::Verdict;
+use checkers_core::history::History;
+use checkers_core::history::trace::Trace;
+use checkers_core::verdict::Verdict;
+use harness_case::backends::{Selection, Site};
+use harness_case::case::TestCase;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::progress::Progress;
+use harness_config::terminal::{self, shell};
+use harness_store::{RunDir, RunRecord};
 use std::cell::OnceCell;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use targets::events::EventHub;
-use targets::links::NodeId;
-use targets::sim::Simulation;
+use targets_core::events::EventHub;
+use targets_core::links::NodeId;
+use targets_core::sim::Simulation;
 
 /// Where a replay of external programs stops, and the node that is left for a debugger there.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Halt {
     pub at: Duration,
     pub debugged: Option<NodeId>,
@@ -107,7 +105,6 @@ pub fn try_out(
     try_out_with(case, &Inspection::default(), stop)
 }
 
-#[doc(hidden)]
 pub fn try_out_with(
     case: &TestCase,
     inspection: &Inspection<'_>,

@@ -1,12 +1,12 @@
 //! The few lines with which a valid run ends, unless `--verbose` is given.
 
-use crate::terminal::screen::{self, harmless, harmless_sentence};
 use crate::verdict::checks::NOT_ENFORCED;
 use crate::verdict::judge::HistoryVerdict;
-use checkers::history::History;
-use checkers::reason::Reason;
-use checkers::stats::{Counts, Stats};
-use checkers::verdict::Judgement;
+use checkers_core::history::History;
+use checkers_core::reason::Reason;
+use checkers_core::stats::{Counts, Stats};
+use checkers_core::verdict::Judgement;
+use harness_config::terminal::screen::{self, harmless, harmless_sentence};
 use nemesis::registry::{class_of, display_name};
 use reports::Warnings;
 use std::collections::{BTreeMap, BTreeSet};

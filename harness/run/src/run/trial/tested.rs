@@ -1,16 +1,16 @@
 //! Records what a run tests: the host, programs and version of each node, and how much was done.
 
-use crate::backends::{Nodes, Site};
-use crate::case::TestCase;
 use crate::run::cluster_steps::ClusterSteps;
 use crate::run::needs::on_the_path;
-use crate::store::{RunDir, build_id, origin, tested};
-use checkers::history::History;
+use checkers_core::history::History;
+use harness_case::backends::{Nodes, Site};
+use harness_case::case::TestCase;
+use harness_store::{RunDir, build_id, origin, tested};
 use reports::tested::{Program, TestedNode, effective_faults};
 use std::collections::BTreeSet;
 use std::path::Path;
 use targets::external::{SystemConfig, TopologyNode};
-use targets::secrets::mask;
+use targets_core::secrets::mask;
 
 /// Records the nodes, and returns their images or programs as one text for `run.json`. A bundled
 /// system has no such text, because it is a part of Tribunal.

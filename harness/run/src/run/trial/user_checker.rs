@@ -1,11 +1,11 @@
 //! Runs the checker of `[workload]` on the operations of a run, and records its verdict.
 
 use super::late_notes;
-use crate::case::TestCase;
 use crate::run::runner::Recorded;
-use crate::store::RunDir;
-use checkers::history::History;
 use checkers::user_checker::{CheckerResult, operations};
+use checkers_core::history::History;
+use harness_case::case::TestCase;
+use harness_store::RunDir;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -14,7 +14,7 @@ use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, Instant};
-use targets::secrets::copy_masked;
+use targets_core::secrets::copy_masked;
 
 const INPUT: &str = "operations.jsonl";
 const OUTPUT: &str = "checker.out";

@@ -1,18 +1,18 @@
 //! Contacts a killed or paused node directly, where the history cannot show that it is down: a load
 //! balancer, a proxy or a client program may turn to another node.
 
-use crate::backends::guard::Guard;
-use crate::case::TestCase;
-use checkers::history::History;
-use checkers::history::notes::{FaultNote, FaultStep, Note};
-use checkers::still_answering::{self, Doubts, Identity, Probe};
+use checkers_core::history::History;
+use checkers_core::history::notes::{FaultNote, FaultStep, Note};
+use checkers_core::still_answering::{self, Doubts, Identity, Probe};
+use harness_case::backends::guard::Guard;
+use harness_case::case::TestCase;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
-use targets::environments::cluster::{Deployment, RealCluster};
 use targets::external::NodeProbe;
-use targets::links::NodeId;
+use targets_core::links::NodeId;
+use targets_linux::cluster::{Deployment, RealCluster};
 
 pub(super) struct VictimProbes {
     probe: NodeProbe,
@@ -62,7 +62,7 @@ impl VictimProbes {
         // Before any fault, because a pod's agent dies with its container.
         for node in probes.nodes.values().copied().filter(|_| probes.is_remote) {
             let this = Arc::clone(&probes);
-            targets::threads::spawn("probe", move || this.ask_agent(node));
+            targets_core::threads::spawn("probe", move || this.ask_agent(node));
         }
         Some(probes)
     }
@@ -92,7 +92,7 @@ impl VictimProbes {
         for (name, is_paused) in still_answering::victims(note) {
             let Some(node) = self.nodes.get(name).copied() else { continue };
             let this = Arc::clone(self);
-            targets::threads::spawn("probe", move || {
+            targets_core::threads::spawn("probe", move || {
                 let result = match this.probe.contact(node, is_paused, this.is_remote, installed) {
                     Probe::Silent | Probe::Inconclusive if stops_all => Probe::Unnecessary,
                     result => result,

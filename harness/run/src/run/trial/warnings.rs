@@ -4,33 +4,31 @@
 //! Both are stored in `warnings.json`, from which a suite takes them.
 
 use super::{assertions, by_reason, planned_names};
-use crate::backends::not_injected;
-use crate::backends::{Nodes, Site};
-use crate::case::{TestCase, last_value};
-use crate::exit::Failure;
 use crate::run::runner::Recorded;
-use crate::store::RunDir;
-use crate::store::crash_states::CrashStatesFile;
 use crate::verdict::fault_coverage::FaultCoverage;
 use crate::verdict::watch::Watch;
-use checkers::crashes::{Incident, Ruling};
-use checkers::history::model::Exit;
-use checkers::history::model::FaultSpan;
 use checkers::logins::Rejection;
-use checkers::reason::Reason;
 use checkers::recovery::{Capability, Probes};
-use checkers::service::Record;
-use checkers::service::listing::Listing;
-use checkers::verdict::Verdict;
+use checkers_core::crashes::{Incident, Ruling};
+use checkers_core::history::model::{Exit, FaultSpan};
+use checkers_core::reason::Reason;
+use checkers_core::service::Record;
+use checkers_core::service::listing::Listing;
+use checkers_core::verdict::Verdict;
+use harness_case::backends::{Nodes, Site, not_injected};
+use harness_case::case::{TestCase, last_value};
+use harness_config::exit::Failure;
+use harness_store::RunDir;
+use harness_store::crash_states::CrashStatesFile;
 use nemesis::catalogue::{Entry, fault};
 use nemesis::fault::Need;
 use nemesis::plan::{longest_mean_ms, main_phase_for_ms};
 use nemesis::registry::display_name;
 use reports::Warnings;
 use std::collections::{BTreeMap, BTreeSet};
-use targets::child_exits::ChildExits;
-use targets::environments::linux::may_have_missed_syncs;
-use targets::external::clients::SqlForms;
+use targets_clients::clients::SqlForms;
+use targets_core::child_exits::ChildExits;
+use targets_linux::linux::may_have_missed_syncs;
 
 const FILE: &str = "warnings.json";
 
@@ -143,11 +141,13 @@ fn requested_length_ms(case: &TestCase) -> Option<u64> {
     case.spec.fault_length.map(|length| length.as_millis() as u64)
 }
 
-fn unsupported_sql_forms(history: &checkers::history::History) -> BTreeSet<String> {
+fn unsupported_sql_forms(history: &checkers_core::history::History) -> BTreeSet<String> {
     let errors = history.events().iter().filter_map(|event| Some(history.text(event.error?)));
     let errors = errors.filter(|error| error.starts_with(SqlForms::UNSUPPORTED));
     errors
-        .filter_map(|error| Some(crate::terminal::screen::harmless(error.split_once(':')?.0)))
+        .filter_map(|error| {
+            Some(harness_config::terminal::screen::harmless(error.split_once(':')?.0))
+        })
         .collect()
 }
 
@@ -221,7 +221,7 @@ pub(super) fn of_history(
             Rejection::all(history).next().map(|it| it.describe()),
         ),
     }
-    let ignored = history.symbols.get(targets::external::clients::IGNORES_IF_NONE_MATCH);
+    let ignored = history.symbols.get(targets_clients::clients::IGNORES_IF_NONE_MATCH);
     found.warn(Reason::Other, ignored.map(|text| history.text(text).to_owned()));
     let baseline = checkers::audit::RollCall::baseline(history).filter(|it| !it.serving.is_empty());
     let standbys = Vec::from_iter(baseline.into_iter().flat_map(|it| it.errors.into_keys()));
@@ -231,7 +231,9 @@ pub(super) fn of_history(
         let faults = model.faults.iter().filter(|fault| fault.reason == Some(reason));
         found.warn(
             reason,
-            BTreeSet::from_iter(faults.map(|it| crate::terminal::screen::harmless(&it.result))),
+            BTreeSet::from_iter(
+                faults.map(|it| harness_config::terminal::screen::harmless(&it.result)),
+            ),
         );
     }
     let stopped = crate::verdict::recovery::stopped_by_damage(case, history).into_iter();
@@ -268,11 +270,11 @@ pub(super) fn of_history(
 }
 
 /// The exits and logged failures that are no violations, with the first of each kind as an example.
-fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers::history::History) {
+fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers_core::history::History) {
     let disk_faults =
         crate::verdict::run_checks::disk_faults(&case.plan, history, &case.node_names());
     let mut groups = BTreeMap::<_, Vec<_>>::new();
-    for incident in checkers::crashes::incidents(history, &disk_faults) {
+    for incident in checkers_core::crashes::incidents(history, &disk_faults) {
         let (reason, what) = match (incident.exit, incident.ruling) {
             (Some(_), Ruling::Warning) => {
                 (Reason::LateExit, "error exits of supervised nodes that no fault explains")
@@ -296,7 +298,8 @@ fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers::hist
     for ((reason, what), all) in groups {
         let Incident { node, exit, log, ruling, .. } = &all[0];
         let detail = exit.map(|it| &it.status).or(log.last()).map_or("", String::as_str);
-        let example = crate::terminal::screen::harmless_sentence(&format!("{node}: {detail}"));
+        let example =
+            harness_config::terminal::screen::harmless_sentence(&format!("{node}: {detail}"));
         let is_warning = *ruling == Ruling::Warning && case.checks().enforces("crashes");
         let add = if is_warning { Warnings::warn } else { Warnings::note };
         add(found, reason, [format!("{what}: {} ({example})", all.len())]);
@@ -305,7 +308,7 @@ fn add_incidents(found: &mut Warnings, case: &TestCase, history: &checkers::hist
 
 pub(super) fn unknown_child_exits(children: &ChildExits) -> Option<String> {
     let unknown = children.iter().filter(|(_, it)| it.exit == Exit::Unknown);
-    let programs = unknown.map(|(_, it)| crate::terminal::screen::harmless(&it.program));
+    let programs = unknown.map(|(_, it)| harness_config::terminal::screen::harmless(&it.program));
     let what = "child processes whose exit status is unknown, because that needs Linux 6.15";
     tally(what, &Vec::from_iter(programs))
 }
@@ -397,7 +400,7 @@ pub fn add_ignored_settings(warnings: &mut Warnings, case: &TestCase) {
 #[cfg(test)]
 mod tests {
     use super::cut_short;
-    use crate::case::CaseDraft;
+    use harness_case::case::CaseDraft;
 
     #[test]
     fn a_fault_that_lost_most_of_its_window_is_a_warning() {

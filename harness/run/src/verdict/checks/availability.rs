@@ -3,7 +3,7 @@
 use super::{Check, Run};
 use crate::verdict::recovery::{self, stopped_by_damage};
 use checkers::progress;
-use checkers::verdict::{Judgement, Verdict};
+use checkers_core::verdict::{Judgement, Verdict};
 use nemesis::registry::display_name;
 
 /// What a run without a rate is expected to attempt.

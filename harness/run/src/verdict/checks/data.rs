@@ -2,10 +2,10 @@
 
 use super::{Check, Run, WithBudget};
 use crate::verdict::claims::{RunClaims, with_article};
-use checkers::history::History;
-use checkers::service::verify;
-use checkers::verdict::Judgement;
-use targets::catalogue::Interface;
+use checkers_core::history::History;
+use checkers_core::service::verify;
+use checkers_core::verdict::Judgement;
+use targets_systems::catalogue::Interface;
 use workloads::catalogue::runs_test_commands;
 use workloads::eventual::{EVENTUAL, questions_left};
 
@@ -131,6 +131,6 @@ impl Check for Integrity {
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         (!runs_test_commands(run.case?.workload))
-            .then(|| run.of_answers(checkers::integrity::check(run.history)))
+            .then(|| run.of_answers(checkers_core::integrity::check(run.history)))
     }
 }

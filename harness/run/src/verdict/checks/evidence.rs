@@ -4,11 +4,11 @@ use super::{Check, Run};
 use crate::verdict::claims::{RunClaims, served_functions};
 use crate::verdict::fault_coverage::FaultCoverage;
 use crate::verdict::records::Doubt;
-use checkers::history::History;
-use checkers::reason::Reason;
-use checkers::service::Record;
-use checkers::vacuity::{self, Expected};
-use checkers::verdict::Judgement;
+use checkers_core::history::History;
+use checkers_core::reason::Reason;
+use checkers_core::service::Record;
+use checkers_core::vacuity::{self, Expected};
+use checkers_core::verdict::Judgement;
 
 pub(super) struct Vacuity;
 

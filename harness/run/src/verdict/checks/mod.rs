@@ -11,13 +11,13 @@ pub(super) use evidence::{judge_doubts, judge_vacuity};
 use super::claims::{CheckerInfo, MODEL_CHECKERS, RunClaims};
 use super::fault_coverage::FaultCoverage;
 use super::run_checks;
-use crate::case::TestCase;
-use crate::config::checks::Checks;
-use checkers::budget::Budget;
 use checkers::final_state::FinalState;
-use checkers::history::{EventType, History};
-use checkers::reason::Reason;
-use checkers::verdict::{Judgement, Verdict};
+use checkers_core::budget::Budget;
+use checkers_core::history::{EventType, History};
+use checkers_core::reason::Reason;
+use checkers_core::verdict::{Judgement, Verdict};
+use harness_case::case::TestCase;
+use harness_config::config::checks::Checks;
 use std::collections::BTreeMap;
 
 /// The checks that follow those of the workload, in the order of their results.
@@ -151,7 +151,7 @@ impl<'a> Run<'a> {
 
     /// The result of this check in an attempt of `exec --explore`.
     fn of_exploration(&self, check: &str) -> Option<Judgement> {
-        let results = checkers::service::exploration::check(self.claims.target, self.history);
+        let results = checkers_core::service::exploration::check(self.claims.target, self.history);
         results.into_iter().find(|result| result.checker == check)
     }
 

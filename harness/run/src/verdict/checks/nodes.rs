@@ -3,7 +3,7 @@
 use super::{Check, Run};
 use crate::verdict::claims::served_functions;
 use crate::verdict::run_checks::disk_faults;
-use checkers::verdict::Judgement;
+use checkers_core::verdict::Judgement;
 
 pub(super) struct Elections;
 
@@ -14,7 +14,7 @@ impl Check for Elections {
     const NEEDS: &[&str] = &["leader"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
-        targets::catalogue::target(run.claims.target).filter(|target| target.elects)?;
+        targets_systems::catalogue::target(run.claims.target).filter(|target| target.elects)?;
         let (functions, reads) = (served_functions(run.claims), run.claims.workload.looks);
         let changes = Vec::from_iter(functions.iter().copied().filter(|f| !reads.contains(f)));
         let changes = if changes.is_empty() { &functions } else { &changes };
@@ -31,7 +31,7 @@ impl Check for Assertions {
     const NEEDS: &[&str] = &["assertion", "evidence-complete"];
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
-        checkers::assertions::check(run.claims.target, run.history)
+        checkers_core::assertions::check(run.claims.target, run.history)
     }
 }
 
@@ -46,6 +46,6 @@ impl Check for Crashes {
 
     fn judge(run: &Run<'_>) -> Option<Judgement> {
         let disk_faults = disk_faults(&run.case?.plan, run.history, &run.case?.node_names());
-        Some(checkers::crashes::check(run.claims.target, run.history, &disk_faults))
+        Some(checkers_core::crashes::check(run.claims.target, run.history, &disk_faults))
     }
 }

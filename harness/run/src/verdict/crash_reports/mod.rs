@@ -3,7 +3,7 @@
 
 mod runtimes;
 
-use checkers::crashes::FailureKind;
+use checkers_core::crashes::FailureKind;
 use runtimes::{Part, ReadLine};
 
 /// Only the start of a line is looked at.
@@ -16,7 +16,6 @@ pub(super) const LINE_CHARS_MAX: usize = 190;
 const FOREIGN_LINES_MAX: usize = 7;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct CrashReport {
     /// Nothing for the stack trace of an error that the program may have handled.
     pub kind: Option<FailureKind>,
@@ -39,7 +38,6 @@ pub type Located<P> = ([P; 2], CrashReport);
 
 /// Reads one stream of output, line by line, in constant memory.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct ReportReader<P> {
     open: Option<(Located<P>, ReadLine)>,
     foreign_lines: usize,
@@ -116,7 +114,7 @@ impl<P: Copy + Default> ReportReader<P> {
 }
 
 fn quote(text: &str) -> String {
-    targets::secrets::mask_quoted(text).chars().take(LINE_CHARS_MAX).collect()
+    targets_core::secrets::mask_quoted(text).chars().take(LINE_CHARS_MAX).collect()
 }
 
 #[cfg(test)]
@@ -145,7 +143,7 @@ mod tests {
         let long = [0xff; 3 * LINE_BYTES_MAX];
         let pieces = Vec::from_iter(text.split('|').map(str::as_bytes).chain([b"\xc3", &long[..]]));
         let (mut reader, mut random) =
-            (ReportReader::default(), targets::seed::Seed(1).stream("log"));
+            (ReportReader::default(), targets_core::seed::Seed(1).stream("log"));
         for _ in 0..3000 {
             let line = [(); 2].map(|()| *random.pick(&pieces).unwrap()).concat();
             for _ in 0..random.spread(1, 5) {

@@ -1,7 +1,7 @@
 //! The format of each runtime's reports. `harness/tests/all/crash_reports.rs` runs real programs.
 
 use super::{CrashReport, quote};
-use checkers::crashes::FailureKind::{self, Assertion, InRequest, Sanitizer, Uncaught};
+use checkers_core::crashes::FailureKind::{self, Assertion, InRequest, Sanitizer, Uncaught};
 use regex::bytes::{Regex, RegexSet};
 use std::sync::LazyLock;
 

@@ -9,25 +9,25 @@ mod steps;
 mod summary;
 
 use super::{Knowledge, Proposal, Strategy};
-use crate::case::{CaseDraft, TestCase};
-use crate::config::checks::CheckSetting;
-use crate::config::values::AttemptMode;
-use crate::exit::Failure;
-use crate::run::executor::outcome::CaseOutcome;
-use crate::search::observation::Observation;
-use crate::search::symptom::Cause;
-use checkers::reason::Reason;
-use checkers::service::calls::{Calls, NEVER_CONTACTED};
-use checkers::service::exploration::{AttemptResult, Recovery};
-use checkers::sorting::SharedSort;
-use checkers::verdict::Verdict;
+use crate::observation::Observation;
+use crate::symptom::Cause;
+use checkers_core::reason::Reason;
+use checkers_core::service::calls::{Calls, NEVER_CONTACTED};
+use checkers_core::service::exploration::{AttemptResult, Recovery};
+use checkers_core::sorting::SharedSort;
+use checkers_core::verdict::Verdict;
+use harness_case::case::{CaseDraft, TestCase};
+use harness_config::config::checks::CheckSetting;
+use harness_config::config::values::AttemptMode;
+use harness_config::exit::Failure;
+use harness_run::run::executor::outcome::CaseOutcome;
 use nemesis::registry::FaultSelection;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use steps::Caller;
-use targets::connections::VARIANTS_MAX;
-use targets::seed::Seed;
+use targets_core::connections::VARIANTS_MAX;
+use targets_core::seed::Seed;
 
 /// A finding needs a scenario, even if it has no fault.
 const BASELINE_STEP: &str = "wait 0s";
@@ -38,7 +38,6 @@ const VANISHED_TRIES_MAX: u32 = 10;
 const SLOWDOWN_MAX: u32 = 5;
 const SLOWDOWN_MARGIN: Duration = Duration::from_secs(15);
 
-#[doc(hidden)]
 pub struct Explorer {
     /// The baseline without its scenario.
     pub base: CaseDraft,
@@ -222,8 +221,10 @@ impl Exploration {
             return Err(Refusal::NeverContacted);
         }
         self.plan_attempts(calls, &baseline.case, faults);
-        let has_verify =
-            baseline.judgements.iter().any(|it| it.checker == checkers::service::verify::CHECKER);
+        let has_verify = baseline
+            .judgements
+            .iter()
+            .any(|it| it.checker == checkers_core::service::verify::CHECKER);
         self.plan_checks(result, has_verify);
         if !baseline.case.checks().enforces(checkers::recovery::CHECKER) {
             self.mode = Some(AttemptMode::Once);

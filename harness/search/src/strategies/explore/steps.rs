@@ -1,12 +1,12 @@
 //! The steps of an exploration: each fault for each distinct call of the baseline. Pure.
 
-use checkers::service::calls::{CLIENTS, Call, Calls};
+use checkers_core::service::calls::{CLIENTS, Call, Calls};
 use nemesis::registry::{self, FaultSelection};
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::{Action, Directed, Effect, StepKind, Target, Wording};
 use serde::{Deserialize, Serialize};
-use targets::connections::{ConnectionEffect, ConnectionFault, Replies};
-use targets::links::NodeId;
+use targets_core::connections::{ConnectionEffect, ConnectionFault, Replies};
+use targets_core::links::NodeId;
 
 const EFFECTS: [ConnectionEffect; 6] = [
     ConnectionEffect::DropRequest,

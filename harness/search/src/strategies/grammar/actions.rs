@@ -1,18 +1,18 @@
 //! The few actions that one case may use. Pure.
 
 use super::dimensions::{Effect, Picker};
-use crate::search::coverage::Coverage;
-use crate::search::fault_admission::intercepts;
-use crate::search::profile::Profile;
-use crate::search::symptom::Cause;
+use crate::coverage::Coverage;
+use crate::fault_admission::intercepts;
+use crate::profile::Profile;
+use crate::symptom::Cause;
 use nemesis::registry::{self, Hunted, SLOW_CODE, Verb};
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::{self, Action, Directed, Target, Wording};
 use std::collections::BTreeMap;
-use targets::connections::{ConnectionEffect, ConnectionFault, Replies};
-use targets::links::Link;
-use targets::persistence::Survivors;
-use targets::seed::Stream;
+use targets_core::connections::{ConnectionEffect, ConnectionFault, Replies};
+use targets_core::links::Link;
+use targets_core::persistence::Survivors;
+use targets_core::seed::Stream;
 
 pub(super) struct Actions {
     outages: Vec<Action>,

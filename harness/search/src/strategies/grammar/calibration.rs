@@ -2,11 +2,11 @@
 
 use super::Grammar;
 use super::rows::Form;
-use crate::case::{CaseDraft, TestCase};
-use crate::exit::Failure;
-use crate::run::executor::outcome::CaseOutcome;
-use crate::search::profile::Profile;
-use crate::search::strategies::{Calibration, Measure};
+use crate::profile::Profile;
+use crate::strategies::{Calibration, Measure};
+use harness_case::case::{CaseDraft, TestCase};
+use harness_config::exit::Failure;
+use harness_run::run::executor::outcome::CaseOutcome;
 use nemesis::registry::{SLOW_CODE, Verb};
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::StepKind::{self, AwaitLeader, Heal, Inject, Wait};

@@ -1,9 +1,9 @@
 //! The independent dimensions of a case, and how their values are drawn. Pure.
 
-use crate::search::strategies::swarm::weighted;
+use crate::strategies::swarm::weighted;
 use std::any::TypeId;
 use std::collections::BTreeMap;
-use targets::seed::Stream;
+use targets_core::seed::Stream;
 
 pub(super) trait Dimension: Copy + 'static {
     /// Each value with its weight. One without a weight is costly, and is drawn only by the rows

@@ -2,12 +2,12 @@
 
 use super::dimensions::{Effect, Trigger, Victim};
 use super::writer::{Choice, Writer};
-use crate::search::coverage::{EventStats, action_label};
-use crate::search::strategies::swarm::weighted;
-use crate::search::symptom::Cause;
+use crate::coverage::{EventStats, action_label};
+use crate::strategies::swarm::weighted;
+use crate::symptom::Cause;
 use nemesis::scenario::step::{Action, EventStep, StepKind, Target};
 use std::collections::BTreeMap;
-use targets::events::{Context, Event, FileOperation};
+use targets_core::events::{Context, Event, FileOperation};
 
 /// Each kind of operation gets the same share, however many files it has. Log lines and the like
 /// get less, because they are seen too late to hit a narrow window. So do the operations that store

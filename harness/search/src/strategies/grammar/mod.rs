@@ -20,24 +20,24 @@ mod writer;
 pub(crate) use recording::CrashKnowledge;
 
 use super::{Knowledge, Measure, Proposal, Strategy};
-use crate::case::{CaseDraft, TestCase};
-use crate::config::values::StopOn;
-use crate::config::{CaseSpec, PartialSpec};
-use crate::exit::Failure;
-use crate::search::admission::Admission;
-use crate::search::corpus::Entry;
-use crate::search::observation::Observation;
-use crate::search::profile::{DEFAULT_FAULTS, Profile, is_damage, validate_faults};
-use crate::search::symptom::Cause;
-use crate::verdict::run_checks;
+use crate::admission::Admission;
+use crate::corpus::Entry;
+use crate::observation::Observation;
+use crate::profile::{DEFAULT_FAULTS, Profile, is_damage, validate_faults};
+use crate::symptom::Cause;
 use dimensions::{Data, Load, Picker};
+use harness_case::case::{CaseDraft, TestCase};
+use harness_config::config::values::StopOn;
+use harness_config::config::{CaseSpec, PartialSpec};
+use harness_config::exit::Failure;
+use harness_run::verdict::run_checks;
 use nemesis::registry;
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::{Action, StepKind, Target};
 use rows::{Form, PLAN, ROWS, Row};
 use std::time::Duration;
-use targets::catalogue::Interface;
-use targets::seed::Seed;
+use targets_core::seed::Seed;
+use targets_systems::catalogue::Interface;
 use writer::{STEPS_MAX, Writer};
 
 /// What `--time` leaves beyond the steps. It ends a case whose steps wait for a leader in vain.

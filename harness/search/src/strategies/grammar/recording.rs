@@ -1,15 +1,15 @@
 //! Cases that are recorded once, and recovered from many of their crash states. Pure.
 
 use super::writer::Writer;
-use crate::case::TestCase;
-use crate::config::CaseSpec;
-use crate::config::checks::{CheckSetting, FIRST_START};
-use crate::search::observation::Observation;
-use crate::store::crash_states::StateCounts;
+use crate::observation::Observation;
+use harness_case::case::TestCase;
+use harness_config::config::CaseSpec;
+use harness_config::config::checks::{CheckSetting, FIRST_START};
+use harness_store::crash_states::StateCounts;
 use nemesis::scenario::step::{Action, StepKind, Target};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use targets::persistence::DiskModel;
+use targets_core::persistence::DiskModel;
 
 /// A case checks states for about so long, because the next recording may reach other code.
 const REWINDING_MS: u64 = 10_000;

@@ -2,15 +2,15 @@
 
 use super::Grammar;
 use super::dimensions::{Data, Load};
-use crate::case::{CaseDraft, TestCase};
-use crate::config::{CaseSpec, PartialSpec};
-use crate::exit::Failure;
-use crate::search::profile::Profile;
-use crate::search::strategies::swarm::{self, weighted};
+use crate::profile::Profile;
+use crate::strategies::swarm::{self, weighted};
+use harness_case::case::{CaseDraft, TestCase};
+use harness_config::config::{CaseSpec, PartialSpec};
+use harness_config::exit::Failure;
 use std::time::Duration;
-use targets::catalogue::Interface;
-use targets::external::clients::SqlForms;
-use targets::seed::{Seed, Stream};
+use targets_clients::clients::SqlForms;
+use targets_core::seed::{Seed, Stream};
+use targets_systems::catalogue::Interface;
 use workloads::catalogue::{WorkloadOption, that_fit};
 
 impl Grammar {
@@ -64,7 +64,8 @@ impl Grammar {
         } else {
             let pinned =
                 PartialSpec { options: Some(spec.options.clone()), ..PartialSpec::default() };
-            let bug = spec.bug.as_ref().and_then(|it| crate::case::bug(system.target, it).ok());
+            let bug =
+                spec.bug.as_ref().and_then(|it| harness_case::case::bug(system.target, it).ok());
             spec.options = swarm::draw(system.target, bug, &pinned, seed.0).options;
             sizes = vec![3, 3, 5];
         }

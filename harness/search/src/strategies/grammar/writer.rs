@@ -3,15 +3,15 @@
 use super::actions::{Actions, slow_function, torn_crash};
 use super::dimensions::{Aftermath, Effect, Ending, Picker, Span, Trigger, Victim};
 use super::rows::{Slot, at_once};
-use crate::case::TestCase;
-use crate::search::coverage::Coverage;
-use crate::search::fault_admission::{FaultAdmission, Refusal, destroys_data};
-use crate::search::profile::Profile;
-use crate::search::symptom::Cause;
+use crate::coverage::Coverage;
+use crate::fault_admission::{FaultAdmission, Refusal, destroys_data};
+use crate::profile::Profile;
+use crate::symptom::Cause;
+use harness_case::case::TestCase;
 use nemesis::registry::{FaultType, Feature};
 use nemesis::scenario::step::{Action, Relative, StepKind, Target, implicit_target};
 use nemesis::scenario::{Audit, QUIET_MS, Roster};
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 
 /// A slot stays empty if so many draws are refused.
 const DRAWS_MAX: usize = 16;

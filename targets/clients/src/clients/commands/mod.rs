@@ -7,26 +7,26 @@
 //! | another one, or an assertion that was broken | `ok`, with what was wrong |
 //! | its container was killed under it, or it timed out and was killed | `info` |
 //!
-//! Assertions are those of the Antithesis SDKs; see [`crate::external::assertions`].
+//! Assertions are those of the Antithesis SDKs; see [`crate::assertions`].
 
 mod output;
 mod plan;
 mod scratch;
 
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key};
-use crate::client::{AnyClient, Client};
-use crate::environments::docker::compose;
-use crate::environments::docker::engine::Engine;
-use crate::external::description::Start;
-use crate::interfaces::Interface;
-use crate::interfaces::commands::{RUN, When};
-use crate::links::NodeId;
-use crate::remote_client::ClientOptions;
-use crate::threads;
-use checkers::history::{Op, Outcome};
+use crate::description::Start;
+use checkers_core::history::{Op, Outcome};
 use plan::Plan;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use targets_core::client::{AnyClient, Client};
+use targets_core::interfaces::Interface;
+use targets_core::interfaces::commands::{RUN, When};
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
+use targets_core::threads;
+use targets_docker::compose;
+use targets_docker::engine::Engine;
 use tokio::sync::oneshot;
 
 /// Test commands, and the service in whose container each runs.

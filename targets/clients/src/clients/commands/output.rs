@@ -1,12 +1,12 @@
 //! What a test command prints, and the result that follows from it.
 
-use crate::environments::cluster::log::LogFile;
-use crate::external::assertions::records::{Findings, Lines};
-use crate::secrets::{MaskingWriter, mask_quoted};
-use checkers::assertions::Finding;
-use checkers::history::Datum;
+use crate::assertions::records::{Findings, Lines};
+use checkers_core::assertions::Finding;
+use checkers_core::history::Datum;
 use serde_json::json;
 use std::io::Write;
+use targets_core::secrets::{MaskingWriter, mask_quoted};
+use targets_linux::cluster::log::LogFile;
 
 /// How much of a command's last line is kept.
 const MESSAGE_CHARS_MAX: usize = 300;

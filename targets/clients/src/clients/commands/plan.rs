@@ -2,15 +2,9 @@
 
 use super::output::{Output, complaint};
 use super::scratch::Scratch;
-use crate::environments::cluster::log;
-use crate::environments::docker::commands::{Ended, Execution};
-use crate::environments::docker::engine::{Engine, EngineError};
-use crate::environments::docker::inside::ContainerView;
-use crate::external::assertions::late;
-use crate::interfaces::commands::When;
-use crate::threads;
-use checkers::assertions::Finding;
-use checkers::history::{Datum, Outcome};
+use crate::assertions::late;
+use checkers_core::assertions::Finding;
+use checkers_core::history::{Datum, Outcome};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
@@ -18,6 +12,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use targets_core::interfaces::commands::When;
+use targets_core::threads;
+use targets_docker::commands::{Ended, Execution};
+use targets_docker::engine::{Engine, EngineError};
+use targets_docker::inside::ContainerView;
+use targets_linux::cluster::log;
 
 /// How long the processes of a command may take to die.
 const KILLED_WITHIN: Duration = Duration::from_secs(20);

@@ -1,10 +1,9 @@
 //! The directory in which one execution of a test command writes its assertions. Its name also
 //! marks the command's processes, which have it in their environment.
 
-use crate::environments::docker::inside::ContainerView;
-use crate::external::assertions::output::variables;
-use crate::external::assertions::spool::Collector;
-use checkers::assertions::Finding;
+use crate::assertions::output::variables;
+use crate::assertions::spool::Collector;
+use checkers_core::assertions::Finding;
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::fd::AsRawFd;
@@ -12,6 +11,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
+use targets_docker::inside::ContainerView;
 
 /// The first is writable even where the root file system is not.
 const PARENTS: [&str; 2] = ["/dev/shm", "/tmp"];

@@ -3,9 +3,9 @@
 
 use super::exchange::Response;
 use super::{HttpClient, Plan};
-use crate::external::answer::extract;
-use crate::external::exact_json;
-use checkers::history::{Datum, Op, Outcome};
+use crate::answer::extract;
+use crate::exact_json;
+use checkers_core::history::{Datum, Op, Outcome};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{MutexGuard, PoisonError};
 use tokio::time::Instant;
@@ -36,7 +36,6 @@ pub(super) struct Seen {
 }
 
 /// The error of one write, from which the run makes a warning.
-#[doc(hidden)]
 pub const IGNORES_IF_NONE_MATCH: &str =
     "the store ignores If-None-Match: *, and overwrote an object";
 
@@ -45,7 +44,7 @@ impl Seen {
     fn judge_second_creation(&mut self, acknowledged: Outcome) -> Outcome {
         if self.has_refused_creation {
             let why = "a second PUT with If-None-Match: * succeeded on the same object";
-            Outcome::Info(checkers::integrity::unreadable(why).into())
+            Outcome::Info(checkers_core::integrity::unreadable(why).into())
         } else if std::mem::replace(&mut self.has_warned, true) {
             acknowledged
         } else {

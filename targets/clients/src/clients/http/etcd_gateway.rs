@@ -4,11 +4,11 @@
 use super::super::ClientConfig;
 use super::exchange::Failed;
 use super::{HttpClient, Message, Plan};
-use crate::external::answer::{silence, success, unreadable};
+use crate::answer::{silence, success, unreadable};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD as BASE64;
-use checkers::history::{Datum, Op, Outcome};
-use checkers::watch::{COMPACT, COMPACTED, DELETE, GET, GRANT, KEEP_ALIVE, PUT, WATCH};
+use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::watch::{COMPACT, COMPACTED, DELETE, GET, GRANT, KEEP_ALIVE, PUT, WATCH};
 use hyper::header::HeaderMap;
 use serde_json::{Value, json};
 use tokio::time::Instant;

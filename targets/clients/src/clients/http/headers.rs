@@ -1,7 +1,7 @@
 //! `[client.headers]`: their values, and which of them the readiness probe of a node may have.
 
 use super::super::{ClientConfig, ConfigError};
-use crate::external::template;
+use crate::template;
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 use std::collections::BTreeMap;
 

@@ -5,11 +5,10 @@ use super::super::{ClientConfig, ConfigError, Key, login_refused};
 use super::exchange::{Failed, Response};
 use super::headers::{self, Templates};
 use super::{Message, is_etcd};
-use crate::external::answer::found;
-use crate::external::description::{Meanings, Request};
-use crate::external::seat::Seat;
-use crate::external::{exact_json, template};
-use crate::secrets::{mask_quoted, register_token};
+use crate::answer::found;
+use crate::description::{Meanings, Request};
+use crate::seat::Seat;
+use crate::{exact_json, template};
 use bytes::Bytes;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, SET_COOKIE};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -17,6 +16,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::fmt;
 use std::net::SocketAddr;
+use targets_core::secrets::{mask_quoted, register_token};
 
 pub(super) const KEY: Key = Key::secret::<Settings>("login");
 

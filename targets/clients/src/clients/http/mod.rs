@@ -24,7 +24,6 @@ mod readiness;
 mod sessions;
 mod signing;
 
-#[doc(hidden)]
 pub use conditions::IGNORES_IF_NONE_MATCH;
 pub use exchange::BODY_BYTES_MAX;
 pub use headers::{StorableHeaders, storable_headers};
@@ -38,23 +37,16 @@ use super::tls::Tls;
 use super::{
     ClientConfig, ClientDriver, ConfigError, Connection, Key, LEADER, REMOVE, check_tls_keys,
 };
-use crate::address_book::AddressBook;
-use crate::client::{AnyClient, Client};
-use crate::external::answer::{Heard, Meaning, Table, oversized, silence};
-use crate::external::description::{Start, without_password};
-use crate::external::seat::Seat;
-use crate::external::template;
-use crate::interfaces::Interface;
-use crate::links::NodeId;
-use crate::remote_client::ClientOptions;
-use crate::secrets::mask_credentials;
-use crate::tap::Tap;
+use crate::answer::{Heard, Meaning, Table, oversized, silence};
+use crate::description::{Start, without_password};
+use crate::seat::Seat;
+use crate::template;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD as BASE64;
 use bytes::Bytes;
-use checkers::history::{Datum, Op, Outcome};
-use checkers::integrity::is_unreadable;
-use checkers::watch;
+use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::integrity::is_unreadable;
+use checkers_core::watch;
 use conditions::Condition;
 use etcd_messages::Decoder;
 use exchange::{BodyEnd, Failed, Protocol, Response, Sender, Target};
@@ -65,6 +57,13 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
+use targets_core::address_book::AddressBook;
+use targets_core::client::{AnyClient, Client};
+use targets_core::interfaces::Interface;
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
+use targets_core::secrets::mask_credentials;
+use targets_core::tap::Tap;
 use tokio::time::{Instant, timeout_at};
 
 /// The statuses that send the same request elsewhere (RFC 9110, sections 15.4.8 and 15.4.9).
@@ -460,7 +459,7 @@ impl Plan {
         if self.rejecting_statuses.contains(&response.status)
             && matches!(table.meaning(heard), Meaning::Open)
         {
-            let why = format!("{}{}", checkers::logins::UNAUTHORIZED, login::reason(response));
+            let why = format!("{}{}", checkers_core::logins::UNAUTHORIZED, login::reason(response));
             return silence(self.interface, op, why);
         }
         if response.end == BodyEnd::Oversized {
@@ -481,7 +480,7 @@ impl Plan {
         {
             return silence(self.interface, op, "malformed response".to_owned());
         }
-        crate::external::answer::add_retry_after(&mut outcome, response.retry_after_seconds());
+        crate::answer::add_retry_after(&mut outcome, response.retry_after_seconds());
         outcome
     }
 }

@@ -20,7 +20,6 @@ const REDIRECTS_MAX: usize = 5;
 
 /// The body of a response, or the output of a command.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Page {
     pub text: String,
     /// The values of the `Link` headers, separated by commas.
@@ -29,7 +28,6 @@ pub struct Page {
 
 /// Asks a node whether it is ready.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct HttpProbe {
     tls: Option<Tls>,
     headers: HeaderMap,

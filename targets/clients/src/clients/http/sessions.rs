@@ -129,7 +129,7 @@ impl HttpClient {
                         login.share_session(session);
                         *state = NodeSession { headers: Some(session.clone()), refusal: None };
                     }
-                    Err(Failed::NoLogin(why)) if checkers::logins::is_rejection(why) => {
+                    Err(Failed::NoLogin(why)) if checkers_core::logins::is_rejection(why) => {
                         state.refusal = Some((Instant::now(), why.clone()));
                     }
                     Err(_) => {}

@@ -3,14 +3,14 @@
 use super::super::{ClientConfig, ConfigError, Key, login_refused};
 use super::exchange::Response;
 use super::{HttpClient, Message, OBJECT_READ, headers};
-use crate::external::template;
+use crate::template;
 use aws_credential_types::Credentials;
 use aws_sigv4::http_request::{
     PayloadChecksumKind, PercentEncodingMode, SignableBody, SignableRequest, SigningSettings,
     UriPathNormalizationMode, sign,
 };
 use aws_sigv4::sign::v4::SigningParams;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use std::sync::atomic::{AtomicBool, Ordering};

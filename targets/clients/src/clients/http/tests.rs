@@ -1,20 +1,20 @@
 //! The HTTP client and the readiness probe against a scripted server on the loopback interface.
 
 use super::{DRIVER, HttpProbe, storable_headers};
-use crate::address_book::AddressBook;
-use crate::client::Client;
-use crate::external::clients::{ClientDriver, Connection};
-use crate::interfaces::Interface;
-use crate::links::NodeId;
-use crate::remote_client::ClientOptions;
-use checkers::history::{Datum, Op, Outcome};
-use checkers::integrity::unreadable;
+use crate::clients::{ClientDriver, Connection};
+use checkers_core::history::{Datum, Op, Outcome};
+use checkers_core::integrity::unreadable;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
+use targets_core::address_book::AddressBook;
+use targets_core::client::Client;
+use targets_core::interfaces::Interface;
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 

@@ -8,19 +8,19 @@ use super::super::{ConfigError, Connection, LEADER, VERSION};
 use super::PORT;
 use super::errors::SqlError;
 use super::session::Session;
-use crate::address_book::AddressBook;
-use crate::client::{AnyClient, Client};
-use crate::external::answer::unreadable;
-use crate::external::description::{Isolation, without_password};
-use crate::external::seat::Seat;
-use crate::interfaces::{Answer, Interface};
-use crate::links::NodeId;
-use crate::remote_client::ClientOptions;
-use crate::tap::Tap;
-use checkers::history::{Datum, Op, Outcome};
+use crate::answer::unreadable;
+use crate::description::{Isolation, without_password};
+use crate::seat::Seat;
+use checkers_core::history::{Datum, Op, Outcome};
 use mysql_async::OptsBuilder;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use targets_core::address_book::AddressBook;
+use targets_core::client::{AnyClient, Client};
+use targets_core::interfaces::{Answer, Interface};
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
+use targets_core::tap::Tap;
 use tokio::time::{Instant, timeout_at};
 
 /// The largest packet that a server can make a client keep.
@@ -113,7 +113,7 @@ impl Client for MysqlClient {
             Ok(Err(why)) => return Outcome::Fail(why.into()),
             Err(_) => return Outcome::Fail("login timed out".into()),
         };
-        if op.f == crate::external::clients::REMOVE {
+        if op.f == crate::clients::REMOVE {
             let Ok(Ok(())) = timeout_at(deadline, session.remove(&self.plan.variety, op.key)).await
             else {
                 return Outcome::Info("the request did not succeed".into());

@@ -91,7 +91,7 @@ impl From<Error> for SqlError {
 #[cfg(test)]
 mod tests {
     use super::{DriverError, Error, SqlError};
-    use crate::external::clients::is_for_good;
+    use crate::clients::is_for_good;
 
     fn server(code: u16) -> SqlError {
         SqlError::Server { code, message: String::new() }

@@ -11,9 +11,9 @@ mod errors;
 mod session;
 
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, database_interface};
-use crate::client::AnyClient;
-use crate::external::description::{Isolation, Start};
-use crate::interfaces::Interface;
+use crate::description::{Isolation, Start};
+use targets_core::client::AnyClient;
+use targets_core::interfaces::Interface;
 
 const PORT: u16 = 3306;
 

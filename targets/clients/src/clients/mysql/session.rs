@@ -4,15 +4,15 @@
 use super::super::sql::statements::{self, Dialect};
 use super::super::sql::transaction::{ErrorKind, Statements, Variety};
 use super::errors::SqlError;
-use crate::external::description::Isolation;
-use crate::interfaces::bank::BankRequest;
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::txn::TxnRequest;
-use crate::interfaces::{Reply, Request, Value};
+use crate::description::Isolation;
 use futures_util::FutureExt;
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, OptsBuilder};
 use std::panic::AssertUnwindSafe;
+use targets_core::interfaces::bank::BankRequest;
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::txn::TxnRequest;
+use targets_core::interfaces::{Reply, Request, Value};
 
 const NO_TABLE: u16 = 1146;
 

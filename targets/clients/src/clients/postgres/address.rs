@@ -6,8 +6,8 @@
 use super::super::ClientConfig;
 use super::super::address::{AddressError, NodeUrl};
 use super::PORT;
-use crate::external::description::{NODE_PLACES, without_password};
-use crate::external::seat::Seat;
+use crate::description::{NODE_PLACES, without_password};
+use crate::seat::Seat;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::str::FromStr;
 use tokio_postgres::Config;

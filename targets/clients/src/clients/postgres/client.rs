@@ -14,15 +14,15 @@ use super::errors::Refusal;
 use super::schema::NO_TABLE;
 use super::session::{Progress, Session, spoken};
 use super::stream::negotiate;
-use crate::address_book::AddressBook;
-use crate::client::{AnyClient, Client};
-use crate::external::description::Isolation;
-use crate::interfaces::{Answer, Interface, Request};
-use crate::links::NodeId;
-use crate::remote_client::ClientOptions;
-use crate::tap::Tap;
-use checkers::history::{Datum, Op, Outcome};
+use crate::description::Isolation;
+use checkers_core::history::{Datum, Op, Outcome};
 use std::sync::Arc;
+use targets_core::address_book::AddressBook;
+use targets_core::client::{AnyClient, Client};
+use targets_core::interfaces::{Answer, Interface, Request};
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
+use targets_core::tap::Tap;
 use tokio::time::{Instant, timeout_at};
 
 /// What all clients of a run share.
@@ -81,7 +81,7 @@ impl Client for PostgresClient {
         if op.f == LEADER {
             return self.rank(node).await.map_or_else(|why| Outcome::Fail(why.into()), Outcome::Ok);
         }
-        if op.f == crate::external::clients::REMOVE {
+        if op.f == crate::clients::REMOVE {
             return self
                 .remove(node, op.key)
                 .await
@@ -205,9 +205,9 @@ impl PostgresClient {
 #[cfg(test)]
 mod tests {
     use super::{Progress, Refusal, outcome};
-    use crate::interfaces::txn::{Micro, TxnRequest};
-    use crate::interfaces::{Interface, Request};
-    use checkers::history::Outcome;
+    use checkers_core::history::Outcome;
+    use targets_core::interfaces::txn::{Micro, TxnRequest};
+    use targets_core::interfaces::{Interface, Request};
 
     #[test]
     fn only_a_commit_that_may_have_been_heard_leaves_a_question_open() {

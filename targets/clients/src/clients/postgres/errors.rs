@@ -7,10 +7,10 @@
 
 use super::super::connection::LOGIN_REFUSED;
 use super::stream::NO_POSTGRES;
-use crate::secrets;
-use checkers::integrity;
+use checkers_core::integrity;
 use std::error::Error;
 use std::fmt;
+use targets_core::secrets;
 
 /// The longest text of a server's that is kept.
 const TEXT_CHARS_MAX: usize = 200;

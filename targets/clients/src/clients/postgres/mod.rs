@@ -27,11 +27,11 @@ mod session;
 mod stream;
 
 use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key, database_interface};
-use crate::client::AnyClient;
-use crate::external::description::{Isolation, Start};
-use crate::interfaces::Interface;
+use crate::description::{Isolation, Start};
 use std::io;
 use std::net::TcpStream;
+use targets_core::client::AnyClient;
+use targets_core::interfaces::Interface;
 
 /// The port of PostgreSQL.
 const PORT: u16 = 5432;

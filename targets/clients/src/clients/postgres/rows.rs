@@ -1,7 +1,7 @@
 //! The values in the result of a query. What the statement cannot return is unreadable. Pure.
 
 use super::errors::Refusal;
-use crate::interfaces::Value;
+use targets_core::interfaces::Value;
 use tokio_postgres::{SimpleQueryMessage, SimpleQueryRow};
 
 /// The text of each column; nothing for NULL.
@@ -114,7 +114,7 @@ fn list(text: &str) -> Option<Value> {
 #[cfg(test)]
 mod tests {
     use super::{Rows, Value};
-    use checkers::integrity::is_unreadable;
+    use checkers_core::integrity::is_unreadable;
 
     /// Rows are separated by `;` and columns by `|`.
     fn rows(text: &str) -> Rows {

@@ -14,11 +14,11 @@ use super::errors::Refusal;
 use super::rows::Rows;
 use super::schema;
 use super::stream::{Ration, Stream};
-use crate::external::description::Isolation;
-use crate::interfaces::bank::BankRequest;
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::txn::{Micro, TxnRequest};
-use crate::interfaces::{Reply, Request, Value};
+use crate::description::Isolation;
+use targets_core::interfaces::bank::BankRequest;
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::txn::{Micro, TxnRequest};
+use targets_core::interfaces::{Reply, Request, Value};
 use tokio::task::JoinHandle;
 use tokio_postgres::{Client, NoTls};
 

@@ -10,14 +10,14 @@
 
 use super::super::PROGRAM_HAS_EXITED;
 use super::super::encoding::Encoding;
-use crate::external::exact_json;
-use crate::vec_map::VecMap;
-use checkers::history::Op;
+use crate::exact_json;
+use checkers_core::history::Op;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::mem::take;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use targets_core::vec_map::VecMap;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout};
 use tokio::sync::{Notify, oneshot};
@@ -140,7 +140,7 @@ impl Process {
                 state.waiting.remove(&id);
                 state.timeouts += 1;
                 let is_subscribed =
-                    op.f == checkers::watch::WATCH && state.timeouts <= WATCH_TIMEOUTS_MAX;
+                    op.f == checkers_core::watch::WATCH && state.timeouts <= WATCH_TIMEOUTS_MAX;
                 // One that has answered others meanwhile is well: only this answer is missing.
                 let is_stuck = state.answered == answered_before && !is_subscribed;
                 drop(state);
@@ -230,7 +230,7 @@ fn malformed_success(line: &str) -> Option<Value> {
 #[cfg(test)]
 mod tests {
     use super::Process;
-    use checkers::history::{Datum, Op};
+    use checkers_core::history::{Datum, Op};
     use serde_json::{Value, json};
     use std::process::Stdio;
     use std::time::Duration;
@@ -246,12 +246,7 @@ mod tests {
             let op = Op { f: "read", key: Some(1), value: Datum::Nil };
             let process = Process::new(child, input, output);
             Ok(process
-                .ask(
-                    &op,
-                    &crate::external::clients::Encoding::default(),
-                    Duration::from_secs(60),
-                    |_, _| {},
-                )
+                .ask(&op, &crate::clients::Encoding::default(), Duration::from_secs(60), |_, _| {})
                 .await?
                 .said)
         })

@@ -109,7 +109,7 @@ fn malformed(bytes: &[u8]) -> NoReply {
 #[cfg(test)]
 mod tests {
     use super::{Answer, NoReply, read};
-    use crate::seed::Seed;
+    use targets_core::seed::Seed;
 
     fn heard(bytes: &[u8]) -> Result<Answer, NoReply> {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();

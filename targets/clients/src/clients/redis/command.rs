@@ -14,14 +14,14 @@ use super::super::encoding::Encoding;
 use super::super::login_refused;
 use super::super::wire::NoReply;
 use super::answer::Answer;
-use crate::interfaces::counter::CounterRequest;
-use crate::interfaces::ids::IdsRequest;
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::log::{LogRequest, POLL_MAX};
-use crate::interfaces::queue::QueueRequest;
-use crate::interfaces::set::SetRequest;
-use crate::interfaces::txn::{Micro, TxnRequest};
-use crate::interfaces::{Interface, Reply, Request, Value};
+use targets_core::interfaces::counter::CounterRequest;
+use targets_core::interfaces::ids::IdsRequest;
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::log::{LogRequest, POLL_MAX};
+use targets_core::interfaces::queue::QueueRequest;
+use targets_core::interfaces::set::SetRequest;
+use targets_core::interfaces::txn::{Micro, TxnRequest};
+use targets_core::interfaces::{Interface, Reply, Request, Value};
 
 /// A compare-and-set, which Redis has as a script only.
 const CAS: &str = "if redis.call('GET', KEYS[1]) == ARGV[1] then \
@@ -253,12 +253,12 @@ fn integers(answer: &Answer) -> Option<Vec<Value>> {
 #[cfg(test)]
 mod tests {
     use super::{Answer, NoReply, commands, reply};
-    use crate::interfaces::ids::IdsRequest;
-    use crate::interfaces::kv::KvRequest;
-    use crate::interfaces::log::LogRequest;
-    use crate::interfaces::set::SetRequest;
-    use crate::interfaces::txn::{Micro, TxnRequest};
-    use crate::interfaces::{Reply, Request, Value};
+    use targets_core::interfaces::ids::IdsRequest;
+    use targets_core::interfaces::kv::KvRequest;
+    use targets_core::interfaces::log::LogRequest;
+    use targets_core::interfaces::set::SetRequest;
+    use targets_core::interfaces::txn::{Micro, TxnRequest};
+    use targets_core::interfaces::{Reply, Request, Value};
 
     fn text(text: &str) -> Answer {
         Answer::Text(text.to_owned())

@@ -19,13 +19,13 @@ use super::{
     ClientConfig, ClientDriver, ConfigError, Connection, Key, check_tls_keys, database_interface,
     login_refused, refuse_requests,
 };
-use crate::client::AnyClient;
-use crate::external::description::{Start, without_password};
-use crate::external::seat::Seat;
-use crate::interfaces::{Interface, Reply, Request};
-use crate::tap::Tap;
+use crate::description::{Start, without_password};
+use crate::seat::Seat;
 use answer::Answer;
 use std::net::SocketAddr;
+use targets_core::client::AnyClient;
+use targets_core::interfaces::{Interface, Reply, Request};
+use targets_core::tap::Tap;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
 
 /// The port of Redis.

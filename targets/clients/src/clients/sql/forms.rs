@@ -1,9 +1,9 @@
 //! The value of `--set sql=`.
 
 use super::super::ConfigError;
-use crate::seed::Stream;
-use crate::system::TargetOption;
 use serde::{Deserialize, Serialize};
+use targets_core::seed::Stream;
+use targets_core::system::TargetOption;
 
 pub(super) const TABLES: &str = "tables";
 pub(super) const INDEXES: &str = "indexes";

@@ -4,12 +4,12 @@ use super::forms::{
     INDEXES, INSERT_UPDATE, MERGE, PAUSES, PREDICATES, SAVEPOINTS, SqlForms, UPDATE_INSERT,
 };
 use super::statements::{Change, Dialect, Row};
-use crate::interfaces::txn::Micro;
-use crate::interfaces::{Reply, Value};
-use crate::seed::{Seed, Stream};
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use targets_core::interfaces::txn::Micro;
+use targets_core::interfaces::{Reply, Value};
+use targets_core::seed::{Seed, Stream};
 
 /// Written only inside a savepoint that is rolled back, so no read may return it.
 const DISCARDED_VALUE: i64 = -1;

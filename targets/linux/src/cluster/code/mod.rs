@@ -4,15 +4,10 @@
 mod session;
 
 use super::RealCluster;
-use crate::connections::Hits;
-use crate::environment::{EnvironmentError, NodeEvent};
-use crate::environments::linux::nursery::Nursery;
-use crate::environments::linux::relatives;
-use crate::links::NodeId;
-use crate::protocol::Note;
-use crate::seed::Seed;
-use checkers::history::model::Exit;
-use checkers::history::model::adapter::TRACER_SUSPECTED;
+use crate::linux::nursery::Nursery;
+use crate::linux::relatives;
+use checkers_core::history::model::Exit;
+use checkers_core::history::model::adapter::TRACER_SUSPECTED;
 use session::{Recipient, Reports, Session};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -20,7 +15,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use targets_code::CodeError;
 use targets_code::program::{Program, require_native};
 use targets_code::protocol::{CoverageFiles, FileId, Job, PROBES_MAX, Probe, Wait};
-use targets_core::environment::Slowdown;
+use targets_core::connections::Hits;
+use targets_core::environment::{EnvironmentError, NodeEvent, Slowdown};
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
+use targets_core::seed::Seed;
 
 #[derive(Debug, Default)]
 pub(super) struct CodeTracing {

@@ -1,9 +1,7 @@
 //! One tracer process, and what it has reported.
 
-use crate::environments::linux::nursery::Nursery;
-use crate::environments::linux::sys;
-use crate::events::{Event, EventHub};
-use crate::links::NodeId;
+use crate::linux::nursery::Nursery;
+use crate::linux::sys;
 use rustix::thread::{
     CapabilitySet, capabilities, configure_capability_in_ambient_set, set_capabilities,
 };
@@ -17,6 +15,8 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use targets_code::CodeError;
 use targets_code::protocol::{FLAG, Job, Message};
+use targets_core::events::{Event, EventHub};
+use targets_core::links::NodeId;
 
 /// A thread that waits for a slow disk delays the detach, which then ends in the background.
 const DETACHED_WITHIN: Duration = Duration::from_secs(2);
@@ -71,7 +71,7 @@ impl Session {
             _ => return Err(CodeError::Attach("the tracer has exited".to_owned())),
         }
         let listen = move || messages.for_each(|it| recipient.receive(it, &job, &socket));
-        crate::threads::try_spawn("tracer", listen)?;
+        targets_core::threads::try_spawn("tracer", listen)?;
         Ok(session)
     }
 

@@ -4,7 +4,7 @@
 //! names here: the number by which it is signalled, and its folder.
 
 use super::sys;
-use crate::environments::linux::relatives::is_ours;
+use crate::linux::relatives::is_ours;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::io;

@@ -5,8 +5,7 @@ use super::filter::filter;
 use super::syncs::{SyncTarget, note_missed};
 use super::sys::{calls, open_process};
 use super::warden;
-use crate::environments::linux::sys::has_file_capabilities;
-use crate::threads;
+use crate::linux::sys::has_file_capabilities;
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sched::{CloneFlags, setns};
@@ -17,6 +16,7 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use targets_core::threads;
 
 /// Whether a container of this process's run has a disk that can lose power.
 static HAS_DISKS: AtomicBool = AtomicBool::new(false);

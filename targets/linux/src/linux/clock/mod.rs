@@ -24,7 +24,7 @@
 //! again runs the kernel's instructions again.
 //!
 //! What a rate has made of a monotonic clock stays until the node is started again, see
-//! [`crate::core::node_clock::NodeClock`]; a wall clock is put right at once.
+//! [`targets_core::node_clock::NodeClock`]; a wall clock is put right at once.
 //!
 //! Limits: x86-64 and arm64. Who reads the processor's counter by himself sees the true time, as do
 //! time stamps of files. [`deadlines`] says which waits until an absolute time follow the node's
@@ -53,8 +53,6 @@ pub(crate) use syncs::SyncTarget;
 pub use syncs::may_have_missed_syncs;
 pub(crate) use warden::follow;
 
-use crate::core::node_clock::NodeClock;
-use crate::environment::Clock;
 use family::Process;
 use memory::{Both, Layout, Memory};
 use nix::libc;
@@ -62,6 +60,8 @@ use settings::Settings;
 use std::io;
 use std::process::Command;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use targets_core::environment::Clock;
+use targets_core::node_clock::NodeClock;
 
 /// The settings that keep the clock code of a process from being changed.
 pub(crate) const ADVICE: &str = "check that the kernel parameter proc_mem.force_override is \
@@ -119,7 +119,6 @@ pub fn try_out() -> Result<(), String> {
 
 /// The clocks of one node, over all its processes.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct NodeClocks(Mutex<State>);
 
 #[derive(Debug, Default)]
@@ -142,7 +141,6 @@ struct State {
 
 /// Which clocks are meant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Which {
     /// The monotonic clocks, and what is asked of all clocks.
     All,

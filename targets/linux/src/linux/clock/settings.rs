@@ -32,7 +32,11 @@ pub(super) struct Settings {
 
 impl Settings {
     /// A clock that is this far ahead at a moment, runs at this rate, and jumps to and fro.
-    pub(super) fn new(set_at_ns: i64, ahead_ns: i64, clock: &crate::environment::Clock) -> Self {
+    pub(super) fn new(
+        set_at_ns: i64,
+        ahead_ns: i64,
+        clock: &targets_core::environment::Clock,
+    ) -> Self {
         let rate = i64::from(clock.rate_ppm.max(-999_999)) * ONE / 1_000_000;
         let (period_ns, strobe_ns) = clock.strobe.map_or((0, 0), |strobe| {
             (i64::from(strobe.period_ms.max(1)) * 1_000_000, i64::from(strobe.ahead_ms) * 1_000_000)

@@ -3,7 +3,7 @@
 
 use super::family::Process;
 use super::sys::calls::{self, Call};
-use crate::environments::linux::sys::leave_descriptor_table;
+use crate::linux::sys::leave_descriptor_table;
 use nix::fcntl::{OFlag, OpenHow, ResolveFlag, openat2};
 use std::fs::{self, File};
 use std::io;
@@ -28,7 +28,6 @@ pub(super) fn note_missed() {
 
 /// A disk that wants to hear of these calls.
 #[derive(Clone)]
-#[doc(hidden)]
 pub struct SyncTarget {
     /// As the node sees it.
     pub(crate) mount_point: PathBuf,

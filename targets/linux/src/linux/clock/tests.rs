@@ -3,8 +3,6 @@
 
 use super::settings::Settings;
 use super::{NodeClocks, Which, missing, sys};
-use crate::core::node_clock::NodeClock;
-use crate::environment::{Clock, Strobe};
 use crate::prerequisite::{Prerequisite, require, require_command};
 use nix::libc;
 use proptest::prelude::*;
@@ -13,6 +11,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
+use targets_core::environment::{Clock, Strobe};
+use targets_core::node_clock::NodeClock;
 
 const MS: i64 = 1_000_000;
 

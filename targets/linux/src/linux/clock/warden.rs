@@ -21,8 +21,7 @@ use super::memory::{Layout, Memory};
 use super::syncs::{self, SyncTarget};
 use super::sys::calls::{self, Call};
 use super::{NodeClocks, shown_ns, with_advice};
-use crate::environments::linux::sys::between_fork_and_exec;
-use crate::threads;
+use crate::linux::sys::between_fork_and_exec;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, ppoll};
 use std::fs::OpenOptions;
@@ -32,6 +31,7 @@ use std::os::unix::fs::FileExt;
 use std::os::unix::net::UnixStream;
 use std::process::Command;
 use std::sync::Arc;
+use targets_core::threads;
 
 /// Gives whatever this command starts these clocks from its first instruction on, and lets its
 /// `sync` and `syncfs` reach this disk.

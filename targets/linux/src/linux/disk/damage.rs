@@ -1,15 +1,15 @@
 //! Damage to the files of a node that does not run.
 
 use super::log::DiskLog;
-use crate::events::{FileDamage, mask_path, path_matches};
-use crate::persistence::{BLOCK_BYTES, Block, Cell};
-use crate::seed::Stream;
 use nix::libc;
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+use targets_core::events::{FileDamage, mask_path, path_matches};
+use targets_core::persistence::{BLOCK_BYTES, Block, Cell};
+use targets_core::seed::Stream;
 
 /// Larger files are left alone, since a copy is kept.
 const FILE_BYTES_MAX: u64 = 256 << 20;
@@ -22,7 +22,6 @@ const SOURCES_MAX: usize = 8;
 const SOURCE_BYTES_MAX: u64 = 4 << 20;
 
 /// A damaged file, and what it was before.
-#[doc(hidden)]
 pub struct Damaged {
     /// Its path below the data directory, without secrets.
     pub name: String,
@@ -86,7 +85,7 @@ impl Damaged {
                 _ => return Err(io::ErrorKind::Unsupported.into()),
             }
             let checksum = crc32fast::hash(&contents(&file)?);
-            let name = crate::secrets::mask(name).into_owned();
+            let name = targets_core::secrets::mask(name).into_owned();
             return Ok(Some(Self { name, offset, file, original, checksum }));
         }
         Ok(None)
@@ -172,7 +171,7 @@ fn files_by_kind(data: &Path, pattern: &str) -> BTreeMap<String, Vec<String>> {
 #[cfg(test)]
 mod tests {
     use super::{Damaged, FileDamage, fs};
-    use crate::seed::Seed;
+    use targets_core::seed::Seed;
 
     #[test]
     fn damage_stays_inside_the_data_and_is_restored_only_if_the_file_is_unchanged() {

@@ -7,10 +7,6 @@ mod contents;
 mod names;
 
 use super::tree::{Tree, copy_directory, handle_path};
-use crate::persistence::{
-    DiskOptions, DiskReply, DiskRequest, Inode, Kind, Mark, Operation, Pending, PowerFailures,
-    Recording, StateSpace, Survivors, SyncScope, Update,
-};
 use contents::Mapping;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
@@ -19,6 +15,10 @@ use std::ops::Range;
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use targets_core::persistence::{
+    DiskOptions, DiskReply, DiskRequest, Inode, Kind, Mark, Operation, Pending, PowerFailures,
+    Recording, StateSpace, Survivors, SyncScope, Update,
+};
 
 /// Beyond this, the disk writes the older updates back, as a kernel that is short of memory does.
 /// A recording has the same limit.
@@ -42,7 +42,6 @@ const RECENT_WRITES_MAX: usize = 256;
 pub(super) const REMOVED: &str = "(removed)";
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct DiskLog {
     tree: Tree,
     /// The directory that holds the system's data.

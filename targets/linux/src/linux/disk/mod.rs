@@ -25,13 +25,6 @@ pub use tree::{copy_directory, handle_path};
 
 use super::clock::SyncTarget;
 use super::nursery::{Nursery, enter_own_mounts};
-use crate::environment::Disk;
-use crate::events::{EventHub, FileDamage};
-use crate::links::NodeId;
-use crate::node::DISK_SOURCE as SOURCE;
-use crate::persistence::{BLOCK_BYTES, DiskReply, DiskRequest, Survivors, SyncScope};
-use crate::seed::Stream;
-use crate::threads;
 use fuser::{Config, Session, SessionACL};
 use log::DiskLog;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
@@ -46,6 +39,13 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Instant;
+use targets_core::environment::Disk;
+use targets_core::events::{EventHub, FileDamage};
+use targets_core::links::NodeId;
+use targets_core::node::DISK_SOURCE as SOURCE;
+use targets_core::persistence::{BLOCK_BYTES, DiskReply, DiskRequest, Survivors, SyncScope};
+use targets_core::seed::Stream;
+use targets_core::threads;
 
 /// The configuration of Tribunal's launcher, in the directory of each node.
 pub(crate) const NODE_FILE: &str = "node.conf";
@@ -70,7 +70,6 @@ struct Ground(Mutex<State>);
 
 /// Simulated disks have one too, without the file system.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct State {
     pub log: DiskLog,
     /// What the disk does.
@@ -180,7 +179,6 @@ impl Ground {
 
 /// The disk of one node.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct NodeDisk {
     folder: PathBuf,
     ground: Arc<Ground>,
@@ -318,7 +316,7 @@ impl NodeDisk {
 
     pub(crate) fn answer(&mut self, request: DiskRequest) -> io::Result<DiskReply> {
         if matches!(&request, DiskRequest::Configure(options) if options.records) {
-            crate::sys::zero_large_blocks_lazily();
+            targets_core::sys::zero_large_blocks_lazily();
         }
         if matches!(request, DiskRequest::TakeRecording | DiskRequest::Rewrite(_)) {
             self.is_stale = true;

@@ -10,9 +10,8 @@ pub(super) use watch::Watch;
 
 use super::tree::{handle_path as path, open_handle as place};
 use super::{Ground, State};
-use crate::environments::linux::clock::UNNAMED_PREFIX;
-use crate::environments::linux::sys::is_thread_of;
-use crate::events::FileOperation;
+use crate::linux::clock::UNNAMED_PREFIX;
+use crate::linux::sys::is_thread_of;
 use fuser::{
     Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
     OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
@@ -31,6 +30,7 @@ use std::os::unix::fs::{
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use targets_core::events::FileOperation;
 
 /// How long the kernel may go by what it was told: nobody else changes these files.
 const FRESH: Duration = Duration::from_secs(5);

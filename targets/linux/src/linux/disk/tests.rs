@@ -3,15 +3,15 @@
 use super::Damaged;
 use super::log::DiskLog;
 use super::tree::open_handle;
-use crate::events::FileDamage;
-use crate::persistence::DiskModel::{self, Bytes, Ext4, Posix};
-use crate::persistence::{CrashState, DiskOptions, DiskReply, DiskRequest, Rewinder};
-use crate::seed::{Seed, Stream};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use targets_core::events::FileDamage;
+use targets_core::persistence::DiskModel::{self, Bytes, Ext4, Posix};
+use targets_core::persistence::{CrashState, DiskOptions, DiskReply, DiskRequest, Rewinder};
+use targets_core::seed::{Seed, Stream};
 
 struct Disk {
     _directory: tempfile::TempDir,

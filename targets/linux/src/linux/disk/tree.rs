@@ -1,6 +1,5 @@
 //! The real files below a disk. Links are never followed, since they may lead anywhere.
 
-use crate::persistence::{BLOCK_BYTES, Block, Cell, Change, Inode};
 use nix::errno::Errno;
 use nix::fcntl::{AT_FDCWD, AtFlags};
 use nix::unistd::{Whence, linkat, lseek};
@@ -11,6 +10,7 @@ use std::ops::Range;
 use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use targets_core::persistence::{BLOCK_BYTES, Block, Cell, Change, Inode};
 
 const READ_BYTES_MAX: u64 = 64 * BLOCK_BYTES;
 

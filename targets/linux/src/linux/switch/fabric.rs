@@ -18,14 +18,14 @@
 //! and counted.
 
 use super::packet::{VNET_HEADER_BYTES, flip_payload_bit};
-use crate::environment::LinkCounters;
-use crate::links::course::{Course, Delivery, Fate};
-use crate::links::{Link, LinkMatrix};
-use crate::seed::Seed;
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use targets_core::environment::LinkCounters;
+use targets_core::links::course::{Course, Delivery, Fate};
+use targets_core::links::{Link, LinkMatrix};
+use targets_core::seed::Seed;
 
 /// The most bytes that wait on one link.
 pub(super) const LINK_BYTES_MAX: usize = 16 << 20;

@@ -8,11 +8,11 @@
 //! ```
 
 use super::{FABRIC_BYTES_MAX, Fabric, LINK_BYTES_MAX, Offered, PACKET_OVERHEAD_BYTES};
-use crate::links::{Endpoint, Link, LinkMatrix, NodeId};
-use crate::seed::Seed;
 use goldenscript::{Command, Context, Runner};
 use std::error::Error;
 use std::fmt::Write as _;
+use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
+use targets_core::seed::Seed;
 
 const NODES: u8 = 3;
 /// Up to the payload: virtio_net_hdr, Ethernet, IPv4, UDP.

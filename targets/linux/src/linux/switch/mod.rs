@@ -21,13 +21,7 @@ mod wire;
 pub use wire::Directory;
 pub(crate) use wire::{Cables, Wire};
 
-use crate::connections::{ConnectionFault, Decision, Hits, InterceptionState, Interceptor};
-use crate::environment::{EnvironmentError, LinkCounters};
-use crate::environments::linux::sys::{self, BURST_MAX, Burst};
-use crate::events::EventHub;
-use crate::links::{Endpoint, LinkMatrix};
-use crate::seed::Seed;
-use crate::traffic::TrafficWatch;
+use crate::linux::sys::{self, BURST_MAX, Burst};
 use fabric::{Counters, Fabric, Offered};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, ppoll};
@@ -41,6 +35,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Instant;
+use targets_core::connections::{ConnectionFault, Decision, Hits, InterceptionState, Interceptor};
+use targets_core::environment::{EnvironmentError, LinkCounters};
+use targets_core::events::EventHub;
+use targets_core::links::{Endpoint, LinkMatrix};
+use targets_core::seed::Seed;
+use targets_core::traffic::TrafficWatch;
 
 /// The largest packet: 64 KiB of segments with their headers.
 const PACKET_BYTES_MAX: usize = 68 << 10;
@@ -55,7 +55,6 @@ const HELD_PACKETS_MAX: usize = 1024;
 
 /// Why the switch has not obeyed.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum SwitchError {
     /// Its thread has panicked.
     #[error("the packet switch has died")]
@@ -87,7 +86,6 @@ struct Command {
 
 /// A running switch. Dropping it stops it.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Switch {
     commands: Option<Sender<Command>>,
     /// Wakes the thread; closing it ends the thread.

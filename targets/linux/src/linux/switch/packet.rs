@@ -6,8 +6,8 @@
 //!
 //! Packets come from systems under test: every offset is checked, nothing is trusted.
 
-use crate::environments::linux::namespace::mac;
-use crate::environments::linux::probe::Probe;
+use crate::linux::namespace::mac;
+use crate::linux::probe::Probe;
 use std::net::Ipv4Addr;
 
 /// `struct virtio_net_hdr`, which the kernel puts before every packet of such a socket.
@@ -84,7 +84,7 @@ pub(super) fn payload_start(packet: &[u8]) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::{ETHERNET_BYTES, VNET_HEADER_BYTES, addresses, destination, flip_payload_bit};
-    use crate::environments::linux::namespace::mac;
+    use crate::linux::namespace::mac;
     use proptest::prelude::*;
 
     fn packet(to: usize, protocol: u8, payload: &[u8]) -> Vec<u8> {

@@ -12,12 +12,12 @@
 //!   } }
 //! ```
 //!
-//! It ends with this process, as [`crate::environments::linux::filter`] says.
+//! It ends with this process, as [`crate::linux::filter`] says.
 
-use crate::environments::linux::filter::{
+use crate::linux::filter::{
     self, Change, DESTINATION, IPV4_ADDRESS, SOURCE, address, compare, lookup, meta,
 };
-use crate::environments::linux::netlink::{Batch, NetlinkError};
+use crate::linux::netlink::{Batch, NetlinkError};
 use std::net::Ipv4Addr;
 
 /// `NFPROTO_BRIDGE`, `NF_BR_PRE_ROUTING`, and a place before everybody else's rules.
@@ -33,7 +33,6 @@ const CHAIN: &str = "links";
 
 /// What the table holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Contents {
     /// Links that the bridge must not carry, from one address to another.
     pub taken: Vec<(Ipv4Addr, Ipv4Addr)>,
@@ -45,7 +44,6 @@ pub struct Contents {
 
 /// The table. Dropped, it is gone.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Table(filter::Table);
 
 impl Table {

@@ -12,18 +12,17 @@
 //! no link is taken, nobody listens.
 
 use super::table::{Contents, Table};
-use crate::environments::linux::switch::{Directory, Wire, packet};
-use crate::environments::linux::sys;
-use crate::links::LinkMatrix;
+use crate::linux::switch::{Directory, Wire, packet};
+use crate::linux::sys;
 use nix::errno::Errno;
 use std::net::Ipv4Addr;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use targets_core::links::LinkMatrix;
 
 const INTERFACES: &str = "/sys/class/net";
 
 /// The taps on a bridge.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Taps {
     bridge: String,
     table: Table,

@@ -1,8 +1,8 @@
 //! Reads the TCP header of a packet, and makes packets that end its connection (RFC 9293).
 
 use super::packet::{ETHERNET_BYTES, TCP, VNET_HEADER_BYTES, addresses, payload_start};
-use crate::connections::TcpSegment;
 use std::net::SocketAddrV4;
+use targets_core::connections::TcpSegment;
 
 const IP_START: usize = VNET_HEADER_BYTES + ETHERNET_BYTES;
 /// Of IPv4 and of TCP, without options.

@@ -1,14 +1,13 @@
 //! How packets come to the switch and leave it.
 
 use super::packet;
-use crate::links::LinkMatrix;
 use std::fmt;
 use std::net::Ipv4Addr;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use targets_core::links::LinkMatrix;
 
 /// Who has which address now.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Directory {
     /// The endpoints' addresses, by position in the link matrix; nothing for one that is away.
     pub endpoints: Vec<Option<Ipv4Addr>>,
@@ -17,7 +16,6 @@ pub struct Directory {
 }
 
 /// The packets' way in and out.
-#[doc(hidden)]
 pub trait Wire: fmt::Debug + Send {
     /// The sockets on which packets arrive.
     fn inputs(&self) -> &[OwnedFd];

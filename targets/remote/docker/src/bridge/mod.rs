@@ -14,15 +14,15 @@ mod other_networks;
 
 pub(crate) use other_networks::OtherNetworks;
 
-use crate::environments::cluster::{ClusterError, NODE_PORT};
-use crate::environments::docker::compose::Services;
-use crate::environments::docker::engine::{Engine, EngineError};
-use crate::environments::linux::namespace::enter;
-use crate::environments::linux::probe::Socket;
-use crate::environments::linux::switch::{Directory, table, taps};
-use crate::links::NodeId;
-use crate::threads;
+use crate::compose::Services;
+use crate::engine::{Engine, EngineError};
 use serde_json::Value;
+use targets_core::links::NodeId;
+use targets_core::threads;
+use targets_linux::cluster::{ClusterError, NODE_PORT};
+use targets_linux::linux::namespace::enter;
+use targets_linux::linux::probe::Socket;
+use targets_linux::linux::switch::{Directory, table, taps};
 
 use std::fs::File;
 use std::io::{self, BufRead};
@@ -41,7 +41,6 @@ const ASK_EVERY: Duration = Duration::from_millis(20);
 /// Links of somebody else's network cannot be taken.
 #[derive(Debug, thiserror::Error)]
 #[error("the bridge {bridge}: {why}; see `tribunal doctor --on docker`")]
-#[doc(hidden)]
 pub struct BridgeError {
     pub bridge: String,
     pub why: String,

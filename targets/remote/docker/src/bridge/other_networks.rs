@@ -4,10 +4,10 @@
 //! Their packets are not counted. Two nodes have talked if one has the other in its ARP table.
 
 use super::table::{Contents, Table};
-use crate::environments::linux::netlink::NetlinkError;
-use crate::links::{Endpoint, LinkMatrix, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
+use targets_core::links::{Endpoint, LinkMatrix, NodeId};
+use targets_linux::linux::netlink::NetlinkError;
 
 /// A running node.
 #[derive(Debug)]

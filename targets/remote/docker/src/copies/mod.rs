@@ -26,7 +26,6 @@ const ORIGINALS: &str = "/originals";
 const COPIES: &str = "/copies";
 
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum CopyError {
     #[error(transparent)]
     Engine(#[from] EngineError),

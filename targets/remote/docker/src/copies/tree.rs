@@ -19,7 +19,6 @@ const ATTRIBUTE_BYTES_MAX: usize = 1 << 16;
 
 /// A file or directory to copy.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Source {
     pub path: PathBuf,
     /// The relative paths whose contents are left out.
@@ -30,7 +29,6 @@ pub struct Source {
 
 /// What a source turned out to hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Contents {
     /// It does not exist. Its copy is an empty directory, as the engine would have created.
     Missing,
@@ -42,7 +40,6 @@ pub enum Contents {
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-#[doc(hidden)]
 pub enum TreeError {
     #[error(
         "the bind mount {0} is too large to copy: it has more than {GIBIBYTES_MAX} GiB or \

@@ -14,17 +14,7 @@ use super::words::{
     Answer, BEATS, Order, PATIENCE, Part, PodPart, Said, Service, Told, ear_of, say,
 };
 use super::{command, discovery, survey, unsynced_marker};
-use crate::environment::{EnvironmentError, NodeEvent};
-use crate::environments::cluster::output::NewsDesk;
-use crate::environments::cluster::port_probe::reacts_to_close;
-use crate::environments::cluster::process::{self, Node, Place, Program};
-use crate::environments::cluster::shell::{NodeCommand, PortCheck};
-use crate::environments::linux::child_watch::ChildWatch;
-use crate::environments::linux::clock::{self, Which};
-use crate::environments::linux::nursery::Nursery;
-use crate::environments::ssh::{self as hosts, Facts, LEASE, Ready};
-use crate::node::parse_status;
-use crate::threads;
+use crate::{Facts, LEASE, Ready};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -37,6 +27,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use targets_core::environment::{EnvironmentError, NodeEvent};
+use targets_core::node::parse_status;
+use targets_core::threads;
+use targets_linux::cluster::output::NewsDesk;
+use targets_linux::cluster::port_probe::reacts_to_close;
+use targets_linux::cluster::process::{self, Node, Place, Program};
+use targets_linux::cluster::shell::{NodeCommand, PortCheck};
+use targets_linux::linux::child_watch::ChildWatch;
+use targets_linux::linux::clock::{self, Which};
+use targets_linux::linux::nursery::Nursery;
 
 /// Longer than any order may take.
 const STUCK_AFTER: Duration = Duration::from_secs(70);
@@ -119,7 +119,7 @@ fn serve_within(lock_name: &[u8], with_links: bool, policy: Option<Policy>) -> R
         let error =
             std::iter::repeat_with(|| turns.recv_timeout(STUCK_AFTER)).find_map(Result::err);
         if error == Some(std::sync::mpsc::RecvTimeoutError::Timeout) {
-            crate::environments::linux::sys::exit_now(1);
+            targets_linux::linux::sys::exit_now(1);
         }
     });
     let mut input = Input::default();
@@ -154,7 +154,7 @@ fn facts() -> Facts {
         user: user.map_or_else(|| "an unknown user".to_owned(), |user| user.name),
         kernel: kernel.trim().to_owned(),
         free_bytes: disk.map_or(0, |disk| disk.blocks_available() * disk.fragment_size()),
-        wall_ms: hosts::wall_ms(),
+        wall_ms: crate::wall_ms(),
         ..Facts::default()
     }
 }
@@ -191,8 +191,8 @@ fn lock(name: &[u8], connection: Option<&str>) -> Result<UnixListener, String> {
         }
         Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
             let who = lock_holder(&address).unwrap_or_default();
-            say(&hosts::Refusal::InUse);
-            Err(format!("{}: started by {who}", crate::environments::ssh::HOST_IN_USE))
+            say(&crate::Refusal::InUse);
+            Err(format!("{}: started by {who}", crate::HOST_IN_USE))
         }
         Err(error) => Err(refuse(error)),
     }
@@ -513,7 +513,7 @@ impl Agent {
             (Occupant::Service(Box::new(running)), log)
         } else {
             // A node's command is filled in from this host's environment.
-            crate::secrets::register_named_in(&part.node_file);
+            targets_core::secrets::register_named_in(&part.node_file);
             if !part.has_rebooted {
                 std::fs::create_dir_all(folder.join("data"))
                     .and_then(|()| std::fs::write(process::node_file(&folder), &part.node_file))

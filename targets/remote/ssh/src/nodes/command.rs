@@ -1,7 +1,5 @@
 //! Commands that the agent runs on its host, with a time limit and a limit on their output.
 
-use crate::environments::linux::sys;
-use crate::threads;
 use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::unistd::Pid;
 use std::collections::VecDeque;
@@ -10,9 +8,11 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use targets_core::threads;
+use targets_linux::linux::sys;
 
 /// So much of the end of a command's output is kept: that of a log is the longest.
-pub(super) const OUTPUT_BYTES_MAX: usize = crate::inspection::OUTPUT_BYTES_MAX;
+pub(super) const OUTPUT_BYTES_MAX: usize = targets_core::inspection::OUTPUT_BYTES_MAX;
 
 /// Less than the controller waits for an answer.
 const SCRIPT_WITHIN: Duration = Duration::from_secs(35);

@@ -6,11 +6,6 @@
 
 use super::discovery::{all_processes, is_alive};
 use super::keeper::{self, Keeper, KeeperOrder};
-use crate::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
-use crate::environments::cluster::output::NewsDesk;
-use crate::environments::cluster::process::Place;
-use crate::environments::linux::clock::Which;
-use crate::environments::linux::sys;
 use nix::errno::Errno;
 use nix::sys::signal::Signal;
 use std::cell::RefCell;
@@ -20,6 +15,11 @@ use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
+use targets_core::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
+use targets_linux::cluster::output::NewsDesk;
+use targets_linux::cluster::process::Place;
+use targets_linux::linux::clock::Which;
+use targets_linux::linux::sys;
 
 const STOPS_WITHIN: Duration = Duration::from_secs(5);
 

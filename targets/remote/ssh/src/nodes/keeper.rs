@@ -15,9 +15,7 @@ use super::records::{Pending, Records};
 use super::selector::Selector;
 use super::units;
 use super::words::{say, write_line};
-use crate::environment::Clock;
-use crate::environments::linux::clock::{NodeClocks, Which};
-use crate::environments::ssh::Running;
+use crate::Running;
 use nix::errno::Errno;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
@@ -26,6 +24,8 @@ use std::io::{self, BufRead, BufReader};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
+use targets_core::environment::Clock;
+use targets_linux::linux::clock::{NodeClocks, Which};
 
 /// The end of a login kills what has just been started, so an undo is tried again.
 const TRIES: u32 = 3;
@@ -129,7 +129,7 @@ pub(super) fn restart(selector: &Selector, running: &Running) -> Result<(), Stri
     let script = selector.restart(&running.restart).ok_or("`restart` is not set")?;
     run_script(&script)
         .map(drop)
-        .map_err(|error| format!("{}: {error}", checkers::crashes::RESTART_FAILED))
+        .map_err(|error| format!("{}: {error}", checkers_core::crashes::RESTART_FAILED))
 }
 
 /// Signals processes; those of another user through `sudo`.

@@ -3,12 +3,7 @@
 
 use super::command::OUTPUT_BYTES_MAX;
 use super::words::{Answer, BEATS, Order, PATIENCE, Part, Said, Told, write_line};
-use crate::environment::NodeEvent;
-use crate::environments::cluster::log;
-use crate::environments::cluster::output::NewsDesk;
-use crate::environments::ssh::LEASE;
-use crate::links::NodeId;
-use crate::threads;
+use crate::LEASE;
 use std::collections::{BTreeMap, HashMap};
 use std::io::{BufRead, BufReader, Read};
 use std::net::Shutdown;
@@ -19,6 +14,11 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use targets_core::child_exits::ChildExit;
+use targets_core::environment::NodeEvent;
+use targets_core::links::NodeId;
+use targets_core::threads;
+use targets_linux::cluster::log;
+use targets_linux::cluster::output::NewsDesk;
 
 /// The longest line of a host: the end of a log in it is shorter.
 const LINE_BYTES_MAX: u64 = 64 << 20;

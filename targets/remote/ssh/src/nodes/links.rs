@@ -18,14 +18,6 @@
 use super::discovery::{listening_ports, sockets};
 use super::probes::now_ns;
 use super::words::{Counted, Links, Part, say, write_line};
-use crate::environment::LinkCounters;
-use crate::environments::linux::filter::{
-    self, Change, DESTINATION, IPV4_ADDRESS, SOURCE, Table, address, compare, expression, load,
-    lookup, meta,
-};
-use crate::environments::linux::netlink::{Batch, NetlinkError};
-use crate::links::Link;
-use crate::links::course::{Course, Fate};
 use nfq::{Message, Queue, Verdict};
 use nix::poll::{PollFd, PollFlags, ppoll};
 use serde::{Deserialize, Serialize};
@@ -37,6 +29,14 @@ use std::os::fd::AsFd;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::thread::JoinHandle;
 use std::time::Duration;
+use targets_core::environment::LinkCounters;
+use targets_core::links::Link;
+use targets_core::links::course::{Course, Fate};
+use targets_linux::linux::filter::{
+    self, Change, DESTINATION, IPV4_ADDRESS, SOURCE, Table, address, compare, expression, load,
+    lookup, meta,
+};
+use targets_linux::linux::netlink::{Batch, NetlinkError};
 
 /// `NFPROTO_IPV4`, `NF_INET_LOCAL_IN`, `NF_INET_LOCAL_OUT`, and a place before everybody else.
 const FAMILY: u8 = 2;

@@ -1,12 +1,12 @@
 //! Follows a log file that may be rotated, by renaming or by truncation.
 
 use super::command::OUTPUT_BYTES_MAX;
-use crate::environments::cluster::LOG_GAP;
 use std::collections::VecDeque;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use targets_linux::cluster::LOG_GAP;
 
 /// So many of the last bytes are compared, to notice a file that was truncated and has regrown.
 const FINGERPRINT_BYTES: u64 = 1024;

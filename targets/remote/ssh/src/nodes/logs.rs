@@ -6,9 +6,9 @@ use super::log_file::FollowedFile;
 use super::selector::Selector;
 use super::units;
 use super::words::Service;
-use crate::environments::cluster::LOG_GAP;
 use std::process::Command;
 use std::time::{Duration, SystemTime};
+use targets_linux::cluster::LOG_GAP;
 
 /// Well within the lease, since the agent waits for it.
 const COMMAND_WITHIN: Duration = Duration::from_secs(5);

@@ -16,7 +16,7 @@
 //! and packets pass as before. All of that is the kernel's doing, so it also happens when the agent
 //! is killed.
 //!
-//! [`LEASE`]: crate::environments::ssh::LEASE
+//! [`LEASE`]: crate::LEASE
 
 pub(crate) mod agent;
 pub(super) mod command;

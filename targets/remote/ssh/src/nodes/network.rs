@@ -8,13 +8,13 @@ use super::line::Line;
 use super::pod::PodAgent;
 use super::probes::{Probes, now_ns};
 use super::words::{Answer, Arrival, Counted, Links, Order, ear_of};
-use crate::environment::{LinkCounters, LinkSeen};
-use crate::environments::ssh::{Host, Hosts};
-use crate::links::{Endpoint, Link, LinkMatrix, NodeId};
+use crate::{Host, Hosts};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use targets_core::environment::{LinkCounters, LinkSeen};
+use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 
 /// Links change so long after all hosts have been told.
 const AGREED_AFTER: Duration = Duration::from_millis(60);
@@ -32,7 +32,6 @@ const ASK_EVERY: Duration = Duration::from_millis(5);
 const ASK_PODS_EVERY: Duration = Duration::from_millis(30);
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Network {
     /// A pod has none while it is being replaced.
     lines: Vec<Option<Arc<Line>>>,

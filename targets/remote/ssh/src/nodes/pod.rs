@@ -3,22 +3,21 @@
 
 use super::line::Line;
 use super::words::{Answer, Order, Part, PodPart};
-use crate::environment::{Clock, ProcessSeen};
-use crate::environments::cluster::shell::PortCheck;
-use crate::environments::linux::clock::Which;
-use crate::environments::ssh::{Grants, LEASE, Ready, greeting};
-use crate::links::NodeId;
-use crate::seed::Seed;
+use crate::{Grants, LEASE, Ready, greeting};
 use std::net::Ipv4Addr;
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use targets_core::child_exits::ChildExit;
+use targets_core::environment::{Clock, ProcessSeen};
+use targets_core::links::NodeId;
+use targets_core::seed::Seed;
+use targets_linux::cluster::shell::PortCheck;
+use targets_linux::linux::clock::Which;
 
 /// The UDP port of probes between pods.
 const PROBE_PORT: u16 = 7077;
 
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct PodAgent {
     pub(super) line: Arc<Line>,
     pub ready: Ready,

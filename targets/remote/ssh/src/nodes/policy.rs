@@ -4,7 +4,7 @@
 
 use super::selector::{self, Selector};
 use super::words::{Part, Service};
-use crate::environments::ssh::{Grants, Running};
+use crate::{Grants, Running};
 use serde::{Deserialize, Serialize};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};

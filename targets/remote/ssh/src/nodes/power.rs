@@ -1,13 +1,12 @@
 //! The commands that cut and restore the power of a host. They run on the controller's machine.
 
 use super::command;
-use crate::links::NodeId;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
+use targets_core::links::NodeId;
 
-#[doc(hidden)]
 pub const NO_POWER: &str = "nodes write to their host's real disk, and Tribunal mounts nothing \
     there; a power failure needs the grant \"power\" on every host";
 
@@ -17,7 +16,6 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 pub(crate) const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct PowerSwitch {
     pub off: String,
     pub on: String,
@@ -28,7 +26,6 @@ pub struct PowerSwitch {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum PowerError {
     #[error("`{script}` failed ({why}): {output:.200}")]
     Command { script: String, why: String, output: String },

@@ -1,14 +1,14 @@
 //! Probes between hosts: datagrams that say when they were sent. Each end counts what comes.
 
 use super::words::Arrival;
-use crate::environments::linux::probe::{PROBE_BYTES, Probe};
-use crate::threads;
 use nix::time::{ClockId, clock_gettime};
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use targets_core::threads;
+use targets_linux::linux::probe::{PROBE_BYTES, Probe};
 
 /// More probes a round are not counted.
 const ARRIVALS_MAX: usize = 100_000;

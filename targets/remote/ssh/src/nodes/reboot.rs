@@ -3,13 +3,13 @@
 use super::line::Line;
 use super::power::{PowerError, PowerSwitch};
 use super::words::{Answer, Order, Part};
-use crate::environment::{NodeEvent, ProcessSeen};
 use crate::{Host, restart_agent};
 use std::fs::{self, File};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use targets_core::environment::{NodeEvent, ProcessSeen};
 
 /// A host that is silent for so long is taken to be off. Its next boot id confirms that.
 const SILENCE: Duration = Duration::from_millis(500);

@@ -4,18 +4,18 @@ use super::line::Line;
 use super::power::{NO_POWER, PowerError};
 use super::reboot::HostPower;
 use super::words::{Answer, Order, Part};
-use crate::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
-use crate::environments::cluster::output::NewsDesk;
-use crate::environments::cluster::process::Place;
-use crate::environments::cluster::shell::{NodeCommand, NodeShell, PortCheck};
-use crate::environments::linux::clock::Which;
-use crate::links::NodeId;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use targets_core::child_exits::ChildExit;
+use targets_core::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
+use targets_core::links::NodeId;
 use targets_core::persistence::Survivors;
+use targets_linux::cluster::output::NewsDesk;
+use targets_linux::cluster::process::Place;
+use targets_linux::cluster::shell::{NodeCommand, NodeShell, PortCheck};
+use targets_linux::linux::clock::Which;
 
 #[derive(Debug)]
 pub(crate) struct Remote {
@@ -211,7 +211,7 @@ impl Place for Remote {
         }
         let how = self.line.lost().filter(|_| !self.is_given_up)?;
         self.is_given_up = true;
-        Some(NodeEvent::Died { how: format!("{}{how}", checkers::crashes::CONTACT_LOST) })
+        Some(NodeEvent::Died { how: format!("{}{how}", checkers_core::crashes::CONTACT_LOST) })
     }
 
     fn set_clock(&mut self, which: Which, clock: &Clock) -> Result<(), EnvironmentError> {

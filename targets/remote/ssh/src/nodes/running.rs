@@ -7,18 +7,20 @@ use super::records::{Pending, Records};
 use super::selector::Selector;
 use super::units;
 use super::words::Service;
-use crate::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen, SUPERVISOR_RESTART};
-use crate::environments::cluster::output::NewsDesk;
-use crate::environments::cluster::process::Place;
-use crate::environments::linux::clock::Which;
-use crate::links::NodeId;
-use crate::protocol::Note;
-use crate::threads;
-use checkers::crashes::RESTART_FAILED;
+use checkers_core::crashes::RESTART_FAILED;
 use nix::sys::signal::Signal;
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use targets_core::environment::{
+    Clock, EnvironmentError, NodeEvent, ProcessSeen, SUPERVISOR_RESTART,
+};
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
+use targets_core::threads;
+use targets_linux::cluster::output::NewsDesk;
+use targets_linux::cluster::process::Place;
+use targets_linux::linux::clock::Which;
 
 /// How long a service may take to obey, and to come back.
 const OBEYS_WITHIN: Duration = Duration::from_secs(20);

@@ -6,7 +6,7 @@
 
 use super::command::{run_script, sudo};
 use super::discovery::{self, DiscoveryError};
-use crate::environments::ssh::Running;
+use crate::Running;
 use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use super::discovery::{self, accepts, describe, state_of};
 use super::records::{Pending, Records};
 use super::selector::Selector;
 use super::words::{Answer, Order, Service, Survey};
-use crate::environments::ssh::{Host, Running};
+use crate::{Host, Running};
 
 /// So many processes and connections are listed.
 const PROCESSES_MAX: usize = 8;

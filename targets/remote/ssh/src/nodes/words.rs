@@ -1,23 +1,22 @@
 //! What a controller and a host say to each other: a line of JSON each.
 
-use crate::environment::{Clock, LinkCounters, NodeEvent, ProcessSeen};
-use crate::environments::cluster::shell::PortCheck;
-use crate::environments::ssh::{Grants, Host, Hosts, Running};
-use crate::links::{Link, NodeId};
-use crate::seed::Seed;
+use crate::{Grants, Host, Hosts, Running};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 use targets_core::child_exits::ChildExit;
+use targets_core::environment::{Clock, LinkCounters, NodeEvent, ProcessSeen};
+use targets_core::links::{Link, NodeId};
+use targets_core::seed::Seed;
+use targets_linux::cluster::shell::PortCheck;
 
 /// Signs of life of each side in the time of a lease.
 pub(super) const BEATS: u32 = 20;
 
 /// How long either side may hear nothing. What is left of the lease is for undoing everything.
-pub(super) const PATIENCE: Duration =
-    crate::environments::ssh::LEASE.saturating_sub(Duration::from_secs(4));
+pub(super) const PATIENCE: Duration = crate::LEASE.saturating_sub(Duration::from_secs(4));
 
 /// Writes a line that the other side reads as a whole.
 pub(super) fn write_line(mut out: impl Write, said: &impl Serialize) -> io::Result<()> {
@@ -313,7 +312,6 @@ pub struct Survey {
 
 /// What earlier runs have recorded on a host and have not undone.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Leftovers {
     /// The directory of the records on the host.
     pub directory: String,

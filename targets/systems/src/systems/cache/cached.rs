@@ -1,11 +1,11 @@
 //! A cache: what it holds, and what it waits for.
 
 use super::{Bug, Config, Message, Place, Surroundings, relied_on_ns};
-use crate::interfaces::{Reply, Value};
-use crate::links::NodeId;
-use crate::protocol::RequestId;
-use crate::vec_map::VecMap;
 use std::collections::BTreeMap;
+use targets_core::interfaces::{Reply, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
+use targets_core::vec_map::VecMap;
 
 /// How long an answer of the store is waited for.
 const PATIENCE_NS: u64 = 2_000_000_000;

@@ -1,11 +1,12 @@
 //! What people are told of the cache, and how its options become a configuration.
 
 use super::{Bug, Cache, Config, Place, Writes};
-use crate::interfaces::Interface;
-use crate::system::{
-    Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target, TargetOption,
-};
+use crate::Of;
 use crate::systems::raft::SNAPSHOT_EVERY;
+use targets_core::interfaces::Interface;
+use targets_core::system::{
+    Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target, TargetOption,
+};
 
 /// The cache as a bundled system.
 pub const TARGET: Target = Target {

@@ -33,18 +33,18 @@ mod tests;
 
 pub use catalogue::TARGET;
 
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
 use crate::machine::Store;
 use crate::named::named;
 use crate::parts::lease::lease_ns;
 use crate::parts::step::Step;
-use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
-use crate::service::Serves;
 use cached::Cached;
 use serde::{Deserialize, Serialize};
 use store::Origin;
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
+use targets_core::service::Serves;
 
 named! {
     /// A planted mistake.

@@ -1,13 +1,13 @@
 //! The store: the values, who holds them, and writes that wait for that to end.
 
 use super::{Bug, Config, Message, Place, Record, Surroundings, Writes};
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::machine::{StateMachine, Store};
-use crate::protocol::RequestId;
-use crate::vec_map::VecMap;
 use std::collections::{BTreeMap, VecDeque};
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
+use targets_core::vec_map::VecMap;
 
 /// Who holds a key, and until when.
 type Leases = VecMap<NodeId, u64>;

@@ -1,11 +1,11 @@
 //! The rules of the protocol, message by message. Whole clusters are tried by hunts.
 
 use super::{Bug, Cache, Config, Message, Record, Writes};
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
 use crate::parts::by_hand::{answers, step};
-use crate::protocol::{Effect, Input, Protocol, RequestId};
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Effect, Input, Protocol, RequestId};
 
 type Effects = Vec<Effect<Cache>>;
 

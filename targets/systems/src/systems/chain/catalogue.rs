@@ -1,10 +1,11 @@
 //! What people are told of chain replication, and how its options become a configuration.
 
 use super::{Bug, Chain, Config, Place};
-use crate::interfaces::Interface;
-use crate::system::{Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target};
+use crate::Of;
 use crate::systems::primary_backup::{FAILOVER, draw_patience};
 use crate::systems::raft::{HEARTBEAT, SNAPSHOT_EVERY};
+use targets_core::interfaces::Interface;
+use targets_core::system::{Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target};
 
 /// Chain replication as a bundled system.
 pub const TARGET: Target = Target {

@@ -43,19 +43,19 @@ pub use crate::parts::observed::Record;
 pub use catalogue::TARGET;
 pub use message::Message;
 
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::named::named;
 use crate::parts::data::Data;
 use crate::parts::observed::{Observed, Recovered};
 use crate::parts::observer::{self, Observer, View};
 use crate::parts::rejoining::Rejoining;
 use crate::parts::step::Step;
-use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
-use crate::service::Serves;
-use crate::vec_map::VecMap;
 use reads::Reads;
 use serde::{Deserialize, Serialize};
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
+use targets_core::service::Serves;
+use targets_core::vec_map::VecMap;
 use writes::Below;
 
 named! {

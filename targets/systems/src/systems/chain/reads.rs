@@ -6,12 +6,12 @@
 
 use super::message::Message;
 use super::{Bug, Chain, Place, Surroundings};
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
 use crate::parts::observer::lease_ns;
-use crate::protocol::RequestId;
 use std::collections::VecDeque;
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
 
 /// Reads that wait for the tail.
 #[derive(Clone, Debug, Default)]

@@ -3,13 +3,13 @@
 use super::message::Message;
 use super::writes::Below;
 use super::{Chain, Place, Record, Surroundings};
-use crate::interfaces::Reply;
-use crate::links::NodeId;
 use crate::parts::data::Data;
 use crate::parts::history::Entry;
 use crate::parts::observed::{Observed, Word};
 use crate::parts::observer::{News, Observer, Report, View};
-use crate::protocol::Note;
+use targets_core::interfaces::Reply;
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
 
 impl Observed for Chain {
     fn me(&self) -> NodeId {

@@ -10,13 +10,13 @@
 
 use super::message::Message;
 use super::{Bug, Chain, Place, Record, Surroundings};
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::parts::data::{Snapshot, Taken};
 use crate::parts::history::{Entry, Position};
 use crate::parts::observed::{Observed, Word};
 use crate::parts::rejoining::Rejoining;
-use crate::protocol::RequestId;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
 
 /// The most entries in one message. A newcomer that lacks no more is close.
 const ENTRIES_MAX: usize = 512;

@@ -1,12 +1,13 @@
 //! What people are told of the lock service, and how its options become a configuration.
 
 use super::{Bug, Chubby, Rules};
-use crate::interfaces::Interface;
-use crate::system::{
-    Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target, TargetOption,
-};
+use crate::Of;
 use crate::systems::raft::{
     ELECTION_TIMEOUT, HEARTBEAT, PLACES, READS, RaftConfig, ReplicaConfig, SNAPSHOT_EVERY,
+};
+use targets_core::interfaces::Interface;
+use targets_core::system::{
+    Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target, TargetOption,
 };
 
 /// The lock service as a bundled system.

@@ -10,11 +10,11 @@
 //! by the same ones.
 
 use super::Bug;
-use crate::interfaces::lock::LockRequest;
-use crate::interfaces::{Reply, Request, Value};
 use crate::machine::StateMachine;
-use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
+use targets_core::interfaces::lock::LockRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::vec_map::VecMap;
 
 /// What a cell goes by.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

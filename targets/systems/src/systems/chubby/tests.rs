@@ -1,9 +1,9 @@
 //! A cell by itself: what clients are answered at which time of the log.
 
 use super::{Bug, Cell, Rules};
-use crate::interfaces::{Answer, Interface};
 use crate::machine::StateMachine;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
+use targets_core::interfaces::{Answer, Interface};
 
 /// A lease of a second, and so a lock delay of half a second.
 fn cell(bug: Option<Bug>) -> Cell {

@@ -1,11 +1,12 @@
 //! What people are told of the file store, and how its options become a configuration.
 
 use super::{Bug, Config, FileStore, Place};
-use crate::interfaces::Interface;
-use crate::system::{
-    Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target, TargetOption,
-};
+use crate::Of;
 use crate::systems::two_phase_commit::CHECKPOINT_EVERY;
+use targets_core::interfaces::Interface;
+use targets_core::system::{
+    Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target, TargetOption,
+};
 
 /// The file store as a bundled system.
 pub const TARGET: Target = Target {

@@ -2,9 +2,9 @@
 
 use super::message::{Chunk, ChunkId, Message, Record};
 use super::{Bug, FileStore, MASTER, Place, Surroundings, TICK_NS};
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
 use std::collections::{BTreeMap, VecDeque};
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// The most records that a copy is sent again at once.
 const AGAIN_MAX: usize = 256;

@@ -10,12 +10,12 @@
 
 use super::message::{Chunk, ChunkId, FileName, Message};
 use super::{FileStore, MASTER, Place, Surroundings, TICK_NS};
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::set::SetRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
-use crate::protocol::RequestId;
 use std::collections::BTreeSet;
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::set::SetRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
 
 /// How long a client's request is worked on.
 const CALL_NS: u64 = 2_000_000_000;

@@ -9,9 +9,9 @@
 
 use super::message::{Chunk, ChunkId, FileName, Message, Record};
 use super::{Bug, FileStore, Place, Surroundings, TICK_NS};
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
 use std::collections::BTreeMap;
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// What the master knows. Only the first four survive it.
 #[derive(Clone, Debug, Default)]

@@ -1,7 +1,7 @@
 //! What nodes say to one another, and what they write to disk.
 
-use crate::links::NodeId;
 use serde::{Deserialize, Serialize};
+use targets_core::links::NodeId;
 
 /// Names a chunk for ever.
 pub type ChunkId = u64;

@@ -38,18 +38,17 @@ mod tests;
 pub use catalogue::TARGET;
 pub use message::{Chunk, ChunkId, FileName, Message, Record};
 
-use crate::interfaces::Reply;
-use crate::interfaces::Request;
-use crate::links::NodeId;
 use crate::named::named;
 use crate::parts::step::Step;
-use crate::protocol::{Context, Effect, Input, Protocol};
-use crate::service::Serves;
-use crate::vec_map::VecMap;
 use chunks::Chunks;
 use gateway::Call;
 use master::Master;
 use serde::{Deserialize, Serialize};
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol};
+use targets_core::service::Serves;
+use targets_core::vec_map::VecMap;
 
 named! {
     /// A planted mistake.

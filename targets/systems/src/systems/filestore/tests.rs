@@ -1,12 +1,12 @@
 //! The rules of the protocol, message by message. Whole clusters are tried by hunts.
 
 use super::{Bug, Chunk, Config, FileName, FileStore, Message, Record, Timer};
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::set::SetRequest;
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::parts::by_hand::{ask, hear, replies, sent, step};
-use crate::protocol::{Input, Protocol};
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::set::SetRequest;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Input, Protocol};
 
 /// One of three nodes. A chunk is on two of them.
 fn node(me: u8, bug: Option<Bug>, records: Vec<Record>) -> FileStore {

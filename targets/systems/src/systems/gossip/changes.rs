@@ -3,14 +3,14 @@
 //! Each node numbers its own. A node has those of another one up to some number, without gaps, so a
 //! few numbers say what it has: its [`Vector`].
 
-use crate::interfaces::counter::CounterRequest;
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::set::SetRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use targets_core::interfaces::counter::CounterRequest;
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::set::SetRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// Up to which number the changes of each node are known.
 pub(super) type Vector = VecMap<NodeId, u64>;

@@ -9,9 +9,9 @@
 use super::changes::{Taken, Update, Vector};
 use super::members::{Health, Member};
 use super::{Bug, Exchange, Gossip, Place, Surroundings};
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// The most changes in one message. What is left comes next time.
 const UPDATES_MAX: usize = 2_000;

@@ -10,9 +10,9 @@
 //! worse one. Only the member itself begins another incarnation. So all nodes agree in the end, and
 //! a member that lives has the last word.
 
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// What is thought of a member, from good to bad.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

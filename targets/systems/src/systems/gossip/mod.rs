@@ -36,19 +36,19 @@ pub use changes::{Change, Update};
 pub use exchange::{Message, Said};
 pub use members::{Health, Member};
 
-use crate::interfaces::counter::CounterRequest;
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::set::SetRequest;
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::named::named;
 use crate::parts::step::Step;
-use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
-use crate::service::Serves;
-use crate::vec_map::VecMap;
 use changes::{Changes, Vector};
 use members::Members;
 use serde::{Deserialize, Serialize};
+use targets_core::interfaces::counter::CounterRequest;
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::set::SetRequest;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
+use targets_core::service::Serves;
+use targets_core::vec_map::VecMap;
 
 named! {
     /// A planted mistake.

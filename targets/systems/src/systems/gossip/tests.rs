@@ -2,10 +2,10 @@
 
 use super::changes::{Change, Changes, Taken, Update};
 use super::members::{Health, Member, Members};
-use crate::interfaces::counter::CounterRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
+use targets_core::interfaces::counter::CounterRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 fn update(by: u8, number: u64, change: Change) -> Update {
     Update { by: NodeId(by), number, change }

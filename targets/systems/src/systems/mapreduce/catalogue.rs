@@ -1,11 +1,12 @@
 //! What people are told of MapReduce, and how its options become a configuration.
 
 use super::{Bug, Config, MapReduce, Place};
-use crate::interfaces::Interface;
-use crate::system::{
-    Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target, TargetOption,
-};
+use crate::Of;
 use crate::systems::two_phase_commit::CHECKPOINT_EVERY;
+use targets_core::interfaces::Interface;
+use targets_core::system::{
+    Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target, TargetOption,
+};
 
 /// MapReduce as a bundled system.
 pub const TARGET: Target = Target {

@@ -7,7 +7,7 @@
 
 use super::state::Record;
 use super::{Bug, MapReduce, Message, Pair, Place, Surroundings, TaskId};
-use crate::links::NodeId;
+use targets_core::links::NodeId;
 
 /// What is known of the job in this life only.
 #[derive(Clone, Debug, Default)]

@@ -39,15 +39,15 @@ mod worker;
 pub use catalogue::TARGET;
 pub use state::{FileName, Job, Pair, Record, State};
 
-use crate::interfaces::counter::CounterRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
 use crate::named::named;
 use crate::parts::step::Step;
-use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
-use crate::service::Serves;
 use coordinator::Schedule;
 use serde::{Deserialize, Serialize};
+use targets_core::interfaces::counter::CounterRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
+use targets_core::service::Serves;
 use worker::Worker;
 
 named! {

@@ -1,11 +1,11 @@
 //! The rules of the protocol, message by message. Whole clusters are tried by hunts.
 
 use super::{Bug, Config, MapReduce, Message, Record, TaskId, Timer};
-use crate::interfaces::counter::CounterRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
 use crate::parts::by_hand::{ask, hear, replies, sent, step};
-use crate::protocol::{Input, Protocol};
+use targets_core::interfaces::counter::CounterRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Input, Protocol};
 
 /// One of three nodes. A job has two reducers, and a map takes two records.
 fn node(me: u8, bug: Option<Bug>, records: Vec<Record>) -> MapReduce {
@@ -40,7 +40,9 @@ fn number(number: i64) -> Reply {
 }
 
 /// Which task of reducing a node was given.
-fn reduces(effects: &[crate::protocol::Effect<MapReduce>]) -> Vec<(u64, Vec<(u64, NodeId)>)> {
+fn reduces(
+    effects: &[targets_core::protocol::Effect<MapReduce>],
+) -> Vec<(u64, Vec<(u64, NodeId)>)> {
     let sent = sent(effects).into_iter();
     sent.filter_map(|(_, message)| match message {
         Message::Reduce { task, sources, .. } => Some((task.number, sources)),

@@ -1,9 +1,9 @@
 //! The worker: maps and reduces, and keeps in memory what it has mapped.
 
 use super::{Bug, COORDINATOR, MapReduce, Message, Pair, Surroundings, TICK_NS, TaskId};
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
 use std::collections::BTreeMap;
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// What a worker has.
 #[derive(Clone, Debug, Default)]

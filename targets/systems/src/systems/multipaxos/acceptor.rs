@@ -8,7 +8,7 @@ use super::message::{Accepted, Ballot, Body, Command, Slot, Stamp};
 use super::places::Place;
 use super::step::Step;
 use super::{Bug, MultiPaxos, Role, SLOTS_AHEAD_MAX};
-use crate::links::NodeId;
+use targets_core::links::NodeId;
 
 impl MultiPaxos {
     /// Hears the leader of a ballot. Says whether it is to be listened to.

@@ -1,11 +1,12 @@
 //! What people are told of Multi-Paxos, and how its options become a configuration.
 
 use super::{Bug, Config, MultiPaxos, PLACES, Reads};
-use crate::interfaces::Interface;
-use crate::system::{
-    Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target, TargetOption,
-};
+use crate::Of;
 use crate::systems::raft::{ELECTION_TIMEOUT, HEARTBEAT, RaftConfig, SNAPSHOT_EVERY};
+use targets_core::interfaces::Interface;
+use targets_core::system::{
+    Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target, TargetOption,
+};
 
 /// Multi-Paxos as a bundled system.
 pub const TARGET: Target = Target {

@@ -27,10 +27,10 @@ use super::step::Step;
 use super::{
     Bug, FRESH_TIMEOUT_MS_MAX, FRESH_TIMEOUT_MS_MIN, MS, MultiPaxos, Role, SLOTS_AHEAD_MAX, Timer,
 };
-use crate::links::NodeId;
-use crate::protocol::Note;
-use crate::vec_map::VecMap;
 use std::collections::BTreeSet;
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
+use targets_core::vec_map::VecMap;
 
 /// Who would promise something, the candidate itself included.
 #[derive(Clone, Debug)]

@@ -18,10 +18,10 @@ use super::{
     ACCEPT_BYTES_MAX, ACCEPT_COMMANDS_MAX, IN_FLIGHT_MAX, MARK_EVERY_SLOTS, MS, MultiPaxos,
     OPEN_BYTES_MAX, OPEN_SLOTS_MAX, Role, Timer,
 };
-use crate::links::NodeId;
 use crate::parts::quorum;
-use crate::protocol::RequestId;
 use std::collections::VecDeque;
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
 
 /// A leader's own state; it dies with the leadership.
 #[derive(Clone, Debug)]

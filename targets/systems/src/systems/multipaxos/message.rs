@@ -12,11 +12,11 @@
 //! leader's messages carry a [`Stamp`] that the answer returns: so a leader knows which of its
 //! messages were heard, and counts its lease from the moment when the question was *sent*.
 
-use crate::interfaces::Request;
-use crate::links::NodeId;
 use crate::machine::Store;
 use crate::parts::lives::Lives;
 use serde::{Deserialize, Serialize};
+use targets_core::interfaces::Request;
+use targets_core::links::NodeId;
 
 /// A place in the replicated log. The first one is 1; 0 stands before everything.
 pub type Slot = u64;

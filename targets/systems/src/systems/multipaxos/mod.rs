@@ -63,12 +63,8 @@ pub use catalogue::TARGET;
 pub use message::{Accepted, Ballot, Body, Command, Message, Record, Slot, Snapshot, Stamp};
 pub use places::PLACES;
 
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::machine::Store;
 use crate::parts::quorum;
-use crate::protocol::{Context, Effect, Input, Note, Protocol, RequestId};
-use crate::service::Serves;
 use election::{Phase1, Poll};
 use leader::Leadership;
 use log::Log;
@@ -76,6 +72,10 @@ use places::Place;
 use rejoin::Standing;
 use serde::{Deserialize, Serialize};
 use step::Step;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Note, Protocol, RequestId};
+use targets_core::service::Serves;
 
 /// The most commands in one message.
 pub const ACCEPT_COMMANDS_MAX: usize = 256;

@@ -25,10 +25,10 @@ use super::message::{Accepted, Ballot, Body, Record, Slot};
 use super::places::Place;
 use super::step::Step;
 use super::{MS, MultiPaxos, Timer};
-use crate::links::NodeId;
 use crate::parts::lives::{Lives, Newcomer, Past};
-use crate::vec_map::VecMap;
 use std::collections::BTreeSet;
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// Whether a node may be counted.
 #[derive(Clone, Debug)]

@@ -13,9 +13,9 @@ use super::message::{Body, Record, Slot, Snapshot, Stamp};
 use super::places::Place;
 use super::step::Step;
 use super::{MS, MultiPaxos, Role, SNAPSHOT_KEYS_PER_SLOT, SNAPSHOT_RESEND_TIMEOUTS};
-use crate::links::NodeId;
 use crate::machine::StateMachine;
 use crate::systems::raft::SNAPSHOT_KEYS_MAX;
+use targets_core::links::NodeId;
 
 impl MultiPaxos {
     /// Takes in a record of the disk, oldest first.

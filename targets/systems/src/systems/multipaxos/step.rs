@@ -6,11 +6,11 @@
 
 use super::MultiPaxos;
 use super::message::{Ballot, Body, Message};
-use crate::links::NodeId;
 use crate::parts::lives::Lives;
 use crate::parts::step;
-use crate::protocol::{Context, Effect};
 use std::ops::{Deref, DerefMut};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect};
 
 /// The step that all protocols have, whose messages bear a ballot and the lives of the nodes.
 pub(super) struct Step<'a> {

@@ -4,10 +4,10 @@ use super::{
     Accepted, Ballot, Body, Bug, Command, Config, Lives, Message, MultiPaxos, Reads, Record, Slot,
     Stamp, Timer,
 };
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
-use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
 
 const ME: NodeId = NodeId(0);
 const MS: u64 = 1_000_000;

@@ -5,7 +5,7 @@
 
 use super::Bug;
 use super::message::{Accepted, Ballot, Body, PaxosRecord, Proposal};
-use crate::links::NodeId;
+use targets_core::links::NodeId;
 
 /// What an acceptor knows of a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -101,7 +101,7 @@ impl Acceptor {
 #[cfg(test)]
 mod tests {
     use super::{Acceptor, Ballot, Body, Proposal};
-    use crate::links::NodeId;
+    use targets_core::links::NodeId;
 
     fn ballot(counter: u64, node: u8) -> Ballot {
         Ballot { counter, node: NodeId(node), life: 1 }

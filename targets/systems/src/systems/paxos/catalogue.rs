@@ -1,9 +1,10 @@
 //! What people are told of Paxos, and how its options become a configuration.
 
 use super::{AskedFirst, Bug, PATIENCE_MS, PLACES, Paxos, PaxosConfig};
-use crate::interfaces::Interface;
-use crate::system::{
-    Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target, TargetOption,
+use crate::Of;
+use targets_core::interfaces::Interface;
+use targets_core::system::{
+    Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target, TargetOption,
 };
 
 /// Paxos as a bundled system.

@@ -4,9 +4,9 @@
 //! Both interfaces are served by the same rounds: a register whose value may change, and one that
 //! keeps its first value for ever.
 
-use crate::interfaces::consensus::ConsensusRequest;
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::{Reply, Request, Value};
+use targets_core::interfaces::consensus::ConsensusRequest;
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::{Reply, Request, Value};
 
 /// What a client asks of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +69,7 @@ impl Change {
 #[cfg(test)]
 mod tests {
     use super::{Change, Effected};
-    use crate::interfaces::Reply;
+    use targets_core::interfaces::Reply;
 
     #[test]
     fn a_key_decides_once_and_compares_before_it_changes() {

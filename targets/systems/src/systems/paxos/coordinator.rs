@@ -11,11 +11,11 @@ use super::{
     AskedFirst, Bug, DOUBLINGS_MAX, KEYS_MAX, MS, Paxos, PaxosTimer, REQUESTS_MAX, REST_NS_MIN,
     Step,
 };
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::parts::quorum::majority;
-use crate::protocol::RequestId;
 use std::collections::{BTreeSet, VecDeque};
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
 
 impl Paxos {
     pub(super) fn on_request(&mut self, step: &mut Step<'_>, id: RequestId, request: &Request) {

@@ -1,7 +1,7 @@
 //! What nodes say to one another, and what they write to disk.
 
-use crate::links::NodeId;
 use serde::{Deserialize, Serialize};
+use targets_core::links::NodeId;
 
 /// The number of a round. No two rounds have the same: a node counts its rounds, and draws a number
 /// whenever it starts.

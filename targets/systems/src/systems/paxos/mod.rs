@@ -54,17 +54,17 @@ pub use catalogue::TARGET;
 pub use message::{Accepted, Ballot, Body, PaxosMessage, PaxosRecord, Proposal, RoundMessage};
 pub use places::PLACES;
 
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::parts::quorum::majority;
-use crate::protocol::{Context, Effect, Input, Protocol};
-use crate::service::Serves;
-use crate::vec_map::VecMap;
 use places::Place;
 use round::Round;
 use serde::{Deserialize, Serialize};
 use standing::Standing;
 use std::collections::BTreeMap;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol};
+use targets_core::service::Serves;
+use targets_core::vec_map::VecMap;
 
 /// The most requests that a node has taken on; more are refused.
 pub const REQUESTS_MAX: usize = 10_000;

@@ -23,10 +23,10 @@ use super::change::{Change, Effected};
 use super::message::{Accepted, Ballot, Proposal};
 use super::places::Place;
 use super::{Bug, MS, PAST_MAX, PATIENCE_MS, Step};
-use crate::interfaces::Reply;
-use crate::links::NodeId;
-use crate::protocol::RequestId;
 use std::collections::{BTreeSet, VecDeque};
+use targets_core::interfaces::Reply;
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
 
 /// A client's request.
 #[derive(Clone, Debug)]

@@ -19,9 +19,9 @@
 use super::message::{PaxosMessage, PaxosRecord};
 use super::places::Place;
 use super::{Bug, JOIN_AGAIN_MS, MS, Paxos, PaxosTimer, Step};
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
 use std::collections::BTreeSet;
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// What a node knows of who votes.
 #[derive(Clone, Debug, Default)]

@@ -2,10 +2,10 @@
 
 use super::message::Message;
 use super::{Place, PrimaryBackup, Record, Role, Surroundings};
-use crate::links::NodeId;
 use crate::parts::data::{Snapshot, Taken};
 use crate::parts::history::{Entry, Position};
 use crate::parts::observed::Observed;
+use targets_core::links::NodeId;
 
 /// Who sent a message, and its name.
 type Sent = (NodeId, u64);

@@ -1,11 +1,12 @@
 //! What people are told of primary and backup, and how its options become a configuration.
 
 use super::{Bug, Config, Place, PrimaryBackup, Reads, Replication};
-use crate::interfaces::Interface;
-use crate::system::{
-    Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target, TargetOption,
-};
+use crate::Of;
 use crate::systems::raft::{HEARTBEAT, SNAPSHOT_EVERY};
+use targets_core::interfaces::Interface;
+use targets_core::system::{
+    Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target, TargetOption,
+};
 
 /// Primary and backup as a bundled system.
 pub const TARGET: Target = Target {

@@ -48,8 +48,6 @@ pub use crate::parts::session::{Asked, Told};
 pub use catalogue::{FAILOVER, TARGET, draw_patience};
 pub use message::Message;
 
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::named::named;
 use crate::parts::data::Data;
 use crate::parts::history::Position;
@@ -57,10 +55,12 @@ use crate::parts::observed::{Observed, Recovered};
 use crate::parts::observer::{self, Observer, View};
 use crate::parts::session::serves_sessions;
 use crate::parts::step::Step;
-use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
-use crate::service::Service;
 use primary::Leading;
 use serde::{Deserialize, Serialize};
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
+use targets_core::service::Service;
 
 named! {
     /// A planted mistake. All but the last are made with `sync`.

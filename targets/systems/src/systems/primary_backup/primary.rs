@@ -15,14 +15,14 @@ use super::message::Message;
 use super::{
     Bug, MS, Place, PrimaryBackup, Reads, Record, Replication, Role, Standing, Surroundings, Told,
 };
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::parts::history::{Entry, Position};
 use crate::parts::observed::{Observed, Word};
 use crate::parts::observer::{View, lease_ns, seat};
-use crate::protocol::{Note, RequestId};
-use crate::vec_map::VecMap;
 use std::collections::VecDeque;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Note, RequestId};
+use targets_core::vec_map::VecMap;
 
 /// The most entries in one message.
 const ENTRIES_MAX: usize = 512;

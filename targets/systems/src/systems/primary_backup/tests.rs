@@ -1,14 +1,14 @@
 //! The rules of the protocol, message by message. Whole clusters are tried by hunts.
 
 use super::{Asked, Bug, Config, Message, PrimaryBackup, Reads, Record, Replication, Told};
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
 use crate::parts::by_hand::{answers, hear, step};
 use crate::parts::history::{Entry, Position};
 use crate::parts::observed::Word;
 use crate::parts::observer::{News, View};
-use crate::protocol::{Effect, Input, Protocol, RequestId};
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Effect, Input, Protocol, RequestId};
 
 /// Four nodes, the last of which is the observer.
 fn node(me: u8, replication: Replication, reads: Reads, bug: Option<Bug>) -> PrimaryBackup {

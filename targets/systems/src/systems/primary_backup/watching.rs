@@ -13,11 +13,11 @@
 use super::message::Message;
 use super::primary::Leading;
 use super::{Bug, Place, PrimaryBackup, Record, Replication, Role, Surroundings};
-use crate::links::NodeId;
 use crate::parts::data::Data;
 use crate::parts::observed::{Observed, Word};
 use crate::parts::observer::{News, Observer, Report, View};
-use crate::protocol::Note;
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
 
 /// For how many times its patience the observer leaves a view alone before it asks the primary to
 /// hand over.

@@ -1,10 +1,11 @@
 //! What people are told of Raft, and how its options become a configuration.
 
 use super::{Bug, PLACES, RaftConfig, Reads, Replica, ReplicaConfig};
-use crate::interfaces::Interface;
+use crate::Of;
 use crate::machine::Store;
-use crate::system::{
-    Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target, TargetOption,
+use targets_core::interfaces::Interface;
+use targets_core::system::{
+    Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target, TargetOption,
 };
 
 /// Raft as a bundled system.

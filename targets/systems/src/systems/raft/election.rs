@@ -25,10 +25,10 @@ use super::step::Step;
 use super::{
     Bug, FRESH_TIMEOUT_MS_MAX, FRESH_TIMEOUT_MS_MIN, MS, RaftTimer, Replica, Replicated, Role,
 };
-use crate::links::NodeId;
 use crate::parts::quorum::majority;
-use crate::protocol::Note;
 use std::collections::BTreeSet;
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
 
 /// Who answered a candidate, the candidate itself included.
 #[derive(Clone, Debug)]

@@ -2,11 +2,11 @@
 
 use super::clock::LogClock;
 use super::message::{Index, Stamp};
-use crate::links::NodeId;
 use crate::parts::quorum::reached_among;
-use crate::protocol::RequestId;
-use crate::vec_map::VecMap;
 use std::collections::{BTreeMap, VecDeque};
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
+use targets_core::vec_map::VecMap;
 
 /// A leader's own state; it dies with the leadership.
 #[derive(Clone, Debug)]

@@ -10,8 +10,8 @@
 //! behind is sent those instead of the whole state.
 
 use super::message::{Index, LogCommand, LogEntry, Position, Term};
-use crate::links::NodeId;
 use std::collections::VecDeque;
+use targets_core::links::NodeId;
 
 /// The entries that a node holds.
 #[derive(Clone, Debug)]
@@ -120,9 +120,9 @@ impl<C> Log<C> {
 #[cfg(test)]
 mod tests {
     use super::Log;
-    use crate::kv::KvRequest;
-    use crate::links::NodeId;
-    use crate::raft::{Command, Entry, Position};
+    use crate::systems::raft::{Command, Entry, Position};
+    use targets_core::interfaces::kv::KvRequest;
+    use targets_core::links::NodeId;
 
     fn log(terms: &[u64]) -> Log<KvRequest> {
         let mut log = Log::new(Position::default(), vec![NodeId(0)]);

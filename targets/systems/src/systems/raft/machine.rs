@@ -2,7 +2,7 @@
 
 use super::message::{Index, LogCommand, LogEntry};
 use super::replicated::{Logged, Replicated};
-use crate::kv::KvResponse;
+use targets_core::interfaces::kv::KvResponse;
 
 /// A state machine after some entry of the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -20,9 +20,9 @@ use super::message::{Index, LogCommand};
 use super::places::Place;
 use super::step::Step;
 use super::{Bug, JOIN_LAG_ENTRIES_MAX, JOIN_TIMEOUTS, MS, Replica, Replicated, Role};
-use crate::kv::KvResponse;
-use crate::links::NodeId;
-use crate::protocol::RequestId;
+use targets_core::interfaces::kv::KvResponse;
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
 
 impl<M: Replicated> Replica<M> {
     pub(super) fn on_add_server(&mut self, step: &mut Step<'_, M>, id: RequestId, node: NodeId) {

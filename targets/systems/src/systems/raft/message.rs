@@ -8,8 +8,8 @@
 //! state machine's choice ([`super::Replicated`]).
 
 use super::replicated::Logged;
-use crate::links::NodeId;
 use serde::{Deserialize, Serialize};
+use targets_core::links::NodeId;
 
 /// A term: Raft's logical clock. Zero is before the first election.
 pub type Term = u64;
@@ -134,7 +134,7 @@ pub enum LogBody<C, S> {
         entries: Vec<LogEntry<C>>,
     },
     /// Replace everything up to the snapshot's end. One message, bounded by
-    /// [`crate::raft::SNAPSHOT_KEYS_MAX`].
+    /// [`crate::systems::raft::SNAPSHOT_KEYS_MAX`].
     Install {
         /// Returned by the answer.
         stamp: Stamp,

@@ -93,10 +93,6 @@ pub use registers::{
 };
 pub use replicated::{Asked, Logged, ReplicaConfig, Replicated, Timed};
 
-use crate::environment::MemberChange;
-use crate::kv::KvResponse;
-use crate::links::NodeId;
-use crate::protocol::{Context, Effect, Input, Note, Protocol, RequestId};
 use election::Poll;
 use leader::Leadership;
 use log::Log;
@@ -104,6 +100,10 @@ use places::Place;
 use serde::{Deserialize, Serialize};
 use snapshot::Recovered;
 use step::Step;
+use targets_core::environment::MemberChange;
+use targets_core::interfaces::kv::KvResponse;
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Note, Protocol, RequestId};
 
 /// What nodes of a cluster say to one another.
 type MessageOf<M> = LogMessage<<M as Replicated>::Command, <M as Replicated>::State>;

@@ -19,8 +19,8 @@ use super::{
     Bug, LEASE_PERCENT, LONG_LEASE_PERCENT, LONGEST_WAIT_PERCENT, MS, Reads, Replica, Replicated,
     Role,
 };
-use crate::kv::KvResponse;
-use crate::protocol::RequestId;
+use targets_core::interfaces::kv::KvResponse;
+use targets_core::protocol::RequestId;
 
 impl<M: Replicated> Replica<M> {
     pub(super) fn on_read(&mut self, step: &mut Step<'_, M>, id: RequestId, query: M::Query) {

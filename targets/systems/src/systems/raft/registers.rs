@@ -5,13 +5,13 @@ use super::machine::Applied;
 use super::message::{LogBody, LogCommand, LogEntry, LogMessage, LogRecord, LogSnapshot};
 use super::replicated::{Asked, Logged, Replicated};
 use super::{RaftConfig, Replica};
-use crate::environment::MemberChange;
-use crate::kv::{self, KvRequest, KvResponse};
-use crate::links::NodeId;
-use crate::service::{Answer, Service};
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use targets_core::environment::MemberChange;
+use targets_core::interfaces::kv::{self, KvRequest, KvResponse};
+use targets_core::links::NodeId;
+use targets_core::service::{Answer, Service};
 
 /// Keys and values.
 type Registers = BTreeMap<i64, i64>;

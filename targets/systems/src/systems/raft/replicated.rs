@@ -10,13 +10,13 @@
 //! first state machine has requests, answers and records of its own, which programs still use.
 
 use super::{RaftConfig, Replica};
-use crate::environment::MemberChange;
-use crate::interfaces::{Reply, Request};
-use crate::kv::KvResponse;
 use crate::machine::StateMachine;
-use crate::service::Serves;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::fmt::Debug;
+use targets_core::environment::MemberChange;
+use targets_core::interfaces::kv::KvResponse;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::service::Serves;
 
 /// A state machine as the log drives it.
 pub trait Replicated: Clone + Debug + Send + 'static {

@@ -23,8 +23,8 @@ use super::{
     APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, Bug, EntryOf, IN_FLIGHT_MAX, LeadershipOf, MS,
     RELEASE_EVERY_HEARTBEATS, RaftTimer, Replica, Replicated, Role,
 };
-use crate::links::NodeId;
 use crate::parts::quorum::PerNode;
+use targets_core::links::NodeId;
 
 impl<M: Replicated> Replica<M> {
     /// Appends an entry of this term, sends it, and has it written at the same time.

@@ -17,7 +17,7 @@ use super::step::Step;
 use super::{
     Bug, MS, RaftConfig, RecordOf, Replica, Replicated, SNAPSHOT_KEYS_MAX, SNAPSHOT_RESEND_TIMEOUTS,
 };
-use crate::links::NodeId;
+use targets_core::links::NodeId;
 
 /// What the records of a disk add up to.
 pub(super) struct Recovered<M: Replicated> {

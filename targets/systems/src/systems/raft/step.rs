@@ -6,10 +6,10 @@
 
 use super::message::{LogMessage, LogRecord, Term};
 use super::{BodyOf, Bug, Replica, Replicated};
-use crate::links::NodeId;
 use crate::parts::step;
-use crate::protocol::{Context, Effect, RequestId};
 use std::ops::{Deref, DerefMut};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, RequestId};
 
 /// The step that all protocols have, whose messages bear a term.
 pub(super) struct Step<'a, M: Replicated>(step::Step<'a, Replica<M>>);

@@ -1,12 +1,13 @@
 //! What people are told of the replicated log, and how its options become a configuration.
 
 use super::{Bug, Config, Place, ReplicatedLog};
-use crate::interfaces::Interface;
-use crate::system::{
-    Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target, TargetOption,
-};
+use crate::Of;
 use crate::systems::primary_backup::{FAILOVER, draw_patience};
 use crate::systems::raft::HEARTBEAT;
+use targets_core::interfaces::Interface;
+use targets_core::system::{
+    Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target, TargetOption,
+};
 
 /// The replicated log as a bundled system.
 pub const TARGET: Target = Target {

@@ -1,8 +1,8 @@
 //! What the log of a partition holds, and what comes of each entry when it is done.
 
-use crate::interfaces::topic::TopicRecord;
-use crate::interfaces::{Reply, Request};
 use serde::{Deserialize, Serialize};
+use targets_core::interfaces::topic::TopicRecord;
+use targets_core::interfaces::{Reply, Request};
 
 /// The number of a partition, from zero.
 pub type Number = u8;

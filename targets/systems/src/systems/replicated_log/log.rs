@@ -2,8 +2,8 @@
 
 use super::command::Command;
 use crate::parts::history::Position;
-use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
+use targets_core::vec_map::VecMap;
 
 /// Names a batch: whoever sends it again sends the same stamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

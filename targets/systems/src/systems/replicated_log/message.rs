@@ -2,10 +2,10 @@
 
 use super::command::{Applied, Command, Number};
 use super::log::{Batch, Stamp};
-use crate::links::NodeId;
 use crate::parts::history::Position;
 use crate::parts::observer::{News, Report, View};
 use serde::{Deserialize, Serialize};
+use targets_core::links::NodeId;
 
 /// What nodes say to one another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -59,21 +59,21 @@ pub use command::{Applied, Command, Number, Positions, TxnId};
 pub use log::{Batch, Stamp};
 pub use message::{Message, Record};
 
-use crate::interfaces::log::LogRequest;
-use crate::interfaces::queue::QueueRequest;
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::named::named;
 use crate::parts::observer::{self, Observer, View};
 use crate::parts::step::Step;
-use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
-use crate::service::Serves;
 use command::{COORDINATOR, partition_of};
 use completion::Completion;
 use partition::Partition;
 use producer::{Asker, Producers};
 use serde::{Deserialize, Serialize};
 use state::State;
+use targets_core::interfaces::log::LogRequest;
+use targets_core::interfaces::queue::QueueRequest;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
+use targets_core::service::Serves;
 use transactions::Transactions;
 
 named! {

@@ -14,13 +14,13 @@ use super::log::{Batch, Log, Stamp};
 use super::message::{Message, Record};
 use super::state::State;
 use super::{Bug, Place, Round};
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
 use crate::parts::history::Position;
 use crate::parts::observer::{News, Report, View};
 use crate::parts::rejoining::Rejoining;
-use crate::protocol::Note;
-use crate::vec_map::VecMap;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
+use targets_core::vec_map::VecMap;
 
 /// The most batches in one message. A newcomer that lacks no more is close.
 const BATCHES_MAX: usize = 256;

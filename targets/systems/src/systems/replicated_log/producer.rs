@@ -7,8 +7,8 @@ use super::command::{Command, Number, TxnId};
 use super::log::Stamp;
 use super::message::Message;
 use super::{Bug, Place, Round};
-use crate::links::NodeId;
-use crate::protocol::RequestId;
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
 
 /// The most commands in one batch.
 const COMMANDS_MAX: usize = 256;

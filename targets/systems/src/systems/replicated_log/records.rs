@@ -8,10 +8,10 @@
 
 use super::Bug;
 use super::command::{Applied, TxnId};
-use crate::interfaces::log::POLL_MAX;
-use crate::interfaces::topic::TopicRecord;
-use crate::vec_map::VecMap;
 use std::collections::BTreeMap;
+use targets_core::interfaces::log::POLL_MAX;
+use targets_core::interfaces::topic::TopicRecord;
+use targets_core::vec_map::VecMap;
 
 /// The transactional records of a partition. Every copy comes to the same.
 #[derive(Clone, Debug, Default)]

@@ -4,13 +4,13 @@ use super::state::State;
 use super::{
     Applied, Batch, Bug, Command, Config, Message, Positions, ReplicatedLog, Stamp, TxnId,
 };
-use crate::interfaces::log::LogRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
 use crate::parts::by_hand::{self, answers, sent, step};
 use crate::parts::history::Position;
 use crate::parts::observer::{News, View};
-use crate::protocol::{Effect, Input, Protocol, RequestId};
+use targets_core::interfaces::log::LogRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Effect, Input, Protocol, RequestId};
 
 /// A partition on three nodes, led by the first, and the controller.
 fn node(me: u8, bug: Option<Bug>) -> ReplicatedLog {

@@ -11,9 +11,9 @@
 use super::command::{Applied, COORDINATOR, Command, Number, Positions, TxnId, partition_of};
 use super::producer::{Asker, Producers};
 use super::{Place, Round};
-use crate::interfaces::Reply;
-use crate::interfaces::topic::{self, TopicRecord, TopicRequest};
-use crate::protocol::RequestId;
+use targets_core::interfaces::Reply;
+use targets_core::interfaces::topic::{self, TopicRecord, TopicRequest};
+use targets_core::protocol::RequestId;
 
 /// The most transactions, and the most reads, that a node has under way; more are refused.
 const UNDER_WAY_MAX: usize = 1_000;

@@ -3,8 +3,8 @@
 use super::command::Number;
 use super::message::{Message, Record};
 use super::{ReplicatedLog, Round};
-use crate::links::NodeId;
 use crate::parts::observer::{Report, View, copies};
+use targets_core::links::NodeId;
 
 /// The view that a partition begins with: everybody who has the data, each partition led by another
 /// node.

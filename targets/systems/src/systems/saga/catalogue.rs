@@ -1,11 +1,12 @@
 //! What people are told of sagas, and how their options become a configuration.
 
 use super::{Bug, Config, Place, Saga, Style};
-use crate::interfaces::Interface;
-use crate::system::{
-    Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target, TargetOption,
-};
+use crate::Of;
 use crate::systems::two_phase_commit::{ACCOUNTS, BALANCE, CHECKPOINT_EVERY};
+use targets_core::interfaces::Interface;
+use targets_core::system::{
+    Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target, TargetOption,
+};
 
 /// Sagas as a bundled system.
 pub const TARGET: Target = Target {

@@ -46,17 +46,17 @@ mod tests;
 pub use catalogue::TARGET;
 pub use state::{Mark, Phase, Record, SagaId, State, Transfer};
 
-use crate::interfaces::bank::BankRequest;
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::named::named;
 use crate::parts::step::Step;
-use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
-use crate::service::Serves;
-use crate::vec_map::VecMap;
 use orchestrator::Running;
 use reads::Read;
 use serde::{Deserialize, Serialize};
+use targets_core::interfaces::bank::BankRequest;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
+use targets_core::service::Serves;
+use targets_core::vec_map::VecMap;
 
 named! {
     /// A planted mistake.

@@ -11,9 +11,9 @@
 
 use super::state::{Phase, Record, SagaId, Transfer};
 use super::{Bug, Leg, Message, Place, RETRY_NS, Saga, Style, Surroundings};
-use crate::interfaces::Reply;
-use crate::protocol::RequestId;
 use std::collections::BTreeSet;
+use targets_core::interfaces::Reply;
+use targets_core::protocol::RequestId;
 
 /// The most sagas under way; more are refused.
 const SAGAS_MAX: usize = 10_000;

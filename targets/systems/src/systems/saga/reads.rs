@@ -1,10 +1,10 @@
 //! A read of all balances. Every node says what its accounts hold, each at its own time.
 
 use super::{Message, RETRY_NS, Saga, Surroundings};
-use crate::interfaces::{Reply, Value};
-use crate::links::NodeId;
-use crate::protocol::RequestId;
 use std::collections::{BTreeMap, BTreeSet};
+use targets_core::interfaces::{Reply, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
 
 /// How long a read waits for the last answer.
 const PATIENCE_NS: u64 = 2_000_000_000;

@@ -1,10 +1,10 @@
 //! Everything of a node that must survive, changed by records alone.
 
 use super::Leg;
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// Names a saga.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

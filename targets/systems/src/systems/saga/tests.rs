@@ -1,11 +1,11 @@
 //! The rules of the protocol, message by message. Whole clusters are tried by hunts.
 
 use super::{Bug, Config, Leg, Message, Phase, Record, Saga, SagaId, Style, Timer, Transfer};
-use crate::interfaces::bank::BankRequest;
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::parts::by_hand::{answers, sent, step};
-use crate::protocol::{Effect, Input, Protocol, RequestId};
+use targets_core::interfaces::bank::BankRequest;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Effect, Input, Protocol, RequestId};
 
 type Effects = Vec<Effect<Saga>>;
 

@@ -11,11 +11,11 @@
 //! code of a system, so each node runs the library for those who ask it.
 
 use super::message::{Answer, CallId, Command};
-use crate::interfaces::lock::LockRequest;
-use crate::links::NodeId;
 use crate::parts::quorum::majority;
-use crate::protocol::RequestId;
-use crate::vec_map::VecMap;
+use targets_core::interfaces::lock::LockRequest;
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
+use targets_core::vec_map::VecMap;
 
 /// What the library is doing for somebody.
 #[derive(Clone, Debug)]

@@ -1,12 +1,11 @@
 //! Who is the primary, as Redis Sentinel decides it: whoever a majority votes for when the last one
 //! has been silent. Nobody asks what the new one holds, and the old one is not asked to wait.
 
-use super::SetnxMessage;
-use super::{Mode, Place, SetnxLock, Step};
-use crate::links::NodeId;
+use super::{Mode, Place, SetnxLock, SetnxMessage, Step};
 use crate::parts::quorum::majority;
-use crate::protocol::Note;
 use std::collections::BTreeSet;
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
 
 /// What a node knows of the primary.
 #[derive(Clone, Debug)]

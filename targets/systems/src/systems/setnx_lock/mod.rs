@@ -29,17 +29,17 @@ mod tests;
 pub use catalogue::TARGET;
 pub use message::{Answer, CallId, Command, Keys, SetnxMessage, SetnxRecord};
 
-use crate::interfaces::lock::LockRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
 use crate::named::named;
-use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
-use crate::service::Serves;
 use calls::{Call, Calls, Standing};
 use failover::Failover;
 use serde::{Deserialize, Serialize};
 use server::{Server, Setting};
 use std::collections::BTreeSet;
+use targets_core::interfaces::lock::LockRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
+use targets_core::service::Serves;
 
 named! {
     /// A planted mistake.

@@ -2,8 +2,8 @@
 
 use super::Bug;
 use super::message::{Answer, Command, Keys, SetnxRecord};
-use crate::vec_map::VecMap;
 use std::collections::BTreeMap;
+use targets_core::vec_map::VecMap;
 
 /// The data of one server.
 #[derive(Clone, Debug, Default)]

@@ -4,9 +4,9 @@ use super::Bug;
 use super::calls::{Call, Standing};
 use super::message::{Answer, Command, SetnxRecord};
 use super::server::{Server, Setting};
-use crate::interfaces::lock::LockRequest;
-use crate::links::NodeId;
-use crate::protocol::RequestId;
+use targets_core::interfaces::lock::LockRequest;
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
 
 const LOCK: i64 = 3;
 

@@ -1,12 +1,12 @@
 //! What the logs of the groups hold, and what they answer.
 
-use crate::interfaces::txn::Micro;
-use crate::interfaces::{Reply, Request};
-use crate::kv::KvResponse;
-use crate::links::NodeId;
 use crate::machine::{StateMachine as _, Store};
 use crate::systems::raft::Logged;
 use serde::{Deserialize, Serialize};
+use targets_core::interfaces::kv::KvResponse;
+use targets_core::interfaces::txn::Micro;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
 
 /// Where a slot is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,7 +5,7 @@ use super::command::{Command, Outcome, TxnId};
 use super::message::Message;
 use super::shard::STAY;
 use super::{Place, ShardedKv, Surroundings, TICK_NS};
-use crate::interfaces::Reply;
+use targets_core::interfaces::Reply;
 
 /// Something that a group is asked for.
 #[derive(Clone, Debug)]

@@ -5,11 +5,11 @@ use super::command::{Command, Outcome};
 use super::message::{Message, Record};
 use super::shard::{Shard, ShardConfig};
 use super::{Config, MS, Place, ShardedKv, Slot, Surroundings, Timer};
-use crate::interfaces::Reply;
-use crate::links::NodeId;
-use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
 use crate::systems::raft::{RaftConfig, Replica};
-use crate::vec_map::VecMap;
+use targets_core::interfaces::Reply;
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
+use targets_core::vec_map::VecMap;
 
 type Log = Replica<Shard>;
 

@@ -2,9 +2,9 @@
 
 use super::command::{Command, Outcome, Slot};
 use super::shard::Shard;
-use crate::protocol::Protocol;
 use crate::systems::raft::Replica;
 use serde::{Deserialize, Serialize};
+use targets_core::protocol::Protocol;
 
 /// What the logs of a group say to one another.
 type LogMessage = <Replica<Shard> as Protocol>::Message;

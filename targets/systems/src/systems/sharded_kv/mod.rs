@@ -46,18 +46,18 @@ pub use command::{Command, Outcome, Slot, TxnId};
 pub use message::{Message, Record};
 pub use shard::{Leaving, Prepared, Shard, ShardConfig, ShardState};
 
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::named::named;
 use crate::parts::step::Step;
-use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
-use crate::service::Serves;
 use crate::systems::raft::RaftTimer;
-use crate::vec_map::VecMap;
 use errands::Errand;
 use groups::{Member, Origin};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
+use targets_core::service::Serves;
+use targets_core::vec_map::VecMap;
 use transactions::Txn;
 
 named! {

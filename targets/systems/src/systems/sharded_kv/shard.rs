@@ -3,14 +3,14 @@
 
 use super::command::{Command, Outcome, Slot, TxnId};
 use super::{Bug, SLOTS, slot_of};
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::txn::{Micro, TxnRequest};
-use crate::interfaces::{Reply, Request};
 use crate::machine::{StateMachine, Store};
 use crate::systems::raft::{Asked, RaftConfig, Replicated};
-use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::txn::{Micro, TxnRequest};
+use targets_core::interfaces::{Reply, Request};
+use targets_core::vec_map::VecMap;
 
 /// A group remembers so many transactions that are over, in case a late message begins one again.
 const OVER_MAX: usize = 4096;

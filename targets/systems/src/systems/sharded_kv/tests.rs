@@ -1,11 +1,11 @@
 //! The rules of a group's state machine. Whole clusters are tried by hunts.
 
 use super::{Bug, Command, Outcome, SLOTS, Shard, ShardConfig, Slot, TxnId};
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::txn::Micro;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
 use crate::systems::raft::{RaftConfig, Replicated};
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::txn::Micro;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
 
 /// A group that has all slots, or none.
 fn group(group: u8, owner: u8, bug: Option<Bug>) -> Shard {

@@ -4,11 +4,11 @@
 use super::command::{Command, Outcome, TxnId};
 use super::errands::Purpose;
 use super::{MS, Place, ShardedKv, Surroundings, shard, slot_of};
-use crate::interfaces::txn::Micro;
-use crate::interfaces::{Reply, Value};
-use crate::protocol::RequestId;
-use crate::vec_map::VecMap;
 use std::collections::BTreeSet;
+use targets_core::interfaces::txn::Micro;
+use targets_core::interfaces::{Reply, Value};
+use targets_core::protocol::RequestId;
+use targets_core::vec_map::VecMap;
 
 /// How long a coordinator waits for a group, and a group for a coordinator.
 const PATIENCE_NS: u64 = 500 * MS;

@@ -1,12 +1,13 @@
 //! What people are told of three-phase commit, and how its options become a configuration.
 
 use super::ThreePhaseNode;
-use crate::interfaces::Interface;
-use crate::system::{
-    Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target, TargetOption,
-};
+use crate::Of;
 use crate::systems::two_phase_commit::{
     CHECKPOINT_EVERY, Config, PATIENCE, PLACES, Phases, VOTE_TIMEOUT, draw,
+};
+use targets_core::interfaces::Interface;
+use targets_core::system::{
+    Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target, TargetOption,
 };
 
 /// Three-phase commit as a bundled system.

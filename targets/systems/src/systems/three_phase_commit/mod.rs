@@ -21,11 +21,11 @@ mod catalogue;
 
 pub use catalogue::TARGET;
 
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
-use crate::protocol::{Context, Effect, Input, Protocol};
-use crate::service::Serves;
 use crate::systems::two_phase_commit::{Config, Message, Node, Record, Tick};
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol};
+use targets_core::service::Serves;
 
 /// A node whose transactions have three phases.
 #[derive(Clone, Debug)]

@@ -1,9 +1,10 @@
 //! What people are told of two-phase commit, and how its options become a configuration.
 
 use super::{Bug, Config, Node, PLACES};
-use crate::interfaces::Interface;
-use crate::system::{
-    Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target, TargetOption,
+use crate::Of;
+use targets_core::interfaces::Interface;
+use targets_core::system::{
+    Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target, TargetOption,
 };
 
 /// Two-phase commit as a bundled system.

@@ -6,10 +6,10 @@ use super::record::Record;
 use super::step::Step;
 use super::txn::{Decision, No, Time, Txn, TxnId, Work};
 use super::{Bug, MS, Node, Phases};
-use crate::interfaces::Reply;
-use crate::links::NodeId;
-use crate::protocol::RequestId;
 use std::collections::BTreeSet;
+use targets_core::interfaces::Reply;
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
 
 /// A transaction that is not decided.
 #[derive(Clone, Debug)]

@@ -66,15 +66,15 @@ pub use record::Record;
 pub use state::{Held, State};
 pub use txn::{Decision, No, Time, Txn, TxnId, Work};
 
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
-use crate::protocol::{Context, Effect, Input, Protocol, RequestId};
-use crate::vec_map::VecMap;
 use coordinator::{Open, Telling};
 use participant::Doubt;
 use reads::Read;
 use serde::{Deserialize, Serialize};
 use step::Step;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol, RequestId};
+use targets_core::vec_map::VecMap;
 
 /// So many times are reserved on disk at once.
 const TIMES_RESERVED: Time = 1_000;

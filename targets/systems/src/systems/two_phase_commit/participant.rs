@@ -6,9 +6,9 @@ use super::record::Record;
 use super::step::Step;
 use super::txn::{Decision, No, Time, Txn, TxnId, Work};
 use super::{Bug, MS, Node};
-use crate::interfaces::{Reply, commit};
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
+use targets_core::interfaces::{Reply, commit};
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// How long this node has waited for the end of a transaction that it voted yes to.
 #[derive(Clone, Debug, Default)]

@@ -13,11 +13,11 @@ use super::message::Message;
 use super::step::Step;
 use super::txn::Time;
 use super::{Bug, MS, Node};
-use crate::interfaces::{Reply, Value};
-use crate::links::NodeId;
-use crate::protocol::RequestId;
-use crate::vec_map::VecMap;
 use std::collections::BTreeMap;
+use targets_core::interfaces::{Reply, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
+use targets_core::vec_map::VecMap;
 
 /// A read that a client waits for.
 #[derive(Clone, Debug)]

@@ -4,11 +4,11 @@ use super::Node;
 use super::record::Record;
 use super::step::Step;
 use super::txn::Work;
-use crate::interfaces::bank::BankRequest;
-use crate::interfaces::commit::{self, CommitRequest};
-use crate::interfaces::{Reply, Request, Value};
-use crate::protocol::RequestId;
-use crate::service::Serves;
+use targets_core::interfaces::bank::BankRequest;
+use targets_core::interfaces::commit::{self, CommitRequest};
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::protocol::RequestId;
+use targets_core::service::Serves;
 
 impl Serves for Node {
     fn describe(&self) -> String {

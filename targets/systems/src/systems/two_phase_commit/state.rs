@@ -3,10 +3,10 @@
 use super::accounts::Accounts;
 use super::names::Names;
 use super::txn::{Decision, Time, Txn, TxnId, Work};
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// A transaction that this node voted yes to and that is not over. What it needs is locked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,10 +8,10 @@ use super::message::Message;
 use super::places::Place;
 use super::record::Record;
 use super::{Bug, Node, Tick};
-use crate::interfaces::Reply;
-use crate::links::NodeId;
-use crate::protocol::{Effect, Note, RequestId};
 use std::collections::VecDeque;
+use targets_core::interfaces::Reply;
+use targets_core::links::NodeId;
+use targets_core::protocol::{Effect, Note, RequestId};
 
 /// The surroundings of one step.
 pub(super) struct Step<'a> {

@@ -21,7 +21,7 @@ use super::message::Message;
 use super::step::Step;
 use super::txn::{Decision, Time, Txn};
 use super::{MS, Node};
-use crate::links::NodeId;
+use targets_core::links::NodeId;
 
 impl Node {
     /// Tells somebody who asks that this node does not know either. Those who were dead decide

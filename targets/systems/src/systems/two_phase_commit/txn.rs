@@ -1,7 +1,7 @@
 //! Transactions: what they do, who decides them, and how they end.
 
-use crate::links::NodeId;
 use serde::{Deserialize, Serialize};
+use targets_core::links::NodeId;
 
 /// A logical clock (Lamport 1978): whoever is told of a later time goes on from there.
 pub type Time = u64;

@@ -1,11 +1,12 @@
 //! What people are told of optimistic locking, and how its options become a configuration.
 
 use super::{Bug, VersionLock};
-use crate::interfaces::Interface;
-use crate::system::{Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target};
+use crate::Of;
 use crate::systems::raft::{
     self, ELECTION_TIMEOUT, HEARTBEAT, PLACES, READS, RaftConfig, ReplicaConfig, SNAPSHOT_EVERY,
 };
+use targets_core::interfaces::Interface;
+use targets_core::system::{Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target};
 
 /// Optimistic locking as a bundled system.
 pub const TARGET: Target = Target {

@@ -20,13 +20,13 @@ mod tests;
 
 pub use catalogue::TARGET;
 
-use crate::interfaces::lock::LockRequest;
-use crate::interfaces::{Reply, Request, Value};
 use crate::machine::StateMachine;
 use crate::named::named;
 use crate::systems::raft::Replica;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use targets_core::interfaces::lock::LockRequest;
+use targets_core::interfaces::{Reply, Request, Value};
 
 /// A node.
 pub type VersionLock = Replica<Versions>;

@@ -1,9 +1,9 @@
 //! Versions by themselves: what clients are answered.
 
 use super::Versions;
-use crate::interfaces::{Answer, Interface, Reply, Request};
 use crate::machine::StateMachine;
-use checkers::history::{Datum, Op, Outcome};
+use checkers_core::history::{Datum, Op, Outcome};
+use targets_core::interfaces::{Answer, Interface, Reply, Request};
 
 fn asked(f: &'static str, value: &str) -> (Op, Request) {
     let op = Op { f, key: Some(3), value: Datum::from_json_text(value) };

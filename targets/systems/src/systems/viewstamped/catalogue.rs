@@ -1,9 +1,10 @@
 //! What people are told of Viewstamped Replication, and how its options become a configuration.
 
 use super::{Bug, Config, Place, Viewstamped};
-use crate::interfaces::Interface;
-use crate::system::{Breaks, Bundled, Draw, Of, PlantedBug, Setup, SetupError, Target};
+use crate::Of;
 use crate::systems::raft::{ELECTION_TIMEOUT, HEARTBEAT, RaftConfig, SNAPSHOT_EVERY};
+use targets_core::interfaces::Interface;
+use targets_core::system::{Breaks, Bundled, Draw, PlantedBug, Setup, SetupError, Target};
 
 /// Viewstamped Replication as a bundled system.
 pub const TARGET: Target = Target {

@@ -12,9 +12,9 @@
 
 use super::message::{Body, Record};
 use super::{Bug, MS, Place, Role, Surroundings, Viewstamped};
-use crate::links::NodeId;
 use crate::parts::history::Position;
-use crate::vec_map::VecMap;
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// Where the logs of those end who wait for a view to begin.
 pub(super) type Votes = VecMap<NodeId, Position>;

@@ -46,20 +46,20 @@ mod tests;
 pub use catalogue::TARGET;
 pub use message::{Body, Message, Record, State};
 
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::named::named;
 use crate::parts::data::Data;
 use crate::parts::lives::Lives;
 use crate::parts::quorum;
 use crate::parts::step::Step;
-use crate::protocol::{Context, Effect, Input, Protocol};
-use crate::service::Serves;
-use crate::vec_map::VecMap;
 use change::Votes;
 use recovery::Standing;
 use replication::{Leadership, Read};
 use serde::{Deserialize, Serialize};
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Protocol};
+use targets_core::service::Serves;
+use targets_core::vec_map::VecMap;
 
 named! {
     /// A planted mistake.

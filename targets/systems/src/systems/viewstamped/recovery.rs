@@ -21,9 +21,9 @@
 
 use super::message::{Body, Record};
 use super::{Bug, Place, Role, Surroundings, Viewstamped};
-use crate::links::NodeId;
 use crate::parts::lives::{Lives, Newcomer, Past};
-use crate::vec_map::VecMap;
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// Whether a node may be counted.
 #[derive(Clone, Debug)]

@@ -7,13 +7,13 @@
 
 use super::message::{Body, Record, State};
 use super::{Bug, MS, Place, Role, Surroundings, Viewstamped};
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::parts::data::Taken;
 use crate::parts::history::{Entry, Position};
 use crate::parts::quorum;
-use crate::protocol::{Note, RequestId};
-use crate::vec_map::VecMap;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Note, RequestId};
+use targets_core::vec_map::VecMap;
 
 /// The most entries in one message.
 const ENTRIES_MAX: usize = 512;

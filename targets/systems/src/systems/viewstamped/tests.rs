@@ -1,14 +1,14 @@
 //! The rules of the protocol, message by message. Whole clusters are tried by scripts and hunts.
 
 use super::{Body, Bug, Config, Message, Record, State, Viewstamped};
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
 use crate::parts::by_hand::{replies, step};
 use crate::parts::data::Saved;
 use crate::parts::history::{Entry, Position};
 use crate::parts::lives::Lives;
-use crate::protocol::{Effect, Input, Protocol, RequestId};
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Effect, Input, Protocol, RequestId};
 
 type Effects = Vec<Effect<Viewstamped>>;
 

@@ -3,12 +3,12 @@
 use super::locks::Sessions;
 use super::message::{Body, Past, Record};
 use super::{Asked, Bug, Place, Reads, Role, Surroundings, Told, Zab};
-use crate::interfaces::{Reply, Request};
-use crate::links::NodeId;
 use crate::parts::history::{Entry, Position};
 use crate::parts::quorum;
-use crate::protocol::RequestId;
-use crate::vec_map::VecMap;
+use targets_core::interfaces::{Reply, Request};
+use targets_core::links::NodeId;
+use targets_core::protocol::RequestId;
+use targets_core::vec_map::VecMap;
 
 /// The most requests that wait; more are refused.
 const WAITING_MAX: usize = 10_000;

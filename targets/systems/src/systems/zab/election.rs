@@ -10,8 +10,8 @@
 
 use super::message::{Body, Vote};
 use super::{Place, Role, Surroundings, Zab};
-use crate::links::NodeId;
-use crate::vec_map::VecMap;
+use targets_core::links::NodeId;
+use targets_core::vec_map::VecMap;
 
 /// What a node knows of an election.
 #[derive(Clone, Debug, Default)]

@@ -4,10 +4,10 @@
 use super::broadcast::{Follower, Leading};
 use super::message::{Body, Past, Record};
 use super::{Bug, Place, Role, Surroundings, Zab};
-use crate::links::NodeId;
 use crate::parts::data::{Saved, Snapshot, Taken};
 use crate::parts::history::{Entry, Position};
-use crate::protocol::Note;
+use targets_core::links::NodeId;
+use targets_core::protocol::Note;
 
 /// The most entries in one message.
 const ENTRIES_MAX: usize = 256;

@@ -13,11 +13,11 @@
 //! node takes the number away and says that somebody else has the lock.
 
 use super::{Bug, MS, Role, Surroundings, Told, Zab};
-use crate::interfaces::lock::LockRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::protocol::RequestId;
-use crate::vec_map::VecMap;
 use std::collections::BTreeSet;
+use targets_core::interfaces::lock::LockRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::protocol::RequestId;
+use targets_core::vec_map::VecMap;
 
 /// A number, with its lock before it.
 type Place = (i64, i64);

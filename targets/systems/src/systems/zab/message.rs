@@ -1,9 +1,9 @@
 //! What nodes say to one another, and what they write to disk.
 
-use crate::links::NodeId;
 use crate::parts::data::{Saved, Snapshot};
 use crate::parts::history::{Entry, Position};
 use serde::{Deserialize, Serialize};
+use targets_core::links::NodeId;
 
 /// A message between nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

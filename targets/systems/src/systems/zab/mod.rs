@@ -45,21 +45,21 @@ pub use crate::parts::session::{Asked, Told};
 pub use catalogue::TARGET;
 pub use message::{Body, Message, Past, Record, Vote};
 
-use crate::interfaces::Reply;
-use crate::links::NodeId;
 use crate::named::named;
 use crate::parts::data::{Data, Saved};
 use crate::parts::history::Position;
 use crate::parts::quorum;
 use crate::parts::session::serves_sessions;
 use crate::parts::step::Step;
-use crate::protocol::{Context, Effect, Input, Note, Protocol};
-use crate::service::Service;
 use broadcast::Leading;
 use election::Ballot;
 use joining::Following;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use targets_core::interfaces::Reply;
+use targets_core::links::NodeId;
+use targets_core::protocol::{Context, Effect, Input, Note, Protocol};
+use targets_core::service::Service;
 
 named! {
     /// A planted mistake.

@@ -1,14 +1,14 @@
 //! The rules of the protocol, message by message. Whole clusters are tried by hunts.
 
 use super::{Asked, Body, Bug, Config, Message, Past, Reads, Record, Told, Vote, Zab};
-use crate::interfaces::kv::KvRequest;
-use crate::interfaces::lock::LockRequest;
-use crate::interfaces::{Reply, Request, Value};
-use crate::links::NodeId;
 use crate::parts::by_hand::{ask, hear, replies, sent, step};
 use crate::parts::data::Saved;
 use crate::parts::history::{Entry, Position};
-use crate::protocol::{Effect, Input};
+use targets_core::interfaces::kv::KvRequest;
+use targets_core::interfaces::lock::LockRequest;
+use targets_core::interfaces::{Reply, Request, Value};
+use targets_core::links::NodeId;
+use targets_core::protocol::{Effect, Input};
 
 fn write(value: i64) -> Request {
     Request::Kv(KvRequest::Write { key: 1, value })
@@ -31,7 +31,7 @@ fn node(me: u8, bug: Option<Bug>, log: &[(u64, i64)]) -> Zab {
     let (reads, session_ms) = (Reads::Local, 1000);
     let config =
         Config { nodes, reads, election_timeout_ms, heartbeat_ms, session_ms, snapshot_every, bug };
-    let mut node = crate::protocol::Protocol::recover(NodeId(me), config, records);
+    let mut node = targets_core::protocol::Protocol::recover(NodeId(me), config, records);
     step(&mut node, 0, Input::Start);
     node
 }

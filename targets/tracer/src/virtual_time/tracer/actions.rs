@@ -3,11 +3,7 @@
 use super::calls::rewound;
 use super::state::{Awaited, Next, Program, Streams};
 use super::{isolation, sys};
-use crate::environments::linux::disk::{Damaged, copy_directory};
-use crate::environments::virtual_time::wire::{
-    Action, DATA_DIRECTORY, Launch, MachineError, ProcessSpec,
-};
-use crate::seed::Seed;
+use crate::virtual_time::wire::{Action, DATA_DIRECTORY, Launch, MachineError, ProcessSpec};
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, SealFlag, fcntl};
 use nix::sys::memfd::{MFdFlags, memfd_create};
@@ -19,10 +15,12 @@ use std::io::{self, Seek};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use targets_core::seed::Seed;
+use targets_linux::linux::disk::{Damaged, copy_directory};
 
 /// A command can write so much, and this much of the end is reported.
 const OUTPUT_BYTES_MAX: u64 = 16 << 20;
-const OUTPUT_TAIL_BYTES: u64 = crate::inspection::OUTPUT_BYTES_MAX as u64;
+const OUTPUT_TAIL_BYTES: u64 = targets_core::inspection::OUTPUT_BYTES_MAX as u64;
 
 impl Program {
     pub(super) fn act(&mut self, action: Action) -> Result<(), MachineError> {

@@ -9,7 +9,7 @@ use super::state::{
     unsupported,
 };
 use super::{identity, policy, sys};
-use crate::environments::virtual_time::wire::DATA_DIRECTORY;
+use crate::virtual_time::wire::DATA_DIRECTORY;
 use nix::errno::Errno;
 use std::fs::File;
 use std::path::PathBuf;

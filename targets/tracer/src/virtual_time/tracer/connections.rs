@@ -11,7 +11,7 @@
 
 use super::keepalive::Keepalive;
 use super::socket_table::InternetSocket;
-use crate::environments::virtual_time::wire::{Content, Launch, Segment};
+use crate::virtual_time::wire::{Content, Launch, Segment};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout};
 use socket2::{Domain, SockAddr, Socket, Type};

@@ -5,7 +5,7 @@ use super::connections::{addresses_in, socket_name};
 use super::descriptors::{Message, may_block};
 use super::sockets::{Address, IPV6, read_address, write_address};
 use super::state::{Call, CallError, CallResult, Handled, Next, Program};
-use crate::environments::virtual_time::wire::{Content, Segment};
+use crate::virtual_time::wire::{Content, Segment};
 use nix::errno::Errno;
 use nix::poll::PollFlags;
 use nix::sys::socket::{MsgFlags, recv};

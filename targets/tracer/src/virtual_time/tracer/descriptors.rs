@@ -6,9 +6,7 @@ use super::state::{
     unsupported,
 };
 use super::sys;
-use crate::environments::linux::disk::handle_path;
-use crate::environments::virtual_time::wire::{MachineError, OUTPUT_BYTES_MAX};
-use crate::events::FileOperation;
+use crate::virtual_time::wire::{MachineError, OUTPUT_BYTES_MAX};
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::PollFlags;
@@ -16,6 +14,8 @@ use nix::sys::stat::{fstat, makedev};
 use socket2::SockRef;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use syscalls::Sysno;
+use targets_core::events::FileOperation;
+use targets_linux::linux::disk::handle_path;
 
 const DESCRIPTORS_MAX: u64 = 4096;
 

@@ -6,11 +6,7 @@ use super::state::{
     Awaited, Call, CallError, CallResult, FileProgress, Handled, NEVER, Next, Program, Wait,
     unsupported,
 };
-use crate::environments::linux::disk::handle_path;
-use crate::environments::virtual_time::wire::{
-    self, DATA_DIRECTORY, FileEvent, MachineError, Reply,
-};
-use crate::events::FileOperation;
+use crate::virtual_time::wire::{self, DATA_DIRECTORY, FileEvent, MachineError, Reply};
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::sys::stat::fstat;
@@ -23,6 +19,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
+use targets_core::events::FileOperation;
+use targets_linux::linux::disk::handle_path;
 
 /// The tracer keeps so many files open.
 const OPEN_FILES_MAX: usize = 64;

@@ -1,7 +1,7 @@
 //! Futexes. The tracer keeps their waiters, so that it decides who wakes, and when.
 
 use super::state::{Awaited, Call, CallResult, Handled, Next, Program, Wait, unsupported};
-use crate::environments::virtual_time::wire::MachineError;
+use crate::virtual_time::wire::MachineError;
 use nix::errno::Errno;
 
 impl Program {

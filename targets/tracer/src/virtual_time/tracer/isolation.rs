@@ -2,10 +2,7 @@
 //! same in every run. They are not a sandbox: a program sees the user's files.
 
 use super::{policy, sys};
-use crate::environments::linux::refusal::{Facts, Piece, Refused};
-use crate::environments::virtual_time::wire::{
-    ASSERTIONS, DATA_DIRECTORY, Launch, MachineError, ProcessSpec,
-};
+use crate::virtual_time::wire::{ASSERTIONS, DATA_DIRECTORY, Launch, MachineError, ProcessSpec};
 use nix::errno::Errno;
 use nix::fcntl::AT_FDCWD;
 use nix::mount::{MsFlags, mount};
@@ -23,6 +20,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{fs, io};
+use targets_linux::linux::refusal::{Facts, Piece, Refused};
 
 /// A file system of its own: MariaDB takes that of `/dev/shm` for persistent memory, and then
 /// never syncs.
@@ -170,7 +168,7 @@ fn execute(process: &ProcessSpec) -> io::Result<Infallible> {
         let limit = getrlimit(resource)?.1.min(wanted);
         setrlimit(resource, limit, limit)?;
     }
-    crate::environments::linux::sys::drop_capabilities();
+    targets_linux::linux::sys::drop_capabilities();
     process.user.map(become_user).transpose()?;
     let refused = |what| move |errno| io::Error::other(MachineError::refused(what)(errno));
     sys::forget_origin().map_err(refused("fixed addresses"))?;

@@ -4,7 +4,7 @@ use super::memory::Memory;
 use super::state::{Awaited, Next, Program, Thread};
 use super::sys::{self, Registers};
 use super::{in_process, vdso};
-use crate::environments::virtual_time::wire::MachineError;
+use crate::virtual_time::wire::MachineError;
 use nix::errno::Errno;
 use std::fs;
 use std::os::unix::fs::FileExt;

@@ -7,7 +7,7 @@ use super::signals::{Signals, interrupted};
 use super::state::{Awaited, CallError, FileProgress, Handled, NEVER, Next, Program, Wait};
 use super::sys::{self, Registers};
 use super::{datagrams, policy};
-use crate::environments::virtual_time::wire::{Content, MachineError, Report, Step};
+use crate::virtual_time::wire::{Content, MachineError, Report, Step};
 use nix::unistd::{Pid, getsid};
 use std::io::{ErrorKind, Write};
 use syscalls::Sysno;

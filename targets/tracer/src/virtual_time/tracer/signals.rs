@@ -5,7 +5,7 @@ use super::state::{
     Awaited, Call, CallResult, Handled, NEVER, Next, Program, Thread, Wait, unsupported,
 };
 use super::sys::{self, Registers};
-use crate::environments::virtual_time::wire::MachineError;
+use crate::virtual_time::wire::MachineError;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;

@@ -3,8 +3,8 @@
 //! A race needs one thread to stand still at the right place for as long as another request takes,
 //! which short slices alone almost never bring about. rr's chaos mode has the same reason.
 
-use crate::seed::{Seed, Stream};
 use std::collections::BTreeMap;
+use targets_core::seed::{Seed, Stream};
 
 /// Each fault draws one as its longest stall: short ones try more places, long ones cause timeouts.
 const LONGEST_MS: [u64; 5] = [30, 100, 100, 300, 3000];

@@ -8,11 +8,7 @@ use super::socket_table::Sockets;
 use super::sys::Registers;
 use super::timer_table::Timers;
 use super::vdso::ClockPage;
-use crate::core::simulation::ProgramOutput;
-use crate::environments::linux::disk;
-use crate::environments::virtual_time::wire::{DATA_DIRECTORY, MachineError, Report};
-use crate::persistence::{Mark, SyncScope};
-use crate::seed::{Seed, Stream};
+use crate::virtual_time::wire::{DATA_DIRECTORY, MachineError, Report};
 use nix::errno::Errno;
 use nix::poll::PollFlags;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -21,7 +17,11 @@ use std::io::{self, BufReader};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
+use targets_core::persistence::{Mark, SyncScope};
+use targets_core::seed::{Seed, Stream};
+use targets_core::simulation::ProgramOutput;
 use targets_core::vec_map::VecMap;
+use targets_linux::linux::disk;
 
 pub(super) const NEVER: u64 = u64::MAX;
 

@@ -1,15 +1,15 @@
 //! What each kind of sync covers.
 
 use super::state::{Awaited, Call, CallResult, FileProgress, Handled, Next, Program, Wait};
-use crate::environments::linux::disk::{handle_path, shared_file_ranges};
-use crate::events::FileOperation;
-use crate::persistence::SyncScope;
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc;
 use nix::sys::stat::fstat;
 use std::fs;
 use std::path::PathBuf;
+use targets_core::events::FileOperation;
+use targets_core::persistence::SyncScope;
+use targets_linux::linux::disk::{handle_path, shared_file_ranges};
 
 const PAGE_BYTES: u64 = 4096;
 

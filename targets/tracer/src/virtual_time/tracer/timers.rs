@@ -8,7 +8,7 @@ use super::descriptors::readiness;
 use super::state::{Call, CallError, CallResult, Handled, Program, unsupported};
 use super::sys;
 use super::timer_table::{Target, Timer};
-use crate::environments::virtual_time::wire::MachineError;
+use crate::virtual_time::wire::MachineError;
 use nix::errno::Errno;
 use nix::poll::PollFlags;
 use std::os::fd::OwnedFd;

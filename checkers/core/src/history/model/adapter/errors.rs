@@ -8,7 +8,6 @@ pub const REFUSED: &str = "no login: ";
 pub const UNAUTHORIZED: &str = "unauthorized: ";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum ErrorKind<'a> {
     /// With what the server said.
     CredentialsRejected(&'a str),

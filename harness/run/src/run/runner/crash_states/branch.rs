@@ -2,24 +2,24 @@
 
 use super::node::NodeDriver;
 use super::probes::Probes;
-use crate::case::TestCase;
 use crate::run::runner::recorder::Recorder;
 use crate::verdict::judge::judge_in_memory;
 use checkers::audit::RollCall;
-use checkers::history::fault_action::{FaultAction, FaultKind};
-use checkers::history::notes::{FaultNote, FaultStep, Note, Phase};
-use checkers::history::{self, Event, EventType, History, Op, Process};
-use checkers::reason::Reason;
-use checkers::verdict::Verdict;
+use checkers_core::history::fault_action::{FaultAction, FaultKind};
+use checkers_core::history::notes::{FaultNote, FaultStep, Note, Phase};
+use checkers_core::history::{self, Event, EventType, History, Op, Process};
+use checkers_core::reason::Reason;
+use checkers_core::verdict::Verdict;
+use harness_case::case::TestCase;
 use nemesis::engine::FiredTrigger;
 use nemesis::fault::{Fault, Victims};
 use nemesis::registry::Verb;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use targets::environment::{NodeEvent, NodeNews};
-use targets::links::NodeId;
-use targets::persistence::Survivors;
+use targets_core::environment::{NodeEvent, NodeNews};
+use targets_core::links::NodeId;
+use targets_core::persistence::Survivors;
 
 /// So many writes follow a recovery.
 const WRITES: usize = 2;
@@ -148,7 +148,7 @@ impl<'a> Branch<'a> {
     pub(super) fn note_power_failure(
         &mut self,
         (id, node): (u32, NodeId),
-        event: Option<targets::events::Event>,
+        event: Option<targets_core::events::Event>,
         survivors: &Survivors,
     ) -> String {
         let (while_starting, mut action) = (!self.unhealed.is_empty(), FaultAction::default());

@@ -18,24 +18,24 @@ mod probes;
 
 pub(crate) use node::{NodeDriver, RealNodes, SimulatedNodes};
 
-use crate::case::TestCase;
-use crate::config::checks::FIRST_START;
-use crate::exit::Failure;
-use crate::store::RunDir;
-use crate::store::crash_states::{STALLED, StateCounts, image_path};
-use crate::terminal::progress::Progress;
 use branch::{Branch, Outcome};
-use checkers::history::History;
-use checkers::sorting::SharedSort;
+use checkers_core::history::History;
+use checkers_core::sorting::SharedSort;
+use harness_case::case::TestCase;
+use harness_config::config::checks::FIRST_START;
+use harness_config::exit::Failure;
+use harness_config::terminal::progress::Progress;
+use harness_store::RunDir;
+use harness_store::crash_states::{STALLED, StateCounts, image_path};
 use probes::Probes;
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
-use targets::environment::{Disk, EnvironmentError};
-use targets::events::Event;
-use targets::links::NodeId;
-use targets::persistence::{CrashReport, CrashState, DiskReply, DiskRequest, Rewinder};
-use targets::seed::Stream;
+use targets_core::environment::{Disk, EnvironmentError};
+use targets_core::events::Event;
+use targets_core::links::NodeId;
+use targets_core::persistence::{CrashReport, CrashState, DiskReply, DiskRequest, Rewinder};
+use targets_core::seed::Stream;
 
 /// One recovery is crashed again in at most so many ways that are new.
 const SECOND_CRASHES_MAX: usize = 3;

@@ -2,13 +2,13 @@
 
 use crate::run::runner::driver::RunClock;
 use crate::verdict::node_logs;
-use checkers::history::{Op, Outcome};
+use checkers_core::history::{Op, Outcome};
 use std::path::PathBuf;
 use std::time::Duration;
-use targets::client::{AnyClient, Client};
-use targets::environment::{Environment, EnvironmentError, NodeEvent, NodeNews};
-use targets::links::NodeId;
-use targets::sim::{Advanced, SimulatedServers, Simulation};
+use targets_core::client::{AnyClient, Client};
+use targets_core::environment::{Environment, EnvironmentError, NodeEvent, NodeNews};
+use targets_core::links::NodeId;
+use targets_core::sim::{Advanced, SimulatedServers, Simulation};
 
 /// As for the first start of a run.
 const READY_WITHIN_NS: u64 = 60_000_000_000;
@@ -82,7 +82,7 @@ impl NodeDriver for RealNodes<'_> {
     }
 
     fn origin_ns(&self) -> u64 {
-        targets::environments::cluster::recording_time_ns(self.clock.origin())
+        targets_linux::cluster::recording_time_ns(self.clock.origin())
     }
 
     fn sleep(&mut self, length: Duration) {

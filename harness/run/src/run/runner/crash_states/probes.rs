@@ -1,11 +1,11 @@
 //! The operations that test a recovery. They come from the recorded run, so they suit its workload:
 //! its final reads, and the writes that it began only after the crash. Pure.
 
-use crate::case::TestCase;
-use crate::exit::Failure;
 use checkers::final_state::EVERY_NODE_NOTE;
-use checkers::history::notes::Phase;
-use checkers::history::{EventType, History, Op};
+use checkers_core::history::notes::Phase;
+use checkers_core::history::{EventType, History, Op};
+use harness_case::case::TestCase;
+use harness_config::exit::Failure;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

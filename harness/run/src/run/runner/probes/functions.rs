@@ -1,15 +1,15 @@
 //! Probes one function or key after the other, each until it works on enough nodes.
 
 use super::{ProbeStep, Progress};
-use crate::case::TestCase;
 use crate::run::runner::scheduler::{Scheduler, Sweep};
-use checkers::history::model::adapter::errors::ErrorKind;
-use checkers::history::{History, Op, Outcome};
 use checkers::recovery::{Availability, Capability, Expectation};
+use checkers_core::history::model::adapter::errors::ErrorKind;
+use checkers_core::history::{History, Op, Outcome};
+use harness_case::case::TestCase;
 use std::collections::VecDeque;
 use std::time::Duration;
 use targets::external::is_missing_key;
-use targets::links::NodeId;
+use targets_core::links::NodeId;
 use workloads::repetition::Repeater;
 
 /// The pause grows by this much after each round of failures, for ten rounds.

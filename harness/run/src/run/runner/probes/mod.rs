@@ -10,15 +10,15 @@ mod functions;
 mod workers;
 
 use super::scheduler::Scheduler;
-use crate::case::TestCase;
 use crate::verdict::recovery;
 use checkers::audit::RollCall;
 use checkers::final_state::FinalState;
-use checkers::history::History;
 use checkers::recovery::Probes;
-use checkers::service::Record;
-use checkers::verdict::Verdict;
+use checkers_core::history::History;
+use checkers_core::service::Record;
+use checkers_core::verdict::Verdict;
 use functions::FunctionProbes;
+use harness_case::case::TestCase;
 use workers::WorkerProbe;
 
 /// What a driver has to do.

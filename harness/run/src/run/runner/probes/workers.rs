@@ -5,14 +5,14 @@
 //! call even at their start.
 
 use super::{ProbeStep, Progress};
-use crate::case::TestCase;
 use crate::run::runner::scheduler::{Scheduler, Sweep};
 use checkers::recovery::{Availability, Capability};
+use harness_case::case::TestCase;
 use nemesis::engine::{WorkerActivity, WorkerCalls};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use targets::links::NodeId;
-use targets::node_names::NodeLabel;
+use targets_core::links::NodeId;
+use targets_core::node_names::NodeLabel;
 
 /// The pause before each request.
 const PAUSE_NS: u64 = 20_000_000;

@@ -2,7 +2,6 @@
 
 use super::super::tree::for_each_block;
 use super::{DiskLog, LOG_BYTES_MAX};
-use crate::persistence::{BLOCK_BYTES, Block, Cell, Change, Inode, Kind, SyncScope, Update, Value};
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
 use std::collections::BTreeMap;
@@ -11,6 +10,9 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::sync::Arc;
+use targets_core::persistence::{
+    BLOCK_BYTES, Block, Cell, Change, Inode, Kind, SyncScope, Update, Value,
+};
 
 /// Mapped files may hold so much data together. Holes do not count.
 const MAPPED_BYTES_MAX: u64 = 1 << 30;

@@ -2,7 +2,6 @@
 
 use super::super::tree::handle_path;
 use super::DiskLog;
-use crate::persistence::{Cell, Change, Inode, Kind, Update};
 use nix::errno::Errno;
 use nix::fcntl::{RenameFlags, renameat2};
 use std::ffi::OsStr;
@@ -10,6 +9,7 @@ use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use targets_core::persistence::{Cell, Change, Inode, Kind, Update};
 
 /// A directory, and a name in it.
 pub(crate) type Name<'a> = (&'a File, &'a OsStr);

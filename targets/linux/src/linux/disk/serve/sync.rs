@@ -1,11 +1,9 @@
 //! Syncs of files and directories. The kernel does not pass on their ranges.
 
 use super::{Server, UNPLUGGED, acknowledge, system};
-use crate::environments::linux::clock::thread_directory;
-use crate::environments::linux::disk::io_uring;
-use crate::environments::linux::disk::msync::{self, PendingCall, UnknownRange};
-use crate::events::FileOperation;
-use crate::threads;
+use crate::linux::clock::thread_directory;
+use crate::linux::disk::io_uring;
+use crate::linux::disk::msync::{self, PendingCall, UnknownRange};
 use fuser::{INodeNo, ReplyEmpty};
 use nix::errno::Errno;
 use nix::sys::signal::kill;
@@ -13,6 +11,8 @@ use nix::unistd::Pid;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use targets_core::events::FileOperation;
+use targets_core::threads;
 
 const CACHED_THREADS_MAX: usize = 256;
 

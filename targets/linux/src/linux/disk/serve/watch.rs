@@ -2,17 +2,17 @@
 //! node's other operations go on: that widens a window of microseconds to milliseconds.
 
 use super::{Server, UNPLUGGED, system};
-use crate::environments::linux::disk::NODE_FILE;
-use crate::environments::linux::disk::log::REMOVED;
-use crate::environments::linux::sys::is_own_thread;
-use crate::events::{Event, EventHub, FileOperation, HeldOperation, Release};
-use crate::links::NodeId;
-use crate::threads;
+use crate::linux::disk::NODE_FILE;
+use crate::linux::disk::log::REMOVED;
+use crate::linux::sys::is_own_thread;
 use fuser::Request;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
 use std::sync::Arc;
+use targets_core::events::{Event, EventHub, FileOperation, HeldOperation, Release};
+use targets_core::links::NodeId;
+use targets_core::threads;
 
 /// Where the operations of a disk are reported.
 #[derive(Clone, Debug)]
