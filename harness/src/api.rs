@@ -10,7 +10,7 @@ pub use store::{export, history_file, origin, scripted};
 /// A case: everything that decides a run.
 pub mod case {
     pub use crate::compat::case::{Case, from_words, of_record};
-    pub use harness_case::case::{Part, RunPart, ScriptedOp};
+    pub use harness_case::{Part, RunPart, ScriptedOp};
 }
 
 /// The commands of the program.
@@ -66,7 +66,7 @@ pub mod output {
 
 /// Panics caught: a protocol that panics is a finding, and the hunt goes on.
 pub mod panics {
-    pub use harness_run::run::panics::{Panicked, caught};
+    pub use harness_run::panics::{Panicked, caught};
 }
 
 /// The progress of a run or a search, as the text of an activity on standard error.

@@ -69,16 +69,15 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(exit::Failure::SetUp));
     }
     if let [_, flag, settings, _, ..] = &words[..]
-        && flag == harness_config::control::supervisor::FLAG
+        && flag == harness_control::supervisor::FLAG
     {
-        let served =
-            harness_config::control::supervisor::main(&settings.to_string_lossy(), &words[3..]);
+        let served = harness_control::supervisor::main(&settings.to_string_lossy(), &words[3..]);
         return exit::conclude(
             served.map(|()| exit::Ending::Valid).map_err(|it| exit::Failure::SetUp(it.to_string())),
         );
     }
-    if words.get(1).is_some_and(|flag| flag == harness_config::control::host_ports::FLAG) {
-        let served = harness_config::control::host_ports::relay().map(|()| exit::Ending::Valid);
+    if words.get(1).is_some_and(|flag| flag == harness_control::host_ports::FLAG) {
+        let served = harness_control::host_ports::relay().map(|()| exit::Ending::Valid);
         return exit::conclude(served.map_err(|it| exit::Failure::SetUp(it.to_string())));
     }
     if let [_, flag, job] = &words[..]

@@ -46,8 +46,8 @@ const PURE: &[&str] = &[
     "targets/core/src/node_clock.rs",
     "targets/core/src/protocol.rs",
     "targets/core/src/seed.rs",
-    "harness/run/src/run/runner/scheduler.rs",
-    "harness/run/src/run/runner/script.rs",
+    "harness/run/src/runner/scheduler.rs",
+    "harness/run/src/runner/script.rs",
     "harness/search/src/shrink/ddmin.rs",
 ];
 

@@ -254,43 +254,43 @@ pub mod system {
 pub mod systems {
     /// A cache in every node, in front of one store.
     pub mod cache {
-        pub use targets_systems::systems::cache::{
+        pub use targets_systems::bundled::cache::{
             Bug, Cache, Config, Message, Record, TARGET, Timer, Writes,
         };
     }
     /// Chain replication.
     pub mod chain {
-        pub use targets_systems::systems::chain::{
+        pub use targets_systems::bundled::chain::{
             Bug, Chain, Config, Message, Record, TARGET, Timer,
         };
     }
     /// A lock service: coarse locks that sessions hold, on a replicated log.
     pub mod chubby {
-        pub use targets_systems::systems::chubby::{Bug, Cell, Chubby, Rules, TARGET};
+        pub use targets_systems::bundled::chubby::{Bug, Cell, Chubby, Rules, TARGET};
     }
     /// A distributed file system.
     pub mod filestore {
-        pub use targets_systems::systems::filestore::{
+        pub use targets_systems::bundled::filestore::{
             Bug, Chunk, ChunkId, Config, FileName, FileStore, Message, Record, TARGET, Timer,
         };
     }
     /// Gossip.
     pub mod gossip {
-        pub use targets_systems::systems::gossip::{
+        pub use targets_systems::bundled::gossip::{
             Bug, Change, Config, Exchange, Gossip, Health, Member, Message, Said, TARGET, Timer,
             Update,
         };
     }
     /// MapReduce.
     pub mod mapreduce {
-        pub use targets_systems::systems::mapreduce::{
+        pub use targets_systems::bundled::mapreduce::{
             Bug, Config, FileName, Job, MapReduce, Message, Pair, Record, State, TARGET, TaskId,
             Timer,
         };
     }
     /// Multi-Paxos.
     pub mod multipaxos {
-        pub use targets_systems::systems::multipaxos::{
+        pub use targets_systems::bundled::multipaxos::{
             ACCEPT_BYTES_MAX, ACCEPT_COMMANDS_MAX, Accepted, Ballot, Body, Bug, Command, Config,
             FRESH_TIMEOUT_MS_MAX, FRESH_TIMEOUT_MS_MIN, IN_FLIGHT_MAX, Lives, MARK_EVERY_SLOTS,
             Message, MultiPaxos, OPEN_BYTES_MAX, OPEN_SLOTS_MAX, PLACES, Reads, Record,
@@ -300,7 +300,7 @@ pub mod systems {
     }
     /// Paxos for each key.
     pub mod paxos {
-        pub use targets_systems::systems::paxos::{
+        pub use targets_systems::bundled::paxos::{
             Accepted, Acceptor, AskedFirst, Ballot, Body, Bug, DOUBLINGS_MAX, EXPIRES_MS,
             JOIN_AGAIN_MS, KEYS_MAX, PAST_MAX, PATIENCE_MS, PLACES, Paxos, PaxosConfig,
             PaxosMessage, PaxosRecord, PaxosTimer, Proposal, REQUESTS_MAX, REST_NS_MIN,
@@ -309,14 +309,14 @@ pub mod systems {
     }
     /// Primary and backup: one node does what clients ask, and sends it to the others.
     pub mod primary_backup {
-        pub use targets_systems::systems::primary_backup::{
+        pub use targets_systems::bundled::primary_backup::{
             Asked, Bug, Config, FAILOVER, Message, PrimaryBackup, Reads, Record, Replication,
             TARGET, Timer, Told, draw_patience,
         };
     }
     /// Raft: a replicated log that elects its leader, as a pure state machine.
     pub mod raft {
-        pub use targets_systems::systems::raft::{
+        pub use targets_systems::bundled::raft::{
             APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, AppendOutcome, Applied, Asked, Body, Bug,
             Command, ELECTION_TIMEOUT, Entry, FRESH_TIMEOUT_MS_MAX, FRESH_TIMEOUT_MS_MIN,
             HEARTBEAT, HardState, IN_FLIGHT_MAX, Index, JOIN_LAG_ENTRIES_MAX, JOIN_TIMEOUTS,
@@ -330,58 +330,58 @@ pub mod systems {
     }
     /// A replicated log.
     pub mod replicated_log {
-        pub use targets_systems::systems::replicated_log::{
+        pub use targets_systems::bundled::replicated_log::{
             Applied, Batch, Bug, Command, Config, Message, Number, Positions, Record,
             ReplicatedLog, Stamp, TARGET, Timer, TxnId,
         };
     }
     /// Sagas: a transfer is two steps on two nodes, each of which is final at once.
     pub mod saga {
-        pub use targets_systems::systems::saga::{
+        pub use targets_systems::bundled::saga::{
             Bug, Config, Leg, Mark, Message, Phase, Record, Saga, SagaId, State, Style, TARGET,
             Timer, Transfer,
         };
     }
     /// The lock that people build on a key with an expiry.
     pub mod setnx_lock {
-        pub use targets_systems::systems::setnx_lock::{
+        pub use targets_systems::bundled::setnx_lock::{
             Answer, Bug, CallId, Command, Keys, LEASE_PERCENT, Mode, SetnxConfig, SetnxLock,
             SetnxMessage, SetnxRecord, SetnxTimer, TARGET,
         };
     }
     /// A sharded key-value store.
     pub mod sharded_kv {
-        pub use targets_systems::systems::sharded_kv::{
+        pub use targets_systems::bundled::sharded_kv::{
             Bug, Command, Config, Leaving, Message, Outcome, Prepared, Record, SLOTS, Shard,
             ShardConfig, ShardState, ShardedKv, Slot, TARGET, Timer, TxnId, slot_of,
         };
     }
     /// Three-phase commit: participants do not wait for a coordinator that is gone.
     pub mod three_phase_commit {
-        pub use targets_systems::systems::three_phase_commit::{TARGET, ThreePhaseNode};
+        pub use targets_systems::bundled::three_phase_commit::{TARGET, ThreePhaseNode};
     }
     /// Two-phase commit: several nodes do a transaction, or none of them does.
     pub mod two_phase_commit {
-        pub use targets_systems::systems::two_phase_commit::{
+        pub use targets_systems::bundled::two_phase_commit::{
             Accounts, Bug, Config, Decision, Held, Message, Name, Names, No, Node, PLACES, Phases,
             Record, State, TARGET, Tick, Time, Txn, TxnId, Work,
         };
     }
     /// Optimistic locking: nobody is kept out.
     pub mod version_lock {
-        pub use targets_systems::systems::version_lock::{
+        pub use targets_systems::bundled::version_lock::{
             Bug, TARGET, VersionLock, Versioned, Versions,
         };
     }
     /// Viewstamped Replication: a replicated log whose nodes take turns as primary.
     pub mod viewstamped {
-        pub use targets_systems::systems::viewstamped::{
+        pub use targets_systems::bundled::viewstamped::{
             Body, Bug, Config, Message, Record, State, TARGET, Timer, Viewstamped,
         };
     }
     /// ZAB, the protocol of ZooKeeper.
     pub mod zab {
-        pub use targets_systems::systems::zab::{
+        pub use targets_systems::bundled::zab::{
             Asked, Body, Bug, Config, Message, Past, Reads, Record, TARGET, Timer, Told, Vote, Zab,
         };
     }
@@ -464,14 +464,14 @@ pub mod environments {
 
     /// The Linux mechanisms that the environments share.
     pub mod linux {
-        pub use targets_linux::linux::{may_have_missed_syncs, report_syncs};
+        pub use targets_linux::{may_have_missed_syncs, report_syncs};
         /// The enclosure: a process namespace around the controller and all its nodes.
         pub mod enclosure {
-            pub use targets_linux::linux::enclosure::{Enclosed, Ended, Entered, enter};
+            pub use targets_linux::enclosure::{Enclosed, Ended, Entered, enter};
         }
         /// What a machine refuses, why, and how to get it.
         pub mod refusal {
-            pub use targets_linux::linux::refusal::{Facts, Piece, Refused};
+            pub use targets_linux::refusal::{Facts, Piece, Refused};
         }
     }
 

@@ -2,9 +2,9 @@
 
 use checkers_core::history::History;
 use checkers_core::service::Record;
-use harness_case::case::TestCase;
+use harness_case::TestCase;
 use harness_config::exit::Failure;
-use harness_run::run::runner::doubt_about_disks;
+use harness_run::runner::doubt_about_disks;
 use harness_run::verdict::judge::{HistoryVerdict, Spend, judge_recorded};
 use harness_store::history_file::{self, ReadAs};
 use harness_store::{RunDir, RunRecord};

@@ -4,7 +4,7 @@ use super::answer::Answer;
 use super::question;
 use checkers_core::history::History;
 use harness_case::cli::check::CheckArgs;
-use harness_config::config::claim;
+use harness_config::claim;
 use harness_config::exit::Failure;
 use harness_run::verdict::judge::judge_workload;
 use harness_store::{RunDir, history_file};

@@ -4,10 +4,9 @@ mod toy;
 
 use super::dispatch;
 use harness_case::backends::{TEST_BACKEND, supporting};
-use harness_case::case::{CaseDraft, TestCase};
 use harness_case::cli::invocation::{Invocation, parser};
-use harness_case::suite;
-use harness_run::run::trial;
+use harness_case::{CaseDraft, TestCase, suite};
+use harness_run::trial;
 use harness_store::RunDir;
 use std::process::ExitCode;
 

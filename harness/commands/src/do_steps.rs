@@ -1,11 +1,11 @@
 //! `tribunal do`: passes scenario steps to the `exec` that it runs in, or to a running `up`.
 
 use harness_case::cli::exec::DoFlags;
-use harness_config::control::{Reply, Request, Socket, StepError, VARIABLE};
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::output::{say_json, tell};
 use harness_config::terminal::shell;
-use harness_run::run::runner::event_loop;
+use harness_control::{Reply, Request, Socket, StepError, VARIABLE};
+use harness_run::runner::event_loop;
 use std::path::Path;
 
 /// The variable has priority, so that the command of `exec` never reaches another cluster.

@@ -4,7 +4,7 @@ use harness_case::backends::Selection;
 use harness_case::cli::DoctorArgs;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::{harmless, listing, say};
-use harness_run::run::needs::{self, Finding};
+use harness_run::needs::{self, Finding};
 use std::path::Path;
 
 /// Tries everything. Ends with code 2 when something is missing.

@@ -1,12 +1,12 @@
 //! `tribunal run --dry-run`: the nodes and the faults of a run, which is not started.
 
 use checkers_core::reason::Reason;
-use harness_case::case::{TestCase, leader_faults};
+use harness_case::{TestCase, leader_faults};
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::output::tell;
 use harness_config::terminal::screen::{self, listing, say};
 use harness_config::terminal::shell;
-use harness_run::run::trial::warnings::add_ignored_settings;
+use harness_run::trial::warnings::add_ignored_settings;
 use nemesis::registry::display_name;
 use targets_core::links::NodeId;
 

@@ -2,17 +2,17 @@
 
 use super::{replay, report};
 use harness_case::cli::explain::ExplainFlags;
-use harness_config::config::system_file::SystemUnderTest;
 use harness_config::exit::{Ending, Failure};
+use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::output::{say_json, tell};
 use harness_config::terminal::progress::Progress;
 use harness_config::terminal::screen::{harmless_lines, listing, say};
-use harness_run::run::runner::interrupt::Interrupts;
+use harness_run::runner::interrupt::Interrupts;
 use harness_run::verdict::report_page::EXPLANATION_FILE;
-use harness_search::directory;
+use harness_search::analysis::observation::Observation;
+use harness_search::execution::runner::Runner;
 use harness_search::explain::Explainer;
-use harness_search::observation::Observation;
-use harness_search::runner::Runner;
+use harness_search::state::directory;
 use harness_store::RunDir;
 use nemesis::scenario::seconds;
 use reports::explanation::{Explanation, Sample};

@@ -1,7 +1,7 @@
 //! `tribunal inventory`: examines hosts, named by themselves or by `on` in a system's file.
 
+use harness_case::CaseDraft;
 use harness_case::backends::ssh;
-use harness_case::case::CaseDraft;
 use harness_case::cli::InventoryArgs;
 use harness_config::exit::{Ending, Failure};
 

@@ -7,25 +7,25 @@
 use super::print_json;
 use checkers_core::verdict::Verdict;
 use harness_case::backends::Selection;
-use harness_case::case::{self, CaseDraft, TestCase};
 use harness_case::cli::hunt::MatrixArgs;
-use harness_config::config::PartialSpec;
-use harness_config::config::system_file::SystemUnderTest;
+use harness_case::{CaseDraft, TestCase};
+use harness_config::PartialSpec;
 use harness_config::exit::{Ending, Failure};
 use harness_config::shard::Shard;
+use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::output::tell;
 use harness_config::terminal::screen::say;
 use harness_config::terminal::{Progress, progress};
-use harness_run::run::executor::outcome::{CaseOutcome, Violation};
-use harness_run::run::executor::{self, ExecutionError, Output};
-use harness_run::run::runner::interrupt::Interrupts;
-use harness_search::finding::PANIC;
+use harness_run::executor::outcome::{CaseOutcome, Violation};
+use harness_run::executor::{self, ExecutionError, Output};
+use harness_run::runner::interrupt::Interrupts;
+use harness_search::execution::runner::Runner;
+use harness_search::findings::finding::PANIC;
 use harness_search::hunt::Hunt;
-use harness_search::journal::{self, Journal};
-use harness_search::matrix::{self, Caught, Hunted, MatrixRow, Smaller};
-use harness_search::matrix_coverage::Coverage;
-use harness_search::runner::Runner;
+use harness_search::output::matrix::{self, Caught, Hunted, MatrixRow, Smaller};
+use harness_search::output::matrix_coverage::Coverage;
 use harness_search::shrink::{ShrinkBudget, Standing, shrink_in_memory};
+use harness_search::state::journal::{self, Journal};
 use harness_search::strategies::{self, swarm};
 use harness_store::write_whole;
 use serde_json::json;
@@ -156,8 +156,7 @@ fn subjects(args: &MatrixArgs, environment: &Selection) -> Result<Vec<Subject>, 
         if environment.is_simulated() {
             refuse_programs(system)?;
         }
-        let spec =
-            harness_config::config::CaseSpec { on: environment.to_string(), ..Default::default() };
+        let spec = harness_config::CaseSpec { on: environment.to_string(), ..Default::default() };
         CaseDraft { system, spec }.configure()?;
         let target = system.target;
         let subject = |bug, variant| Subject { system, bug, variant };
@@ -165,7 +164,7 @@ fn subjects(args: &MatrixArgs, environment: &Selection) -> Result<Vec<Subject>, 
             subjects.extend(target.bugs.iter().map(|bug| subject(Some(bug), None)));
         }
         for name in &args.bug {
-            subjects.push(subject(Some(case::bug(target, name)?), None));
+            subjects.push(subject(Some(harness_case::bug(target, name)?), None));
         }
         if args.bug.is_empty() && args.correct != Some(0) {
             subjects.push(subject(None, None));

@@ -1,11 +1,11 @@
 //! `tribunal member`: one node of a bundled target, in a cluster that somebody sets up by hand: in
 //! a compose file, for example.
 
-use harness_case::case::{CaseDraft, TestCase};
 use harness_case::cli::MemberArgs;
-use harness_config::config::system_file::SystemUnderTest;
-use harness_config::config::values::node_count;
+use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::{Ending, Failure};
+use harness_config::system_file::SystemUnderTest;
+use harness_config::values::node_count;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::Path;
 use targets_core::links::NodeId;

@@ -1,6 +1,6 @@
 //! `tribunal node`: one node of a bundled target, as the controller starts it.
 
-use harness_config::config::system_file::SystemUnderTest;
+use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::output::tell;
 use std::path::Path;
 use std::process::ExitCode;
@@ -22,7 +22,7 @@ pub(super) fn node(file: &Path) -> ExitCode {
 fn serve(file: &Path) -> Result<(), NodeError> {
     await_disk(file)?;
     if std::env::var_os(DISK_COMES).is_some() {
-        targets_linux::linux::report_syncs();
+        targets_linux::report_syncs();
     }
     let config = NodeConfig::read(file)?;
     let refuse = |reason: String| NodeError::Config { path: file.to_owned(), reason };

@@ -5,19 +5,19 @@
 //! the machine.
 
 use checkers_core::history::notes::is_same_fault_step;
+use harness_case::TestCase;
 use harness_case::backends::Selection;
-use harness_case::case::TestCase;
 use harness_case::cli::ReplayArgs;
 use harness_case::cli::invocation::ReplayFlags;
-use harness_config::config::PartialSpec;
-use harness_config::config::system_file::SystemUnderTest;
+use harness_config::PartialSpec;
 use harness_config::exit::{Ending, Failure, conclude};
+use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::activity::Activity;
 use harness_config::terminal::output::tell;
 use harness_config::terminal::screen::{self, say};
-use harness_run::run::runner::interrupt::Interrupts;
-use harness_run::run::trial;
-use harness_run::run::trial::simulated::{Halt, StoredTrial, keep_until};
+use harness_run::runner::interrupt::Interrupts;
+use harness_run::trial;
+use harness_run::trial::simulated::{Halt, StoredTrial, keep_until};
 use harness_search::strategies::swarm;
 use harness_store::{RunDir, RunRecord};
 use std::fs;
@@ -290,7 +290,7 @@ pub(super) fn stored(run: &RunDir) -> Result<(RunRecord, TestCase), Failure> {
     // In another checkout, the system's programs are beside its file in the current directory.
     if let (Some(stored), Some(spec)) = (&mut record.system, &spec)
         && stored["folder"].as_str().is_some_and(|it| !std::path::Path::new(it).exists())
-        && let Ok(current) = harness_config::config::system_file::load(spec.target.as_ref())
+        && let Ok(current) = harness_config::system_file::load(spec.target.as_ref())
     {
         stored["folder"] = current.folder.to_string_lossy().into();
     }

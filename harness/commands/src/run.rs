@@ -5,14 +5,14 @@
 
 use super::{dry_run, run_all};
 use harness_case::backends::docker::antithesis::Project;
-use harness_case::case::{CaseDraft, TestCase};
 use harness_case::cli::invocation::RunFlags;
-use harness_config::config::CaseSpec;
-use harness_config::control::UP_COMMAND;
-use harness_config::control::supervisor::Supervisor;
+use harness_case::{CaseDraft, TestCase};
+use harness_config::CaseSpec;
 use harness_config::exit::{Failure, conclude};
-use harness_run::run::runner::interrupt::Interrupts;
-use harness_run::run::{needs, trial};
+use harness_control::UP_COMMAND;
+use harness_control::supervisor::Supervisor;
+use harness_run::runner::interrupt::Interrupts;
+use harness_run::{needs, trial};
 use harness_store::RunDir;
 use std::path::Path;
 use std::process::ExitCode;

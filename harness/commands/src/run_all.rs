@@ -1,10 +1,10 @@
 //! `tribunal run TARGET --workload all`: each workload that fits the target, one after the other.
 
-use harness_case::case::CaseDraft;
+use harness_case::CaseDraft;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::{listing, say};
-use harness_run::run::executor::{self, Output};
-use harness_run::run::runner::interrupt::Interrupts;
+use harness_run::executor::{self, Output};
+use harness_run::runner::interrupt::Interrupts;
 use workloads::catalogue::{Workload, that_fit};
 
 /// The workload that stands for every one.

@@ -1,6 +1,6 @@
 //! `tribunal scenario`: the faults of a stored run as steps, to be edited and run again.
 
-use harness_case::case::TestCase;
+use harness_case::TestCase;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::{output, shell};
 use harness_run::verdict::injected;

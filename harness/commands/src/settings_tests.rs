@@ -1,13 +1,13 @@
 //! Every setting, in every mode, reaches the cases or is reported.
 
 use super::hunt::Settings;
-use harness_case::case::{CaseDraft, TestCase};
 use harness_case::cli::invocation::{Action, Invocation};
-use harness_config::config::{CaseSpec, PartialSpec};
+use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::Failure;
-use harness_run::run::trial::simulated::try_out;
-use harness_run::run::trial::warnings::add_ignored_settings;
-use harness_search::profile::Profile;
+use harness_config::{CaseSpec, PartialSpec};
+use harness_run::trial::simulated::try_out;
+use harness_run::trial::warnings::add_ignored_settings;
+use harness_search::space::profile::Profile;
 use harness_search::strategies::Knowledge;
 use std::collections::BTreeSet;
 use targets_core::seed::Seed;

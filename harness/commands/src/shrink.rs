@@ -4,26 +4,26 @@
 
 use super::hunt::default_time;
 use super::replay;
+use harness_case::TestCase;
 use harness_case::backends::Selection;
-use harness_case::case::TestCase;
 use harness_case::cli::ShrinkArgs;
-use harness_config::config::system_file::SystemUnderTest;
 use harness_config::exit::{Ending, Failure};
+use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::output::tell;
 use harness_config::terminal::progress::Progress;
 use harness_config::terminal::screen::{self, say};
 use harness_config::terminal::shell;
-use harness_run::run::needs;
-use harness_run::run::runner::interrupt::Interrupts;
-use harness_run::run::trial::simulated::{StoredTrial, keep};
-use harness_search::directory;
-use harness_search::finding::{Finding, remove_run};
-use harness_search::observation::Observation;
-use harness_search::reported::Reported;
-use harness_search::runner::Runner;
+use harness_run::needs;
+use harness_run::runner::interrupt::Interrupts;
+use harness_run::trial::simulated::{StoredTrial, keep};
+use harness_search::analysis::observation::Observation;
+use harness_search::execution::runner::Runner;
+use harness_search::findings::finding::{Finding, remove_run};
+use harness_search::output::reported::Reported;
 use harness_search::shrink::{
     Listener, ShrinkBudget, Shrinker, Shrunk, Standing, shrink_in_memory,
 };
+use harness_search::state::directory;
 use harness_store::{RunDir, RunRecord};
 use nemesis::plan::PlannedFault;
 use std::time::Instant;

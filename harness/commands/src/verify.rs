@@ -1,22 +1,22 @@
 //! `tribunal verify`: loads findings, repeats each, and says whether it is fixed.
 
 use super::hunt::{own_faults, read_known};
-use harness_case::case::CaseDraft;
+use harness_case::CaseDraft;
 use harness_case::cli::verify::VerifyFlags;
-use harness_config::config::PartialSpec;
-use harness_config::config::system_file::{FILE_NAME, SystemUnderTest};
+use harness_config::PartialSpec;
 use harness_config::exit::{Ending, Failure, conclude};
+use harness_config::system_file::{FILE_NAME, SystemUnderTest};
 use harness_config::terminal::output::{say, say_json, tell};
 use harness_config::terminal::progress::Progress;
 use harness_config::terminal::screen::{harmless, harmless_sentence};
 use harness_config::terminal::shell;
-use harness_run::run::needs;
-use harness_run::run::runner::interrupt::Interrupts;
-use harness_search::directory;
-use harness_search::known::KnownFinding;
-use harness_search::known_file::{FindingFile, write_rate};
-use harness_search::runner::Runner;
-use harness_search::verify::{Answer, Verification, Verifier};
+use harness_run::needs;
+use harness_run::runner::interrupt::Interrupts;
+use harness_search::execution::runner::Runner;
+use harness_search::findings::known::KnownFinding;
+use harness_search::findings::known_file::{FindingFile, write_rate};
+use harness_search::findings::verify::{Answer, Verification, Verifier};
+use harness_search::state::directory;
 use harness_store::artifacts::find_all_below_current_directory;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;

@@ -1,9 +1,9 @@
 //! Released constructors, which have to be in the crate of their type.
 
-use crate::run::runner::scheduler::Scheduler;
+use crate::runner::scheduler::Scheduler;
 use crate::verdict::watch::Watch;
-use harness_case::case::{ScriptedOp, TestCase};
 use harness_case::compat::request::Request;
+use harness_case::{ScriptedOp, TestCase};
 use harness_config::exit::Failure;
 
 impl Scheduler {

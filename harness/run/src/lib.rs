@@ -1,10 +1,22 @@
-//! Runs one case (`run`), and checks its history (`verdict`).
+//! Runs a case: starts the cluster, drives clients and faults, checks the history, and stores the
+//! result.
 
 #![allow(missing_docs, missing_debug_implementations, reason = "for items that are not public API")]
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
+pub mod cluster;
+pub mod cluster_steps;
+pub mod code_coverage;
 mod compat;
-pub mod run;
+pub mod executor;
+pub mod greeting;
+pub mod needs;
+pub mod panics;
+mod prepared_data;
+pub mod runner;
+pub mod shortcuts;
+pub mod test_data;
+pub mod trial;
 pub mod verdict;
 
 #[cfg(test)]

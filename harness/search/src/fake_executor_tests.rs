@@ -1,17 +1,16 @@
 //! The search loop and the shrink loop, against an executor that starts no process.
 
+use crate::analysis::observation::Observation;
+use crate::analysis::recipe::Recipe;
+use crate::execution::runner::Runner;
 use crate::hunt::Hunt;
-use crate::journal::{Journal, Subject};
-use crate::observation::Observation;
-use crate::recipe::Recipe;
-use crate::runner::Runner;
 use crate::shrink::{Listener, ShrinkBudget, Shrinker};
-use harness_case::case::{CaseDraft, TestCase};
-use harness_config::config::PartialSpec;
+use crate::state::journal::{Journal, Subject};
+use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::Ending;
-use harness_config::terminal;
 use harness_config::terminal::progress::Progress;
-use harness_run::run::executor::outcome::CaseOutcome;
+use harness_config::{PartialSpec, terminal};
+use harness_run::executor::outcome::CaseOutcome;
 use harness_run::verdict::injected::TimedStep;
 use nemesis::scenario::Scenario;
 use std::sync::atomic::{AtomicU64, Ordering};

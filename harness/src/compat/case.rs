@@ -1,12 +1,12 @@
 //! A case, as it was released.
 
 use crate::case::ScriptedOp;
-use harness_case::case::{CaseDraft, TestCase};
 use harness_case::compat::request::Request;
 use harness_case::compat::system_file::{find, remember};
-use harness_config::config::PartialSpec;
+use harness_case::{CaseDraft, TestCase};
+use harness_config::PartialSpec;
 use harness_config::exit::Failure;
-use harness_run::run::runner::scheduler::Scheduler;
+use harness_run::runner::scheduler::Scheduler;
 use harness_store::RunRecord;
 use nemesis::plan::PlannedFault;
 

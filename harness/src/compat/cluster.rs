@@ -1,10 +1,10 @@
 //! A running cluster.
 
-pub use harness_run::run::cluster::Cluster;
+pub use harness_run::cluster::Cluster;
 
 use harness_case::compat::request::Request;
 use harness_config::exit::Failure;
-use harness_run::run::cluster;
+use harness_run::cluster;
 use harness_store::RunDir;
 use targets::local::Fabric;
 

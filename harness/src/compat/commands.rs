@@ -1,7 +1,7 @@
 //! Executes a released [`Command`].
 
+use harness_case::CaseDraft;
 use harness_case::backends::on::On;
-use harness_case::case::CaseDraft;
 use harness_case::cli::invocation::{Action, SchemaFile};
 use harness_case::compat::cli::Command;
 use harness_case::compat::system_file::{known, merge_with_file};

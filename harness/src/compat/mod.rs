@@ -34,7 +34,7 @@ pub mod cli_values {
 pub mod greeting {
     //! Whether a system answers before a run begins.
 
-    pub use harness_run::run::greeting::look;
+    pub use harness_run::greeting::look;
 
     use harness_case::compat::request::Request;
     use harness_config::exit::Failure;
@@ -48,17 +48,17 @@ pub mod greeting {
         addresses: &Arc<[SocketAddr]>,
         log: &Path,
     ) -> Result<(), Failure> {
-        harness_run::run::greeting::greet(&request.to_case(), addresses, log)
+        harness_run::greeting::greet(&request.to_case(), addresses, log)
     }
 }
 
 pub mod needs {
     //! Programs that a user's system needs on this machine.
 
-    pub use harness_run::run::needs::{Finding, of_suite};
+    pub use harness_run::needs::{Finding, of_suite};
 
     use harness_config::exit::Failure;
-    use harness_run::run::needs::check_installed;
+    use harness_run::needs::check_installed;
 
     /// Refuses a run whose system lacks a program, and says how to install it.
     pub fn check(args: &harness_case::compat::cli::RunArgs) -> Result<(), Failure> {

@@ -1,41 +1,41 @@
 //! The phases of a run, from a cluster that serves to a recorded history.
 
-pub use harness_run::run::runner::Recorded;
+pub use harness_run::runner::Recorded;
 
 /// The real driver.
 pub mod driver {
-    pub use harness_run::run::runner::driver::{Driver, NemesisReport, Report, RunClock};
+    pub use harness_run::runner::driver::{Driver, NemesisReport, Report, RunClock};
 }
 
 /// Ctrl-C, and what it means.
 pub mod interrupt {
-    pub use harness_run::run::runner::interrupt::Interrupts;
+    pub use harness_run::runner::interrupt::Interrupts;
 }
 
 /// The nemesis thread.
 pub mod nemesis_thread {
-    pub use harness_run::run::runner::nemesis_thread::{NemesisThread, translate};
+    pub use harness_run::runner::nemesis_thread::{NemesisThread, translate};
 }
 
 /// The recorder: every event goes to memory and to `history.jsonl`, in one order.
 pub mod recorder {
-    pub use harness_run::run::runner::recorder::{Counts, FLUSH_AFTER_NS, Recorder};
+    pub use harness_run::runner::recorder::{Counts, FLUSH_AFTER_NS, Recorder};
 }
 
 /// The scheduler.
 pub mod scheduler {
-    pub use harness_run::run::runner::scheduler::{NextStep, Scheduler, Step};
+    pub use harness_run::runner::scheduler::{NextStep, Scheduler, Step};
 }
 
 /// A script: operations that do not depend on what came before.
 pub mod script {
-    pub use harness_run::run::runner::script::{Script, ScriptError, script_of};
+    pub use harness_run::runner::script::{Script, ScriptError, script_of};
 }
 
 use super::case::Case;
 use harness_config::exit::Failure;
 use harness_config::terminal::progress::Progress;
-use harness_run::run::runner::RealRun;
+use harness_run::runner::RealRun;
 use interrupt::Interrupts;
 use nemesis_thread::NemesisThread;
 use recorder::Recorder;
@@ -91,7 +91,7 @@ impl<C: Client> Conductor<'_, C> {
 pub mod simulated {
     //! The same phases in virtual time.
 
-    pub use harness_run::run::runner::simulated::Simulated;
+    pub use harness_run::runner::simulated::Simulated;
 
     use super::{Case, Failure, Progress, Recorder};
 
@@ -104,12 +104,6 @@ pub mod simulated {
         stop: &dyn Fn() -> bool,
         progress: &mut Progress,
     ) -> Result<Simulated, Failure> {
-        harness_run::run::runner::simulated::play(
-            &case.to_case(),
-            recorder,
-            trace_ns,
-            stop,
-            progress,
-        )
+        harness_run::runner::simulated::play(&case.to_case(), recorder, trace_ns, stop, progress)
     }
 }

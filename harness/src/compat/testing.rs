@@ -14,7 +14,7 @@
 use super::trial::simulated::{keep, try_out};
 use crate::case::{Case, from_words};
 use checkers_core::verdict::Verdict;
-use harness_run::run::panics;
+use harness_run::panics;
 use harness_run::verdict::fault_coverage::unplanned;
 
 /// Plays a run, and panics if its verdict is not `valid`. The message has the reason, the report

@@ -6,11 +6,11 @@
 pub use self::{Environment as Place, EnvironmentKind as Kind};
 
 use super::case::Case;
+use harness_case::TestCase;
 use harness_case::backends::Site;
-use harness_case::case::TestCase;
 use harness_case::compat::request::Request;
 use harness_config::exit::{Ending, Failure};
-use harness_run::run::trial;
+use harness_run::trial;
 use harness_store::RunDir;
 use targets::local::Fabric;
 
@@ -76,11 +76,11 @@ pub fn hold_again(
 pub mod simulated {
     //! Simulated runs.
 
-    pub use harness_run::run::trial::simulated::{StoredTrial, StoredTrial as Kept};
+    pub use harness_run::trial::simulated::{StoredTrial, StoredTrial as Kept};
 
     use super::{Case, Failure, trial};
-    use harness_run::run::runner::interrupt::Interrupts;
-    use harness_run::run::runner::simulated::Simulated;
+    use harness_run::runner::interrupt::Interrupts;
+    use harness_run::runner::simulated::Simulated;
     use harness_run::verdict::judge::HistoryVerdict;
     use std::path::Path;
 

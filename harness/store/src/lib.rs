@@ -34,7 +34,7 @@ use checkers_core::sorting::SharedSort;
 
 use crate::scripted::ScriptedOp;
 use checkers_core::verdict::{Judgement, Verdict};
-use harness_config::config::CaseSpec;
+use harness_config::CaseSpec;
 use harness_config::exit::Failure;
 use harness_config::terminal::shell;
 use nemesis::plan::PlannedFault;
@@ -96,7 +96,7 @@ impl RunRecord {
     /// Whether a release made it that checked only the consistency model. It keeps its verdict.
     #[doc(hidden)]
     pub fn predates_checks(&self) -> bool {
-        self.facts.options.iter().all(|(name, _)| name != harness_config::config::checks::FACT)
+        self.facts.options.iter().all(|(name, _)| name != harness_config::checks::FACT)
     }
 }
 

@@ -6,7 +6,7 @@ use harness::case::{Case, from_words};
 use harness::runner::simulated::{Simulated, play};
 use harness_case::cli;
 use harness_config::terminal::progress::Progress;
-use harness_run::run::runner::recorder::Recorder;
+use harness_run::runner::recorder::Recorder;
 use targets_systems::catalogue::TARGETS;
 use workloads::catalogue::that_fit;
 

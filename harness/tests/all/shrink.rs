@@ -10,8 +10,8 @@ use harness::shrink::{ShrinkBudget, Shrunk, shrink};
 use harness_case::cli;
 use harness_config::exit::Failure;
 use harness_config::terminal::progress::Progress;
-use harness_run::run::runner::recorder::Recorder;
-use harness_run::run::runner::script::script_of;
+use harness_run::runner::recorder::Recorder;
+use harness_run::runner::script::script_of;
 
 fn case(words: &str) -> Case {
     let words = format!("tribunal run raft --on sim --clients 5 {words}");

@@ -29,7 +29,8 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("targets-clients", &["targets-docker", "targets-kubernetes", "targets-tracer"]),
     ("harness-config", &[]),
     ("harness-store", &["harness-config"]),
-    ("harness-case", &["harness-store"]),
+    ("harness-control", &["harness-config"]),
+    ("harness-case", &["harness-control", "harness-store"]),
     ("harness-run", &["harness-case"]),
     ("harness-search", &["harness-run"]),
     ("harness-check", &["harness-run"]),
@@ -38,8 +39,14 @@ const LAYERS: &[(&str, &[&str])] = &[
 
 /// Our crates whose code runs once or waits. Checkers, simulators, clients, and the paths of
 /// packets and disks never belong here.
-const COLD: &[&str] =
-    &["harness-case", "harness-commands", "harness-config", "targets-docker", "targets-kubernetes"];
+const COLD: &[&str] = &[
+    "harness-case",
+    "harness-commands",
+    "harness-config",
+    "harness-control",
+    "targets-docker",
+    "targets-kubernetes",
+];
 
 /// The directory of every crate, below the root.
 pub(super) fn crate_directories() -> Vec<String> {

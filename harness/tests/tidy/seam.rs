@@ -7,7 +7,7 @@ use std::fs;
 use targets_systems::catalogue::TARGETS;
 use workloads::catalogue::WORKLOADS;
 
-const SYSTEMS: &str = "targets/systems/src/systems";
+const SYSTEMS: &str = "targets/systems/src/bundled";
 const WORKLOADS_FOLDER: &str = "workloads/src/bundled";
 
 /// A name as a Rust module has it.

@@ -10,7 +10,7 @@ const READERS: &[&str] = &[
     "harness/config/",
     "harness/search/",
     "harness/run/src/verdict/",
-    "harness/run/src/run/trial/",
+    "harness/run/src/trial/",
 ];
 
 const ADAPTER: &[&str] = &[

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! The two questions are independent. This module has the parts of the file; the keys of `[client]`
-//! belong to the drivers in [`clients`](super::clients).
+//! belong to the drivers in [`clients`](crate::drivers).
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -5,9 +5,9 @@
 
 pub mod answer;
 pub mod assertions;
-pub mod clients;
 pub mod description;
 pub mod diagnosis;
+pub mod drivers;
 pub(crate) mod exact_json;
 pub mod launch;
 pub mod maelstrom;

@@ -1,12 +1,40 @@
-//! The Linux mechanisms behind real nodes (`linux`), a cluster of such nodes wherever they run
-//! (`cluster`), and the environment of local processes (`local`).
+//! The Linux mechanisms that the environments share.
+//!
+//! ```text
+//!   cluster     real nodes, wherever they run; local: the environment of local processes
+//!   enclosure   PID namespace: the controller is process 1, a guardian waits outside
+//!   namespace   network namespaces, cables and addresses, over netlink
+//!   switch      forwards packets between the cables and applies the link matrix
+//!   filter      transactions with the kernel's packet filter
+//!   probe       real packets over every link, to observe what it does
+//!   clock       clock skew for a process
+//!   disk        a file system that loses what was not synced
+//!   nursery     the thread that forks nodes; relatives: the processes that they start
+//!   child_watch how those processes end
+//!   refusal     why the machine refuses a mechanism, and how to allow it
+//! ```
 
 #![allow(missing_docs, missing_debug_implementations, reason = "for items that are not public API")]
 
+pub mod child_watch;
+pub mod clock;
 pub mod cluster;
 pub mod compat;
-pub mod linux;
+pub mod disk;
+pub mod enclosure;
+pub mod filter;
 pub mod local;
+pub mod namespace;
+pub mod netlink;
+pub mod nursery;
+pub mod probe;
+pub mod process_stat;
+pub mod refusal;
+pub(crate) mod relatives;
+pub mod switch;
+pub mod sys;
+
+pub use clock::{may_have_missed_syncs, report_syncs};
 
 #[cfg(test)]
 #[path = "../../../checkers/tests/support/prerequisite.rs"]

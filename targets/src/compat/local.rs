@@ -30,8 +30,8 @@ use targets_docker::bridge::BridgeError;
 use targets_docker::compose::Services;
 use targets_docker::engine::EngineError;
 use targets_linux::cluster::{ClusterError, ClusterSpec, Deployment};
-use targets_linux::linux::namespace::NamespaceError;
 use targets_linux::local::{Loopback, Namespaces, PortError};
+use targets_linux::namespace::NamespaceError;
 use targets_ssh::deployment::HostError;
 use targets_ssh::{Grants, Hosts};
 

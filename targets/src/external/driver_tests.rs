@@ -2,7 +2,7 @@
 
 use crate::external::{SystemConfig, SystemFile};
 use serde_json::{Value, json};
-use targets_clients::clients::ConfigError;
+use targets_clients::drivers::ConfigError;
 use targets_core::interfaces::Interface;
 
 fn config(client: &Value) -> SystemConfig {

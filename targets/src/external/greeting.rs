@@ -4,7 +4,7 @@ use super::is_missing_key;
 use checkers::logins::is_rejection;
 use checkers_core::history::{Datum, Op, Outcome};
 use std::time::{Duration, Instant};
-use targets_clients::clients::is_for_good;
+use targets_clients::drivers::is_for_good;
 use targets_core::client::Client;
 use targets_core::interfaces::Interface;
 use targets_core::interfaces::topic::TopicRequest;

@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
-use targets_clients::clients::{Connection, LEADER};
+use targets_clients::drivers::{Connection, LEADER};
 use targets_core::client::{AnyClient, Client};
 use targets_core::links::NodeId;
 use targets_core::protocol::Note;

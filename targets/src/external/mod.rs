@@ -66,8 +66,8 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use targets_clients::clients::{ConfigError, Connection, SqlForms, StorableHeaders};
 use targets_clients::description::{Ready, Speaks};
+use targets_clients::drivers::{ConfigError, Connection, SqlForms, StorableHeaders};
 use targets_core::address_book::AddressBook;
 use targets_core::client::AnyClient;
 use targets_core::interfaces::Interface;
@@ -175,15 +175,15 @@ impl SystemConfig {
     pub fn with_value_size(&self, value_size: Option<(u32, u32)>) -> Result<Self, ConfigError> {
         if let Some((min, max)) = value_size {
             let file = &self.description;
-            targets_clients::clients::Encoding::check_padding(
+            targets_clients::drivers::Encoding::check_padding(
                 &file.client,
                 file.interface()?,
                 file.driver()?,
             )?;
-            if min.max(max) as usize > targets_clients::clients::VALUE_BYTES_MAX {
+            if min.max(max) as usize > targets_clients::drivers::VALUE_BYTES_MAX {
                 return Err(format!(
                     "the limit is {} bytes",
-                    targets_clients::clients::VALUE_BYTES_MAX
+                    targets_clients::drivers::VALUE_BYTES_MAX
                 )
                 .into());
             }
@@ -360,7 +360,7 @@ impl System for ExternalSystem {
         {
             configuration
                 .ready_headers
-                .extend(targets_clients::clients::storable_headers(&self.0.description.client));
+                .extend(targets_clients::drivers::storable_headers(&self.0.description.client));
         }
         Ok(serde_json::to_value(configuration).expect("a description holds nothing but data"))
     }

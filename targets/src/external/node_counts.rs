@@ -1,7 +1,7 @@
 //! `nodes = [3, 5]`: the cluster sizes that a hunt may choose from.
 
 use super::SystemConfig;
-use targets_clients::clients::ConfigError;
+use targets_clients::drivers::ConfigError;
 use targets_clients::template::NODES_MAX;
 
 impl SystemConfig {

@@ -11,8 +11,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use targets_clients::clients::{self, HttpProbe, Page};
 use targets_clients::description::Command;
+use targets_clients::drivers::{HttpProbe, Page};
 use targets_clients::roles::Topology;
 use targets_clients::seat::Seat;
 use targets_core::address_book::AddressBook;
@@ -362,7 +362,9 @@ impl Operator {
         let SystemConfig { folder, description, ready_headers, .. } = &self.config;
         let request = seat.fill(request).map_err(|error| error.to_string())?;
         let line = RequestLine::parse(&request).ok_or("expected a method and a path")?;
-        let client_port = || clients::port(&description.system, &description.direct_client(), seat);
+        let client_port = || {
+            targets_clients::drivers::port(&description.system, &description.direct_client(), seat)
+        };
         let port = line.port.map_or_else(client_port, Ok).map_err(|error| error.to_string())?;
         let address = SocketAddr::new(seat.nodes[seat.me].ip(), port);
         let probe = HttpProbe::new(folder, &description.client, ready_headers);

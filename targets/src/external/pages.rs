@@ -2,7 +2,7 @@
 
 use super::effects::Effects;
 use serde_json::Value;
-use targets_clients::clients::Page;
+use targets_clients::drivers::Page;
 
 /// A line of a listing that keeps a missing value from counting as lost.
 #[doc(hidden)]

@@ -9,7 +9,7 @@ use checkers_core::service::listing::parse_line;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Instant;
-use targets_clients::clients::BODY_BYTES_MAX;
+use targets_clients::drivers::BODY_BYTES_MAX;
 use targets_core::inspection::{CommandResult, OUTPUT_BYTES_MAX, Query};
 use targets_core::links::NodeId;
 use targets_core::secrets::{mask, mask_quoted};

@@ -3,7 +3,7 @@
 use super::file::SystemFile;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use targets_clients::clients::ConfigError;
+use targets_clients::drivers::ConfigError;
 
 impl SystemFile {
     /// The values of each setting as text; the first is the default.

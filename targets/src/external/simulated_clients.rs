@@ -27,7 +27,7 @@ use targets_core::remote_client::ClientOptions;
 use targets_core::system::{ClientSeat, SimulationSpec, System};
 use targets_core::{node_names, threads};
 use targets_linux::cluster::{NODE_PORT, NodeCommand, NodeShell};
-use targets_linux::linux::namespace::address;
+use targets_linux::namespace::address;
 use targets_tracer::servers::messages::{Notice, Order, json_line};
 use targets_tracer::virtual_time::DATA_DIRECTORY;
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -61,7 +61,7 @@ impl ClientSettings {
         let mut config = SystemConfig { folder, ..config.clone() };
         config
             .ready_headers
-            .extend(targets_clients::clients::storable_headers(&config.description.client));
+            .extend(targets_clients::drivers::storable_headers(&config.description.client));
         Self { config, interface: interface.expect("it lists all"), nodes, clients, op_timeout }
     }
 }

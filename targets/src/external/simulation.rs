@@ -14,7 +14,7 @@ use targets_core::environment::Capabilities;
 use targets_core::links::LinkMatrix;
 use targets_core::simulation::Simulation;
 use targets_core::system::SimulationSpec;
-use targets_linux::linux::namespace::address;
+use targets_linux::namespace::address;
 use targets_tracer::servers::{self, Launches, Lines, ServerWorld, Transport};
 use targets_tracer::virtual_time::{ASSERTIONS, DATA_DIRECTORY, Launch, ProcessSpec};
 

@@ -21,8 +21,8 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
-use targets_clients::clients::{self, ClientDriver, HttpProbe};
 use targets_clients::description::Ready;
+use targets_clients::drivers::{ClientDriver, HttpProbe};
 use targets_clients::launch::{command, data_folder, write_files};
 use targets_clients::roles::{Role, Topology, TopologyNode};
 use targets_clients::seat::Seat;
@@ -30,7 +30,7 @@ use targets_core::links::NodeId;
 use targets_core::node::{NodeConfig, NodeError, Status};
 use targets_linux::cluster::NODE_PORT;
 use targets_linux::cluster::process::{REJOINED, UPGRADED};
-use targets_linux::linux::sys::{exit_now, leave_behind};
+use targets_linux::sys::{exit_now, leave_behind};
 
 /// How often it is asked whether a node is ready.
 const ASK_EVERY: Duration = Duration::from_millis(20);
@@ -146,13 +146,18 @@ pub(super) fn ready_ports(description: &SystemFile, topology: &Topology) -> Vec<
 /// The port that clients use, if the nodes' own is [`NODE_PORT`].
 pub(super) fn client_port(description: &SystemFile) -> Option<u16> {
     let anywhere = [SocketAddr::from((Ipv4Addr::UNSPECIFIED, NODE_PORT))];
-    clients::port(&description.system, &description.direct_client(), Seat::new(0, &anywhere)).ok()
+    targets_clients::drivers::port(
+        &description.system,
+        &description.direct_client(),
+        Seat::new(0, &anywhere),
+    )
+    .ok()
 }
 
 /// See [`SystemConfig::service_port`].
 pub(super) fn service_port(file: &SystemFile, seat: Seat<'_>) -> Option<u16> {
     let role = file.topology(seat.nodes.len() as u8).nodes().get(seat.me)?.role.clone();
-    let of_clients = clients::port(&file.system, &file.direct_client(), seat).ok();
+    let of_clients = targets_clients::drivers::port(&file.system, &file.direct_client(), seat).ok();
     // A client program's arguments need not name a port.
     let is_named = |port: &u16| role.serves_clients() && *port != seat.port();
     of_clients
@@ -168,7 +173,8 @@ fn question(
     role: &Role,
     seat: Seat<'_>,
 ) -> Result<Option<Question>, String> {
-    let port = clients::port(&description.system, &description.direct_client(), seat);
+    let port =
+        targets_clients::drivers::port(&description.system, &description.direct_client(), seat);
     let port = port.map_err(|error| error.to_string())?;
     let start = role.over(&description.system, false);
     // Without a client, nothing else says that the process listens.
@@ -193,7 +199,7 @@ fn question(
     let driver = match role.serves_clients() && description.require_client().is_ok() {
         _ if ready.is_some() => None,
         true => description.driver().ok(),
-        false => role.port.and_then(clients::of_well_known_port),
+        false => role.port.and_then(targets_clients::drivers::of_well_known_port),
     };
     Ok(Some(Question { address, path, driver }))
 }
@@ -317,7 +323,7 @@ mod tests {
             let role = json!({"port": 5432, "clients": false, "ready": ready});
             let role = serde_json::from_value(role).unwrap();
             let asked = question(&file, &role, Seat::new(0, &nodes())).unwrap().unwrap();
-            assert_eq!(asked.driver.map(targets_clients::clients::ClientDriver::name), driver);
+            assert_eq!(asked.driver.map(targets_clients::drivers::ClientDriver::name), driver);
         }
     }
 

@@ -7,8 +7,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
-use targets_clients::clients::ClientConfig;
 use targets_clients::description::Command;
+use targets_clients::drivers::ClientConfig;
 use targets_core::user_input::parse_duration;
 
 /// How long a command may take, and a readiness check may fail, by default.

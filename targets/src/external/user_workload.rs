@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use targets_clients::clients::{ClientDriver, ConfigError, Operation};
 use targets_clients::description::{Command, Meanings, Request};
+use targets_clients::drivers::{ClientDriver, ConfigError, Operation};
 
 /// The function that the workload of such operations needs of a system.
 pub const ANY_OPERATION: &str = "(those of [workload])";

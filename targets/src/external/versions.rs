@@ -6,7 +6,7 @@ use super::steps::{Step, Timeout};
 use checkers_core::history::{Datum, Op, Outcome};
 use serde_json::Value;
 use std::time::Duration;
-use targets_clients::clients::VERSION;
+use targets_clients::drivers::VERSION;
 use targets_core::client::{AnyClient, Client};
 use targets_core::links::NodeId;
 use targets_core::secrets::mask;

@@ -3,11 +3,10 @@
 pub use targets_core::interfaces::Interface;
 pub use targets_core::system::{Breaks, PlantedBug, Target, TargetOption};
 
-use crate::systems;
 use std::sync::OnceLock;
 
 /// The bundled targets, by name.
-pub const TARGETS: &[Target] = systems::ALL;
+pub const TARGETS: &[Target] = crate::bundled::ALL;
 
 /// Systems of somebody's own.
 static OWN: OnceLock<&'static [Target]> = OnceLock::new();

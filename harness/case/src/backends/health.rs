@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
-use targets_clients::clients::status_of;
+use targets_clients::drivers::status_of;
 use targets_core::threads;
 
 const CHECK_EVERY: Duration = Duration::from_secs(1);

@@ -4,22 +4,22 @@
 //! test, and the guardian, which waits for it.
 
 use super::{Backend, Launch, Preparation, Site};
-use harness_config::config::values::Fabric;
-use harness_config::control::{UP_COMMAND, host_ports};
 use harness_config::exit::{Ending, Failure, conclude};
 use harness_config::terminal::output::tell;
 use harness_config::terminal::screen::{listing, say};
 use harness_config::terminal::shell;
+use harness_config::values::Fabric;
+use harness_control::{UP_COMMAND, host_ports};
 use harness_store::RunDir;
 use nemesis::fault::Need;
 use nemesis::ledger::{self, Mode};
 use std::process::ExitCode;
 use std::sync::Arc;
 use targets_core::environment::Capabilities;
-use targets_linux::linux::enclosure::{self, Enclosed, Ended, Entered};
-use targets_linux::linux::refusal::Facts;
+use targets_linux::enclosure::{self, Enclosed, Ended, Entered};
 use targets_linux::local::doctor::{State, beside, examine};
 use targets_linux::local::{self, Loopback, Namespaces};
+use targets_linux::refusal::Facts;
 
 pub(super) struct Local;
 

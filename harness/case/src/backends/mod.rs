@@ -23,9 +23,9 @@ pub use faults::{missing_feature, not_injected, requirements, supporting};
 pub use selection::Selection;
 pub(crate) use selection::SelectionError;
 
-use harness_config::config::CaseSpec;
-use harness_config::config::system_file::SystemUnderTest;
+use harness_config::CaseSpec;
 use harness_config::exit::{Ending, Failure};
+use harness_config::system_file::SystemUnderTest;
 use harness_store::RunDir;
 use nemesis::fault::Need;
 use nemesis::ledger::Mode;

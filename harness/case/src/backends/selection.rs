@@ -1,9 +1,9 @@
 //! A value of `--on`: a backend and its argument.
 
 use super::{Backend, all_backends, faults, local, sim};
-use harness_config::config::CaseSpec;
-use harness_config::config::system_file::SystemUnderTest;
+use harness_config::CaseSpec;
 use harness_config::exit::Failure;
+use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::suggest;
 use std::fmt;
 use std::path::Path;
@@ -92,7 +92,7 @@ impl Selection {
         let specific = [
             ("link-delay", spec.link_delay != calm.link_delay_us),
             ("sync-delay", spec.sync_delay != calm.sync_us),
-            ("fabric", spec.fabric != harness_config::config::values::Fabric::Auto),
+            ("fabric", spec.fabric != harness_config::values::Fabric::Auto),
             ("branch", !spec.branch.is_empty()),
             ("keep-data", spec.keep_data),
             ("compose", spec.compose.is_some()),

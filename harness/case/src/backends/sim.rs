@@ -1,9 +1,9 @@
 //! `--on sim`: deterministic simulation inside this process.
 
 use super::{Backend, Launch, Preparation, Site};
-use harness_config::config::CaseSpec;
-use harness_config::config::system_file::SystemUnderTest;
+use harness_config::CaseSpec;
 use harness_config::exit::{Ending, Failure};
+use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::screen::say;
 use nemesis::fault::Need;
 use nemesis::registry::{FaultType, Feature};

@@ -2,7 +2,7 @@
 
 use crate::cli::examples;
 use clap::{Args, ValueEnum};
-use harness_config::config::values::{StoreArgs, duration};
+use harness_config::values::{StoreArgs, duration};
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -2,8 +2,8 @@
 
 use super::{StoreArgs, examples};
 use clap::Args;
-use harness_config::config::PartialSpec;
-use harness_config::config::values::AttemptMode;
+use harness_config::PartialSpec;
+use harness_config::values::AttemptMode;
 use std::path::PathBuf;
 
 const EXPLORATION: &str = "Exploration";

@@ -2,8 +2,8 @@
 
 use super::{StoreArgs, examples};
 use clap::Args;
-use harness_config::config::values::duration;
 use harness_config::terminal::Progress;
+use harness_config::values::duration;
 use std::time::Duration;
 
 #[derive(Debug, Args)]

@@ -3,10 +3,10 @@
 use crate::backends::on::On;
 use crate::cli::examples;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command};
-use harness_config::config::PartialSpec;
-use harness_config::config::values::{StopOn, StoreArgs, clients, duration};
+use harness_config::PartialSpec;
 use harness_config::shard::Shard;
 use harness_config::terminal::Progress;
+use harness_config::values::{StopOn, StoreArgs, clients, duration};
 use std::path::PathBuf;
 use std::time::Duration;
 

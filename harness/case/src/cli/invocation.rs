@@ -18,11 +18,11 @@ use crate::cli::{
 };
 use clap::parser::ValueSource;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
-use harness_config::config::values::duration;
-use harness_config::config::{PartialSpec, jepsen_values};
 use harness_config::terminal::Progress;
 use harness_config::terminal::colour::Color;
 use harness_config::terminal::preferences::{PROGRESS_VARIABLE, Preferences, VERBOSE_VARIABLE};
+use harness_config::values::duration;
+use harness_config::{PartialSpec, jepsen_values};
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;

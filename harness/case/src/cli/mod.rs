@@ -15,12 +15,12 @@ pub mod verify;
 pub use crate::backends::on::On;
 pub use crate::compat::cli::{Cli, Command, RunArgs, SchemaOf};
 pub use crate::compat::services::ServiceArgs;
-pub use harness_config::config::values::{Fabric, StopOn, StoreArgs};
 pub use harness_config::terminal::Progress;
+pub use harness_config::values::{Fabric, StopOn, StoreArgs};
 
 use clap::{Args, ValueEnum};
-use harness_config::config::values::duration;
 use harness_config::shard::Shard;
+use harness_config::values::duration;
 use harness_store::export::Format;
 use std::net::IpAddr;
 use std::path::PathBuf;

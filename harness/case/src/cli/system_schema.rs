@@ -1,8 +1,8 @@
 //! The JSON Schema of a system's file, for editors. A test holds its keys to those of the reader.
 
-use harness_config::config::PartialSpec;
+use harness_config::PartialSpec;
 use serde_json::{Map, Value, json};
-use targets_clients::clients::{key_names, operation_names};
+use targets_clients::drivers::{key_names, operation_names};
 
 /// A table that has only these keys, each with its type and its description.
 fn table(keys: &[(&str, &Value, &str)]) -> Value {

@@ -11,13 +11,13 @@ use crate::cli::{
 };
 use clap::builder::{EnumValueParser, PossibleValue, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use harness_config::config::values::{
-    Fabric, StopOn, clients, count_range, duration, mix, node_count, us_range,
-};
-use harness_config::config::{CaseSpec, PartialSpec};
 use harness_config::exit::Failure;
 use harness_config::terminal::Progress;
 use harness_config::terminal::colour::Color;
+use harness_config::values::{
+    Fabric, StopOn, clients, count_range, duration, mix, node_count, us_range,
+};
+use harness_config::{CaseSpec, PartialSpec};
 use std::ffi::OsStr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -346,10 +346,8 @@ impl RunArgs {
     pub(super) fn from_spec(mut spec: CaseSpec) -> Self {
         spec.options.extend(spec.vary.iter().map(|(name, value)| format!("vary.{name}={value}")));
         spec.options.extend(spec.checks.iter().map(|setting| format!("check.{setting}")));
-        for (name, values) in spec
-            .flags()
-            .into_iter()
-            .filter(|it| harness_config::config::NEWER_FLAGS.contains(&it.0))
+        for (name, values) in
+            spec.flags().into_iter().filter(|it| harness_config::NEWER_FLAGS.contains(&it.0))
         {
             spec.options.extend(values.iter().map(|value| format!("{name}={value}")));
         }

@@ -1,13 +1,13 @@
 //! A validated run, as it was released.
 
-pub use crate::case::resolve::{DEFAULT_WORKLOAD, bug, default_workload, random_seed, workload};
+pub use crate::resolve::{DEFAULT_WORKLOAD, bug, default_workload, random_seed, workload};
 pub use harness_config::terminal::shell::quoted;
 
 use super::cli::RunArgs;
 use super::system_file::find;
-use crate::case::{CaseDraft, TestCase};
-use harness_config::config::system_file::SystemUnderTest;
+use crate::{CaseDraft, TestCase};
 use harness_config::exit::Failure;
+use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::shell;
 use nemesis::catalogue::Entry;
 use nemesis::plan::PlannedFault;

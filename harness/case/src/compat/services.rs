@@ -3,9 +3,9 @@
 //! is a number.
 
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, ValueHint, value_parser};
-use harness_config::config::CaseSpec;
-use harness_config::config::values::service_names;
+use harness_config::CaseSpec;
 use harness_config::exit::Failure;
+use harness_config::values::service_names;
 use std::path::PathBuf;
 
 /// Which services are the nodes.
@@ -76,7 +76,7 @@ pub(crate) fn hosts_of(on: &str) -> Option<String> {
 mod tests {
     use crate::cli::{Cli, Command};
     use clap::Parser;
-    use harness_config::config::values::node_count as count;
+    use harness_config::values::node_count as count;
 
     #[test]
     fn nodes_are_a_number_or_services() {

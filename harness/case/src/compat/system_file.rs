@@ -1,15 +1,15 @@
 //! The released functions that find a user's system by name, in a registry of this process. The
 //! program itself passes a [`SystemUnderTest`] instead, and never reads the registry.
 
-pub use harness_config::config::system_file::FILE_NAME;
+pub use harness_config::system_file::FILE_NAME;
 
 use super::cli::RunArgs;
 use crate::backends::{docker, ssh};
-use crate::case::{CaseDraft, settings_of};
 use crate::cli::invocation::{Action, Invocation};
-use harness_config::config::system_file::{SystemUnderTest, is_path, load};
-use harness_config::config::{CaseSpec, PartialSpec};
+use crate::{CaseDraft, settings_of};
 use harness_config::exit::Failure;
+use harness_config::system_file::{SystemUnderTest, is_path, load};
+use harness_config::{CaseSpec, PartialSpec};
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use targets::external::SystemConfig;

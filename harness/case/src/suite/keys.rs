@@ -1,7 +1,7 @@
 //! The keys of a test in one table, of which the reader and the schema for editors are made.
 
 use crate::backends::on::with_all_backends;
-use harness_config::config::PartialSpec;
+use harness_config::PartialSpec;
 
 /// The verdicts that can be expected.
 pub(super) const VERDICTS: [&str; 3] = ["valid", "invalid", "unknown"];

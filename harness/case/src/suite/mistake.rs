@@ -1,6 +1,6 @@
 //! What is wrong with a suite's file, and where it stands.
 
-use harness_config::config::toml_error::{Location, shorten};
+use harness_config::toml_error::{Location, shorten};
 use std::ops::Range;
 
 /// What is wrong with a suite, and where.

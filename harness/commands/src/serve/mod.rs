@@ -14,7 +14,7 @@ use answer::Answer;
 use harness_case::cli::ServeArgs;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::screen::say;
-use harness_run::run::runner::interrupt::Interrupts;
+use harness_run::runner::interrupt::Interrupts;
 use std::fs;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};

@@ -1,11 +1,11 @@
 //! One run of a test, and what the suite reports of it.
 
-use harness_case::case::CaseDraft;
+use harness_case::CaseDraft;
 use harness_config::exit::Ending;
 use harness_config::terminal::shell;
-use harness_run::run::executor::outcome::CaseOutcome;
-use harness_run::run::executor::{self, Execution, ExecutionError, Output};
-use harness_run::run::trial::warnings;
+use harness_run::executor::outcome::CaseOutcome;
+use harness_run::executor::{self, Execution, ExecutionError, Output};
+use harness_run::trial::warnings;
 use reports::Warnings;
 use std::fs;
 use std::path::Path;

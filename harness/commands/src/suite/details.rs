@@ -1,8 +1,8 @@
 //! What the page of a suite shows of each test, read from the files that the test has stored.
 
 use crate::verify::{DIRECTORY, RESULTS};
-use harness_search::journal::Journal;
-use harness_search::verify::{Answer, Verification};
+use harness_search::findings::verify::{Answer, Verification};
+use harness_search::state::journal::Journal;
 use harness_store::{RunDir, tested};
 use reports::suite::{SuiteResults, TestDetails, TestFacts, TestFinding};
 use std::collections::BTreeMap;

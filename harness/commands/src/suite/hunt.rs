@@ -5,10 +5,10 @@ use checkers_core::reason::Reason;
 use harness_case::suite::Test;
 use harness_config::exit::Ending;
 use harness_config::terminal::shell;
-use harness_run::run::executor::{self, ExecutionError};
-use harness_search::journal::Journal;
-use harness_search::reported::Reported;
-use harness_search::summary::PAGE;
+use harness_run::executor::{self, ExecutionError};
+use harness_search::output::reported::Reported;
+use harness_search::output::summary::PAGE;
+use harness_search::state::journal::Journal;
 use std::path::Path;
 
 /// The key of this flag, if only a hunt has it.
@@ -23,7 +23,7 @@ pub(super) fn words(test: &Test, store: &Path) -> Option<Vec<String>> {
     let flags = flags.iter().filter(|word| !word.starts_with("--hunt=")).cloned();
     let (mut environment, flags): (Vec<String>, Vec<String>) =
         flags.partition(|it| it.starts_with("--on="));
-    if environment.is_empty() && !harness_config::config::system_file::is_path(target) {
+    if environment.is_empty() && !harness_config::system_file::is_path(target) {
         environment.push("--on=local".to_owned());
     }
     let (of_hunt, flags): (Vec<String>, Vec<String>) =
@@ -45,7 +45,7 @@ pub(super) fn attempt(test: &Test, store: &Path, cancelled: &dyn Fn() -> bool) -
         }
         Err(error) => return Some(Attempt { why: Some(error.to_string()), ..Attempt::default() }),
     };
-    let directory = harness_search::directory::all_in(store).pop().unwrap_or_default();
+    let directory = harness_search::state::directory::all_in(store).pop().unwrap_or_default();
     let (verdict, journal) = match (execution.ending, Journal::read(&directory)) {
         (Ending::Valid, Ok(journal)) => ("valid", journal),
         (Ending::Invalid, Ok(journal)) => ("invalid", journal),

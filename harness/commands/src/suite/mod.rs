@@ -15,7 +15,7 @@ mod hunt;
 mod selection;
 mod verify;
 
-use harness_case::case::CaseDraft;
+use harness_case::CaseDraft;
 use harness_case::cli::SuiteArgs;
 use harness_case::suite::Test;
 use harness_config::exit::{Ending, Failure};
@@ -23,8 +23,8 @@ use harness_config::terminal::activity::Activity;
 use harness_config::terminal::colour::{Tone, paint};
 use harness_config::terminal::screen::{harmless, harmless_sentence, say};
 use harness_config::terminal::shell;
-use harness_run::run::executor;
-use harness_run::run::runner::interrupt::Interrupts;
+use harness_run::executor;
+use harness_run::runner::interrupt::Interrupts;
 use harness_store::origin;
 use reports::Warnings;
 use reports::suite::{Outcome, SuiteFacts, SuiteResults, TestFacts};
@@ -107,7 +107,7 @@ fn build_under_test(report: &std::path::Path) -> Option<String> {
     let directory = report.parent()?;
     let mut facts = match harness_store::RunDir::at(directory.to_owned()).record() {
         Ok(record) => BTreeMap::from_iter(record.facts.options),
-        Err(_) => harness_search::journal::Journal::read(directory).ok()?.origin,
+        Err(_) => harness_search::state::journal::Journal::read(directory).ok()?.origin,
     };
     facts.remove(origin::BUILD)
 }

@@ -1,7 +1,7 @@
 //! Which tests a suite is asked for: all of the file, a filter's, a shard's, or those that failed.
 
 use super::artefacts;
-use harness_case::case::CaseDraft;
+use harness_case::CaseDraft;
 use harness_case::cli::SuiteArgs;
 use harness_case::suite::filter::Filter;
 use harness_case::suite::{self, Test};

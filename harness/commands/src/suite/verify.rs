@@ -2,13 +2,13 @@
 
 use super::attempt::{Attempt, LOG, without_verdict};
 use crate::verify::{self, DIRECTORY, RESULTS};
-use harness_case::case::CaseDraft;
+use harness_case::CaseDraft;
 use harness_case::cli::invocation::{Action, Invocation};
 use harness_case::suite::Test;
 use harness_config::exit::{Ending, Failure};
 use harness_config::terminal::shell;
-use harness_run::run::executor::{self, ExecutionError};
-use harness_search::verify::{Answer, Verification};
+use harness_run::executor::{self, ExecutionError};
+use harness_search::findings::verify::{Answer, Verification};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -35,7 +35,7 @@ pub(super) fn attempt(test: &Test, store: &Path, cancelled: &dyn Fn() -> bool) -
     let mut words = words(test)?;
     let repeat_command = Some(shell::command(&words));
     words.insert(2, format!("--store={}", store.display()));
-    let results = harness_search::directory::first_unused(store, DIRECTORY).join(RESULTS);
+    let results = harness_search::state::directory::first_unused(store, DIRECTORY).join(RESULTS);
     let attempt = match executor::execute_words(&words[1..], store, LOG, cancelled) {
         Ok(execution) => {
             read_results(&results, store, execution.ending).unwrap_or_else(|| Attempt {

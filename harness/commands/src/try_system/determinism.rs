@@ -4,13 +4,13 @@ use checkers_core::history::EventType;
 use checkers_core::reason::Reason;
 use checkers_core::verdict::Verdict;
 use harness_case::backends::Selection;
-use harness_case::case::{CaseDraft, TestCase, settings_of};
-use harness_config::config::system_file::SystemUnderTest;
+use harness_case::{CaseDraft, TestCase, settings_of};
 use harness_config::exit::{Ending, Failure};
+use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::screen::{harmless_sentence, say};
-use harness_run::run::runner::interrupt::Interrupts;
-use harness_run::run::trial::programs::{first_difference, play};
-use harness_run::run::trial::simulated::try_out;
+use harness_run::runner::interrupt::Interrupts;
+use harness_run::trial::programs::{first_difference, play};
+use harness_run::trial::simulated::try_out;
 use std::time::{Duration, Instant};
 
 const RUN_TIME: Duration = Duration::from_secs(10);

@@ -2,11 +2,11 @@
 
 use checkers_core::service::listing::Listing;
 use checkers_core::service::output_excerpt;
+use harness_case::TestCase;
 use harness_case::backends::signals::is_pending_within;
-use harness_case::case::TestCase;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::say;
-use harness_run::run::test_data::FIRST_KEY;
+use harness_run::test_data::FIRST_KEY;
 use std::time::{Duration, Instant};
 use targets_core::inspection::{CommandResult, Evaluation, Query, StartQuery};
 use targets_linux::cluster::Deployment;

@@ -11,14 +11,14 @@ use checkers_core::history::{Event, History};
 use checkers_core::reason::Reason;
 use checkers_core::service::calls::{Calls, NEVER_CONTACTED};
 use checkers_core::service::{Attempt, Record};
-use harness_case::case::{TestCase, stands_for};
+use harness_case::{TestCase, stands_for};
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::{harmless, harmless_sentence};
 use nemesis::catalogue::{self, Class, Entry};
 use nemesis::plan::PlannedFault;
 use nemesis::registry::display_name;
 use std::collections::{BTreeMap, BTreeSet};
-use targets_clients::clients::PROGRAM_HAS_EXITED;
+use targets_clients::drivers::PROGRAM_HAS_EXITED;
 
 /// So many causes are explained, each with so many kinds of faults.
 const CAUSES_MAX: usize = 3;

@@ -8,7 +8,7 @@ use checkers_core::history::notes::Phase;
 use checkers_core::service::verify::Evaluation;
 use checkers_core::service::{AuditStep, Record};
 use checkers_core::sorting::SharedSort;
-use harness_case::case::TestCase;
+use harness_case::TestCase;
 use nemesis::engine::FiredTrigger;
 use nemesis::fault::{Fault, Victims};
 use nemesis::plan::PlannedFault;

@@ -21,8 +21,8 @@ use checkers_core::verdict::{Judgement, Verdict, decisive};
 use checkers_linearizable::order::{self, Linearization};
 use checkers_linearizable::{Object, Semantics};
 use checkers_transactions::{Kind, Table};
-use harness_case::case::{self, TestCase};
-use harness_config::config::checks::Checks;
+use harness_case::TestCase;
+use harness_config::checks::Checks;
 use harness_config::exit::Failure;
 use harness_store::RunRecord;
 use std::sync::Arc;
@@ -285,7 +285,7 @@ pub fn judge_recorded(
         claim: &record.claim,
         workload: match &case {
             Some(case) if case.is_exec() || are_used_by(case.workload) => case.workload,
-            _ => case::workload(&record.facts.workload)?,
+            _ => harness_case::workload(&record.facts.workload)?,
         },
         final_reads: true,
         faults_planned: record.plan.len(),

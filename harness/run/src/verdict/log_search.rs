@@ -4,7 +4,7 @@ use super::crash_reports::{CrashReport, LINE_CHARS_MAX, Located, ReportReader};
 use super::node_logs::{logs_of, shorten};
 use checkers_core::crashes::FailureKind;
 use checkers_core::history::model::Exit;
-use harness_config::config::checks::Checks;
+use harness_config::checks::Checks;
 use jiff::Timestamp;
 use regex::bytes::Regex;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -10,7 +10,7 @@ use checkers_core::reason::Reason;
 use checkers_core::service::supervision::Supervised;
 use checkers_core::service::verify::Evaluation;
 use checkers_core::service::{AuditStep, Record};
-use harness_case::case::TestCase;
+use harness_case::TestCase;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

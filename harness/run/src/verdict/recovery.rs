@@ -5,7 +5,7 @@ use checkers_core::history::History;
 use checkers_core::history::fault_action::FaultKind;
 use checkers_core::history::model::{Effect, FaultSpan};
 use checkers_core::verdict::Judgement;
-use harness_case::case::TestCase;
+use harness_case::TestCase;
 use nemesis::fault::Fault;
 use nemesis::registry::{FaultType, Feature};
 use serde::Deserialize;

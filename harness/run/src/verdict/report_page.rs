@@ -5,7 +5,7 @@ use checkers::final_state::FinalState;
 use checkers_core::history::History;
 use checkers_core::history::trace::Trace;
 use checkers_core::verdict::{Judgement, Verdict};
-use harness_case::case::TestCase;
+use harness_case::TestCase;
 use harness_config::exit::Failure;
 use harness_config::terminal::shell;
 use harness_store::crash_states::CrashStatesFile;

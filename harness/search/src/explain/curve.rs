@@ -1,6 +1,6 @@
 //! Chooses the instants to continue from, and finds the jumps in their failure rates. Pure.
 
-use crate::rate::Rate;
+use crate::findings::rate::Rate;
 use checkers_core::sorting::SharedSort;
 use std::collections::BTreeMap;
 

@@ -3,21 +3,21 @@
 
 mod curve;
 
-use super::capacity::Purpose;
-use super::observation::Observation;
-use super::pool::Pool;
-use super::rate::Rate;
-use super::runner::{AttemptError, Runner};
+use crate::analysis::observation::Observation;
+use crate::execution::capacity::Purpose;
+use crate::execution::pool::Pool;
+use crate::execution::runner::{AttemptError, Runner};
+use crate::findings::rate::Rate;
 use checkers_core::history::History;
 use curve::{Curve, Point};
-use harness_case::case::TestCase;
-use harness_config::config::branch::{Branch, LaterFaults};
+use harness_case::TestCase;
+use harness_config::branch::{Branch, LaterFaults};
 use harness_config::exit::Failure;
 use harness_config::terminal;
 use harness_config::terminal::progress::Progress;
-use harness_run::run::runner::recorder::Recorder;
-use harness_run::run::runner::simulated::{Inspection, play_with_programs};
-use harness_run::run::trial::programs::explain_difference;
+use harness_run::runner::recorder::Recorder;
+use harness_run::runner::simulated::{Inspection, play_with_programs};
+use harness_run::trial::programs::explain_difference;
 use harness_run::verdict::injected::TimedStep;
 use reports::explanation::{Explanation, Moment, Sample};
 

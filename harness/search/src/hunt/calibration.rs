@@ -2,12 +2,12 @@
 //! that a resumed hunt does not repeat them.
 
 use super::Search;
-use crate::capacity::Purpose;
-use crate::observation::Observation;
-use crate::runner::{AttemptError, Phase};
+use crate::analysis::observation::Observation;
+use crate::execution::capacity::Purpose;
+use crate::execution::runner::{AttemptError, Phase};
 use crate::strategies::Calibration;
 use checkers_core::reason::Reason;
-use harness_case::case::TestCase;
+use harness_case::TestCase;
 use harness_config::exit::{Ending, Failure};
 use harness_store::RunDir;
 use std::sync::OnceLock;

@@ -1,14 +1,14 @@
 //! Turns failing runs into findings, and minimizes those beside the search.
 
 use super::{POLL, STORED_MAX, Search};
-use crate::capacity::Purpose;
-use crate::finding::Finding;
-use crate::journal::Journal;
-use crate::observation::Observation;
-use crate::rate::Rate;
+use crate::analysis::observation::Observation;
+use crate::analysis::symptom::Symptom;
+use crate::execution::capacity::Purpose;
+use crate::execution::triage::{Triage, repeat_with_weaker_faults, triage};
+use crate::findings::finding::Finding;
+use crate::findings::rate::Rate;
 use crate::shrink::{Listener, ShrinkBudget, Shrinker};
-use crate::symptom::Symptom;
-use crate::triage::{Triage, repeat_with_weaker_faults, triage};
+use crate::state::journal::Journal;
 use harness_config::exit::Ending;
 use harness_config::terminal::screen::harmless_sentence;
 use harness_store::RunDir;

@@ -2,12 +2,12 @@
 //! them again cannot tell whether they still occur.
 
 use super::Search;
-use crate::capacity::Purpose;
-use crate::coverage::add_counts;
-use crate::finding::Finding;
-use crate::known::Listed;
-use crate::runner::AttemptError;
-use harness_case::case::{CaseDraft, TestCase};
+use crate::execution::capacity::Purpose;
+use crate::execution::runner::AttemptError;
+use crate::findings::finding::Finding;
+use crate::findings::known::Listed;
+use crate::space::coverage::add_counts;
+use harness_case::{CaseDraft, TestCase};
 
 impl Search<'_> {
     /// The entries take turns, until each has occurred or has passed often enough.

@@ -4,11 +4,11 @@ mod parts;
 
 pub use parts::hunts_in;
 
-use super::directory::cannot_use;
-use super::finding::{Finding, stays_below};
-use super::journal::{Journal, Subject};
-use super::known_file;
-use super::runner::RUNS;
+use crate::execution::runner::RUNS;
+use crate::findings::finding::{Finding, stays_below};
+use crate::findings::known_file;
+use crate::state::directory::cannot_use;
+use crate::state::journal::{Journal, Subject};
 use checkers_core::sorting::SharedSort;
 use harness_config::exit::Failure;
 use harness_config::shard::Shard;

@@ -1,9 +1,9 @@
 //! Reads the hunts that `merge` is given, and tells the current ones from leftovers in a store.
 
-use crate::directory;
-use crate::journal::Journal;
+use crate::state::directory;
+use crate::state::journal::Journal;
 use checkers_core::sorting::SharedSort;
-use harness_config::config::PartialSpec;
+use harness_config::PartialSpec;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::harmless;
 use std::fs;

@@ -1,7 +1,7 @@
 //! What clients did in a run that was played, with how it went.
 
 use checkers_core::history::{EventType, History};
-use harness_run::run::runner::script::scripted_operations;
+use harness_run::runner::script::scripted_operations;
 use harness_store::scripted::ScriptedOp;
 
 /// An operation that was done.

@@ -5,8 +5,8 @@
 
 use super::done::Done;
 use super::timeline::{Window, set_windows, windows};
-use harness_case::case::{RunPart, ScriptedOp, TestCase};
-use harness_config::config::CaseSpec;
+use harness_case::{RunPart, ScriptedOp, TestCase};
+use harness_config::CaseSpec;
 use nemesis::plan::PlannedFault;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub(super) fn with_args(case: &TestCase, change: impl FnOnce(&mut CaseSpec)) -> 
     args.seed = Some(case.seed.0);
     change(&mut args);
     let changed = TestCase::validate(
-        harness_case::case::CaseDraft { system: case.system, spec: args },
+        harness_case::CaseDraft { system: case.system, spec: args },
         &Capabilities::ALL,
     )
     .ok()?;

@@ -24,9 +24,9 @@ mod timeline;
 pub(crate) use search::Found;
 pub use search::{Listener, Shrinker};
 
-use super::observation::Observation;
-use super::runner::Runner;
-use harness_case::case::TestCase;
+use crate::analysis::observation::Observation;
+use crate::execution::runner::Runner;
+use harness_case::TestCase;
 use harness_config::exit::Failure;
 use std::time::Duration;
 

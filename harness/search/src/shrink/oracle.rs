@@ -2,8 +2,8 @@
 //! simulated one would be the same again, so each try moves its steps a little.
 
 use super::search::{Failing, Mode, Shrinker};
-use crate::rate::Rate;
-use crate::recipe::Recipe;
+use crate::analysis::recipe::Recipe;
+use crate::findings::rate::Rate;
 
 /// A short real scenario takes its steps up to so often. A simulated one gets more tries instead.
 const ROUNDS_MAX: usize = 3;

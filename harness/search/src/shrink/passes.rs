@@ -15,7 +15,7 @@ use super::ddmin::{Removals, minimize};
 use super::edit::{self, MS};
 use super::search::{Found, Shrinker, evidence_ends_ns};
 use super::timeline::{self, Window, windows};
-use harness_case::case::{RunPart, ScriptedOp, TestCase};
+use harness_case::{RunPart, ScriptedOp, TestCase};
 use nemesis::scenario::Scenario;
 use std::time::Duration;
 use targets_core::links::NodeId;
@@ -186,7 +186,7 @@ impl Shrinker<'_> {
     fn with_each(
         &mut self,
         values: impl IntoIterator<Item = u32>,
-        set: impl Fn(&mut harness_config::config::CaseSpec, u32),
+        set: impl Fn(&mut harness_config::CaseSpec, u32),
     ) {
         let with = |value| edit::with_args(&self.best.case, |args| set(args, value));
         let cases: Vec<TestCase> = values.into_iter().filter_map(with).collect();
@@ -462,7 +462,7 @@ fn can_be_scripted(case: &TestCase, check: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::can_be_scripted;
-    use harness_case::case::{CaseDraft, workload};
+    use harness_case::{CaseDraft, workload};
 
     #[test]
     fn operations_stay_generated_after_a_preparation_and_for_an_outage() {

@@ -1,8 +1,8 @@
 //! Measures how often a minimized scenario fails, and makes a real one fail more often.
 
 use super::search::{Mode, Shrinker};
-use crate::rate::Rate;
-use crate::recipe::Recipe;
+use crate::analysis::recipe::Recipe;
+use crate::findings::rate::Rate;
 use checkers_core::sorting::SharedSort;
 use harness_run::verdict::injected::{EVENT_WITHIN_MS_MIN, TimedStep};
 use nemesis::scenario::step::{Action, EventStep, StepKind, Target};

@@ -12,17 +12,17 @@
 
 use super::done::{Done, done, in_order_of};
 use super::{ShrinkBudget, Standing, edit};
-use crate::capacity::Purpose;
-use crate::observation::Observation;
-use crate::pool::Pool;
-use crate::rate::Rate;
-use crate::recipe::{Identity, Recipe};
-use crate::runner::{AttemptError, Runner};
-use crate::symptom::{CRASHES, Symptom};
+use crate::analysis::observation::Observation;
+use crate::analysis::recipe::{Identity, Recipe};
+use crate::analysis::symptom::{CRASHES, Symptom};
+use crate::execution::capacity::Purpose;
+use crate::execution::pool::Pool;
+use crate::execution::runner::{AttemptError, Runner};
+use crate::findings::rate::Rate;
 use checkers::signature::Anomaly;
 use checkers_core::verdict::{Judgement, Verdict};
-use harness_case::case::{RunPart, ScriptedOp, TestCase};
-use harness_config::config::checks::CheckSetting;
+use harness_case::{RunPart, ScriptedOp, TestCase};
+use harness_config::checks::CheckSetting;
 use nemesis::scenario::Scenario;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

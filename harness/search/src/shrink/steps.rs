@@ -3,10 +3,10 @@
 use super::ddmin;
 use super::reliability::{MEASURED_RUNS, SCREENED_RUNS};
 use super::search::{Mode, Shrinker};
-use crate::rate::Rate;
-use crate::recipe::Recipe;
+use crate::analysis::recipe::Recipe;
+use crate::findings::rate::Rate;
 use checkers_core::sorting::SharedSort;
-use harness_config::config::branch::{Branch, LaterFaults};
+use harness_config::branch::{Branch, LaterFaults};
 use harness_run::verdict::injected::TimedStep;
 use nemesis::registry::Feature;
 use nemesis::scenario::step::{Action, StepKind, Target, implicit_target};

@@ -4,7 +4,7 @@
 //! A case stores the steps that a plan can hold as its plan, and the others as `at TIME; STEP`.
 
 use checkers_core::history::History;
-use harness_case::case::TestCase;
+use harness_case::TestCase;
 use harness_run::verdict::injected::{TimedStep, timed_steps};
 use nemesis::catalogue;
 use nemesis::fault::Fault;

@@ -1,20 +1,21 @@
 //! Strategies propose the cases of a hunt. All but `swarm`, whose seeds are released, and the
 //! exploration of a test are selections of the rows of one grammar.
 
+pub(crate) mod corpus;
 pub mod explore;
 mod grammar;
 pub mod swarm;
 
-use super::admission::Admission;
-use super::corpus::Corpus;
-use super::coverage::Coverage;
-use super::observation::Observation;
-use super::profile::Profile;
-use super::scheduler::Scheduler;
-use super::symptom::Cause;
+use crate::analysis::observation::Observation;
+use crate::analysis::symptom::Cause;
+use crate::execution::scheduler::Scheduler;
+use crate::space::admission::Admission;
+use crate::space::coverage::Coverage;
+use crate::space::profile::Profile;
+use crate::strategies::corpus::Corpus;
 use grammar::{CrashKnowledge, Grammar};
-use harness_case::case::{CaseDraft, TestCase};
-use harness_config::config::PartialSpec;
+use harness_case::{CaseDraft, TestCase};
+use harness_config::PartialSpec;
 use harness_config::exit::Failure;
 use harness_config::terminal::suggest;
 use serde::{Deserialize, Serialize};

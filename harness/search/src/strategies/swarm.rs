@@ -18,13 +18,13 @@
 //! Pure: the same seed and pins give the same words on every machine; no floating point.
 
 use super::{Knowledge, Measure, Proposal, Strategy};
-use crate::profile::Profile;
-use crate::symptom::Cause;
+use crate::analysis::symptom::Cause;
+use crate::space::profile::Profile;
 use harness_case::backends::Selection;
-use harness_case::case::{CaseDraft, TestCase};
-use harness_config::config::system_file::SystemUnderTest;
-use harness_config::config::{CaseSpec, PartialSpec};
+use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::Failure;
+use harness_config::system_file::SystemUnderTest;
+use harness_config::{CaseSpec, PartialSpec};
 use nemesis::catalogue::{Class, Entry, FAULTS};
 use nemesis::registry::{self, FaultSelection, Hunted};
 use std::time::Duration;
@@ -91,8 +91,7 @@ pub fn draw_case(
     given: &PartialSpec,
     case_seed: u64,
 ) -> Result<TestCase, Failure> {
-    let bug =
-        given.bug.iter().flatten().next().map(|name| harness_case::case::bug(system.target, name));
+    let bug = given.bug.iter().flatten().next().map(|name| harness_case::bug(system.target, name));
     let drawn = draw(system.target, bug.transpose()?, given, case_seed);
     // The draw has combined these with its own.
     let others = PartialSpec { faults: None, options: None, seed: None, ..given.clone() };

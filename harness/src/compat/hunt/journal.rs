@@ -9,10 +9,11 @@ pub use self::StoredFinding as Kept;
 pub use harness_store::build_id::build;
 
 use super::{FINDINGS_MAX, Finding, HuntProgress, HuntSpec};
-use harness_config::config::PartialSpec;
+use harness_config::PartialSpec;
 use harness_config::exit::Failure;
-use harness_search::journal::Subject;
-use harness_search::{directory, finding, journal as current, migrate};
+use harness_search::findings::finding;
+use harness_search::state::journal::Subject;
+use harness_search::state::{directory, journal as current, migrate};
 use nix::fcntl::Flock;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 use super::{Began, Journal, StoredFinding};
 use crate::hunt::swarm::Pinned;
 use crate::hunt::{EndReason, Finding, HuntProgress, HuntResult, HuntSpec, Shard, screen};
-use harness_search::tally::Tally;
+use harness_search::state::tally::Tally;
 use serde_json::json;
 use std::fs;
 use std::path::Path;

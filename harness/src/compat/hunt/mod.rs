@@ -11,20 +11,21 @@ pub use harness_config::shard::Shard;
 
 /// The detection matrix.
 pub mod matrix {
-    pub use harness_search::matrix::{
+    pub use harness_search::output::matrix::{
         Caught, Closing, Hunted, MatrixRow, Row, Smaller, closing, markdown, on_page, table,
     };
 }
 
 /// What a hunt keeps of its cases: counters.
 pub mod tally {
-    pub use harness_search::tally::{Reached, Tally};
+    pub use harness_search::state::tally::{Reached, Tally};
 }
 
 use attempt::TriedCase;
 use harness_config::exit::Failure;
-use harness_search::pool::Pool;
-use harness_search::{Capacity, Purpose, finding};
+use harness_search::execution::pool::Pool;
+use harness_search::findings::finding;
+use harness_search::{Capacity, Purpose};
 use serde::{Deserialize, Serialize};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -137,14 +138,14 @@ pub struct HuntResult {
 pub mod attempt {
     //! One case of a hunt: from its words to what came of it.
 
-    pub use harness_run::run::executor::outcome::{CaseOutcome, TriedCase, Violation};
+    pub use harness_run::executor::outcome::{CaseOutcome, TriedCase, Violation};
     // Former names, for programs that were written with them.
     #[doc(no_inline)]
     pub use self::{CaseOutcome as Outcome, TriedCase as Tried};
 
     use crate::case::{Case, from_words};
     use harness_config::exit::Failure;
-    use harness_search::observation::Observation;
+    use harness_search::analysis::observation::Observation;
 
     /// Tries a case. Nothing comes back if `stop` ended it early.
     pub fn attempt(

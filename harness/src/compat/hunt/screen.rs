@@ -1,6 +1,6 @@
 //! What a person reads of a hunt: the live line, findings as they come, the closing screen.
 
-pub use harness_search::summary::span;
+pub use harness_search::output::summary::span;
 
 use super::journal::StoredFinding;
 use super::tally::Tally;
@@ -8,8 +8,8 @@ use super::{EndReason, Finding, HuntProgress, HuntResult, HuntSpec};
 use harness_config::terminal::progress::Progress;
 use harness_config::terminal::screen::harmless;
 use harness_config::terminal::{self, shell};
-use harness_search::journal::Journal;
-use harness_search::migrate;
+use harness_search::state::journal::Journal;
+use harness_search::state::migrate;
 use serde_json::{Value, json};
 use std::fmt::Write;
 use std::path::Path;

@@ -2,7 +2,7 @@
 
 pub use harness_search::strategies::swarm::case_seed;
 
-use harness_config::config::PartialSpec;
+use harness_config::PartialSpec;
 use harness_search::strategies::swarm::{draw, has_option};
 use std::time::Duration;
 use targets_systems::catalogue::{PlantedBug, Target};

@@ -2,8 +2,8 @@
 
 use crate::case::from_words;
 use crate::hunt::swarm::{Pinned, case_seed, words};
-use harness_case::case::TestCase;
-use harness_config::config::system_file::SystemUnderTest;
+use harness_case::TestCase;
+use harness_config::system_file::SystemUnderTest;
 use harness_search::strategies::swarm::draw_case;
 use nemesis::catalogue::FAULTS;
 use std::collections::{BTreeMap, BTreeSet};

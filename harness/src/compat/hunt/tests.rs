@@ -3,7 +3,7 @@
 use super::attempt::{CaseOutcome, TriedCase, Violation};
 use super::swarm::{Pinned, case_seed};
 use super::{EndReason, HuntNews, HuntProgress, HuntResult, HuntSpec, Shard, hunt};
-use harness_run::run::panics::Panicked;
+use harness_run::panics::Panicked;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -120,7 +120,7 @@ fn a_panic_is_a_finding_of_its_own_kind() {
             (if index == 2 { CaseOutcome::Panicked(panicked) } else { CaseOutcome::Valid }, 0)
         }
     };
-    let own = "targets/systems/src/systems/raft/log.rs:9";
+    let own = "targets/systems/src/bundled/raft/log.rs:9";
     for (place, harness) in [(own, false), ("harness/src/x.rs:1", true)] {
         let ended = hunted(&spec(1, 10), HuntProgress::default(), of(place));
         let finding = &ended.findings[0];

@@ -26,15 +26,15 @@ pub mod process;
 pub mod shell;
 mod spec;
 
-pub use super::linux::disk::recording_time_ns;
+pub use crate::disk::recording_time_ns;
 pub use log::{LOG_GAP, stamped_log, without_stamp};
 pub use log_watch::LogWatch;
 pub use shell::{NodeCommand, NodeShell};
 pub use spec::{ClusterError, ClusterSpec, NODES_MAX, NodeFile, NodeLocation, NodeSpec};
 
-use crate::linux::child_watch::ChildWatch;
-use crate::linux::clock::Which;
-use crate::linux::nursery::{self, Nursery};
+use crate::child_watch::ChildWatch;
+use crate::clock::Which;
+use crate::nursery::{self, Nursery};
 use checkers_core::history::model::Exit;
 use checkers_core::sorting::SharedSort;
 use members::Asker;

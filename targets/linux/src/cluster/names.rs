@@ -1,7 +1,7 @@
 //! Host names of nodes: files that take the place of `/etc/hosts` and `/etc/resolv.conf`, in mount
 //! namespaces that only nodes and clients have.
 
-use crate::linux::nursery::enter_own_mounts;
+use crate::nursery::enter_own_mounts;
 use nix::mount::{MsFlags, mount};
 use std::io;
 use std::net::SocketAddr;

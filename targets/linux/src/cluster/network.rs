@@ -1,9 +1,9 @@
 //! The links of a real cluster, and the implementation that the packet switch gives them.
 
 use super::{ClusterError, ClusterSpec, NODE_PORT};
-use crate::linux::namespace;
-use crate::linux::probe::Prober;
-use crate::linux::switch::{Cables, Switch};
+use crate::namespace;
+use crate::probe::Prober;
+use crate::switch::{Cables, Switch};
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;

@@ -16,10 +16,10 @@
 use super::log::Copying;
 use super::output::{NewsDesk, read_status};
 use super::shell::{LocalShell, NodeShell};
-use crate::linux::clock::{NodeClocks, SyncTarget, Which, follow};
-use crate::linux::disk::NodeDisk;
-use crate::linux::nursery::Nursery;
-use crate::linux::{relatives, sys};
+use crate::clock::{NodeClocks, SyncTarget, Which, follow};
+use crate::disk::NodeDisk;
+use crate::nursery::Nursery;
+use crate::{relatives, sys};
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::prctl;
@@ -585,7 +585,7 @@ pub fn empty(folder: &Path) -> io::Result<()> {
 }
 
 /// The file that tells a node who it is.
-pub const NODE_FILE: &str = crate::linux::disk::NODE_FILE;
+pub const NODE_FILE: &str = crate::disk::NODE_FILE;
 
 /// The path of that file.
 pub fn node_file(folder: &Path) -> PathBuf {

@@ -1,9 +1,9 @@
 //! Commands on a node, beside its own processes: in its network and with its files. They are lists
 //! of words, and no shell of the operating system reads them.
 
-use crate::linux::clock::{SyncTarget, follow};
-use crate::linux::nursery::Nursery;
-use crate::linux::sys;
+use crate::clock::{SyncTarget, follow};
+use crate::nursery::Nursery;
+use crate::sys;
 use nix::sched::{CloneFlags, setns};
 use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::unistd::Pid;

@@ -3,10 +3,10 @@
 //! Nothing is guessed from versions or settings: every piece is *tried* in a child process that is
 //! thrown away, with those pieces below it that it needs. Settings are read only for the advice.
 
-use crate::linux::enclosure::{open, try_in_child};
-use crate::linux::netlink::{Batch, FarEnd, NearEnd, NetlinkSocket};
-use crate::linux::refusal::{Facts, Piece, Refused};
-use crate::linux::{clock, disk, namespace, sys};
+use crate::enclosure::{open, try_in_child};
+use crate::netlink::{Batch, FarEnd, NearEnd, NetlinkSocket};
+use crate::refusal::{Facts, Piece, Refused};
+use crate::{clock, disk, namespace, sys};
 use nix::errno::Errno;
 use std::io;
 use std::os::fd::AsFd;
@@ -112,7 +112,7 @@ fn attempt(piece: Piece, facts: &Facts) -> Result<(), (Piece, Errno)> {
     let network = |errno| (Piece::NetworkNamespace, errno);
     let far = namespace::anonymous().map_err(network)?;
     namespace::anonymous().map_err(network)?;
-    let veth = |error: crate::linux::netlink::NetlinkError| (Piece::Veth, error.errno);
+    let veth = |error: crate::netlink::NetlinkError| (Piece::Veth, error.errno);
     let route = NetlinkSocket::routes().map_err(veth)?;
     let mut batch = Batch::default();
     batch.add_veth(

@@ -1,10 +1,10 @@
 //! Plain processes on 127.0.0.1, for machines that refuse namespaces.
 
 use super::{child_processes, supported};
+use crate::clock;
 use crate::cluster::network::Network;
 use crate::cluster::{Children, ClusterError, ClusterSpec, Deployment, Parts, RealCluster};
-use crate::linux::clock;
-use crate::linux::nursery::Nursery;
+use crate::nursery::Nursery;
 use socket2::{Domain, Socket, Type};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;

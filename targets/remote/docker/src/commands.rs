@@ -133,7 +133,7 @@ impl Execution {
             Err(EngineError::Refused { .. }) => return Ok(None),
             Err(error) => return Err(error),
         };
-        targets_linux::linux::clock::note_container_command();
+        targets_linux::clock::note_container_command();
         let id = made["Id"].as_str().unwrap_or_default().to_owned();
         Ok(Some(Self { engine: engine.clone(), container: container.to_owned(), id, started_at }))
     }

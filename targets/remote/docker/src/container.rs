@@ -26,12 +26,12 @@ use targets_core::links::NodeId;
 use targets_core::persistence::Survivors;
 use targets_core::protocol::Note;
 use targets_core::threads;
+use targets_linux::clock::{NodeClocks, Which, accept_syncs};
 use targets_linux::cluster::log::Copying;
 use targets_linux::cluster::output::{NewsDesk, read_status};
 use targets_linux::cluster::process::{NO_DISKS, Place, empty};
 use targets_linux::cluster::shell::NodeShell;
-use targets_linux::linux::clock::{NodeClocks, Which, accept_syncs};
-use targets_linux::linux::disk::NodeDisk;
+use targets_linux::disk::NodeDisk;
 
 /// What a node works on an input, roughly: raft at 3000 operations a second.
 const INPUT_US: i64 = 50;

@@ -21,9 +21,9 @@ use targets_linux::cluster::process::{NO_PACE, Place};
 use targets_linux::cluster::{
     ClusterError, ClusterSpec, Deployment, NODE_PORT, NodeLocation, Parts, RealCluster,
 };
-use targets_linux::linux::probe::Prober;
-use targets_linux::linux::switch::Switch;
-use targets_linux::linux::{clock, disk};
+use targets_linux::probe::Prober;
+use targets_linux::switch::Switch;
+use targets_linux::{clock, disk};
 
 /// The controller's own host name is only that of its container.
 fn engine_host() -> String {

@@ -3,7 +3,7 @@
 use super::engine::{Engine, EngineError, copy_streams};
 use super::{bridge, end_run, image, outer};
 use serde_json::{Value, json};
-use targets_linux::linux::{clock, disk};
+use targets_linux::{clock, disk};
 
 /// One piece of what runs in containers need.
 #[derive(Debug)]

@@ -18,7 +18,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 use targets_core::node::DISK_SOURCE;
-use targets_linux::linux::clock::report_syncs;
+use targets_linux::clock::report_syncs;
 
 /// Where a service has this program, and the directory that says whether the gate is closed.
 pub const PROGRAM: &str = "/.tribunal";

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use targets_core::environment::{CONTACT_LOST, Clock, NodeEvent, SUPERVISOR_RESTART};
 use targets_core::protocol::Note;
-use targets_linux::linux::clock::Which;
+use targets_linux::clock::Which;
 use targets_ssh::LEASE;
 
 const LOOK_EVERY: Duration = Duration::from_millis(25);

@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, Instant};
 use targets_core::threads;
-use targets_linux::linux::sys;
+use targets_linux::sys;
 
 /// The context that stands for the service account of the pod in which Tribunal runs.
 pub const IN_CLUSTER: &str = "in-cluster";

@@ -14,10 +14,10 @@ use std::time::{Duration, Instant};
 use targets_core::child_exits::ChildExit;
 use targets_core::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
 use targets_core::threads;
+use targets_linux::clock::Which;
 use targets_linux::cluster::output::NewsDesk;
 use targets_linux::cluster::process::Place;
 use targets_linux::cluster::shell::{NodeCommand, NodeShell, PortCheck};
-use targets_linux::linux::clock::Which;
 use targets_ssh::run_command;
 
 /// How long after a pause the pod's status may still lack a probe that the pause has failed.

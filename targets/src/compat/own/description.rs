@@ -7,7 +7,7 @@ use crate::external::SystemFile;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use targets_clients::clients::ClientConfig;
+use targets_clients::drivers::ClientConfig;
 use targets_core::interfaces::Interface;
 
 /// The whole file.

@@ -12,8 +12,8 @@ use checkers_core::watch;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use targets_clients::clients::{self, ClientConfig, ClientDriver, ConfigError};
 use targets_clients::description::Start;
+use targets_clients::drivers::{ClientConfig, ClientDriver, ConfigError};
 use targets_clients::roles::{Proxy, Role, Topology};
 use targets_core::interfaces::Interface;
 use targets_core::user_input::unknown_name;
@@ -103,7 +103,7 @@ impl SystemFile {
     /// # Errors
     /// It selects none, or several.
     pub fn driver(&self) -> Result<&'static dyn ClientDriver, ConfigError> {
-        clients::select(&self.system, &self.client)
+        targets_clients::drivers::select(&self.system, &self.client)
     }
 
     /// Its nodes. `count` is their number if the file names neither roles nor services.
@@ -193,8 +193,8 @@ impl SystemFile {
     /// # Errors
     /// The file has none.
     pub fn require_client(&self) -> Result<(), ConfigError> {
-        if self.driver()?.name() == clients::NO_CLIENT {
-            Err(clients::missing_client())
+        if self.driver()?.name() == targets_clients::drivers::NO_CLIENT {
+            Err(targets_clients::drivers::missing_client())
         } else {
             Ok(())
         }
@@ -393,7 +393,7 @@ impl SystemFile {
             return Err("[client] functions: grant and keep-alive need each other".into());
         }
         self.workload.iter().try_for_each(|workload| workload.check(driver))?;
-        clients::Encoding::of(&self.client).check(self.interface()?, driver)
+        targets_clients::drivers::Encoding::of(&self.client).check(self.interface()?, driver)
     }
 
     /// Validates the placeholders of a configuration file that it names.
@@ -410,7 +410,7 @@ impl SystemFile {
         let unsure = unsure.filter(|(f, status)| *f != "read" && UNSURE.contains(status));
         // A released file may list these, so they are not refused.
         let listed: Vec<String> = self.client.get("functions").unwrap_or_default();
-        let known = clients::operation_names()
+        let known = targets_clients::drivers::operation_names()
             .iter()
             .chain(&["vote", "decide", "outcome"])
             .chain(watch::FUNCTIONS);

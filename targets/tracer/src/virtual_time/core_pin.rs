@@ -6,7 +6,7 @@ use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use nix::unistd::{Pid, gettid};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
-use targets_linux::linux::sys;
+use targets_linux::sys;
 
 const WORLDS_PER_CORE_MAX: usize = 64;
 

@@ -12,9 +12,9 @@
 pub use super::project::Project;
 
 use super::storage::SharedMounts;
-use harness_config::config::{CaseSpec, system_file};
 use harness_config::exit::Failure;
 use harness_config::terminal::output::tell;
+use harness_config::{CaseSpec, system_file};
 use serde::Deserialize;
 use serde_json::json;
 use std::collections::BTreeMap;

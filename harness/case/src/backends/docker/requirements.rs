@@ -1,8 +1,8 @@
 //! What a run needs of Docker, for `tribunal doctor --suite`.
 
 use super::compose_file;
-use harness_config::config::CaseSpec;
-use harness_config::config::system_file::SystemUnderTest;
+use harness_config::CaseSpec;
+use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::shell;
 use targets_docker::compose;
 use targets_docker::engine::Engine;

@@ -83,8 +83,8 @@ impl ClusterFile {
 
     fn read(text: &str, directory: &Path) -> Result<Self, String> {
         let text = text.trim_start_matches('\u{feff}');
-        let file: File = toml::from_str(text)
-            .map_err(|it| harness_config::config::toml_error::describe(text, &it))?;
+        let file: File =
+            toml::from_str(text).map_err(|it| harness_config::toml_error::describe(text, &it))?;
         Ok(Self {
             agent_image: file.agent_image,
             health: file.abort_unless.map(|it| HealthCheck::new(it, directory)).transpose()?,

@@ -2,8 +2,8 @@
 
 use super::cluster_file::ClusterFile;
 use super::set_up_failure;
-use harness_config::config::system_file::SystemUnderTest;
 use harness_config::exit::Failure;
+use harness_config::system_file::SystemUnderTest;
 use targets::external::{SystemConfig, Topology};
 use targets_core::links::NodeId;
 use targets_kubernetes::{PodSelector, SelectedPod, SelectionOptions};

@@ -141,7 +141,7 @@ impl File {
             off: command("power-off", &own.power_off, &self.power_off)?,
             on: command("power-on", &own.power_on, &self.power_on)?,
             directory: directory.to_owned(),
-            timeout: harness_config::config::values::duration(timeout)
+            timeout: harness_config::values::duration(timeout)
                 .map_err(PowerSettingError::Timeout)?,
         }))
     }
@@ -234,7 +234,7 @@ impl Inventory {
     fn read(text: &str, directory: &Path) -> Result<Self, String> {
         let text = text.trim_start_matches('\u{feff}');
         let file: File = toml::from_str(text)
-            .map_err(|error| harness_config::config::toml_error::describe(text, &error))?;
+            .map_err(|error| harness_config::toml_error::describe(text, &error))?;
         let hosts = match (&file.ansible, file.hosts.is_empty()) {
             (None, _) => file.hosts.iter().map(|name| (name.clone(), Vec::new())).collect(),
             (Some(ansible), true) => {

@@ -2,8 +2,8 @@
 
 use super::connect::{assigned, dependents_notice, reach_all};
 use super::running_service;
-use harness_config::config::system_file::SystemUnderTest;
 use harness_config::exit::Failure;
+use harness_config::system_file::SystemUnderTest;
 use harness_config::terminal::screen::harmless_sentence;
 use std::collections::BTreeSet;
 use targets_ssh::{Grants, HostSettings, POLICY_FLAG, Policy, Wanted};

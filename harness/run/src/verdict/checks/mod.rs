@@ -16,8 +16,8 @@ use checkers_core::budget::Budget;
 use checkers_core::history::{EventType, History};
 use checkers_core::reason::Reason;
 use checkers_core::verdict::{Judgement, Verdict};
-use harness_case::case::TestCase;
-use harness_config::config::checks::Checks;
+use harness_case::TestCase;
+use harness_config::checks::Checks;
 use std::collections::BTreeMap;
 
 /// The checks that follow those of the workload, in the order of their results.

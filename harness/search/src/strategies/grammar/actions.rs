@@ -1,10 +1,10 @@
 //! The few actions that one case may use. Pure.
 
 use super::dimensions::{Effect, Picker};
-use crate::coverage::Coverage;
-use crate::fault_admission::intercepts;
-use crate::profile::Profile;
-use crate::symptom::Cause;
+use crate::analysis::symptom::Cause;
+use crate::space::coverage::Coverage;
+use crate::space::fault_admission::intercepts;
+use crate::space::profile::Profile;
 use nemesis::registry::{self, Hunted, SLOW_CODE, Verb};
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::{self, Action, Directed, Target, Wording};

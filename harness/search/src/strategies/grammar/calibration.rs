@@ -2,11 +2,11 @@
 
 use super::Grammar;
 use super::rows::Form;
-use crate::profile::Profile;
+use crate::space::profile::Profile;
 use crate::strategies::{Calibration, Measure};
-use harness_case::case::{CaseDraft, TestCase};
+use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::Failure;
-use harness_run::run::executor::outcome::CaseOutcome;
+use harness_run::executor::outcome::CaseOutcome;
 use nemesis::registry::{SLOW_CODE, Verb};
 use nemesis::scenario::Roster;
 use nemesis::scenario::step::StepKind::{self, AwaitLeader, Heal, Inject, Wait};

@@ -2,9 +2,9 @@
 
 use super::dimensions::{Effect, Trigger, Victim};
 use super::writer::{Choice, Writer};
-use crate::coverage::{EventStats, action_label};
+use crate::analysis::symptom::Cause;
+use crate::space::coverage::{EventStats, action_label};
 use crate::strategies::swarm::weighted;
-use crate::symptom::Cause;
 use nemesis::scenario::step::{Action, EventStep, StepKind, Target};
 use std::collections::BTreeMap;
 use targets_core::events::{Context, Event, FileOperation};

@@ -1,10 +1,10 @@
 //! Cases that are recorded once, and recovered from many of their crash states. Pure.
 
 use super::writer::Writer;
-use crate::observation::Observation;
-use harness_case::case::TestCase;
-use harness_config::config::CaseSpec;
-use harness_config::config::checks::{CheckSetting, FIRST_START};
+use crate::analysis::observation::Observation;
+use harness_case::TestCase;
+use harness_config::CaseSpec;
+use harness_config::checks::{CheckSetting, FIRST_START};
 use harness_store::crash_states::StateCounts;
 use nemesis::scenario::step::{Action, StepKind, Target};
 use serde::{Deserialize, Serialize};

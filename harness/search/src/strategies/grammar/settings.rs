@@ -2,13 +2,13 @@
 
 use super::Grammar;
 use super::dimensions::{Data, Load};
-use crate::profile::Profile;
+use crate::space::profile::Profile;
 use crate::strategies::swarm::{self, weighted};
-use harness_case::case::{CaseDraft, TestCase};
-use harness_config::config::{CaseSpec, PartialSpec};
+use harness_case::{CaseDraft, TestCase};
 use harness_config::exit::Failure;
+use harness_config::{CaseSpec, PartialSpec};
 use std::time::Duration;
-use targets_clients::clients::SqlForms;
+use targets_clients::drivers::SqlForms;
 use targets_core::seed::{Seed, Stream};
 use targets_systems::catalogue::Interface;
 use workloads::catalogue::{WorkloadOption, that_fit};
@@ -64,8 +64,7 @@ impl Grammar {
         } else {
             let pinned =
                 PartialSpec { options: Some(spec.options.clone()), ..PartialSpec::default() };
-            let bug =
-                spec.bug.as_ref().and_then(|it| harness_case::case::bug(system.target, it).ok());
+            let bug = spec.bug.as_ref().and_then(|it| harness_case::bug(system.target, it).ok());
             spec.options = swarm::draw(system.target, bug, &pinned, seed.0).options;
             sizes = vec![3, 3, 5];
         }

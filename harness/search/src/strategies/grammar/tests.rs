@@ -5,10 +5,10 @@ use super::writer::Choice;
 use super::{
     CaseDraft, Cause, Form, Grammar, Knowledge, PartialSpec, Profile, ROWS, Seed, Strategy,
 };
-use crate::corpus::Corpus;
-use harness_case::case::TestCase;
-use harness_config::config::system_file::SystemUnderTest;
-use harness_run::run::trial::events::EventsFile;
+use crate::strategies::corpus::Corpus;
+use harness_case::TestCase;
+use harness_config::system_file::SystemUnderTest;
+use harness_run::trial::events::EventsFile;
 use nemesis::scenario::Scenario;
 use serde_json::json;
 use std::cell::RefCell;

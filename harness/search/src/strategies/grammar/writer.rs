@@ -3,11 +3,11 @@
 use super::actions::{Actions, slow_function, torn_crash};
 use super::dimensions::{Aftermath, Effect, Ending, Picker, Span, Trigger, Victim};
 use super::rows::{Slot, at_once};
-use crate::coverage::Coverage;
-use crate::fault_admission::{FaultAdmission, Refusal, destroys_data};
-use crate::profile::Profile;
-use crate::symptom::Cause;
-use harness_case::case::TestCase;
+use crate::analysis::symptom::Cause;
+use crate::space::coverage::Coverage;
+use crate::space::fault_admission::{FaultAdmission, Refusal, destroys_data};
+use crate::space::profile::Profile;
+use harness_case::TestCase;
 use nemesis::registry::{FaultType, Feature};
 use nemesis::scenario::step::{Action, Relative, StepKind, Target, implicit_target};
 use nemesis::scenario::{Audit, QUIET_MS, Roster};

@@ -4,8 +4,8 @@
 mod session;
 
 use super::RealCluster;
-use crate::linux::nursery::Nursery;
-use crate::linux::relatives;
+use crate::nursery::Nursery;
+use crate::relatives;
 use checkers_core::history::model::Exit;
 use checkers_core::history::model::adapter::TRACER_SUSPECTED;
 use session::{Recipient, Reports, Session};

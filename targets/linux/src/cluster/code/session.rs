@@ -1,7 +1,7 @@
 //! One tracer process, and what it has reported.
 
-use crate::linux::nursery::Nursery;
-use crate::linux::sys;
+use crate::nursery::Nursery;
+use crate::sys;
 use rustix::thread::{
     CapabilitySet, capabilities, configure_capability_in_ambient_set, set_capabilities,
 };

@@ -20,9 +20,9 @@ use serde_json::Value;
 use targets_core::links::NodeId;
 use targets_core::threads;
 use targets_linux::cluster::{ClusterError, NODE_PORT};
-use targets_linux::linux::namespace::enter;
-use targets_linux::linux::probe::Socket;
-use targets_linux::linux::switch::{Directory, table, taps};
+use targets_linux::namespace::enter;
+use targets_linux::probe::Socket;
+use targets_linux::switch::{Directory, table, taps};
 
 use std::fs::File;
 use std::io::{self, BufRead};

@@ -7,7 +7,7 @@ use super::table::{Contents, Table};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use targets_core::links::{Endpoint, LinkMatrix, NodeId};
-use targets_linux::linux::netlink::NetlinkError;
+use targets_linux::netlink::NetlinkError;
 
 /// A running node.
 #[derive(Debug)]

@@ -30,13 +30,13 @@ use std::time::{Duration, Instant};
 use targets_core::environment::{EnvironmentError, NodeEvent};
 use targets_core::node::parse_status;
 use targets_core::threads;
+use targets_linux::child_watch::ChildWatch;
+use targets_linux::clock::{self, Which};
 use targets_linux::cluster::output::NewsDesk;
 use targets_linux::cluster::port_probe::reacts_to_close;
 use targets_linux::cluster::process::{self, Node, Place, Program};
 use targets_linux::cluster::shell::{NodeCommand, PortCheck};
-use targets_linux::linux::child_watch::ChildWatch;
-use targets_linux::linux::clock::{self, Which};
-use targets_linux::linux::nursery::Nursery;
+use targets_linux::nursery::Nursery;
 
 /// Longer than any order may take.
 const STUCK_AFTER: Duration = Duration::from_secs(70);
@@ -119,7 +119,7 @@ fn serve_within(lock_name: &[u8], with_links: bool, policy: Option<Policy>) -> R
         let error =
             std::iter::repeat_with(|| turns.recv_timeout(STUCK_AFTER)).find_map(Result::err);
         if error == Some(std::sync::mpsc::RecvTimeoutError::Timeout) {
-            targets_linux::linux::sys::exit_now(1);
+            targets_linux::sys::exit_now(1);
         }
     });
     let mut input = Input::default();

@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use targets_core::threads;
-use targets_linux::linux::sys;
+use targets_linux::sys;
 
 /// So much of the end of a command's output is kept: that of a log is the longest.
 pub(super) const OUTPUT_BYTES_MAX: usize = targets_core::inspection::OUTPUT_BYTES_MAX;

@@ -16,10 +16,10 @@ use std::sync::mpsc::{Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use targets_core::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
+use targets_linux::clock::Which;
 use targets_linux::cluster::output::NewsDesk;
 use targets_linux::cluster::process::Place;
-use targets_linux::linux::clock::Which;
-use targets_linux::linux::sys;
+use targets_linux::sys;
 
 const STOPS_WITHIN: Duration = Duration::from_secs(5);
 

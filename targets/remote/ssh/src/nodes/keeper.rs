@@ -25,7 +25,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 use targets_core::environment::Clock;
-use targets_linux::linux::clock::{NodeClocks, Which};
+use targets_linux::clock::{NodeClocks, Which};
 
 /// The end of a login kills what has just been started, so an undo is tried again.
 const TRIES: u32 = 3;

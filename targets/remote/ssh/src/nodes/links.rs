@@ -32,11 +32,11 @@ use std::time::Duration;
 use targets_core::environment::LinkCounters;
 use targets_core::links::Link;
 use targets_core::links::course::{Course, Fate};
-use targets_linux::linux::filter::{
+use targets_linux::filter::{
     self, Change, DESTINATION, IPV4_ADDRESS, SOURCE, Table, address, compare, expression, load,
     lookup, meta,
 };
-use targets_linux::linux::netlink::{Batch, NetlinkError};
+use targets_linux::netlink::{Batch, NetlinkError};
 
 /// `NFPROTO_IPV4`, `NF_INET_LOCAL_IN`, `NF_INET_LOCAL_OUT`, and a place before everybody else.
 const FAMILY: u8 = 2;

@@ -11,8 +11,8 @@ use targets_core::child_exits::ChildExit;
 use targets_core::environment::{Clock, ProcessSeen};
 use targets_core::links::NodeId;
 use targets_core::seed::Seed;
+use targets_linux::clock::Which;
 use targets_linux::cluster::shell::PortCheck;
-use targets_linux::linux::clock::Which;
 
 /// The UDP port of probes between pods.
 const PROBE_PORT: u16 = 7077;

@@ -8,7 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use targets_core::threads;
-use targets_linux::linux::probe::{PROBE_BYTES, Probe};
+use targets_linux::probe::{PROBE_BYTES, Probe};
 
 /// More probes a round are not counted.
 const ARRIVALS_MAX: usize = 100_000;

@@ -12,10 +12,10 @@ use targets_core::child_exits::ChildExit;
 use targets_core::environment::{Clock, EnvironmentError, NodeEvent, ProcessSeen};
 use targets_core::links::NodeId;
 use targets_core::persistence::Survivors;
+use targets_linux::clock::Which;
 use targets_linux::cluster::output::NewsDesk;
 use targets_linux::cluster::process::Place;
 use targets_linux::cluster::shell::{NodeCommand, NodeShell, PortCheck};
-use targets_linux::linux::clock::Which;
 
 #[derive(Debug)]
 pub(crate) struct Remote {

@@ -18,9 +18,9 @@ use targets_core::environment::{
 use targets_core::links::NodeId;
 use targets_core::protocol::Note;
 use targets_core::threads;
+use targets_linux::clock::Which;
 use targets_linux::cluster::output::NewsDesk;
 use targets_linux::cluster::process::Place;
-use targets_linux::linux::clock::Which;
 
 /// How long a service may take to obey, and to come back.
 const OBEYS_WITHIN: Duration = Duration::from_secs(20);

@@ -16,7 +16,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use targets_core::seed::Seed;
-use targets_linux::linux::disk::{Damaged, copy_directory};
+use targets_linux::disk::{Damaged, copy_directory};
 
 /// A command can write so much, and this much of the end is reported.
 const OUTPUT_BYTES_MAX: u64 = 16 << 20;

@@ -15,7 +15,7 @@ use socket2::SockRef;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use syscalls::Sysno;
 use targets_core::events::FileOperation;
-use targets_linux::linux::disk::handle_path;
+use targets_linux::disk::handle_path;
 
 const DESCRIPTORS_MAX: u64 = 4096;
 

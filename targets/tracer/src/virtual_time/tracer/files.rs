@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use targets_core::events::FileOperation;
-use targets_linux::linux::disk::handle_path;
+use targets_linux::disk::handle_path;
 
 /// The tracer keeps so many files open.
 const OPEN_FILES_MAX: usize = 64;

@@ -4,7 +4,7 @@ use super::state::{Call, CallResult, Handled, Program};
 use super::sys;
 use crate::virtual_time::wire::{Launch, MachineError};
 use socket2::{Domain, Socket, Type};
-use targets_linux::linux::namespace::add_unconnected_interface;
+use targets_linux::namespace::add_unconnected_interface;
 
 impl Program {
     /// Only the first launch has an effect.

@@ -20,7 +20,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use std::{fs, io};
-use targets_linux::linux::refusal::{Facts, Piece, Refused};
+use targets_linux::refusal::{Facts, Piece, Refused};
 
 /// A file system of its own: MariaDB takes that of `/dev/shm` for persistent memory, and then
 /// never syncs.
@@ -168,7 +168,7 @@ fn execute(process: &ProcessSpec) -> io::Result<Infallible> {
         let limit = getrlimit(resource)?.1.min(wanted);
         setrlimit(resource, limit, limit)?;
     }
-    targets_linux::linux::sys::drop_capabilities();
+    targets_linux::sys::drop_capabilities();
     process.user.map(become_user).transpose()?;
     let refused = |what| move |errno| io::Error::other(MachineError::refused(what)(errno));
     sys::forget_origin().map_err(refused("fixed addresses"))?;

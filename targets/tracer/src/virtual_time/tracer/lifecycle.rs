@@ -9,7 +9,7 @@ use nix::errno::Errno;
 use std::fs;
 use std::os::unix::fs::FileExt;
 use syscalls::Sysno;
-use targets_linux::linux::child_watch::program_name;
+use targets_linux::child_watch::program_name;
 
 /// So long a thread may compute, or block in the kernel, between two stops.
 const STUCK_SECONDS: u64 = 10;

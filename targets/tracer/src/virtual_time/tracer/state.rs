@@ -21,7 +21,7 @@ use targets_core::persistence::{Mark, SyncScope};
 use targets_core::seed::{Seed, Stream};
 use targets_core::simulation::ProgramOutput;
 use targets_core::vec_map::VecMap;
-use targets_linux::linux::disk;
+use targets_linux::disk;
 
 pub(super) const NEVER: u64 = u64::MAX;
 

@@ -9,7 +9,7 @@ use std::fs;
 use std::path::PathBuf;
 use targets_core::events::FileOperation;
 use targets_core::persistence::SyncScope;
-use targets_linux::linux::disk::{handle_path, shared_file_ranges};
+use targets_linux::disk::{handle_path, shared_file_ranges};
 
 const PAGE_BYTES: u64 = 4096;
 

@@ -1,0 +1,112 @@
+//! The nodes of a run: their names, and what their roles allow.
+
+use super::TestCase;
+use harness_config::CaseSpec;
+use nemesis::scenario::Roster;
+use serde::Deserialize;
+use serde_json::Value;
+use targets::external::{SystemConfig, SystemFile};
+use targets_core::links::NodeId;
+use targets_core::node_names::{self, NodeLabel};
+use targets_systems::catalogue::Target;
+
+impl TestCase {
+    /// The description of a user's system, without its secrets.
+    pub fn description(&self) -> Option<SystemConfig> {
+        description(self.target, &self.config)
+    }
+
+    /// What faults and scenarios can refer to.
+    pub fn roster(&self) -> Roster {
+        let mut roster = roster(self.description().as_ref(), &self.spec);
+        // Stored simulations without an audit replay only if their calls are not observed.
+        roster.counts_calls = self.system.configuration.is_some_and(|it| {
+            (it.description.is_service() || self.is_exec())
+                && self.checks().enforces(checkers::audit::CHECKER)
+        });
+        roster
+    }
+
+    /// How many of the first nodes clients connect to.
+    pub fn client_nodes(&self) -> u8 {
+        let nodes = self.spec.nodes;
+        self.description()
+            .map_or(nodes, |it| it.description.topology(nodes).client_nodes().min(nodes))
+    }
+
+    /// The names of all nodes.
+    pub fn node_names(&self) -> Vec<String> {
+        self.roster().labels.into_iter().map(|label| label.name).collect()
+    }
+
+    /// Makes this process display nodes by the user's names, if they have any.
+    pub fn install_node_names(&self) {
+        let labels = self.roster().labels;
+        if labels.iter().enumerate().any(|(at, label)| *label != NodeLabel::numbered(at)) {
+            node_names::install(labels);
+        }
+    }
+
+    /// Whether the run can know the leader.
+    pub fn finds_leader(&self) -> bool {
+        self.description().map_or(self.target.elects, |config| config.description.finds_leader())
+    }
+}
+
+pub(super) fn description(target: &Target, config: &Value) -> Option<SystemConfig> {
+    target.system.is_a_program().then(|| SystemConfig::deserialize(config).ok())?
+}
+
+pub(super) fn roster(config: Option<&SystemConfig>, spec: &CaseSpec) -> Roster {
+    let file = config.map(|config| &config.description);
+    let topology = file.map(|file| file.topology(spec.nodes));
+    // The command line may name other services than the file does.
+    let names = &spec.services;
+    // Pods keep their own names, and the roles of the file.
+    let are_pods = file.is_some_and(SystemFile::runs_already);
+    let is_of_file = |labels: &Vec<NodeLabel>| {
+        names.is_empty() || are_pods || labels.iter().map(|label| &label.name).eq(names)
+    };
+    let mut roster = match topology.filter(|topology| is_of_file(&topology.labels())) {
+        Some(topology) => {
+            let mut roster = Roster::new(topology.labels());
+            roster
+                .labels
+                .iter_mut()
+                .zip(names)
+                .for_each(|(label, name)| label.name.clone_from(name));
+            let leading = file.and_then(|file| file.leader.as_ref()?.on.as_ref());
+            roster.candidates =
+                leading.map_or_else(|| topology.servers(), |it| NodeId::select(&roster.labels, it));
+            roster.client_nodes = spec.command.is_empty().then(|| topology.client_nodes());
+            (roster.spared, roster.upgradable) = (topology.spared(), topology.upgradable());
+            (roster.mocks, roster.supervised) = (topology.mocks(), topology.supervised());
+            if let Some(membership) = file.and_then(|file| file.membership.as_ref()) {
+                roster.members = membership.members(&topology);
+                roster.members_keep_data = membership.keep_data;
+            }
+            roster
+        }
+        None if spec.services.is_empty() => {
+            Roster::new((0..spec.nodes.into()).map(NodeLabel::numbered).collect())
+        }
+        None => Roster::new(
+            spec.services
+                .iter()
+                .cloned()
+                .enumerate()
+                .map(|(at, it)| NodeLabel::new(at, it))
+                .collect(),
+        ),
+    };
+    roster.is_users_system = file.is_some();
+    roster.restarts_crashed = spec.restart_crashed;
+    roster.has_single_channel = file.is_some_and(|file| file.system.speaks.is_some());
+    if let Some(SystemFile { cluster, .. }) = file {
+        let unnamed = (!cluster.verify.is_empty()).then(String::new);
+        roster.invariants = cluster.assert.keys().cloned().chain(unnamed).collect();
+    }
+    let commands = file.iter().flat_map(|file| &file.faults);
+    roster.commands = commands.map(|(name, fault)| (name.clone(), fault.on.clone())).collect();
+    roster
+}

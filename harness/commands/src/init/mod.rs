@@ -1,0 +1,101 @@
+//! `tribunal init`: writes the description of somebody's own system, from flags or from answers.
+
+mod compose;
+mod registers;
+mod service;
+
+use harness_case::cli::InitArgs;
+use harness_case::cli::invocation::InitFlags;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::screen::say;
+use harness_config::terminal::shell;
+use std::io::{self, BufRead, IsTerminal, Write};
+use targets::external::SystemFile;
+
+/// Asks for what no flag says, and writes the file. An old one is never replaced.
+pub(super) fn init(args: &InitArgs, flags: &InitFlags) -> Result<Ending, Failure> {
+    let file = args.output.display();
+    let taken = || {
+        Failure::Usage(format!("{file} exists: choose another name with --output, or remove it"))
+    };
+    if args.output.exists() {
+        return Err(taken());
+    }
+    let is_built_in = flags.client.and_then(compose::usual_port).is_some();
+    if flags.service && is_built_in {
+        return Err(Failure::Usage("--service needs --client http or --client program".to_owned()));
+    }
+    let is_service = || {
+        Ok::<_, Failure>(
+            flags.service
+                || args.start.is_none()
+                    && answered("A database, or a service on top of one?", None, "database")?
+                        .contains("service"),
+        )
+    };
+    let text = match &flags.compose {
+        Some(compose) => compose::system_file(args, flags, compose)?,
+        None if !is_built_in && is_service()? => service::of_processes(args),
+        None => database_file(args, flags)?,
+    };
+    let read = toml::from_str::<SystemFile>(&text).map_err(|error| error.to_string());
+    let checked =
+        read.and_then(|description| description.check().map_err(|error| error.to_string()));
+    checked.map_err(|error| Failure::Usage(format!("nothing was written: {error}")))?;
+    let written = std::fs::File::create_new(&args.output)
+        .and_then(|mut output| output.write_all(text.as_bytes()));
+    written.map_err(|error| match error.kind() {
+        io::ErrorKind::AlreadyExists => taken(),
+        _ => Failure::SetUp(format!("{file} cannot be written: {error}")),
+    })?;
+    let path = shell::path(&args.output);
+    say(&format!("wrote {file}. Review it, then run: tribunal try {path}"));
+    Ok(Ending::Valid)
+}
+
+fn database_file(args: &InitArgs, flags: &InitFlags) -> Result<String, Failure> {
+    let name = answered("System name?", args.name.as_deref(), "mykv")?;
+    let start = answered(
+        "Command that starts a node? Placeholders: {id}, {ip}, {data}, {peers:{ip}:8080}",
+        args.start.as_deref(),
+        "./mykv --id={id} --listen={ip}:8080 --peers={peers:{ip}:8080} --data={data}",
+    )?;
+    let usual_port = flags.client.and_then(compose::usual_port).unwrap_or(8080).to_string();
+    let port = answered("Client port?", args.port.as_deref(), &usual_port)?;
+    let nodes = answered("Number of nodes?", args.nodes.as_deref(), "3")?;
+    let client = flags.client.and_then(|it| compose::usual_client_table(it, &port));
+    let client = client.unwrap_or_else(|| registers::client_tables(args.client, &port));
+    let quoted = |text: &str| toml::Value::from(text).to_string();
+    Ok(format!(
+        "[system]\nname  = {}\nnodes = {nodes}\nstart = {}\n\n{client}\n{TEST}",
+        quoted(&name),
+        quoted(&start),
+    ))
+}
+
+/// What a flag says, or else the user, or else nobody.
+fn answered(question: &str, given: Option<&str>, default: &str) -> Result<String, Failure> {
+    if let Some(given) = given {
+        return Ok(given.to_owned());
+    }
+    if !io::stdin().is_terminal() {
+        return Ok(default.to_owned());
+    }
+    say(&format!("{question}\n  [{default}]"));
+    let mut line = String::new();
+    let read = io::stdin().lock().read_line(&mut line);
+    read.map_err(|error| Failure::Usage(format!("cannot read the input: {error}")))?;
+    let line = line.trim();
+    Ok(if line.is_empty() { default.to_owned() } else { line.to_owned() })
+}
+
+const TEST: &str = r#"# For a consensus system: a connected majority has to serve while the other nodes are away.
+# [checks]
+# majority = true
+
+# Default flags for `tribunal run`; the command line overrides them.
+[test]
+faults = ["partition", "kill", "pause"]
+time   = "60s"
+rate   = 500
+"#;

@@ -1,0 +1,168 @@
+//! What several commands take on their lines: the store, durations, and choices from a few words.
+
+use clap::{Args, ValueEnum};
+use serde::{Deserialize, Serialize};
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
+use std::time::Duration;
+use targets_clients::drivers::VALUE_BYTES_MAX;
+
+/// Where stored runs are.
+#[derive(Clone, Debug, Args)]
+pub struct StoreArgs {
+    /// Directory of stored runs
+    #[arg(long, default_value = "store", env = "TRIBUNAL_STORE", value_name = "DIR")]
+    pub store: PathBuf,
+}
+
+/// What ends a run early.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StopOn {
+    /// The history so far already violates the claim
+    Violation,
+}
+
+/// How nodes are connected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Fabric {
+    /// Namespaces if the machine allows them, otherwise loopback
+    Auto,
+    /// One network namespace per node, connected by a packet switch
+    Namespaces,
+    /// Plain processes on loopback: kill and pause faults only
+    Loopback,
+}
+
+impl Fabric {
+    /// The word on the command line.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Auto => "auto",
+            Self::Namespaces => "namespaces",
+            Self::Loopback => "loopback",
+        }
+    }
+}
+
+/// Reads a duration with a unit: `500ms`, `30s`, `2m`, `1h30m`.
+pub fn duration(text: &str) -> Result<Duration, String> {
+    // Jepsen's flags take a number of seconds.
+    targets_core::user_input::parse_duration(text).map_err(|error| match text.parse::<u32>() {
+        Ok(seconds) => format!("{error}; for seconds, write {seconds}s"),
+        Err(_) => error.to_string(),
+    })
+}
+
+/// Reads a number of clients. Jepsen's `2n`, a multiple of the nodes, is refused with a hint.
+pub fn clients(text: &str) -> Result<u32, String> {
+    if let Some(per_node) = text.strip_suffix('n').and_then(|it| it.parse::<u16>().ok()) {
+        let total = u32::from(per_node) * 5;
+        return Err(format!(
+            "expected the total number of clients: for {per_node} per node on 5 nodes, write \
+             {total}, or use --concurrency with --node-count"
+        ));
+    }
+    let count = text.parse::<u32>().ok().filter(|count| (1..=1000).contains(count));
+    count.ok_or_else(|| "expected a number from 1 to 1000".to_owned())
+}
+
+/// How many nodes a run can have.
+const NODES: RangeInclusive<u8> = 1..=9;
+
+/// How many nodes `5` or `a,b,c` stands for.
+pub fn node_count(text: &str) -> Result<u8, String> {
+    let count = match text.parse::<u64>() {
+        Ok(number) => number,
+        Err(_) if text.split(',').any(str::is_empty) => {
+            return Err("expected a number or a comma-separated list of services".to_owned());
+        }
+        Err(_) => text.split(',').count() as u64,
+    };
+    let (least, most) = (NODES.start(), NODES.end());
+    let count = u8::try_from(count).ok().filter(|count| NODES.contains(count));
+    count.ok_or_else(|| format!("a cluster has {least} to {most} nodes"))
+}
+
+/// The services in a value of `--nodes`; none if it is a number.
+pub fn service_names(nodes: &str) -> Vec<String> {
+    match nodes.parse::<u64>() {
+        Ok(_) => Vec::new(),
+        Err(_) => nodes.split(',').map(str::to_owned).collect(),
+    }
+}
+
+/// Reads `MIN..MAX`, or one number for both.
+fn range<T: PartialOrd + Clone>(
+    text: &str,
+    one: impl Fn(&str) -> Result<T, String>,
+) -> Result<(T, T), String> {
+    let (low, high) = match text.split_once("..") {
+        Some((low, high)) => (one(low)?, one(high)?),
+        None => {
+            let both = one(text)?;
+            (both.clone(), both)
+        }
+    };
+    if low > high {
+        return Err("the minimum must not exceed the maximum".to_owned());
+    }
+    Ok((low, high))
+}
+
+/// Reads `150..250`.
+pub fn count_range(text: &str) -> Result<(u32, u32), String> {
+    let hint = "expected numbers from 1 to 1000000, such as 150..250";
+    let one = |text: &str| {
+        let number = text.parse().ok().filter(|number| (1..=1_000_000).contains(number));
+        number.ok_or_else(|| hint.to_owned())
+    };
+    range(text, one)
+}
+
+/// Reads `16..8192`, in bytes.
+pub(crate) fn size_range(text: &str) -> Result<(u32, u32), String> {
+    range(text, |text| {
+        let size = text.parse().ok().filter(|size| (1..=VALUE_BYTES_MAX as u32).contains(size));
+        size.ok_or_else(|| {
+            format!("expected 1 to {VALUE_BYTES_MAX} bytes, such as 4096 or 16..8192")
+        })
+    })
+}
+
+/// Reads `100us..400us`, in microseconds.
+pub fn us_range(text: &str) -> Result<(u32, u32), String> {
+    let hint = "expected durations up to 10s, such as 100us..400us or 2ms";
+    let one = |text: &str| {
+        let duration: jiff::SignedDuration = text.parse().map_err(|_| hint.to_owned())?;
+        let us = u32::try_from(duration.as_micros()).ok().filter(|us| *us <= 10_000_000);
+        us.ok_or_else(|| hint.to_owned())
+    };
+    range(text, one)
+}
+
+/// Reads `2,1,1`.
+pub fn mix(text: &str) -> Result<(u32, u32, u32), String> {
+    let numbers: Vec<u32> = text.split(',').map_while(|part| part.parse().ok()).collect();
+    match numbers[..] {
+        [read, write, cas] if numbers.iter().all(|weight| (1..=1000).contains(weight)) => {
+            Ok((read, write, cas))
+        }
+        _ => Err("expected three weights from 1 to 1000, such as 2,1,1".to_owned()),
+    }
+}
+
+/// What an attempt of an exploration does after it has healed its fault and checked the invariants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum AttemptMode {
+    /// Nothing more
+    Once,
+    /// Run the command again until it passes
+    Rerun,
+    /// Do that, and check the invariants again
+    Recheck,
+    /// Run it again until it passes, knowing that it leaves no data that makes it fail
+    Confirm,
+}

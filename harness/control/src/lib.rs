@@ -1,0 +1,188 @@
+//! The control socket of `tribunal exec` and `tribunal up`, and the processes that use it.
+//!
+//! ```text
+//!   controller <--socket-- supervisor --starts--> the user's command --> tribunal do --.
+//!        ^-----------------------------------------socket------------------------------'
+//! ```
+//!
+//! A connection begins with one [`Request`] as a line of JSON. The supervisor is a process of its
+//! own, so that it can end the command after `kill -9` of the controller, and can run on the host
+//! while the controller is in a container.
+
+#![allow(missing_docs, reason = "for items that are not public API")]
+#![warn(clippy::print_stdout, clippy::print_stderr)]
+
+mod descendants;
+mod forwarding;
+mod holding;
+pub mod host_ports;
+pub mod supervisor;
+mod variables;
+
+use nix::unistd::chown;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::io;
+use std::net::IpAddr;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::UnixStream;
+
+/// The environment variable with the path of the socket.
+pub const VARIABLE: &str = "TRIBUNAL_CONTROL";
+/// The command of a run that only holds its cluster. The supervisor does that itself.
+pub const UP_COMMAND: [&str; 2] = ["tribunal", "up"];
+const MESSAGE_BYTES_MAX: u64 = 1 << 20;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Request {
+    /// The controller sends the nodes, and the supervisor sends them back as the command reaches
+    /// them. [`CommandOrder`]s follow. Closing the connection stops the command.
+    Supervise,
+    /// The rest of the connection is output of the command.
+    Output,
+    /// The rest of the connection goes to the port of this node.
+    Forward(usize),
+    /// Answered with a [`Reply`].
+    Do {
+        steps: String,
+        test: Option<String>,
+        result: Option<String>,
+        /// The process that has run `do`, if it has only one thread. Its tests cannot overlap.
+        sequential_caller: Option<u32>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum CommandOrder {
+    /// Answered with how the command has ended.
+    Start,
+    /// Has no effect on a command that has ended meanwhile.
+    Stop,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Node {
+    pub name: String,
+    pub role: String,
+    pub host: IpAddr,
+    pub port: Option<u16>,
+    /// The port on the loopback interface that has to lead to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub publish: Option<u16>,
+}
+
+impl Node {
+    /// As `do --json` and `up --json` print it.
+    pub fn describe(&self) -> serde_json::Value {
+        let mut described = serde_json::json!(self);
+        described["address"] = self.address().into();
+        described
+    }
+
+    pub fn address(&self) -> String {
+        self.port.map_or(self.host.to_string(), |port| {
+            std::net::SocketAddr::new(self.host, port).to_string()
+        })
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
+pub enum StepError {
+    /// Nothing was done.
+    #[error("{0}")]
+    Invalid(String),
+    #[error("{0}")]
+    Failed(String),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Reply {
+    pub error: Option<StepError>,
+    /// The document of `tribunal do --json`.
+    pub status: serde_json::Value,
+}
+
+#[derive(Debug)]
+pub struct Connection(pub BufReader<UnixStream>);
+
+impl Connection {
+    pub async fn send(&mut self, message: &impl Serialize) -> io::Result<()> {
+        self.0.write_all((serde_json::to_string(message)? + "\n").as_bytes()).await
+    }
+
+    pub async fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
+        let mut line = Vec::new();
+        match (&mut self.0).take(MESSAGE_BYTES_MAX).read_until(b'\n', &mut line).await? {
+            0 => Err(io::Error::other("the connection was closed")),
+            _ => Ok(serde_json::from_slice(&line)?),
+        }
+    }
+}
+
+/// The path of a socket, in a directory that only its user can enter.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Socket(pub PathBuf);
+
+impl Socket {
+    /// Creates its directory in that of a run, which a controller in a container has too.
+    pub fn in_run(run: &Path) -> io::Result<Self> {
+        let directory = std::path::absolute(run)?.join("control");
+        DirBuilder::new().recursive(true).mode(0o700).create(&directory)?;
+        Ok(Self(directory.join("socket")))
+    }
+
+    fn directory(&self) -> &Path {
+        self.0.parent().unwrap_or(&self.0)
+    }
+
+    /// A file that tells the cluster of `tribunal up` from one that belongs to a test command.
+    fn marker_of_up(&self) -> PathBuf {
+        self.directory().join("up")
+    }
+
+    /// Those of the clusters that `tribunal up` holds, among the runs in this store.
+    pub fn of_held_clusters(store: &Path) -> Vec<Self> {
+        let entries = |path: &Path| fs::read_dir(path).into_iter().flatten().flatten();
+        let tests = entries(store).filter(|it| it.file_type().is_ok_and(|kind| kind.is_dir()));
+        let runs = tests.flat_map(|test| entries(&test.path()));
+        let runs = runs.filter(|it| it.file_type().is_ok_and(|kind| kind.is_dir()));
+        let sockets = runs.map(|run| Self(run.path().join("control/socket")));
+        // A run that was killed leaves its files behind.
+        let is_served = |socket: &Self| {
+            let connect = |(_directory, path)| std::os::unix::net::UnixStream::connect(path);
+            socket.short_path().and_then(connect).is_ok()
+        };
+        sockets.filter(|it| it.marker_of_up().exists() && is_served(it)).collect()
+    }
+
+    /// An address holds only 107 bytes, so it names the directory by a descriptor.
+    fn short_path(&self) -> io::Result<(File, PathBuf)> {
+        let directory = File::open(self.directory())?;
+        let path = PathBuf::from(format!("/proc/self/fd/{}", directory.as_raw_fd()));
+        Ok((directory, path.join(self.0.file_name().unwrap_or_default())))
+    }
+
+    pub fn listen(&self) -> io::Result<tokio::net::UnixListener> {
+        tokio::net::UnixListener::from_std(self.bind()?)
+    }
+
+    fn bind(&self) -> io::Result<std::os::unix::net::UnixListener> {
+        let (directory, path) = self.short_path()?;
+        let listener = std::os::unix::net::UnixListener::bind(path)?;
+        listener.set_nonblocking(true)?;
+        fs::set_permissions(&self.0, Permissions::from_mode(0o600))?;
+        // In a container, the controller is root.
+        chown(&self.0, Some(directory.metadata()?.uid().into()), None)?;
+        Ok(listener)
+    }
+
+    pub async fn open(&self, request: &impl Serialize) -> io::Result<Connection> {
+        let (_directory, path) = self.short_path()?;
+        let mut connection = Connection(BufReader::new(UnixStream::connect(path).await?));
+        connection.send(request).await.map(|()| connection)
+    }
+}

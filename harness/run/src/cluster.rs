@@ -1,0 +1,291 @@
+//! A bundled target's cluster: built, started, and serving.
+
+use crate::cluster_steps::ClusterSteps;
+use crate::runner::nemesis_thread::EXIT_POLL;
+use harness_case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::harmless_sentence;
+use harness_store::RunDir;
+use harness_store::log_excerpts::log_end;
+use nemesis::fault::Need;
+use nemesis::sweep;
+use nix::sys::statvfs::statvfs;
+use std::fs;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use targets::external::{CONFIG_DIRECTORY, TopologyNode};
+use targets_code::protocol::AWAITS_TRACER;
+use targets_core::client::AnyClient;
+use targets_core::environment::{Environment, NodeEvent, NodeNews};
+use targets_core::fresh_keys::FreshKeys;
+use targets_core::links::NodeId;
+use targets_core::node::NodeConfig;
+use targets_core::protocol::Note;
+use targets_core::threads;
+use targets_linux::child_watch::ChildWatch;
+use targets_linux::cluster::{
+    ClientsNetwork, ClusterSpec, Deployment, NodeFile, NodeSpec, RealCluster,
+};
+use targets_systems::catalogue::Interface;
+
+/// How long the nodes may take until all of them serve and, where they elect, one leads: a fraction
+/// of a second, and much longer on a busy machine.
+const SERVING_WITHIN: Duration = Duration::from_secs(60);
+
+/// A cluster that serves and has a leader.
+#[derive(Debug)]
+pub struct Cluster {
+    /// Where its nodes live.
+    pub environment: RealCluster,
+    /// Where its nodes serve.
+    pub addresses: Arc<[SocketAddr]>,
+    /// Where its clients live.
+    pub network: ClientsNetwork,
+    /// What nodes said before the run began.
+    pub news: Vec<NodeNews>,
+}
+
+/// Builds the cluster, starts every node, waits until all serve and one leads, and sets a user's
+/// system up, unless the run is `interrupted`. Nodes get disks that can fail and clocks that can
+/// skew only if a fault `needs` them.
+pub fn start_with(
+    case: &TestCase,
+    run: &RunDir,
+    deployment: &dyn Deployment,
+    tag: &str,
+    needs: &dyn Fn(Need) -> bool,
+    interrupted: &dyn Fn() -> bool,
+) -> Result<(Cluster, Option<ClusterSteps>), Failure> {
+    check_support(case, deployment)?;
+    let program = std::env::current_exe().map_err(|error| {
+        Failure::SetUp(format!("cannot determine the path of this executable: {error}"))
+    })?;
+    let (nodes, file) = (case.spec.nodes, node_file(case));
+    let mut spec = ClusterSpec::new(nodes, folder(run)?, program, file, case.seed);
+    spec.args = vec!["node".into()];
+    spec.node_specs = node_specs(case);
+    spec.environment = vec![(sweep::RUN_TAG.into(), tag.into())];
+    spec.environment.extend(case.spec.coverage.then(|| (AWAITS_TRACER.into(), "1".into())));
+    let mut environment =
+        deployment.build(spec).map_err(|error| Failure::SetUp(error.to_string()))?;
+    let capabilities = deployment.capabilities();
+    if needs(Need::Clock) && capabilities.clock.is_ok() {
+        environment.follow_clocks();
+    }
+    if needs(Need::Disk) && capabilities.disk.is_ok() {
+        environment.add_disks().map_err(|error| Failure::SetUp(error.to_string()))?;
+    }
+    super::runner::disks::configure(case, Some(run), &mut environment)?;
+    if case.spec.coverage {
+        environment.record_coverage(super::code_coverage::prepare(run)?);
+    }
+    if case.watches_events() {
+        environment.watch_events(&run.file("nodes"));
+    }
+    if !deployment.outlives_run() && case.roster().counts_calls {
+        case.roster().observe_calls(&mut environment);
+    }
+    watch_children(case, &mut environment)?;
+    environment.ask_for_members(case.target.system);
+    if let Some(beside) = case.target.system.beside(environment.address_book()) {
+        let network = environment.clients_network();
+        threads::spawn("beside", move || network.enter().map(|()| beside()));
+    }
+    let steps = ClusterSteps::new(case, run, &environment);
+    let all: Vec<NodeId> = (0..case.spec.nodes).map(NodeId).collect();
+    // Crash states cover the initialization too.
+    let prepares =
+        case.environment.backend.uses_local_programs() && case.spec.crash_states.is_none();
+    if let Some(steps) = steps.as_ref().filter(|_| prepares) {
+        for node in &all {
+            let data = folder(run)?.join("nodes").join(node.to_string()).join("data");
+            steps.prepare(*node, &data, interrupted)?;
+        }
+    }
+    let elects = case.target.elects && deployment.announces_leader();
+    let order = case.description().map(|it| it.description.topology(nodes).start_order());
+    let mut news = Vec::new();
+    for group in order.filter(|groups| groups.len() > 1).unwrap_or(vec![all]) {
+        for started in environment.start_together(&group) {
+            started.map_err(|error| Failure::SetUp(error.to_string()))?;
+        }
+        news.extend(await_cluster(&mut environment, (&group, elects), case, run, interrupted)?);
+    }
+    steps.iter().try_for_each(|steps| steps.set_up(case, run, interrupted))?;
+    super::runner::disks::sync_setup(case, &mut environment)?;
+    for (step, function) in case.scenarios().iter().flat_map(nemesis::scenario::Scenario::functions)
+    {
+        let refuse = |error| Failure::SetUp(harmless_sentence(&format!("`{step}`: {error}")));
+        environment.check_code(Some(function)).map_err(refuse)?;
+    }
+    let addresses = environment.addresses().into();
+    let network = environment.clients_network();
+    Ok((Cluster { environment, addresses, network, news }, steps))
+}
+
+/// The observer of the nodes' child processes. Bundled systems start none.
+pub(crate) fn watch_children(
+    case: &TestCase,
+    cluster: &mut RealCluster,
+) -> Result<Option<ChildWatch>, Failure> {
+    let watch = case.target.system.is_a_program().then(|| cluster.watch_children()).transpose();
+    watch.map_err(|error| Failure::SetUp(format!("cannot observe child processes: {error}")))
+}
+
+/// Refuses steps that the environment cannot take, before anything starts.
+fn check_support(case: &TestCase, deployment: &dyn Deployment) -> Result<(), Failure> {
+    let (scenarios, capabilities) = (case.scenarios(), deployment.capabilities());
+    let has_commands = case.description().is_some_and(|it| it.description.has_commands());
+    let refusal = if has_commands && !deployment.runs_commands() {
+        "this environment does not support commands on nodes".to_owned()
+    } else if let Some((step, why)) =
+        scenarios.iter().find_map(|it| it.unsupported_step(&capabilities))
+    {
+        case.refuse_step(step, &why)
+    } else {
+        return case
+            .check_steps(|fault| harness_case::backends::missing_feature(deployment, fault))
+            .map_err(Failure::SetUp);
+    };
+    Err(Failure::SetUp(refusal))
+}
+
+fn node_specs(case: &TestCase) -> Vec<NodeSpec> {
+    let Some(config) = case.description() else { return Vec::new() };
+    let (file, topology) = (&config.description, config.description.topology(case.spec.nodes));
+    let spec = |(node, ready_port): (&TopologyNode, u16)| {
+        let mut spec = NodeSpec::default();
+        spec.image = file.image_of(&node.role, false);
+        spec.upgraded_image = file.image_of(&node.role, true);
+        spec.ready_port = ready_port;
+        spec
+    };
+    topology.nodes().iter().zip(config.ready_ports(&topology)).map(spec).collect()
+}
+
+/// Clients who find nothing that a former run has left. Only storage that was there before the run
+/// can hold such a thing.
+pub fn on_fresh_keys(
+    clients: Vec<AnyClient>,
+    interface: Interface,
+    deployment: &dyn Deployment,
+) -> Vec<AnyClient> {
+    if !deployment.may_hold_earlier_data() {
+        return clients;
+    }
+    let first = *crate::test_data::FIRST_KEY;
+    let fresh = |client| Box::new(FreshKeys::new(client, interface, first)) as AnyClient;
+    clients.into_iter().map(fresh).collect()
+}
+
+/// Removes what the nodes wrote to their disks, unless it shall be kept.
+pub fn remove_data(case: &TestCase, run: &RunDir) {
+    if case.spec.keep_data {
+        return;
+    }
+    for node in (0..case.spec.nodes).map(NodeId) {
+        // A folder that stays is a nuisance, and no reason to lose the verdict.
+        for directory in ["data", CONFIG_DIRECTORY] {
+            let _ = fs::remove_dir_all(run.file("nodes").join(node.to_string()).join(directory));
+        }
+    }
+}
+
+/// The run's folder for nodes, which are started in folders of their own.
+fn folder(run: &RunDir) -> Result<PathBuf, Failure> {
+    std::path::absolute(run.path())
+        .map_err(|error| Failure::SetUp(format!("{}: {error}", run.path().display())))
+}
+
+/// Says what stands in a node's file.
+fn node_file(case: &TestCase) -> NodeFile {
+    let options = case.config.clone();
+    let seed = case.seed;
+    let protocol = match case.target.system.is_a_program() {
+        true => targets::external::PROTOCOL.to_owned(),
+        false => case.target.name.to_owned(),
+    };
+    Box::new(move |me, addresses| {
+        let config = NodeConfig {
+            me,
+            nodes: addresses.to_vec(),
+            // A node is started in its own folder. JSON could not hold every path to there.
+            data_dir: "data".into(),
+            seed,
+            protocol: protocol.clone(),
+            options: options.clone(),
+        };
+        serde_json::to_vec_pretty(&config).expect("a configuration holds nothing but data")
+    })
+}
+
+/// Waits until these nodes serve and, where they elect somebody, one of them leads, so that a run
+/// begins with a cluster that works.
+fn await_cluster(
+    environment: &mut RealCluster,
+    (nodes, elects): (&[NodeId], bool),
+    case: &TestCase,
+    run: &RunDir,
+    interrupted: &dyn Fn() -> bool,
+) -> Result<Vec<NodeNews>, Failure> {
+    let deadline = Instant::now() + SERVING_WITHIN;
+    let mut serving =
+        Vec::from_iter((0..environment.nodes()).map(|it| !nodes.contains(&NodeId(it))));
+    let mut heard = Vec::new();
+    let mut leading = !elects;
+    while !(leading && serving.iter().all(|serves| *serves) || interrupted()) {
+        for news in environment.news() {
+            match &news.what {
+                NodeEvent::Serving => serving[usize::from(news.node.0)] = true,
+                NodeEvent::Note(Note::Leading { .. }) => leading = true,
+                NodeEvent::Note(_) | NodeEvent::Members { .. } => {}
+                NodeEvent::Died { how } => return Err(did_not_start(run, news.node, how)),
+            }
+            heard.push(news);
+        }
+        if Instant::now() > deadline {
+            let silent = serving.iter().position(|serves| !serves);
+            let what = if silent.is_some() { "it is not ready" } else { "there is no leader" };
+            let mut how = format!("{what} after {SERVING_WITHIN:?}");
+            if let Some((node, spec)) =
+                silent.and_then(|at| Some((at, node_specs(case).into_iter().nth(at)?)))
+            {
+                let address = SocketAddr::new(environment.addresses()[node].ip(), spec.ready_port);
+                how += &format!(
+                    "\nthe readiness check used {address}: set `ready` to use another port; a role \
+                     with clients = false needs no port"
+                );
+            }
+            return Err(did_not_start(run, NodeId(silent.unwrap_or_default() as u8), &how));
+        }
+        if !(leading && serving.iter().all(|serves| *serves)) {
+            std::thread::park_timeout(EXIT_POLL);
+        }
+    }
+    Ok(heard)
+}
+
+fn did_not_start(run: &RunDir, node: NodeId, how: &str) -> Failure {
+    // A log that cannot be written says nothing.
+    let is_full = statvfs(run.path()).is_ok_and(|disk| disk.blocks_available() == 0);
+    let why = match is_full {
+        true => Some(format!(
+            "no space left at {}: free some space, or choose another directory with --store DIR",
+            run.path().display()
+        )),
+        false => log_end(&log_of(run, node)),
+    };
+    let hint = match checkers_core::crashes::is_clean_exit(how) {
+        true => ", which suggests that it daemonized: a node must stay in the foreground",
+        false => "",
+    };
+    let why = why.map(|why| format!("\n{why}")).unwrap_or_default();
+    Failure::SetUp(format!("node {node} did not start: {how}{hint}{why}"))
+}
+
+/// Where a node's complaints go.
+pub fn log_of(run: &RunDir, node: NodeId) -> PathBuf {
+    run.file("nodes").join(node.to_string()).join("stderr.log")
+}

@@ -1,0 +1,191 @@
+//! What a system's file adds to a running cluster: set-up and teardown, the search for its leader,
+//! and faults that are commands.
+
+use crate::prepared_data::CacheEntry;
+use crate::shortcuts::Shortcuts;
+use harness_case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::{harmless, harmless_lines, harmless_sentence};
+use harness_store::RunDir;
+use nemesis::engine::CommandRunner;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, channel};
+use targets::external::{LeaderWatch, Operator, StepError, SystemFile};
+use targets_core::address_book::AddressBook;
+use targets_core::client::AnyClient;
+use targets_core::inspection::{CommandResult, Query, StartQuery};
+use targets_core::links::NodeId;
+use targets_core::remote_client::ClientOptions;
+use targets_core::system::ClientSeat;
+use targets_core::threads;
+use targets_linux::cluster::RealCluster;
+
+/// So many lines of a step's output are shown.
+const OUTPUT_LINES: usize = 12;
+
+/// The steps of a user's system, for as long as its cluster runs.
+#[derive(Debug)]
+pub struct ClusterSteps {
+    file: SystemFile,
+    operator: Arc<Operator>,
+    leader: LeaderWatch,
+    book: AddressBook,
+}
+
+impl ClusterSteps {
+    /// To be called before the nodes start, whose logs may name the leader. Nothing for a bundled
+    /// system.
+    pub(crate) fn new(case: &TestCase, run: &RunDir, cluster: &RealCluster) -> Option<Self> {
+        let mut config = case.description()?;
+        if let Some(whole) = case.system.configuration {
+            config.description.client.restore_login(&whole.description.client);
+        }
+        let file = config.description.clone();
+        let operator = Arc::new(Operator::new(config, cluster, &run.file("commands.log")));
+        let leader = LeaderWatch::new(&operator, cluster.announcer(), &run.file("nodes"));
+        Some(Self { file, operator, leader, book: cluster.address_book() })
+    }
+
+    /// Fills the data directory of a local node before its disk is mounted, so that all of it is
+    /// durable, whether it comes from the steps or from the cache.
+    pub(crate) fn prepare(
+        &self,
+        node: NodeId,
+        data: &Path,
+        interrupted: &dyn Fn() -> bool,
+    ) -> Result<(), Failure> {
+        let Some(key) = self.operator.preparation_key(node) else { return Ok(()) };
+        let entry =
+            Shortcuts::of_this_process().data_cache.map(|cache| CacheEntry::new(cache, key));
+        let failed = |error| Failure::SetUp(format!("cannot prepare {}: {error}", data.display()));
+        if let Some(entry) = entry.as_ref().filter(|entry| entry.exists()) {
+            return entry.restore(data).map_err(failed);
+        }
+        std::fs::create_dir_all(data).map_err(failed)?;
+        match self.operator.prepare(node, interrupted) {
+            // Without an entry, the next run only takes longer.
+            Ok(()) => entry.iter().for_each(|entry| drop(entry.store(data))),
+            Err(_) if interrupted() => {}
+            Err(error) => {
+                return Err(Failure::SetUp(format!(
+                    "[cluster] prepare failed: {}",
+                    with_output(&error)
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Sets the cluster up, waits until it is ready, and begins to look for its leader.
+    pub(crate) fn set_up(
+        &self,
+        case: &TestCase,
+        run: &RunDir,
+        interrupted: &dyn Fn() -> bool,
+    ) -> Result<(), Failure> {
+        if let Err(error) = self.operator.set_up(interrupted)
+            && !interrupted()
+        {
+            let left: String = self.tear_down().iter().flat_map(|it| ["\n", it]).collect();
+            return Err(Failure::SetUp(format!(
+                "a [cluster] step failed: {}{left}",
+                with_output(&error)
+            )));
+        }
+        if !self.file.finds_leader() {
+            return Ok(());
+        }
+        self.leader.probe(&self.operator, &|| self.new_client(case, run)).map_err(Failure::SetUp)
+    }
+
+    /// A client that reaches the nodes past any load balancer.
+    fn new_client(&self, case: &TestCase, run: &RunDir) -> Result<AnyClient, String> {
+        let (addresses, log) = (self.book.all().into(), run.file("clients.log"));
+        let (interface, options) = (case.client_interface(), ClientOptions::default());
+        let seat = ClientSeat { interface, addresses: &addresses, options, log: &log, tap: None };
+        case.target.system.followers(&seat, &self.book, 1)?.pop().ok_or("no client".to_owned())
+    }
+
+    /// [`Operator::version_of`] each node.
+    pub(crate) fn versions(
+        &self,
+        case: &TestCase,
+        run: &RunDir,
+        interrupted: &dyn Fn() -> bool,
+    ) -> Vec<Option<Result<String, String>>> {
+        let ask =
+            |node| self.operator.version_of(node, &|| self.new_client(case, run), interrupted);
+        (0..case.spec.nodes).map(NodeId).take_while(|_| !interrupted()).map(ask).collect()
+    }
+
+    /// Waits for a leader, if there is a way to find one.
+    pub fn await_leader(&self, interrupted: &dyn Fn() -> bool) -> Result<Option<NodeId>, Failure> {
+        self.leader
+            .await_first(&self.file, interrupted)
+            .map_err(|why| Failure::SetUp(harmless_lines(&why)))
+    }
+
+    /// Runs the teardown steps, and says which failed.
+    pub fn tear_down(&self) -> Vec<String> {
+        let failed = self.operator.tear_down();
+        failed
+            .iter()
+            .map(|error| format!("a teardown step failed: {}", with_output(error)))
+            .collect()
+    }
+
+    /// What runs listings and invariants.
+    pub fn queries(&self) -> StartQuery {
+        let operator = Arc::clone(&self.operator);
+        Arc::new(move |query| start_query(&operator, query))
+    }
+
+    /// What runs the faults that are commands.
+    pub(crate) fn command_runner(&self) -> Box<dyn CommandRunner> {
+        Box::new(Commands { file: self.file.clone(), operator: Arc::clone(&self.operator) })
+    }
+}
+
+fn start_query(operator: &Arc<Operator>, query: Query) -> Receiver<Vec<CommandResult>> {
+    let (operator, (sender, results)) = (Arc::clone(operator), channel());
+    threads::spawn("query", move || sender.send(operator.query(&query, &|| false)));
+    results
+}
+
+fn with_output(error: &StepError) -> String {
+    let lines: Vec<&str> = error.output.trim_end().lines().collect();
+    let last = lines[lines.len().saturating_sub(OUTPUT_LINES)..].iter();
+    last.fold(harmless_sentence(&error.to_string()), |text, line| {
+        format!("{text}\n  | {}", harmless_sentence(line))
+    })
+}
+
+struct Commands {
+    file: SystemFile,
+    operator: Arc<Operator>,
+}
+
+impl CommandRunner for Commands {
+    fn start(&self, fault: &str, node: NodeId, is_undo: bool) -> Receiver<Result<String, String>> {
+        let (operator, fault, (sender, result)) =
+            (Arc::clone(&self.operator), fault.to_owned(), channel());
+        threads::spawn("fault", move || {
+            let result = operator.run_fault_briefly(&fault, node, is_undo);
+            sender.send(result.map(|it| harmless(&it)).map_err(|it| harmless_sentence(&it)))
+        });
+        result
+    }
+
+    fn query(&self, query: Query) -> Option<Receiver<Vec<CommandResult>>> {
+        Some(start_query(&self.operator, query))
+    }
+
+    fn has_undo(&self, fault: &str) -> bool {
+        self.file.has_undo(fault)
+    }
+
+    fn lasting_undo(&self, fault: &str, node: NodeId) -> Option<(String, Vec<String>)> {
+        self.operator.lasting_undo(fault, node)
+    }
+}

@@ -1,0 +1,43 @@
+//! The first words with a system of somebody's own: a port that is open does not mean that a node
+//! answers.
+
+pub use targets::external::greeting::look;
+
+use harness_case::TestCase;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::harmless_sentence;
+use harness_store::log_excerpts::log_end;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use targets::external::greeting::await_answers;
+use targets_core::remote_client::ClientOptions;
+use targets_core::system::ClientSeat;
+
+/// Asks until every node has answered something, and one of them what was asked: others may not
+/// lead. Must run in the clients' network.
+///
+/// # Errors
+/// The node that does not, with what came instead.
+pub fn greet(case: &TestCase, addresses: &Arc<[SocketAddr]>, log: &Path) -> Result<(), Failure> {
+    let interface = case.client_interface();
+    let options = ClientOptions { op_timeout: case.spec.op_timeout, ..Default::default() };
+    let seat = ClientSeat { interface, addresses, options, log, tap: None };
+    let silence = await_answers(case.target.system, seat, case.client_nodes());
+    let Some(silence) = silence.map_err(Failure::SetUp)? else {
+        return Ok(());
+    };
+    let hint = match silence.has_no_client && case.spec.compose.is_some() {
+        true => {
+            Some("client programs run in the container specified by `image` in [system]".to_owned())
+        }
+        false => log_end(log),
+    };
+    let hint = hint.map(|hint| format!("\n{hint}")).unwrap_or_default();
+    Err(Failure::SetUp(format!(
+        "{}: {}{hint}\nto see its responses: tribunal try {}",
+        silence.summary(),
+        harmless_sentence(&silence.why),
+        harness_config::terminal::shell::quoted(&case.spec.target),
+    )))
+}

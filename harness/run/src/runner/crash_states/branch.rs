@@ -1,0 +1,335 @@
+//! The history of one crash state: a run up to an instant, a power failure, and the recovery.
+
+use super::node::NodeDriver;
+use super::probes::Probes;
+use crate::runner::recorder::Recorder;
+use crate::verdict::judge::judge_in_memory;
+use checkers::audit::RollCall;
+use checkers_core::history::fault_action::{FaultAction, FaultKind};
+use checkers_core::history::notes::{FaultNote, FaultStep, Note, Phase};
+use checkers_core::history::{self, Event, EventType, History, Op, Process};
+use checkers_core::reason::Reason;
+use checkers_core::verdict::Verdict;
+use harness_case::TestCase;
+use nemesis::engine::FiredTrigger;
+use nemesis::fault::{Fault, Victims};
+use nemesis::registry::Verb;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use targets_core::environment::{NodeEvent, NodeNews};
+use targets_core::links::NodeId;
+use targets_core::persistence::Survivors;
+
+/// So many writes follow a recovery.
+const WRITES: usize = 2;
+
+/// So many attempts fill the time allowed for a recovery, which is enough for its check.
+const ATTEMPTS: u32 = 24;
+
+/// How long the node stays off when the power failure is repeated as a step.
+const STEP_LENGTH_MS: u64 = 50;
+
+const NOT_SERVING: &str = "the system did not serve after its restart";
+
+#[derive(PartialEq, Eq)]
+pub(super) enum Outcome {
+    Passed,
+    Inconclusive(String),
+    /// A real node may only be slow, which a hunt finds out.
+    NotRecovered,
+    Violated,
+}
+
+/// A branch is too short for the checks that judge whether a run has done enough.
+pub(super) fn judge(case: &TestCase, history: &History) -> Outcome {
+    let mut outcome = Outcome::Passed;
+    for judgement in judge_in_memory(case, history).judgements {
+        match judgement.verdict {
+            _ if ["vacuity", "progress"].contains(&&*judgement.checker) => {}
+            Verdict::Valid => {}
+            Verdict::Invalid { .. } => return Outcome::Violated,
+            _ if judgement.has_reason(Reason::NotRecovered) => outcome = Outcome::NotRecovered,
+            Verdict::Unknown { why } if outcome == Outcome::Passed => {
+                outcome = Outcome::Inconclusive(why);
+            }
+            Verdict::Unknown { .. } => {}
+        }
+    }
+    outcome
+}
+
+pub(super) struct Branch<'a> {
+    probes: &'a Probes<'a>,
+    recorder: Recorder,
+    crash_ns: u64,
+    /// Nothing of the main phase was acknowledged before the crash.
+    pub(super) is_before_service: bool,
+    /// The power failures after which the node has not been ready yet.
+    unhealed: Vec<u32>,
+    process: u32,
+    /// No higher key has been used.
+    last_key: Option<i64>,
+    /// The first write of the probes that this history does not have.
+    pub(super) next_write: usize,
+    /// `u64::MAX` until the node has answered the first reads.
+    pub(super) writes_began_ns: u64,
+}
+
+impl<'a> Branch<'a> {
+    /// Begins with the main phase of `whole` before `until_ns`. Open operations are indeterminate.
+    pub(super) fn new(
+        probes: &'a Probes<'a>,
+        whole: &History,
+        until_ns: u64,
+        next_write: usize,
+    ) -> Self {
+        let (mut history, mut open) = (History::new(), BTreeMap::new());
+        history.symbols.clone_from(&whole.symbols);
+        let (mut is_main, mut is_before_service, mut process, mut last_key) =
+            (false, true, 0, None);
+        for event in whole.events().iter().take_while(|event| event.time_ns < until_ns) {
+            match whole.model().phase_at(history.len()) {
+                Some(Phase::Main) => is_main = true,
+                Some(_) => break,
+                None => {}
+            }
+            match event.kind {
+                EventType::Invoke => _ = open.insert(event.process, *event),
+                kind => {
+                    is_before_service &= !(is_main && kind == EventType::Ok);
+                    open.remove(&event.process);
+                }
+            }
+            process = process.max(event.process.number().unwrap_or(0));
+            last_key = last_key.max(event.key.and_then(|key| whole.text(key).parse().ok()));
+            history.push(*event);
+        }
+        let unhealed = history.model().faults.iter().filter(|fault| fault.ended.is_none());
+        let unhealed = unhealed.map(|fault| fault.id).collect();
+        let crash_ns = history.events().last().map_or(0, |event| event.time_ns);
+        let error = Some(history.symbols.intern("power failure"));
+        for invocation in open.into_values() {
+            history.push(Event { time_ns: crash_ns, kind: EventType::Info, error, ..invocation });
+        }
+        let mut recorder = Recorder::continuing(history, probes.case.spec.nodes);
+        if !is_main {
+            // The baseline shows the recovery check that this system can serve.
+            RollCall::baseline(whole).iter().for_each(|it| recorder.record(crash_ns, it));
+            recorder.note(crash_ns, &Note::Phase(Phase::Main));
+        }
+        let next_write = match next_write {
+            0 => probes.writes.partition_point(|(time_ns, _)| *time_ns < until_ns),
+            of_first_crash => of_first_crash,
+        };
+        let (process, writes_began_ns) = (process + 1, u64::MAX);
+        Self {
+            probes,
+            recorder,
+            crash_ns,
+            is_before_service,
+            unhealed,
+            process,
+            last_key,
+            next_write,
+            writes_began_ns,
+        }
+    }
+
+    pub(super) fn history(&self) -> &History {
+        self.recorder.history()
+    }
+
+    pub(super) fn has_served(&self) -> bool {
+        self.writes_began_ns < u64::MAX
+    }
+
+    /// Records the fault as the step that would cause it, and says when it came.
+    pub(super) fn note_power_failure(
+        &mut self,
+        (id, node): (u32, NodeId),
+        event: Option<targets_core::events::Event>,
+        survivors: &Survivors,
+    ) -> String {
+        let (while_starting, mut action) = (!self.unhealed.is_empty(), FaultAction::default());
+        let all = Vec::from_iter((0..self.probes.case.spec.nodes).map(NodeId));
+        (action.kind, action.nodes) =
+            (FaultKind::Power, all.iter().map(NodeId::to_string).collect());
+        let moment = match (while_starting, self.is_before_service) {
+            (true, _) => "during its recovery".to_owned(),
+            (false, true) => "before its first response".to_owned(),
+            (false, false) => format!("at {:.3} s", self.crash_ns as f64 / 1e9),
+        };
+        let when = event.iter().fold(moment, |moment, event| format!("{moment}, {event}"));
+        let trigger = event.map(|event| {
+            let mut trigger = FiredTrigger::new(event, 0, format!("power-off keeping {survivors}"));
+            (trigger.when, trigger.while_starting) =
+                (trigger.event.in_step(while_starting), while_starting);
+            trigger
+        });
+        let step = format!("power-off {node} keeping {survivors}");
+        let seen = json!({
+            "does": Fault::Power { on: Victims::Nodes(all), torn: None }, "step": step,
+            "trigger": trigger, "length_ms": STEP_LENGTH_MS, FaultAction::KEY: action,
+        });
+        self.note_fault(self.crash_ns, (id, FaultStep::Asked), step, seen);
+        let text = format!("the disk of {node} is as a power failure can leave it {when}");
+        self.note_fault(self.crash_ns, (id, FaultStep::Installed), text, Value::Null);
+        self.unhealed.push(id);
+        when
+    }
+
+    fn note_fault(
+        &mut self,
+        time_ns: u64,
+        (id, step): (u32, FaultStep),
+        text: String,
+        seen: Value,
+    ) {
+        let fault = Verb::POWER_OFF.name.to_owned();
+        self.recorder.note(time_ns, &Note::Fault(FaultNote { id, fault, step, text, seen }));
+    }
+
+    /// Tests nodes that have just been started.
+    pub(super) fn recover(
+        &mut self,
+        driver: &mut dyn NodeDriver,
+        stop: &dyn Fn() -> bool,
+    ) -> Outcome {
+        let news = driver.await_ready(stop);
+        let (faults, silent) = (std::mem::take(&mut self.unhealed), driver.not_ready(&news));
+        let is_ready = !self.note_deaths(driver, news) && silent.is_empty();
+        for id in faults.iter().filter(|_| is_ready) {
+            self.note_fault(driver.now_ns(), (*id, FaultStep::Healed), "ready".into(), Value::Null);
+        }
+        // Nobody repeats a set-up that was interrupted, so the node only has to start.
+        if is_ready && self.is_before_service && self.probes.has_setup {
+            return Outcome::Passed;
+        }
+        // Reads come first, because a write could hide a loss.
+        let can_read = is_ready && self.read_keys(driver, stop);
+        // A cluster is rewound only to its first start, when it has nothing to lose.
+        if can_read && self.probes.case.spec.nodes > 1 {
+            return Outcome::Passed;
+        }
+        let is_serving = can_read && self.write(driver, stop);
+        let is_explained = || judge(self.probes.case, self.history()) == Outcome::Violated;
+        if !is_ready && !is_explained() {
+            let seen =
+                json!({ "not_serving": Vec::from_iter(silent.iter().map(NodeId::to_string)) });
+            for id in faults {
+                self.note_fault(
+                    driver.now_ns(),
+                    (id, FaultStep::HealFailed),
+                    NOT_SERVING.into(),
+                    seen.clone(),
+                );
+            }
+        }
+        self.recorder.note(driver.now_ns(), &Note::Phase(Phase::Heal));
+        if is_serving {
+            return self.read_final_state(driver, stop);
+        }
+        match judge(self.probes.case, self.history()) {
+            failed @ (Outcome::Violated | Outcome::NotRecovered) => failed,
+            _ => Outcome::Inconclusive(NOT_SERVING.into()),
+        }
+    }
+
+    fn read_final_state(
+        &mut self,
+        driver: &mut dyn NodeDriver,
+        stop: &dyn Fn() -> bool,
+    ) -> Outcome {
+        let case = self.probes.case;
+        self.recorder.note(driver.now_ns(), &Note::Phase(Phase::Settle));
+        if !crate::verdict::run_checks::CURRENT_READS.contains(&case.claim) {
+            driver.sleep(case.spec.settle);
+        }
+        self.recorder.note(driver.now_ns(), &Note::Phase(Phase::FinalReads));
+        let (mut waited, mut pause) = (Duration::ZERO, Duration::from_millis(50));
+        loop {
+            let can_read = self.read_keys(driver, stop);
+            let news = driver.environment().news();
+            self.note_deaths(driver, news);
+            // An unfinished history would excuse what is missing from its last reads.
+            let mut finished = Recorder::continuing(self.history().clone(), case.spec.nodes);
+            finished.note(driver.now_ns(), &Note::Phase(Phase::Done));
+            match judge(case, finished.history()) {
+                // Where reads may be stale, a missing write is lost only after a deadline.
+                Outcome::Inconclusive(_) if can_read && waited <= case.checks().converge_within => {
+                }
+                outcome => {
+                    self.recorder.note(driver.now_ns(), &Note::Phase(Phase::Done));
+                    return outcome;
+                }
+            }
+            if waited.is_zero() {
+                self.recorder.note_every_node(driver.now_ns());
+            }
+            driver.sleep(pause);
+            (waited, pause) = (waited + pause, (2 * pause).min(Duration::from_secs(1)));
+        }
+    }
+
+    fn read_keys(&mut self, driver: &mut dyn NodeDriver, stop: &dyn Fn() -> bool) -> bool {
+        let last_key = self.last_key.or(Some(0));
+        let mut reads = self.probes.reads.iter().filter(|read| read.key <= last_key);
+        reads.all(|read| self.until_success(driver, &mut std::iter::repeat(read), stop))
+    }
+
+    /// A failed write may have taken effect, so each attempt is another one.
+    fn write(&mut self, driver: &mut dyn NodeDriver, stop: &dyn Fn() -> bool) -> bool {
+        self.writes_began_ns = driver.now_ns();
+        let mut writes = self.probes.writes[self.next_write..].iter().map(|(_, write)| write);
+        let is_serving =
+            (0..WRITES).all(|_| writes.len() == 0 || self.until_success(driver, &mut writes, stop));
+        self.next_write = self.probes.writes.len() - writes.len();
+        is_serving
+    }
+
+    /// Gives up when the node dies, or has missed the deadline of its recovery.
+    fn until_success(
+        &mut self,
+        driver: &mut dyn NodeDriver,
+        attempts: &mut dyn Iterator<Item = &Op>,
+        stop: &dyn Fn() -> bool,
+    ) -> bool {
+        let (began_ns, mut pause) = (driver.now_ns(), Duration::from_millis(1));
+        let pause_max = self.probes.deadline / ATTEMPTS;
+        for (attempt, op) in (0..).zip(attempts).take_while(|_| !stop()) {
+            let (invoked_ns, process) = (driver.now_ns(), Process::client(self.process));
+            let node = NodeId((attempt % u32::from(self.probes.client_nodes)) as u8);
+            self.recorder.invoke(invoked_ns, process, node, op);
+            let outcome = driver.invoke(node, op);
+            self.recorder.complete(driver.now_ns(), process, node, op, &outcome);
+            self.last_key = self.last_key.max(op.key);
+            self.process += u32::from(matches!(outcome, history::Outcome::Info(_)));
+            if let history::Outcome::Ok(_) = outcome {
+                return true;
+            }
+            let is_late =
+                Duration::from_nanos(invoked_ns - began_ns) > self.probes.deadline + pause_max;
+            driver.sleep(pause);
+            pause = (2 * pause).min(pause_max);
+            let news = driver.environment().news();
+            // The first failure is often a stale connection. The second may be a damaged value.
+            let is_violated =
+                attempt == 1 && judge(self.probes.case, self.history()) == Outcome::Violated;
+            if self.note_deaths(driver, news) || is_violated || is_late && attempt >= ATTEMPTS {
+                break;
+            }
+        }
+        false
+    }
+
+    fn note_deaths(&mut self, driver: &mut dyn NodeDriver, news: Vec<NodeNews>) -> bool {
+        let length = self.history().len();
+        for NodeNews { node, what } in news {
+            let NodeEvent::Died { mut how } = what else { continue };
+            how.extend(driver.last_log_lines(node).iter().flat_map(|line| ["\n", line]));
+            self.recorder.note(driver.now_ns(), &Note::Died { node: node.to_string(), how });
+        }
+        self.history().len() > length
+    }
+}

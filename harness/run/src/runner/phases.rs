@@ -1,0 +1,301 @@
+//! The phases of a run, over a driver that is real or simulated.
+
+use super::every_node::EveryNode;
+use super::final_queries::{FinalQueries, RedeliveryTrigger};
+use super::first_queries::FirstQueries;
+use super::probes::{ProbeStep, Prober};
+use super::recorder::Recorder;
+use super::recovery_wait::RecoveryWait;
+use super::roll_call::RollCaller;
+use super::scheduler::Scheduler;
+use super::service_watch::AUDIT_OVERTIME;
+use checkers::audit::RollCall;
+use checkers_core::crashes;
+use checkers_core::history::History;
+use checkers_core::history::notes::{Note, Phase};
+use checkers_core::service::Record;
+use harness_case::TestCase;
+use nemesis::engine::WorkerActivity;
+use std::time::Duration;
+use targets_core::inspection::{CommandResult, Query};
+
+/// How much longer the main phase may last for kinds of faults that have not had their turn.
+const UNTRIED_FAULTS_OVERTIME: Duration = Duration::from_secs(30);
+
+/// Why the main phase lasts longer than planned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Overtime {
+    /// An audit step or the boot of a host is not over.
+    UnfinishedStep,
+    UntriedFaults,
+}
+
+/// Connects a scheduler and a recorder to clients, faults and a clock. Whatever the cluster reports
+/// during a wait is recorded.
+pub(super) trait PhaseDriver {
+    fn now_ns(&self) -> u64;
+
+    fn parts(&mut self) -> (&mut Scheduler, &mut Recorder);
+
+    /// Whether the run has to end early, for another reason than a violation.
+    fn is_stopped(&self) -> bool;
+
+    fn show_progress(&mut self, activity: &'static str);
+
+    /// Carries out operations until the scheduler has no more.
+    async fn operate(&mut self);
+
+    /// Returns early if the run is stopped.
+    async fn wait(&mut self, length: Duration);
+
+    /// Nothing if the run is stopped, or its nodes run no commands.
+    async fn query(&mut self, query: Query) -> Option<Vec<CommandResult>>;
+
+    /// The last moment at which the clock may be reset.
+    fn end_baseline(&mut self) {}
+
+    async fn start_faults(&mut self, first: &FirstQueries);
+
+    /// As [`Self::operate`], but the faults may slow the workload down or end it.
+    async fn operate_under_faults(&mut self, overtime: Option<Overtime>);
+
+    fn needs_overtime(&self, overtime: Overtime) -> bool;
+
+    /// Lets the faults go on until this time, unless a scenario ends the main phase.
+    async fn wait_for_faults(&mut self, until_ms: u64);
+
+    /// Undoes all faults, and records what the engine has gathered.
+    async fn heal(&mut self);
+
+    fn replace_workers(&mut self);
+
+    async fn take_worker_activity(&mut self) -> WorkerActivity;
+}
+
+/// Returns whether the run got to its end. Its faults are healed in any case.
+pub(super) async fn run_phases(
+    case: &TestCase,
+    driver: &mut impl PhaseDriver,
+    mut first: FirstQueries,
+) -> bool {
+    let mut run = Run { case, driver };
+    run.prepare(&mut first).await;
+    run.run_main_phase(&first).await;
+    run.heal_and_audit(first).await.is_ok()
+}
+
+/// The history shows where a run was cut short by the phase that it lacks.
+struct CutShort;
+
+struct Run<'a, D> {
+    case: &'a TestCase,
+    driver: &'a mut D,
+}
+
+impl<D: PhaseDriver> Run<'_, D> {
+    async fn prepare(&mut self, first: &mut FirstQueries) {
+        if first.next().is_some() || self.scheduler().is_prepared() {
+            self.driver.show_progress("preparation");
+        }
+        while let Some(query) = first.next()
+            && let Some(results) = self.driver.query(query).await
+        {
+            first.observe(&results);
+        }
+        if self.scheduler().is_prepared() {
+            self.driver.operate().await;
+            self.scheduler().begin_main();
+        }
+        self.driver.show_progress("baseline");
+        let baseline = self.call_roll(RollCaller::baseline(self.case, self.driver.now_ns())).await;
+        self.driver.end_baseline();
+        self.record(baseline);
+        self.record(self.case.supervised(&Default::default()));
+    }
+
+    async fn run_main_phase(&mut self, first: &FirstQueries) {
+        self.note_phase(Phase::Main);
+        self.driver.show_progress("main");
+        self.driver.start_faults(first).await;
+        self.driver.operate_under_faults(None).await;
+        for (overtime, length) in [
+            (Overtime::UnfinishedStep, AUDIT_OVERTIME),
+            (Overtime::UntriedFaults, UNTRIED_FAULTS_OVERTIME),
+        ] {
+            if self.driver.needs_overtime(overtime) && self.scheduler().extend_main(0, length) {
+                self.driver.operate_under_faults(Some(overtime)).await;
+            }
+        }
+        self.scheduler().throttle(None);
+        if let Some(end_ms) = self.case.script_ends_ms().filter(|_| !self.recorder().is_over()) {
+            self.driver.wait_for_faults(end_ms).await;
+        }
+    }
+
+    async fn heal_and_audit(&mut self, first: FirstQueries) -> Result<(), CutShort> {
+        let entered = self.enter(Phase::Heal);
+        self.driver.show_progress("heal");
+        self.driver.heal().await;
+        entered?;
+        self.await_recovery().await;
+        // After a violation nothing that comes would change the verdict.
+        if self.recorder().is_over() {
+            return Err(CutShort);
+        }
+
+        self.enter(Phase::Settle)?;
+        self.driver.show_progress("settle");
+        // An attempt of an exploration has settled and run its queries already.
+        let is_attempt = self.case.spec.attempt.is_some();
+        if !is_attempt {
+            self.driver.wait(self.case.spec.settle).await;
+        }
+        self.watch_for_repeated_exits().await;
+        let mut rounds = EveryNode::new(self.case, self.history());
+        if rounds.waits_while_settling() {
+            self.read_every_node(&mut rounds, Phase::Settle).await;
+        }
+
+        self.enter(Phase::FinalReads)?;
+        self.driver.show_progress("final reads");
+        self.scheduler().begin_final_reads();
+        self.driver.operate().await;
+        self.read_every_node(&mut rounds, Phase::FinalReads).await;
+        if !is_attempt {
+            self.run_final_queries(first).await;
+        }
+        if let Some(prober) = Prober::new(self.case, self.history(), rounds.state()) {
+            self.run_probes(prober).await;
+        }
+        self.watch_for_repeated_exits().await;
+        self.enter(Phase::Done)
+    }
+
+    async fn await_recovery(&mut self) {
+        let (case, healed_ns) = (self.case, self.driver.now_ns());
+        if case.audits_after_violation() {
+            let (scheduler, recorder) = self.driver.parts();
+            recorder.stop_only_at_crash();
+            scheduler.set_stopped(recorder.is_over());
+        }
+        self.driver.show_progress("recovery");
+        let caller = RollCaller::after_heal(case, self.history(), healed_ns);
+        if let Some(wait) = RecoveryWait::after_heal(case, self.history()) {
+            self.operate_in_rounds(|now_ns, scheduler, recorder| {
+                wait.begin_burst(recorder.history(), now_ns, scheduler)
+            })
+            .await;
+        }
+        let roll_call = self.call_roll(caller).await;
+        self.record(roll_call);
+    }
+
+    async fn call_roll(&mut self, caller: Option<RollCaller<'_>>) -> Option<RollCall> {
+        let mut caller = caller?;
+        self.operate_in_rounds(|now_ns, scheduler, _| caller.begin_sweep(now_ns, scheduler)).await;
+        caller.finish()
+    }
+
+    async fn read_every_node(&mut self, rounds: &mut EveryNode, phase: Phase) {
+        self.operate_in_rounds(|now_ns, scheduler, recorder| {
+            let has_round = rounds.begin_round(recorder.history(), now_ns, scheduler);
+            if has_round && phase == Phase::FinalReads && rounds.is_in_first_round() {
+                recorder.note_every_node(now_ns);
+            }
+            has_round
+        })
+        .await;
+    }
+
+    /// `begin_round` gives the scheduler its next operations, and says whether there are any.
+    async fn operate_in_rounds(
+        &mut self,
+        mut begin_round: impl FnMut(u64, &mut Scheduler, &mut Recorder) -> bool,
+    ) {
+        while !self.driver.is_stopped() {
+            let (now_ns, (scheduler, recorder)) = (self.driver.now_ns(), self.driver.parts());
+            if !begin_round(now_ns, scheduler, recorder) {
+                return;
+            }
+            self.driver.operate().await;
+        }
+    }
+
+    async fn run_final_queries(&mut self, first: FirstQueries) {
+        let (mut queries, mut shown) = (FinalQueries::new(self.case, self.history(), first), None);
+        while let Some((pause, query)) = queries.next() {
+            self.driver.wait(pause).await;
+            if let Some(awaited) = queries.waits_for.filter(|it| shown.replace(*it) != Some(*it)) {
+                self.driver.show_progress(awaited);
+            }
+            let Some(results) = self.driver.query(query).await else { return };
+            match queries.observe(&results, self.driver.now_ns(), self.recorder()) {
+                Some(RedeliveryTrigger::RestartWorkers) => self.driver.replace_workers(),
+                Some(RedeliveryTrigger::Load(length)) if self.scheduler().resume_main(length) => {
+                    self.driver.operate().await;
+                    queries.update_submissions(self.history());
+                }
+                _ => {}
+            }
+        }
+    }
+
+    async fn run_probes(&mut self, mut prober: Prober) {
+        self.driver.show_progress("probes");
+        while !self.driver.is_stopped() {
+            match prober.next(self.driver.now_ns(), self.scheduler()) {
+                Some(ProbeStep::Operate) => self.driver.operate().await,
+                Some(ProbeStep::ObserveWorkers) => {
+                    self.driver.operate().await;
+                    let activity = self.driver.take_worker_activity().await;
+                    prober.workers.observe(&activity, self.driver.now_ns());
+                }
+                Some(ProbeStep::RestartWorkers) => self.driver.replace_workers(),
+                None => {
+                    let result = prober.finish(self.scheduler());
+                    return self.record(result);
+                }
+            }
+        }
+    }
+
+    async fn watch_for_repeated_exits(&mut self) {
+        while let Some(left_ns @ 1..) =
+            crashes::watched_until_ns(self.history()).checked_sub(self.driver.now_ns())
+            && !self.driver.is_stopped()
+        {
+            self.driver.wait(Duration::from_nanos(left_ns)).await;
+        }
+    }
+
+    fn enter(&mut self, phase: Phase) -> Result<(), CutShort> {
+        if self.driver.is_stopped() {
+            return Err(CutShort);
+        }
+        self.note_phase(phase);
+        Ok(())
+    }
+
+    fn note_phase(&mut self, phase: Phase) {
+        let now_ns = self.driver.now_ns();
+        self.recorder().note(now_ns, &Note::Phase(phase));
+    }
+
+    fn record(&mut self, record: Option<impl Record>) {
+        if let (Some(record), now_ns) = (record, self.driver.now_ns()) {
+            self.recorder().record(now_ns, &record);
+        }
+    }
+
+    fn scheduler(&mut self) -> &mut Scheduler {
+        self.driver.parts().0
+    }
+
+    fn recorder(&mut self) -> &mut Recorder {
+        self.driver.parts().1
+    }
+
+    fn history(&mut self) -> &History {
+        self.recorder().history()
+    }
+}

@@ -1,0 +1,206 @@
+//! Probes one function or key after the other, each until it works on enough nodes.
+
+use super::{ProbeStep, Progress};
+use crate::runner::scheduler::{Scheduler, Sweep};
+use checkers::recovery::{Availability, Capability, Expectation};
+use checkers_core::history::model::adapter::errors::ErrorKind;
+use checkers_core::history::{History, Op, Outcome};
+use harness_case::TestCase;
+use std::collections::VecDeque;
+use std::time::Duration;
+use targets::external::is_missing_key;
+use targets_core::links::NodeId;
+use workloads::repetition::Repeater;
+
+/// The pause grows by this much after each round of failures, for ten rounds.
+const PAUSE_NS: u64 = 100_000_000;
+
+/// One failure may be a stale connection, so each node gets several attempts even after the
+/// deadline. An operation of a generator may also fail by design, like a transfer without funds.
+const REPEATED_ATTEMPTS_MIN: u64 = 3;
+const GENERATED_ATTEMPTS_MIN: u64 = 20;
+
+/// A function that the generator does not choose in the time of so many operations, or in a second,
+/// is left out. One that has failed is awaited for much longer.
+const MISSES_MAX: u64 = 50;
+const PATIENCE_AFTER_FAILURE: u64 = 20;
+
+/// A rare function is awaited for so many of its usual intervals, and a minute at most.
+const INTERVALS_MAX: u64 = 15;
+const INTERVAL_NS_MAX: u64 = 4_000_000_000;
+
+/// A compare-and-set takes three requests, and the writes have tested the other keys.
+const PREPARED_KEYS_MAX: usize = 2;
+
+/// One capability, and the operations that test it in turn. Without any, the workload resumes.
+struct Subject {
+    availability: Availability,
+    function: String,
+    is_read: bool,
+    accepts_refusals: bool,
+    examples: Vec<Op>,
+    attempts_per_success: u64,
+    interval_ns: u64,
+}
+
+pub(super) struct FunctionProbes {
+    subjects: VecDeque<Subject>,
+    repeater: Repeater,
+    nodes: Vec<String>,
+    deadline: Duration,
+    /// The node that is being asked, and the remaining operations of that attempt.
+    node: usize,
+    attempt: VecDeque<Op>,
+    missed_since_ns: Option<u64>,
+    patience_ns: u64,
+    pub(super) unconfirmed: Vec<Availability>,
+}
+
+impl FunctionProbes {
+    pub(super) fn new(case: &TestCase, history: &History, expected: &Expectation) -> Self {
+        let (mut repeater, mut subjects) = (Repeater::new(case.workload, history), VecDeque::new());
+        let most = if case.checks().enforces("convergence") { expected.nodes } else { 1 };
+        let operation = |index: &usize| case.workload.operation(history, &history.events()[*index]);
+        for served in expected.served_functions(history) {
+            let f = history.events()[served.example].f;
+            let (function, is_read) = (history.text(f), served.is_read);
+            // A client that reports a taken lock as such means something else by other refusals.
+            let mut errors =
+                history.events().iter().filter(|it| it.f == f).filter_map(|it| it.error);
+            let accepts_refusals = expected.accepts_refusals
+                && !is_read
+                && !errors.any(|it| ErrorKind::of(history.text(it)) == ErrorKind::LockHeld);
+            let subject = |capability, required: usize, examples| Subject {
+                availability: Availability {
+                    is_presumed: served.is_presumed,
+                    ..Availability::new(capability, required.min(most))
+                },
+                attempts_per_success: served.attempts_per_success,
+                interval_ns: served.interval_ns.min(INTERVAL_NS_MAX),
+                function: function.to_owned(),
+                is_read,
+                accepts_refusals,
+                examples,
+            };
+            let example = operation(&served.example);
+            let length =
+                example.as_ref().and_then(|op| repeater.repeat(op, is_read)).map(|it| it.len());
+            let keys_max =
+                length.map_or(0, |it| if it > 1 { PREPARED_KEYS_MAX } else { usize::MAX });
+            let keys = Vec::from_iter(served.unconfirmed_keys.iter().filter_map(operation));
+            let examples = example.into_iter().chain(keys.clone()).filter(|_| length.is_some());
+            let mut whole = subject(
+                Capability::Function(function.to_owned()),
+                served.nodes,
+                examples.collect(),
+            );
+            whole.availability.serving = served.serving_again;
+            subjects.push_back(whole);
+            for op in keys.into_iter().take(keys_max) {
+                let key = op.key.map_or_else(|| op.value.to_string(), |key| format!("key {key}"));
+                subjects.push_back(subject(
+                    Capability::Key(function.to_owned(), key),
+                    served.nodes_per_key,
+                    vec![op],
+                ));
+            }
+        }
+        let nodes = case.node_names().into_iter().take(expected.nodes).collect();
+        Self {
+            subjects,
+            repeater,
+            nodes,
+            deadline: expected.deadline,
+            node: 0,
+            attempt: VecDeque::new(),
+            missed_since_ns: None,
+            unconfirmed: Vec::new(),
+            patience_ns: 1_000_000_000
+                * MISSES_MAX.checked_div(case.rate_per_s().into()).unwrap_or(0).max(1),
+        }
+    }
+
+    pub(super) fn next(
+        &mut self,
+        finished: Option<Sweep>,
+        now_ns: u64,
+        scheduler: &mut Scheduler,
+    ) -> Progress {
+        let is_exhausted = finished.as_ref().is_some_and(|sweep| sweep.outcomes.is_empty());
+        let has_failed =
+            finished.is_some_and(|sweep| self.attempt.is_empty() && self.observe(&sweep));
+        while let Some(subject) = self.subjects.front() {
+            let Subject { availability, function, is_read, examples, .. } = subject;
+            let is_generated = examples.is_empty();
+            let factor = if availability.failures > 1 { PATIENCE_AFTER_FAILURE } else { 1 };
+            let patience_ns = (factor * self.patience_ns).max(INTERVALS_MAX * subject.interval_ns);
+            let is_rare =
+                self.missed_since_ns.is_some_and(|ns| now_ns.saturating_sub(ns) > patience_ns);
+            if availability.is_restored()
+                || is_generated
+                    && (is_rare || is_exhausted || !scheduler.resume_main(self.deadline))
+            {
+                let left = self.subjects.pop_front().map(|it| it.availability);
+                self.unconfirmed.extend(left.filter(|it| is_rare && !it.is_restored()));
+                self.missed_since_ns = None;
+                continue;
+            }
+            let others = (self.nodes.len() - availability.serving.len()) as u64;
+            let rounds = availability.failures / others;
+            let rounds_min = if is_generated {
+                GENERATED_ATTEMPTS_MIN
+                    * subject.attempts_per_success.div_ceil(self.nodes.len() as u64)
+            } else {
+                REPEATED_ATTEMPTS_MIN
+            };
+            if rounds >= rounds_min
+                && Duration::from_nanos(availability.failed_for_ns()) >= self.deadline
+            {
+                return Err(availability.clone().into());
+            }
+            while availability.serving.contains(&self.nodes[self.node]) {
+                self.node = (self.node + 1) % self.nodes.len();
+            }
+            if self.attempt.is_empty() && !is_generated {
+                let example = &examples[rounds as usize % examples.len()];
+                self.attempt.extend(self.repeater.repeat(example, *is_read).into_iter().flatten());
+            }
+            let has_ended_round = has_failed && availability.failures % others == 0;
+            let pause_ns = PAUSE_NS
+                * (rounds + 1).saturating_sub(rounds_min).min(10)
+                * u64::from(has_ended_round);
+            scheduler.sweep = Some(Sweep {
+                probe: self.attempt.pop_front(),
+                function: Some(function.clone()),
+                start_ns: now_ns + pause_ns,
+                nodes: vec![NodeId(self.node as u8)],
+                ..Sweep::default()
+            });
+            return Ok(Some(ProbeStep::Operate));
+        }
+        Ok(None)
+    }
+
+    /// Returns whether an attempt of the current subject has failed.
+    fn observe(&mut self, sweep: &Sweep) -> bool {
+        let Some(subject) = self.subjects.front_mut() else { return false };
+        let Some(outcome) = sweep.outcomes.first().filter(|_| !sweep.has_missed) else {
+            self.missed_since_ns.get_or_insert(sweep.start_ns);
+            return false;
+        };
+        let is_answer = |error| {
+            subject.accepts_refusals
+                || is_missing_key(error)
+                || matches!(ErrorKind::of(error), ErrorKind::LockHeld | ErrorKind::Mismatch)
+        };
+        let error = match outcome {
+            Outcome::Ok(_) => None,
+            Outcome::Fail(error) if is_answer(error) => None,
+            Outcome::Fail(error) | Outcome::Info(error) => Some(&**error),
+        };
+        subject.availability.add_attempt(&self.nodes[self.node], sweep.start_ns, error);
+        (self.node, self.missed_since_ns) =
+            ((self.node + usize::from(error.is_some())) % self.nodes.len(), None);
+        error.is_some()
+    }
+}

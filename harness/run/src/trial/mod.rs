@@ -1,0 +1,533 @@
+//! A trial: from a case to a verdict, a report and an exit code.
+//!
+//! ```text
+//!   cluster up --> run recorded --> cluster down --> judged --> reported
+//!      10              11               12            0 1 2
+//! ```
+//!
+//! Where it takes place makes no difference to how it is recorded, judged and stored: `local` lets
+//! real processes run, `simulated` steps a world in virtual time.
+//!
+//! Whatever goes wrong after the first event was recorded, what was recorded is judged: a heal that
+//! failed or a disk that filled up is said beside the verdict and never instead of it.
+
+mod assertions;
+pub mod events;
+mod late_notes;
+mod local;
+pub mod programs;
+pub mod simulated;
+mod summary;
+mod tested;
+mod user_checker;
+mod victim_probes;
+pub mod warnings;
+
+use crate::runner::Recorded;
+use crate::runner::interrupt::Interrupts;
+use crate::shortcuts::Shortcuts;
+use crate::verdict::describe;
+use crate::verdict::judge::{self, HistoryVerdict, Spend};
+use crate::verdict::records::Doubt;
+use crate::verdict::report_page::Page;
+use checkers_core::history::trace::Trace;
+use checkers_core::reason::Reason;
+use checkers_core::verdict::Judgement;
+use checkers_linearizable::Violation;
+use harness_case::backends::{Nodes, Site};
+use harness_case::{TestCase, leader_faults, stands_for};
+use harness_config::checks;
+use harness_config::exit::{Ending, Failure};
+use harness_config::terminal::activity::Activity;
+use harness_config::terminal::progress::Progress;
+use harness_config::terminal::screen::{self, say};
+use harness_config::terminal::{preferences, shell};
+use harness_store::{FORMAT, RunDir, RunRecord};
+use nemesis::catalogue::{Entry, fault};
+use nemesis::scenario::Scenario;
+use reports::{RunFacts, Warnings};
+use std::fs::File;
+use targets::external::assertions::Assertions;
+
+/// Runs a test in this process, without the faults that the site does not support.
+pub fn run_test(case: &TestCase, run: &RunDir, site: &Site) -> Result<Ending, Failure> {
+    let mut case = case.clone();
+    if matches!(&site.nodes, Nodes::Real { deployment, .. } if deployment.may_hold_earlier_data()) {
+        super::test_data::use_fresh_values(&mut case);
+    }
+    if case.origin.is_some() {
+        return Trial::of_plan(&case, run, site).hold();
+    }
+    let of_leaders = leader_faults::leave_out(&mut case)?;
+    let case = &case;
+    let is_supported = |entry: &Entry| site.why_not(entry).is_none();
+    let (offered, missing): (Vec<&'static Entry>, Vec<&'static Entry>) =
+        case.faults.iter().copied().partition(|entry| is_supported(entry));
+    let claims = case.missing_claims(is_supported);
+    // Even `mixed` claims some fault: without any, a pass would say nothing about faults.
+    let is_none_left = offered.is_empty() && !missing.is_empty();
+    if (is_none_left || !claims.is_empty()) && !case.spec.allow_missing_faults {
+        let on = match case.environment.to_string().as_str() {
+            "local" | "sim" => String::new(),
+            environment => format!(" --on {}", shell::quoted(environment)),
+        };
+        let hint = format!(
+            "to continue without them: --allow-missing-faults\nto see what is missing: \
+             tribunal doctor{on}"
+        );
+        let is_claimed =
+            |entry: &&Entry| is_none_left || claims.iter().any(|name| stands_for(name, entry));
+        let reasons = by_reason(missing.iter().copied().filter(is_claimed), site);
+        let why = reasons.into_iter().map(|(reason, _)| reason).collect::<Vec<_>>().join("\n");
+        if is_none_left {
+            let text = format!("none of the requested faults is available: {why}\n{hint}");
+            return Err(Failure::Nothing(text));
+        }
+        let claims = claims.join(",");
+        let text = format!("--faults {claims} is not available: {why}\n{hint}");
+        return Err(Failure::SetUp(text));
+    }
+    let plan = crate::verdict::fault_coverage::plan_with_named_faults(case, &offered)?;
+    let case = TestCase { plan, ..case.clone() };
+    let mut warnings = warnings::of_site(site, &missing);
+    warnings.append(of_leaders);
+    warnings::add_ignored_settings(&mut warnings, &case);
+    warnings::add_planned_lengths(&mut warnings, &case);
+    let trial = Trial {
+        case: &case,
+        run,
+        site,
+        warnings,
+        faults: offered.iter().map(|entry| entry.name.to_owned()).collect(),
+    };
+    trial.hold()
+}
+
+impl<'a> Trial<'a> {
+    /// The run of a case whose plan is given.
+    fn of_plan(case: &'a TestCase, run: &'a RunDir, site: &'a Site) -> Self {
+        let faults = planned_names(case);
+        let entries: Vec<&Entry> = faults.iter().filter_map(|name| fault(name)).collect();
+        Self { case, run, site, warnings: warnings::of_site(site, &entries), faults }
+    }
+}
+
+/// The names of those faults that the site does not support, by the reason why not.
+fn by_reason<'a>(
+    faults: impl IntoIterator<Item = &'a Entry>,
+    site: &Site,
+) -> Vec<(String, Vec<&'static str>)> {
+    let mut reasons: Vec<(String, Vec<&str>)> = Vec::new();
+    for entry in faults {
+        let Some(reason) = site.why_not(entry) else { continue };
+        match reasons.iter_mut().find(|(known, _)| *known == reason) {
+            Some((_, names)) => names.push(entry.name),
+            None => reasons.push((reason, vec![entry.name])),
+        }
+    }
+    reasons
+}
+
+/// The names of the faults of a plan, each once.
+fn planned_names(case: &TestCase) -> Vec<String> {
+    let mut names: Vec<String> = case.plan.iter().map(|planned| planned.fault.clone()).collect();
+    names.sort_unstable();
+    names.dedup();
+    names
+}
+
+/// A trial that is being held.
+struct Trial<'a> {
+    case: &'a TestCase,
+    run: &'a RunDir,
+    site: &'a Site,
+    /// The names of the faults that are offered.
+    faults: Vec<String>,
+    /// Those that are known before the run.
+    warnings: Warnings,
+}
+
+impl Trial<'_> {
+    fn hold(&self) -> Result<Ending, Failure> {
+        let (run, case) = (self.run, self.case);
+        let interrupts = match self.site.nodes {
+            Nodes::Real { .. } => Interrupts::listen_in(run.path()),
+            Nodes::Simulated => Interrupts::listen(),
+        };
+        let interrupts = interrupts
+            .map_err(|error| Failure::SetUp(format!("cannot install signal handlers: {error}")))?;
+        let (mut warnings, of_setup) =
+            (self.warnings.clone(), warnings::of_setup(self.case, self.site));
+        warnings.append(of_setup.clone());
+        let mut record = self.record(&warnings);
+        // Nothing has begun yet: what cannot be written now is no loss of control.
+        run.write_record_with_case(&record, Some(&case.stored_spec())).map_err(|failure| {
+            Failure::SetUp(format!(
+                "{failure}\nfree some space, or choose another directory with --store DIR"
+            ))
+        })?;
+        if !case.spec.json {
+            let mut facts = RunFacts { environment_warning: None, ..record.facts.clone() };
+            if !preferences::is_verbose() {
+                facts.faults = summary::abridge_faults(&facts.faults);
+            }
+            let opening = RunRecord { facts, ..record.clone() }.opening(run);
+            say(&(opening + &screen::warnings(&warnings)));
+        }
+        let guard = self.site.guard.as_deref();
+        let mut programs = None;
+        let (mut recorded, of_cluster) = match &self.site.nodes {
+            Nodes::Real { deployment, tag } => {
+                let inspecting = Activity::begin(case.spec.progress, "inspecting the cluster");
+                guard.iter().try_for_each(|guard| guard.begin(run))?;
+                drop(inspecting);
+                let recorded = local::take_place(
+                    self.case,
+                    run,
+                    self.site,
+                    &**deployment,
+                    tag,
+                    &of_setup,
+                    &interrupts,
+                );
+                recorded.inspect_err(|_| guard.iter().for_each(|guard| guard.abandon(run)))?
+            }
+            Nodes::Simulated => {
+                let stop = || interrupts.interrupted();
+                let mut progress = Progress::new(case.spec.progress);
+                let hub = std::cell::OnceCell::new();
+                let (simulated, left) =
+                    simulated::take_place(self.case, run, None, Some(&hub), &stop, &mut progress)?;
+                if let Some(hub) = hub.get() {
+                    let mut seen = events::EventsFile::new(&of_setup, self.site, Some(hub));
+                    seen.satisfied_assertions
+                        .extend(left.iter().flat_map(|it| Assertions::of_simulation(&it.output).1));
+                    seen.write(run)?;
+                }
+                programs = left;
+                (simulated.recorded, Warnings::default())
+            }
+        };
+        note_what_was_recorded(&mut record, &recorded);
+        if interrupts.impatient() {
+            run.write_record(&record)?;
+            say(&format!("saved; check it with: {}", record.facts.check_command));
+            return Ok(Ending::Interrupted);
+        }
+        let activity = Activity::begin(case.spec.progress, "checking the history");
+        let cancelled = || interrupts.impatient();
+        let (judged, coverage) = judge::judge_recorded(
+            Some(case),
+            &record,
+            &recorded.history,
+            Spend::time(case.spec.check_budget),
+            &cancelled,
+        )?;
+        let mut later = warnings::of_history(self.case, &recorded, coverage);
+        later.append(of_cluster);
+        if case.system.configuration.is_some_and(|it| it.description.client.has_login()) {
+            let masked = harness_store::log_excerpts::mask_stored_credentials(run);
+            later.warn(Reason::CleanupFailed, masked.err().map(|failure| failure.to_string()));
+        }
+        later.warn(Reason::EnvironmentLimit, warnings::missed_syncs(&judged.verdict, run));
+        super::runner::disks::conclude(case, run, &judged.verdict, &mut later);
+        later.note(
+            Reason::EnvironmentLimit,
+            programs.as_ref().map(super::runner::simulated::Programs::differences),
+        );
+        let mut trace = None;
+        if let (Some(programs), checkers_core::verdict::Verdict::Invalid { .. }) =
+            (&programs, &judged.verdict)
+            && !recorded.interrupted
+            && !Shortcuts::of_this_process().is_verdict_only
+        {
+            let stop = || interrupts.interrupted();
+            let (history, window) =
+                (&recorded.history, simulated::window(&judged, &recorded.history));
+            activity.update("repeating the run to confirm the violation".to_owned());
+            let (said, seen) = programs::confirm(self.case, (history, programs), window, &stop);
+            later.append(said);
+            trace = seen;
+        }
+        let mut failure =
+            interrupts.breach().map(|why| format!("the run was stopped early: {why}"));
+        if let Some(guard) = guard {
+            activity.update("cleaning up the cluster".to_owned());
+            let is_valid =
+                judged.verdict == checkers_core::verdict::Verdict::Valid && failure.is_none();
+            let removal = |addresses| {
+                crate::test_data::remove_if(
+                    is_valid,
+                    case,
+                    &recorded.history,
+                    &addresses,
+                    &run.file("clients.log"),
+                )
+            };
+            later.note(
+                Reason::TestData,
+                guard.service_addresses().filter(|_| !case.is_exec()).and_then(removal),
+            );
+            later.note(Reason::EnvironmentLimit, guard.notes());
+            let wrong = guard.finish(run, &mut recorded.healed);
+            failure = failure.or(wrong.first().cloned());
+            later.warn(Reason::CleanupFailed, wrong);
+        }
+        // A breach is no wish of the user's, so a suite must not take the run for skipped.
+        recorded.interrupted &= interrupts.breach().is_none();
+        later.warn(Reason::StoppedEarly, interrupts.breach().and(failure.clone()));
+        let reason = interrupts.breach().map_or(Reason::CleanupFailed, |_| Reason::StoppedEarly);
+        late_notes::append_doubt(
+            run,
+            &mut recorded,
+            failure.clone().map(|why| Doubt { reason, why }),
+        );
+        let judged = judged.with_late_doubt(&recorded.history);
+        let is_brief =
+            judged.verdict == checkers_core::verdict::Verdict::Valid && !preferences::is_verbose();
+        let shown =
+            if is_brief { summary::without_scheduling_notes(&later) } else { later.clone() };
+        if !case.spec.json && !shown.is_empty() {
+            say(screen::warnings(&shown).trim_start());
+        }
+        activity.update("writing the report".to_owned());
+        add_warnings(&mut record.facts, &later, self.site);
+        warnings.append(later);
+        let is_denied = case.spec.deny_warnings && !warnings.warnings.is_empty();
+        let denial =
+            is_denied.then(|| "the run has warnings, and --deny-warnings was given".to_owned());
+        conclude(
+            run,
+            &mut record,
+            &recorded,
+            (&judged, trace.as_ref()),
+            &warnings,
+            failure.or(denial),
+            case,
+        )
+    }
+
+    fn record(&self, warnings: &Warnings) -> RunRecord {
+        let case = self.case;
+        let arguments = case.words();
+        let repeat = repeat_command(&arguments, self.run, case.origin.as_deref());
+        let mut facts = facts(self.case, self.run, self.site, self.faults.clone(), repeat);
+        add_warnings(&mut facts, warnings, self.site);
+        RunRecord {
+            format: FORMAT,
+            facts,
+            claim: case.claim.to_owned(),
+            plan: self.case.plan.clone(),
+            arguments,
+            operations: self.case.operations.clone(),
+            origin: case.origin.clone(),
+            system: case.target.system.is_a_program().then(|| case.config.clone()),
+            final_reads: false,
+            verdict: None,
+            exit_code: None,
+        }
+    }
+}
+
+fn note_what_was_recorded(record: &mut RunRecord, recorded: &Recorded) {
+    record.final_reads = recorded.final_reads;
+    record.facts.interrupted = recorded.interrupted;
+    record.facts.history_damage =
+        recorded.file.as_ref().err().map(|error| format!("history.jsonl is incomplete: {error}"));
+}
+
+fn create_history(run: &RunDir) -> Result<File, Failure> {
+    let path = run.file("history.jsonl");
+    File::create(&path)
+        .map_err(|error| Failure::SetUp(format!("cannot create {}: {error}", path.display())))
+}
+
+/// The command that repeats a run. What was taken out of a case stands in its record only.
+fn repeat_command(arguments: &[String], run: &RunDir, origin: Option<&str>) -> String {
+    match origin {
+        Some(_) => format!("tribunal replay {}", shell::path(run.path())),
+        None => shell::command(arguments),
+    }
+}
+
+fn facts(
+    case: &TestCase,
+    run: &RunDir,
+    site: &Site,
+    mut faults: Vec<String>,
+    repeat_command: String,
+) -> RunFacts {
+    let args = &case.spec;
+    for name in case.scenarios().iter().flat_map(Scenario::fault_names) {
+        if !faults.iter().any(|known| known == name) {
+            faults.push(name.to_owned());
+        }
+    }
+    let own = [
+        ("rate", format!("{} operations/s", case.rate_per_s())),
+        ("node choice", args.ask.clone()),
+        ("operation time-out", format!("{} ms", args.op_timeout.as_millis())),
+        (checks::FACT, case.checks().describe()),
+    ];
+    let options = case
+        .options
+        .iter()
+        .cloned()
+        .chain(own.into_iter().filter(|it| !case.is_exec() || it.0 == checks::FACT));
+    let options = options
+        .chain(tested::record_nodes(case, site, run).map(|it| (harness_store::origin::BUILD, it)));
+    let options =
+        options.map(|(name, value)| (name.to_owned(), value)).chain(harness_store::origin::known());
+    RunFacts {
+        run: run.name(),
+        target: case.target.name.to_owned(),
+        bug: case.bug.map(|bug| bug.name.to_owned()),
+        workload: case.workload.name.to_owned(),
+        faults,
+        environment: site.name.clone(),
+        environment_warning: None,
+        simulated: matches!(site.nodes, Nodes::Simulated),
+        seed: case.seed.0,
+        nodes: args.nodes,
+        clients: if case.is_exec() { 0 } else { args.clients },
+        main_phase_ms: args.time.as_millis() as u64,
+        started_at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
+        version: harness_store::build_id::VERSION.to_owned(),
+        interrupted: false,
+        history_damage: None,
+        repeat_command,
+        check_command: format!("tribunal check {}", shell::path(run.path())),
+        options: options.collect(),
+    }
+}
+
+/// Puts warnings and the limits of the site at the top of the report, and other notes among its
+/// settings.
+fn add_warnings(facts: &mut RunFacts, warnings: &Warnings, site: &Site) {
+    let (of_site, notes): (Vec<&String>, Vec<&String>) =
+        warnings.notes.iter().partition(|note| site.warning.as_ref() == Some(note));
+    let lines = facts.environment_warning.iter().chain(of_site).chain(&warnings.warnings);
+    let lines: Vec<&str> = lines.map(String::as_str).collect();
+    facts.environment_warning = (!lines.is_empty()).then(|| lines.join("\n"));
+    // The report has a section for this one.
+    let notes = notes.iter().filter(|note| warnings.code_of(note) != Reason::CrashState);
+    facts.options.extend(notes.map(|note| ("note".to_owned(), note.replace('\n', "; "))));
+}
+
+/// Whether a fault may be left behind. Of a simulated world nothing is.
+fn remains(record: &RunRecord, recorded: &Recorded) -> bool {
+    !recorded.healed && !record.facts.simulated
+}
+
+/// What was stored of a verdict.
+struct Stored {
+    ending: Ending,
+    report: String,
+    failures: Vec<Failure>,
+}
+
+/// Stores what was found.
+fn store(
+    run: &RunDir,
+    record: &mut RunRecord,
+    recorded: &Recorded,
+    judged: &HistoryVerdict,
+    trace: Option<&Trace>,
+    is_denied: bool,
+) -> Stored {
+    let HistoryVerdict { verdict, judgements, .. } = judged;
+    let mut ending = Ending::of(verdict);
+    if is_denied {
+        ending = ending.merge(Ending::Unknown);
+    }
+    if recorded.interrupted {
+        ending = ending.merge(Ending::Interrupted);
+    }
+    if remains(record, recorded) {
+        ending = ending.merge(Ending::FaultsRemain);
+    }
+    record.verdict = Some(verdict.word().to_owned());
+    record.exit_code = Some(ending.code());
+    let mut failures = Vec::new();
+    failures.extend(record.facts.history_damage.clone().map(Failure::ControlLost));
+    failures.extend(run.write_judgements(verdict, judgements).err());
+    tested::record_activity(run, &recorded.history, judged.stats.ok());
+    let shortcuts = Shortcuts::of_this_process();
+    let is_deferred = shortcuts.is_verdict_only
+        || shortcuts.defers_report && matches!(ending, Ending::Valid | Ending::Unknown);
+    let report = match is_deferred {
+        true => "generated if the hunt keeps this run".to_owned(),
+        false => write_report(run, record, recorded, judgements, trace)
+            .unwrap_or_else(|why| format!("not generated: {why}")),
+    };
+    failures.extend(run.write_record(record).err());
+    failures.extend(trace.and_then(|trace| simulated::write_trace(run, trace).err()));
+    if shortcuts.defers_report {
+        crate::executor::Cost::record_own_time(run);
+    }
+    Stored { ending, report, failures }
+}
+
+/// Stores and prints what was found. What cannot be stored is said beside the verdict: a violation
+/// must not be lost because a disk is full.
+fn conclude(
+    run: &RunDir,
+    record: &mut RunRecord,
+    recorded: &Recorded,
+    (judged, trace): (&HistoryVerdict, Option<&Trace>),
+    warnings: &Warnings,
+    failure: Option<String>,
+    case: &TestCase,
+) -> Result<Ending, Failure> {
+    let HistoryVerdict { verdict, judgements, stats } = judged;
+    let Stored { ending, report, mut failures } =
+        store(run, record, recorded, judged, trace, failure.is_some());
+    failures.extend(warnings::write(run, warnings).err());
+    let mut next = vec![("report", report.clone()), ("check", record.facts.check_command.clone())];
+    if let Some(Violation { index, .. }) = &recorded.violation {
+        next.push(("stopped", format!("at the first violation (event {index})")));
+    }
+    next.extend(failures.iter().map(|failure| ("error", failure.to_string())));
+    if remains(record, recorded) {
+        let command = format!("tribunal heal {}", shell::path(run.path()));
+        let hint = format!("faults may remain; run: {command}");
+        // The ledger has no undo for a membership change.
+        next.push(match crate::verdict::recovery::abandoned_removal(&recorded.history) {
+            Some(why) => ("members", screen::harmless_sentence(why)),
+            None => ("heal", hint),
+        });
+    }
+    next.extend(failure.map(|why| ("failed", why)));
+    next.push(("repeat", repeat_command(&case.short_words(), run, case.origin.as_deref())));
+    if case.spec.json {
+        let mut document = describe::judged(run, record, judged);
+        document["damage"] = failures.iter().map(ToString::to_string).collect();
+        document["warnings"] = warnings.warnings.clone().into();
+        document["notes"] = warnings.notes.clone().into();
+        document["codes"] =
+            serde_json::json!(warnings)["codes"].as_array().cloned().unwrap_or_default().into();
+        harness_config::terminal::output::say_json(&document);
+    } else if ending == Ending::Valid && failures.is_empty() && !preferences::is_verbose() {
+        say(&summary::of_valid_run(judged, &recorded.history, &report));
+    } else {
+        say(&screen::closing_of_run(verdict, judgements, stats, &recorded.history, &next));
+    }
+    match failures.into_iter().next() {
+        Some(failure) if ending != Ending::Invalid => Err(failure),
+        _ => Ok(ending),
+    }
+}
+
+/// Writes the page; one that cannot be made changes no verdict.
+fn write_report(
+    run: &RunDir,
+    record: &RunRecord,
+    recorded: &Recorded,
+    judgements: &[Judgement],
+    trace: Option<&Trace>,
+) -> Result<String, String> {
+    let path = run.file("report.html");
+    let page = Page { run, record, history: &recorded.history, judgements, trace };
+    page.write(&path).map_err(|failure| failure.to_string())?;
+    Ok(path.display().to_string())
+}

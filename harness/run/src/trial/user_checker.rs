@@ -1,0 +1,192 @@
+//! Runs the checker of `[workload]` on the operations of a run, and records its verdict.
+
+use super::late_notes;
+use crate::runner::Recorded;
+use checkers::user_checker::{CheckerResult, operations};
+use checkers_core::history::History;
+use harness_case::TestCase;
+use harness_store::RunDir;
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufWriter, Read, Write};
+use std::path::Path;
+use std::process::{Command, ExitStatus, Stdio};
+use std::sync::mpsc::{Sender, channel};
+use std::time::{Duration, Instant};
+use targets_core::secrets::copy_masked;
+
+const INPUT: &str = "operations.jsonl";
+const OUTPUT: &str = "checker.out";
+const LOG: &str = "checker.log";
+
+/// A checker that prints more is stopped.
+const OUTPUT_BYTES_MAX: u64 = 16 << 20;
+
+/// How long output may take to arrive after the checker ends. Its child may keep a pipe open.
+const DRAINED_WITHIN: Duration = Duration::from_secs(5);
+
+#[derive(Debug, thiserror::Error)]
+enum CheckerError {
+    #[error("cannot be run: {0}")]
+    Io(#[from] io::Error),
+    #[error("did not finish within the --check-budget of {0:?}")]
+    Timeout(Duration),
+    #[error("was interrupted")]
+    Interrupted,
+    #[error("printed more than 16 MiB")]
+    TooMuchOutput,
+    #[error("ended with {0}, and printed no verdict ({1}); from {LOG}: {2}")]
+    NoVerdict(ExitStatus, serde_json::Error, String),
+    #[error("reported valid, but ended with {0}")]
+    Failed(ExitStatus),
+    #[error("printed {0} verdicts (see {OUTPUT}); make it print one verdict for the whole history")]
+    SeveralVerdicts(usize),
+}
+
+/// Does nothing for a system without a `[workload]`.
+pub(super) fn record(
+    case: &TestCase,
+    run: &RunDir,
+    recorded: &mut Recorded,
+    cancelled: &dyn Fn() -> bool,
+) {
+    let Some(config) = case.description() else { return };
+    let Some(workload) = &config.description.workload else { return };
+    if case.is_exec() || workload.checker.is_missing() {
+        return;
+    }
+    let words = workload.checker.words().unwrap_or_default();
+    let result =
+        check(&words, &config.folder, run, &recorded.history, case.spec.check_budget, cancelled);
+    let result =
+        result.unwrap_or_else(|error| CheckerResult::missing(format!("the checker {error}")));
+    late_notes::append(run, recorded, &[result], CheckerResult::to_event);
+}
+
+fn check(
+    words: &[String],
+    directory: &Path,
+    run: &RunDir,
+    history: &History,
+    budget: Duration,
+    cancelled: &dyn Fn() -> bool,
+) -> Result<CheckerResult, CheckerError> {
+    let mut input = BufWriter::new(File::create(run.file(INPUT))?);
+    operations(history).try_for_each(|operation| writeln!(input, "{operation}"))?;
+    input.flush()?;
+    let (program, arguments) =
+        words.split_first().ok_or(io::Error::from(io::ErrorKind::NotFound))?;
+    let mut command =
+        Command::new(if program.contains('/') { directory.join(program) } else { program.into() });
+    command.args(arguments).current_dir(directory).stdin(File::open(run.file(INPUT))?);
+    let (sender, copies) = channel();
+    command
+        .stdout(capture(&run.file(OUTPUT), sender.clone())?)
+        .stderr(capture(&run.file(LOG), sender)?);
+    let child = command
+        .spawn()
+        .map_err(|error| io::Error::new(error.kind(), format!("{program}: {error}")));
+    // It holds the writing ends of the pipes.
+    drop(command);
+    let (mut child, began) = (child?, Instant::now());
+    let ended = loop {
+        break match child.try_wait()? {
+            Some(status) => Ok(status),
+            None if cancelled() => Err(CheckerError::Interrupted),
+            None if began.elapsed() > budget => Err(CheckerError::Timeout(budget)),
+            None => {
+                std::thread::sleep(Duration::from_millis(5));
+                let Ok(error) = copies.try_recv() else { continue };
+                Err(error)
+            }
+        };
+    };
+    let _ = child.kill().and_then(|()| child.wait());
+    let (copy_error, status) = (copies.recv_timeout(DRAINED_WITHIN).ok(), ended?);
+    if let Some(error) = copy_error {
+        return Err(error);
+    }
+    let read =
+        |name| std::fs::read(run.file(name)).map(|it| String::from_utf8_lossy(&it).into_owned());
+    parse_verdict(&read(OUTPUT)?, &read(LOG)?, status)
+}
+
+/// A pipe whose contents are masked before they reach the file.
+fn capture(path: &Path, errors: Sender<CheckerError>) -> io::Result<Stdio> {
+    let ((reader, writer), file) = (io::pipe()?, File::create(path)?);
+    std::thread::Builder::new().name("checker".to_owned()).spawn(move || {
+        let error = match copy_masked(reader.take(OUTPUT_BYTES_MAX + 1), file) {
+            Ok(0..=OUTPUT_BYTES_MAX) => return,
+            Ok(_) => CheckerError::TooMuchOutput,
+            Err(error) => error.into(),
+        };
+        let _ = errors.send(error);
+    })?;
+    Ok(writer.into())
+}
+
+fn parse_verdict(
+    output: &str,
+    log: &str,
+    status: ExitStatus,
+) -> Result<CheckerResult, CheckerError> {
+    if let count @ 2.. = count_verdicts(output) {
+        return Err(CheckerError::SeveralVerdicts(count));
+    }
+    // Lines before the verdict may be for debugging.
+    let text =
+        if serde_json::from_str::<&RawValue>(output).is_ok() { output } else { last_line(output) };
+    if !status.success()
+        && serde_json::from_str::<serde_json::Value>(text).is_ok_and(|it| it["valid"] == true)
+    {
+        return Err(CheckerError::Failed(status));
+    }
+    serde_json::from_str(text)
+        .map_err(|error| CheckerError::NoVerdict(status, error, last_line(log).to_owned()))
+}
+
+/// Counts the JSON objects with a member `valid` that begin a line or follow another object.
+fn count_verdicts(output: &str) -> usize {
+    let (mut rest, mut count) = (output.trim_start(), 0);
+    while !rest.is_empty() {
+        let mut objects = serde_json::Deserializer::from_str(rest)
+            .into_iter::<BTreeMap<String, serde_json::Value>>();
+        let length = match objects.next() {
+            Some(Ok(object)) => {
+                count += usize::from(object.contains_key("valid"));
+                objects.byte_offset()
+            }
+            _ => rest.find('\n').unwrap_or(rest.len()),
+        };
+        rest = rest[length..].trim_start();
+    }
+    count
+}
+
+fn last_line(text: &str) -> &str {
+    text.trim_end().lines().last().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{CheckerError, parse_verdict};
+    use std::process::ExitStatus;
+
+    #[test]
+    fn a_later_verdict_does_not_hide_an_earlier_one() {
+        let parse =
+            |output: &str| parse_verdict(&output.replace('\'', "\""), "", ExitStatus::default());
+        for one in ["{\n'valid': true\n}\n", "key 1\n{'result': {'valid': false}}\n{'valid': true}"]
+        {
+            assert!(parse(one).is_ok(), "{one}");
+        }
+        for first in
+            ["{'valid': false}\n", "{'valid': false}", "x\n{\n 'valid': false,\n 'key': 1\n}\ny\n"]
+        {
+            let result = parse(&format!("{first}{{'valid': true}}"));
+            assert!(matches!(result, Err(CheckerError::SeveralVerdicts(2))), "{first}");
+        }
+        assert!(parse("{'valid': false, 'valid': true}").is_err());
+    }
+}

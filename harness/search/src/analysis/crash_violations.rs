@@ -1,0 +1,149 @@
+//! The signature of each crash of a run.
+
+use super::crash_site::{self, NodeLog};
+use super::observation::Observation;
+use super::symptom::CRASHES;
+use checkers::signature::{Anomaly, Signature, Violation};
+use checkers_core::crashes::{Incident, LOG_MATCH_NOTE};
+use checkers_core::history::History;
+use checkers_core::history::model::Exit;
+use checkers_core::history::notes::{NOTE_DELAY_NS, Phase};
+use checkers_core::verdict::EvidenceOp;
+use harness_run::verdict::run_checks;
+use std::collections::BTreeMap;
+use targets_core::events::mask_line;
+use targets_core::links::NodeId;
+
+/// Each crash searches its log, so a node in a crash loop has only its first and last ones
+/// examined.
+const EXAMINED_MAX: usize = 64;
+
+impl Observation {
+    /// Each with the message by which earlier releases knew it.
+    pub(crate) fn crashes(&self, history: &History) -> Vec<(Violation, Option<String>)> {
+        let (labels, names) = (self.case.roster().labels, self.case.node_names());
+        let disk_faults = run_checks::disk_faults(&self.case.plan, history, &names);
+        let mut crashes = checkers_core::crashes::each(history, &disk_faults);
+        // Otherwise, later crashes may lack their log, or quote that of the first.
+        crashes.truncate(if self.case.spec.restart_crashed { usize::MAX } else { 1 });
+        if crashes.len() > EXAMINED_MAX {
+            crashes.drain(EXAMINED_MAX / 2..crashes.len() - EXAMINED_MAX / 2);
+        }
+        let passing_ns =
+            passing_until_ns(history, crashes.iter().map(|it| it.ops[0].invoke_ns).min());
+        let mut failures = checkers_core::crashes::incidents(history, &disk_faults);
+        failures.retain(|it| it.exit.is_none_or(|it| it.exit != Exit::NotRestarted));
+        for failure in &mut failures {
+            // A simulated node has its message after its status.
+            let cause = failure.exit.and_then(|it| it.cause.as_ref());
+            failure.log.splice(..0, cause.map(|cause| format!("fatal: {cause}")));
+        }
+        let (mut logs, mut all) = (BTreeMap::new(), Vec::new());
+        for mut crash in crashes {
+            let op = &crash.ops[0];
+            let name = op.node.clone().unwrap_or_default();
+            let node = names.iter().position(|it| *it == name).unwrap_or(0);
+            let log: &NodeLog = logs.entry(node).or_insert_with(|| {
+                let read = |run| NodeLog::read(run, NodeId(node as u8), passing_ns);
+                self.run.as_ref().map(read).unwrap_or_default()
+            });
+            let of_node = Vec::from_iter(failures.iter().filter(|it| it.node == name));
+            let own = of_node.iter().position(|it| it.index == op.invoke_index);
+            let cause = own.or_else(|| last_failed_start(history, op, &of_node));
+            let (mut signature, former_name) = match cause {
+                Some(at) => site_of(&of_node, at, log),
+                None => {
+                    let name = (op.f == LOG_MATCH_NOTE).then(|| mask_line(&op.text));
+                    (Signature::new(Anomaly::Crash, name.as_deref()), name)
+                }
+            };
+            let is_last = !self.case.spec.restart_crashed
+                || own == of_node.iter().rposition(|it| it.exit.is_some());
+            signature.stays_down = match own {
+                None => op.f != LOG_MATCH_NOTE,
+                Some(_) => {
+                    is_last
+                        && signature.exit.is_some()
+                        && (self.case.spec.crash_states.is_some() || stays_down(history, &name))
+                }
+            };
+            signature.role = labels.get(node).map(|it| it.role.clone()).filter(|it| !it.is_empty());
+            let message =
+                former_name.or(signature.exit.clone()).unwrap_or_else(|| mask_line(&op.text));
+            if let (None, Some(at)) = (own, cause) {
+                crash.sentence += &format!("; from its log: {}", of_node[at].log.join(" | "));
+            }
+            all.push((Violation::new(CRASHES, signature, crash), Some(message)));
+        }
+        all
+    }
+}
+
+/// The first fault, or the start of the load if a node failed without one.
+fn passing_until_ns(history: &History, first_crash_ns: Option<u64>) -> u64 {
+    let starts = [history.model().first_fault(), history.model().phase_start(Phase::Main)];
+    let [fault_ns, main_ns] =
+        starts.map(|at| Some(at?.time_ns).filter(|ns| Some(*ns) < first_crash_ns));
+    fault_ns.map(|ns| ns.saturating_sub(NOTE_DELAY_NS)).max(main_ns).unwrap_or(0)
+}
+
+/// The signature of a failure, and the name that earlier releases gave it.
+fn site_of(failures: &[&Incident<'_>], at: usize, log: &NodeLog) -> (Signature, Option<String>) {
+    let Incident { exit, log: lines, .. } = failures[at];
+    let count = |among: &[&Incident<'_>], line: &str| {
+        among.iter().filter(|it| it.log.iter().any(|it| it == line)).count()
+    };
+    let report_with = |line: &str| log.report_with(line, count(&failures[at + 1..], line));
+    let is_telling = |line: &&str| exit.is_none() || !log.is_usual(line, count(failures, line));
+    let lines = Vec::from_iter(lines.iter().map(String::as_str).filter(is_telling));
+    let was_signalled =
+        exit.is_some_and(|it| matches!(it.exit, Exit::Signal(signal) if signal != 6));
+    let of_panic = || lines.last().filter(|_| exit.is_none()).map(|line| (*line, mask_line(line)));
+    let (line, former_name) = crash_site::message(&lines, was_signalled).or_else(of_panic).unzip();
+    let mut reports = lines.iter().filter_map(|line| report_with(line));
+    let report = reports.find(|it| it.kind.is_some()).or_else(|| report_with(line?));
+    let frames = report.iter().flat_map(|it| &it.frames);
+    let signature = Signature {
+        anomaly: Anomaly::Crash,
+        name: report.map(crash_site::name_of).or(former_name.clone()),
+        exit: exit.map(|it| it.status.clone()),
+        frames: frames.map(|it| harness_config::terminal::screen::harmless(it)).collect(),
+        ..Signature::default()
+    };
+    (signature, former_name)
+}
+
+/// Whether the last word on a node is that it could not be started.
+fn stays_down(history: &History, name: &String) -> bool {
+    let model = history.model();
+    let exits = model.exits.iter().filter(|it| it.node == *name && it.exit == Exit::NotRestarted);
+    let undos =
+        model.faults.iter().flat_map(|it| &it.undos).filter(|it| it.not_serving.contains(name));
+    exits.map(|it| it.at.index).chain(undos.map(|it| it.at.index)).max()
+        > history.last_success_on(name)
+}
+
+fn last_response(history: &History, name: &str, before: usize) -> Option<usize> {
+    let node = Some(history.symbols.get(name)?);
+    history.events()[..before]
+        .iter()
+        .rposition(|it| it.kind == checkers_core::history::EventType::Ok && it.node == node)
+}
+
+/// The exit that says why a node has not become ready, which a disk fault may have excused.
+fn last_failed_start(
+    history: &History,
+    op: &EvidenceOp,
+    failures: &[&Incident<'_>],
+) -> Option<usize> {
+    let served = last_response(history, op.node.as_deref()?, op.invoke_index);
+    let mut exits = (0..failures.len()).rev().filter(|at| failures[*at].index < op.invoke_index);
+    match op.f.as_str() {
+        "died" => exits.next(),
+        // The first exit is the reaction to the fault itself.
+        "fault" => exits
+            .next()
+            .filter(|_| exits.next().is_some_and(|at| Some(failures[at].index) > served)),
+        _ => None,
+    }
+}

@@ -1,0 +1,10 @@
+//! What one run shows: its symptoms, and the steps that led to them.
+
+pub(crate) mod crash_site;
+pub(crate) mod crash_violations;
+pub mod observation;
+pub(crate) mod recipe;
+pub(crate) mod relative_targets;
+pub(crate) mod suspicious;
+pub(crate) mod symptom;
+pub(crate) mod violations;

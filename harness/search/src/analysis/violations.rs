@@ -1,0 +1,130 @@
+//! Every distinct way in which one run has failed, so that no symptom hides another.
+
+use super::observation::Observation;
+use super::symptom::{ASSERTIONS, CRASHES, Symptom, Violation};
+use checkers::signature::{self, Anomaly};
+use checkers_core::history::History;
+use checkers_core::history::model::Exit;
+use checkers_core::reason::Reason;
+use checkers_core::sorting::SharedSort;
+use checkers_core::verdict::{Judgement, Verdict};
+use checkers_core::watch;
+use harness_config::terminal::screen::{harmless, harmless_sentence};
+use harness_run::verdict::run_checks;
+use targets_core::events::mask_line;
+
+/// A system whose messages are random would otherwise have a symptom for each crash.
+const PER_ANOMALY_MAX: usize = 8;
+
+/// Of several checks that find one anomaly, these describe it best.
+const MAIN_CHECKS: [&str; 3] = ["durability", "convergence", checkers::recovery::CHECKER];
+
+impl Observation {
+    /// One for each symptom, the worst first, except those that only follow from another.
+    pub(crate) fn find_violations(&self) -> Vec<Violation> {
+        let Some(history) = &self.history else { return Vec::new() };
+        let mut found =
+            Vec::from_iter(self.judgements.iter().flat_map(|it| self.violations_of(it)));
+        found.shared_sort_by_key(|(it, _)| {
+            (it.signature.severity(), !MAIN_CHECKS.contains(&&*it.check))
+        });
+        let has_lost_a_node =
+            found.iter().any(|it| it.0.check == CRASHES) && self.has_lost_a_node();
+        let mut distinct: Vec<(signature::Violation, _)> = Vec::new();
+        for (new, message) in found {
+            let anomaly = new.signature.anomaly;
+            let is_explained = anomaly == Anomaly::Outage && has_lost_a_node
+                || distinct.iter().any(|it| it.0.explains(&new, history));
+            if !is_explained
+                && distinct.iter().filter(|it| it.0.signature.anomaly == anomaly).count()
+                    < PER_ANOMALY_MAX
+            {
+                distinct.push((new, message));
+            }
+        }
+        let convert = |(it, crash): (signature::Violation, _)| Violation {
+            symptom: Symptom { check: it.check, crash, signature: Some(it.signature) },
+            sentence: harmless_sentence(&it.sentence),
+            times_ns: it.ops.iter().map(|op| op.complete_ns.unwrap_or(op.invoke_ns)).collect(),
+        };
+        distinct.into_iter().map(convert).collect()
+    }
+
+    /// Those of one check, each with the message by which earlier releases knew it.
+    pub(crate) fn violations_of(
+        &self,
+        judgement: &Judgement,
+    ) -> Vec<(signature::Violation, Option<String>)> {
+        let (Some(history), Verdict::Invalid { .. }) = (&self.history, &judgement.verdict) else {
+            return Vec::new();
+        };
+        if judgement.checker == CRASHES
+            && let crashes = self.crashes(history)
+            && !crashes.is_empty()
+        {
+            return crashes;
+        }
+        let workload = self.case.workload;
+        let model = workloads::read_back::data_model(workload.interface)
+            .filter(|_| !workload.uses_revisions());
+        let reads_are_current = run_checks::CURRENT_READS.contains(&self.case.claim);
+        let with_message = |mut it: signature::Violation| {
+            let is_free_text = [ASSERTIONS, "custom"].contains(&&*it.check);
+            it.signature.name = it.signature.name.map(|name| {
+                if is_free_text { mask_line(&harmless(&name)) } else { harmless(&name) }
+            });
+            let message = match &*it.check {
+                ASSERTIONS => it.ops.first().map(|op| mask_line(&op.text)),
+                watch::CHECKER => it.signature.name.clone(),
+                _ => None,
+            };
+            (it, message)
+        };
+        signature::violations(judgement, history, model, reads_are_current)
+            .into_iter()
+            .map(with_message)
+            .collect()
+    }
+
+    pub(crate) fn symptoms(&self) -> Vec<Symptom> {
+        self.violations.iter().map(|it| it.symptom.clone()).collect()
+    }
+
+    /// Makes this symptom the run's violation, and says whether the run has it or a worse form.
+    pub(crate) fn focus_on(&mut self, symptom: &Symptom) -> bool {
+        let is_wanted = |it: &&Violation| {
+            it.symptom.covers(symptom) || symptom.signature.is_none() && symptom.covers(&it.symptom)
+        };
+        let Some(violation) = self.violations.iter().find(is_wanted) else { return false };
+        let times =
+            violation.times_ns.iter().map(|ns| ns.saturating_sub(self.main_start_ns) / 1_000_000);
+        // The final reads are near no cause.
+        self.evidence_ms =
+            times.filter(|ms| symptom.crash.is_some() || *ms <= self.main_ms).collect();
+        self.violation = Some((violation.symptom.clone(), violation.sentence.clone()));
+        true
+    }
+
+    /// Whether nodes crashed or failed assertions, and the run went on to pass its other checks.
+    pub(crate) fn has_otherwise_passed(&self) -> bool {
+        let mut others =
+            self.judgements.iter().filter(|it| ![CRASHES, ASSERTIONS].contains(&&*it.checker));
+        self.violation.is_some()
+            && !self.has_lost_a_node()
+            && others.all(|it| it.verdict == Verdict::Valid)
+    }
+
+    /// Whether the system stayed down although its nodes run, whatever else has failed.
+    pub(crate) fn has_unexplained_outage(&self) -> bool {
+        let is_down = self.judgements.iter().any(|it| it.has_reason(Reason::NotRecovered));
+        let is_reported = || self.violations.iter().any(|it| it.symptom.is_outage());
+        self.has_not_recovered() || is_down && !self.has_lost_a_node() && !is_reported()
+    }
+
+    fn has_lost_a_node(&self) -> bool {
+        let Some(model) = self.history.as_ref().map(History::model) else { return false };
+        let mut exits = model.exits.iter().filter(|it| !it.is_outside_cluster);
+        exits.any(|it| !self.case.spec.restart_crashed || it.exit == Exit::NotRestarted)
+            || model.faults.iter().flat_map(|it| &it.undos).any(|it| !it.not_serving.is_empty())
+    }
+}

@@ -1,0 +1,299 @@
+//! A failing case of a hunt, and the run that shows it.
+
+use super::rate::Rate;
+use crate::analysis::observation::Observation;
+use crate::analysis::recipe::{Recipe, without_flags};
+use crate::analysis::symptom::{Cause, Symptom, can_trigger};
+use crate::execution::runner::RUNS;
+use checkers::signature::{Anomaly, Signature};
+use harness_run::executor::outcome::CaseOutcome;
+use nemesis::scenario::Scenario;
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use std::fs;
+use std::path::{Component, Path, PathBuf};
+
+/// The check of a case in which a bundled system or the harness panicked.
+pub const PANIC: &str = "panic";
+
+/// How the subdirectory of a hunt that was set aside begins.
+pub(crate) const EARLIER: &str = "before-";
+
+const EXPLAINED_FAULTS_MAX: usize = 3;
+
+const SIMILAR_RUNS_MAX: usize = 5;
+
+/// So many further cases of a crash that rarely reproduces are minimized.
+const RETRIES_MAX: usize = 3;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Finding {
+    pub number: usize,
+    #[serde(flatten)]
+    pub symptom: Symptom,
+    pub sentence: String,
+    pub found_after_ms: u64,
+    /// The failing cases that it explains.
+    pub cases: u64,
+    /// A run that shows it, see [`Self::run_path`].
+    pub run: Option<String>,
+    /// The runs of cases that are counted with it, and may still be a different bug.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub similar_runs: Vec<String>,
+    /// The name of the entry of `--known` that explains it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub known: Option<String>,
+    /// Whether its case has passed without the causes of the findings that it resembles.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_attributed: bool,
+    pub scenario: Vec<String>,
+    pub faults: usize,
+    /// How often its scenario injects them, so that it fails more reliably.
+    pub rounds: usize,
+    pub causes: Vec<Cause>,
+    /// The classes of the faults of the cases that are counted with it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub faults_of_cases: Vec<Cause>,
+    /// Lines that say what its power failures left on the disks.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub crash_states: Vec<String>,
+    /// The command that runs the scenario, without `--scenario`.
+    pub command: Vec<String>,
+    pub rate: Rate,
+    pub is_minimized: bool,
+    /// How many of its other cases were minimized too.
+    pub retries: usize,
+    /// Its run was simulated, and a replay of it was identical.
+    pub replays: bool,
+    /// The operations of its run, once the shrinker has written them down.
+    pub operations: Option<usize>,
+    /// The number, the seed and the command line of the case that found it.
+    pub index: u64,
+    pub seed: u64,
+    pub words: Vec<String>,
+    /// The row of the grammar that the case was drawn from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub row: Option<String>,
+    /// The first check that failed in that case, its claim, and the size of its evidence.
+    pub checker: String,
+    pub claim: String,
+    pub evidence_ops: usize,
+    pub harness_panicked: bool,
+    /// Why its run could not be stored.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub damage: Vec<String>,
+}
+
+impl Finding {
+    /// Nothing if the case of this system has not failed.
+    pub fn of_outcome(outcome: &CaseOutcome, system: &str) -> Option<Self> {
+        let mut new = Self { number: 1, cases: 1, ..Self::default() };
+        match outcome.clone() {
+            CaseOutcome::Violation(it) => {
+                (new.checker, new.claim, new.sentence) = (it.checker, it.claim, it.sentence);
+                new.evidence_ops = it.evidence_ops;
+            }
+            CaseOutcome::Panicked(panic) => {
+                new.harness_panicked = !panic.is_of(system);
+                let who = if new.harness_panicked { "the harness" } else { system };
+                (new.checker, new.claim) = (PANIC.to_owned(), format!("{who} does not panic"));
+                new.sentence = format!("{who} panicked at {}: {}", panic.place, panic.message);
+                let message = targets_core::events::mask_line(&panic.message);
+                new.symptom.signature = Some(Signature {
+                    exit: Some(PANIC.to_owned()),
+                    frames: vec![panic.place],
+                    ..Signature::new(Anomaly::Crash, Some(&message))
+                });
+            }
+            _ => return None,
+        }
+        new.symptom.check.clone_from(&new.checker);
+        Some(new)
+    }
+
+    /// That of a failing case, whose run stays in `directory`.
+    pub fn new(observed: &mut Observation, directory: &Path) -> Option<Self> {
+        let case = &observed.case;
+        let mut new = Self::of_outcome(&observed.tried.outcome, case.target.name)?;
+        (new.seed, new.words, new.faults) = (case.seed.0, case.portable_words(), case.plan.len());
+        (new.replays, new.row) = (observed.replays(), observed.row.map(String::from));
+        if observed.case.is_exec() {
+            new.describe_attempt(observed, directory)?;
+        } else if observed.run.is_some() {
+            new.improve(&observed.recipe(), Some(observed), Rate::default(), directory);
+        } else if let Some((symptom, sentence)) = observed.violation.clone() {
+            (new.symptom, new.sentence) = (symptom, sentence);
+        }
+        Some(new)
+    }
+
+    /// An attempt of an exploration has only one step, so there is nothing to minimize.
+    fn describe_attempt(&mut self, observed: &mut Observation, directory: &Path) -> Option<()> {
+        let (case, roster) = (&observed.case, observed.case.roster());
+        let steps = case.scenarios().into_iter().flat_map(Scenario::into_steps);
+        self.causes = steps.filter_map(|step| Cause::expected_of(&step, &roster)).collect();
+        (self.scenario, self.faults) =
+            (Vec::from_iter(case.spec.scenario.clone()), self.causes.len());
+        self.command = without_flags(self.words.clone(), ["--scenario", "--seed"]);
+        (self.is_minimized, self.rate) = (true, Rate { failed: 1, runs: 1 });
+        (self.symptom, self.sentence) = observed.violation.clone()?;
+        self.run = observed.keep(directory);
+        Some(())
+    }
+
+    /// The test command, if it is a finding of an exploration.
+    pub(crate) fn test(&self) -> &[String] {
+        self.command.splitn(2, |word| word == "--").nth(1).unwrap_or_default()
+    }
+
+    /// `lost-3fa2c1`. The findings of different tests need different files.
+    pub(crate) fn identifier(&self, system: &str) -> String {
+        self.symptom.identifier(&[&[system.to_owned()], self.test()].concat().join(" "))
+    }
+
+    /// One for each symptom of a case. They share its run.
+    pub(crate) fn all_of(observed: &mut Observation, directory: &Path) -> Vec<Self> {
+        if observed.run.is_none() {
+            return Vec::from_iter(Self::new(observed, directory));
+        }
+        let findings = observed.symptoms().into_iter().filter_map(|symptom| {
+            observed.focus_on(&symptom);
+            Self::new(observed, directory)
+        });
+        findings.collect()
+    }
+
+    pub(crate) fn runs(&self) -> impl Iterator<Item = &String> {
+        self.run.iter().chain(&self.similar_runs)
+    }
+
+    /// The directory of its run. That of a bundled simulation is in the hunt's store.
+    pub(crate) fn run_path(&self, directory: &Path) -> Option<PathBuf> {
+        let run = self.run.as_deref()?;
+        if !self.is_run_in_store() {
+            return Some(directory.join(run));
+        }
+        let hunt = directory.parent().filter(|_| is_set_aside(directory)).unwrap_or(directory);
+        Some(match hunt.parent().filter(|parent| parent.ends_with("hunts")) {
+            Some(hunts) => hunts.with_file_name(run),
+            None => hunt.join("../..").join(run),
+        })
+    }
+
+    pub(crate) fn is_run_in_store(&self) -> bool {
+        self.run.as_deref().is_some_and(|run| store_of(run).is_none() && stays_below(run))
+    }
+
+    /// Takes a better scenario, and gives the run that it no longer needs.
+    pub fn improve(
+        &mut self,
+        recipe: &Recipe,
+        observed: Option<&mut Observation>,
+        rate: Rate,
+        directory: &Path,
+    ) -> Option<String> {
+        (self.scenario, self.faults, self.rate) = (recipe.lines(), recipe.steps.len(), rate);
+        self.rounds = recipe.rounds;
+        self.causes = recipe.steps.iter().map(Cause::of).collect();
+        self.command = recipe.command().unwrap_or_default();
+        let observed = observed?;
+        // Of many faults, the last need not be the ones that matter.
+        let lines = observed
+            .crash_states
+            .explanation
+            .iter()
+            .filter(|_| recipe.faults() <= EXPLAINED_FAULTS_MAX);
+        self.crash_states = lines.cloned().collect();
+        self.operations = observed.case.operations.as_ref().map(Vec::len);
+        (self.symptom, self.sentence) = observed.violation.clone()?;
+        self.replays = observed.replays();
+        std::mem::replace(&mut self.run, observed.keep(directory))
+    }
+
+    /// Whether it waits to be minimized.
+    pub(crate) fn is_pending(&self) -> bool {
+        !self.is_minimized && self.known.is_none()
+    }
+
+    /// Whether enough is known to compare it with other findings.
+    pub(crate) fn is_identified(&self) -> bool {
+        self.symptom.has_message() || self.is_minimized || self.is_attributed
+    }
+
+    /// Whether it is a crash whose scenario fails in less than a quarter of its runs.
+    fn is_unreliable(&self) -> bool {
+        self.is_minimized
+            && !self.replays
+            && self.symptom.has_message()
+            && 4 * self.rate.failed < self.rate.runs
+    }
+
+    /// Whether another case with its message may give a better scenario.
+    pub(crate) fn wants_another_case(&self) -> bool {
+        self.is_unreliable() && self.retries < RETRIES_MAX
+    }
+
+    /// Sorts it before the findings that it may explain, and those that reproduce worse.
+    pub(crate) fn generality(&self) -> impl Ord + use<> {
+        let unreliability = self.is_unreliable().then_some(Reverse(self.rate.failed));
+        (!self.is_minimized, unreliability, if self.is_minimized { self.causes.len() } else { 0 })
+    }
+
+    /// Whether the other one has the same message, or else all the faults that this one needs.
+    pub(crate) fn may_explain(&self, other: &Self) -> bool {
+        self.symptom.covers(&other.symptom)
+            && (self.test().is_empty() || self.scenario == other.scenario)
+            && (self.symptom.has_message() || self.is_minimized)
+            && can_trigger(&self.causes, &other.symptom, &other.causes)
+    }
+
+    pub(crate) fn is_same_as(&self, other: &Self) -> bool {
+        self.known == other.known
+            && !(self.wants_another_case() && other.is_pending())
+            && (self.known.is_some() || other.is_identified() && self.may_explain(other))
+    }
+
+    /// Counts the cases of another finding. Only an equal message makes its runs redundant.
+    pub(crate) fn absorb(&mut self, other: &Self) {
+        self.cases += other.cases;
+        self.retries += other.retries + usize::from(other.is_minimized);
+        for fault in other.causes.iter().chain(&other.faults_of_cases) {
+            let class = Cause { event: None, ..fault.clone() };
+            if self.may_explain(other) && !self.faults_of_cases.contains(&class) {
+                self.faults_of_cases.push(class);
+            }
+        }
+        if self.symptom.crash.is_none() || self.symptom != other.symptom {
+            self.similar_runs.extend(other.runs().cloned());
+            self.similar_runs.truncate(SIMILAR_RUNS_MAX);
+        }
+    }
+
+    /// The name of its scenario's file.
+    pub(crate) fn file(&self) -> String {
+        format!("finding-{}.txt", self.number)
+    }
+}
+
+/// Whether a hunt was moved here, one level further from the runs in its store.
+pub(crate) fn is_set_aside(directory: &Path) -> bool {
+    let number = directory.file_name().and_then(|name| name.to_str()?.strip_prefix(EARLIER));
+    number.is_some_and(|number| number.parse::<u64>().is_ok())
+}
+
+/// Whether a path stays below the directory that it is joined to.
+pub(crate) fn stays_below(path: &str) -> bool {
+    Path::new(path).components().all(|it| matches!(it, Component::Normal(_)))
+}
+
+/// The directory below `runs` that holds a run; nothing for a path that leads elsewhere.
+pub(crate) fn store_of(run: &str) -> Option<PathBuf> {
+    let name = run.strip_prefix(RUNS)?.strip_prefix('/')?.split('/').next()?;
+    (!name.is_empty() && !name.starts_with('.')).then(|| Path::new(RUNS).join(name))
+}
+
+pub fn remove_run(directory: &Path, run: &str) {
+    // What stays is removed when the hunt is resumed.
+    let _ = store_of(run).map(|store| fs::remove_dir_all(directory.join(store)));
+}

@@ -1,0 +1,8 @@
+//! The results of hunts as text, JSON and pages.
+
+pub mod matrix;
+pub mod matrix_coverage;
+pub(crate) mod pages;
+pub(crate) mod plural;
+pub mod reported;
+pub mod summary;

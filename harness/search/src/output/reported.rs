@@ -1,0 +1,277 @@
+//! A finding as users see it: one for each signature, with a title, a state and a file.
+
+mod step_comments;
+
+use super::plural::count;
+use crate::analysis::symptom::Cause;
+use crate::findings::finding::{Finding, is_set_aside};
+use crate::findings::finding_record::{Sighting, State};
+use crate::findings::known::KnownFinding;
+use crate::state::journal::Journal;
+use harness_config::exit::Failure;
+use harness_config::terminal::screen::{harmless, harmless_sentence};
+use harness_config::terminal::{inert, shell};
+use harness_store::write_whole;
+use reports::hunt::FindingRow;
+use serde::Serialize;
+use std::path::{Path, PathBuf};
+
+/// The directory below a hunt's that has a file for each finding.
+const FINDINGS: &str = "findings";
+
+const TITLED_FAULTS_MAX: usize = 3;
+pub(crate) const SHOWN_LINES_MAX: usize = 5;
+
+#[derive(Serialize)]
+pub struct Reported {
+    pub id: String,
+    title: String,
+    pub(crate) state: State,
+    pub(crate) first_seen: Sighting,
+    /// Its best scenario, with the cases and runs of the others.
+    #[serde(flatten)]
+    pub(crate) finding: Finding,
+    /// Sentences about earlier hunts, and about its other scenarios.
+    remarks: Vec<String>,
+    /// They accept all of its cases, and the first has its best scenario.
+    #[serde(skip)]
+    pub(crate) entries: Vec<KnownFinding>,
+}
+
+impl Finding {
+    fn command_in(&self, directory: &Path) -> String {
+        match self.run_path(directory).filter(|_| self.replays) {
+            Some(run) => format!("tribunal replay {}", shell::path(&run)),
+            None if self.scenario.is_empty() || !self.test().is_empty() => {
+                shell::command(&self.words)
+            }
+            None => {
+                let file = shell::path(&directory.join(self.file()));
+                format!("{} --scenario {file}", shell::command(&self.command))
+            }
+        }
+    }
+
+    pub(crate) fn standing(&self) -> String {
+        if self.scenario.is_empty() {
+            return format!(
+                "case {}, seed {}: violation of \"{}\"",
+                self.index, self.seed, self.claim
+            );
+        }
+        if !self.test().is_empty() {
+            return format!("in the test `{}`", shell::command(self.test()));
+        }
+        let rounds = (self.rounds > 1).then(|| format!(" in each of {} rounds", self.rounds));
+        let faults = count(self.faults as u64, "fault") + &rounds.unwrap_or_default();
+        let state = if self.is_minimized { "minimized to" } else { "not fully minimized, with" };
+        let size = self.operations.map(|it| format!(", with {}", count(it as u64, "operation")));
+        match self.rate.runs {
+            runs if self.replays => {
+                let rate = (runs > 0)
+                    .then(|| format!("; it fails with {} of {runs} other seeds", self.rate.failed));
+                format!(
+                    "{state} {faults}; a replay was identical{}{}",
+                    size.unwrap_or_default(),
+                    rate.unwrap_or_default()
+                )
+            }
+            0 => format!("{state} {faults}; its reproduction rate was not measured"),
+            runs if self.rate.failed == 0 => format!("{faults}; not reproduced in {runs} runs"),
+            runs => format!("{state} {faults}; reproduced in {} of {runs} runs", self.rate.failed),
+        }
+    }
+
+    /// Writes its scenario, with the command that runs it.
+    pub fn write_scenario(&self, directory: &Path) -> Result<(), Failure> {
+        let text = format!(
+            "# {}: {}\n# {}\n# {}\n{}\n",
+            self.symptom.check,
+            self.sentence.replace('\n', " "),
+            self.standing(),
+            self.command_in(directory).replace('\n', " "),
+            self.scenario.join("\n")
+        );
+        write_whole(&directory.join(self.file()), text.as_bytes())
+    }
+
+    /// `Acknowledged write lost after a power failure`.
+    pub(crate) fn title(&self) -> String {
+        let what = harmless(&self.symptom.signature().describe());
+        self.circumstances().into_iter().fold(what, |what, when| format!("{what} {when}"))
+    }
+
+    /// Nothing while it is not known which of several faults matter.
+    fn circumstances(&self) -> Option<String> {
+        let mut faults: Vec<String> = Vec::new();
+        for fault in self.causes.iter().map(Cause::describe) {
+            faults.extend((!faults.contains(&fault)).then_some(fault));
+        }
+        let is_known =
+            self.is_minimized && (self.rate.failed > 0 || self.replays) || faults.len() <= 1;
+        (is_known && !self.scenario.is_empty()).then(|| match &faults[..] {
+            [] => "without any fault".to_owned(),
+            _ if faults.len() > TITLED_FAULTS_MAX => format!("after {} faults", self.causes.len()),
+            _ => harmless(&format!("after {}", faults.join(" and "))),
+        })
+    }
+
+    /// Its steps for a reader. One with JSON has its parameters in words in its comment.
+    fn steps_in_words(&self) -> Vec<String> {
+        let in_words = |step: &str| {
+            Some(format!("{}: {}", step.split_once(" as {")?.0, step.split_once("}  # ")?.1))
+        };
+        let steps = self.scenario.iter().map(|it| in_words(it).unwrap_or_else(|| it.clone()));
+        step_comments::with_comments(steps.map(|it| harmless_sentence(&it)))
+    }
+}
+
+impl Reported {
+    /// Of findings with one signature, the best first.
+    pub fn new(group: &[&Finding], system: &str) -> Self {
+        let (mut finding, mut remarks) = (group[0].clone(), Vec::new());
+        let mut entries = vec![KnownFinding::of(&finding, system)];
+        for other in &group[1..] {
+            finding.cases += other.cases;
+            finding.found_after_ms = finding.found_after_ms.min(other.found_after_ms);
+            if other.scenario.is_empty() {
+                continue;
+            }
+            finding.similar_runs.extend(other.runs().cloned());
+            let entry = KnownFinding::of(other, system);
+            if let Some(same) = entries.iter_mut().find(|it| it.name == entry.name) {
+                same.also_under.extend(entry.also_under);
+                continue;
+            } else if other.cases == 1 && entries.iter().any(|it| it.excuses(other)) {
+                continue;
+            }
+            if !other.test().is_empty() {
+                remarks.push(format!("It also occurs with: {}", other.scenario.concat()));
+            } else if let Some(when) = other.circumstances().filter(|_| other.rate.failed > 0) {
+                remarks.push(format!("It also occurs {when}, which may be a different bug."));
+            }
+            entries.push(entry);
+        }
+        let (id, title) = (finding.identifier(system), finding.title());
+        Self {
+            id,
+            title,
+            state: State::New,
+            first_seen: Sighting::default(),
+            finding,
+            remarks,
+            entries,
+        }
+    }
+
+    /// `Stale read after a partition [ongoing]`.
+    pub fn headline(&self) -> String {
+        format!("{} [{}]", self.title, self.state.word())
+    }
+
+    fn file_in(&self, directory: &Path) -> PathBuf {
+        directory.join(FINDINGS).join(format!("{}.toml", self.id))
+    }
+
+    pub(crate) fn to_toml(&self) -> String {
+        let sentence = harmless_sentence(&self.finding.sentence).replace(char::is_control, " ");
+        format!(
+            "\n# {sentence}{}",
+            String::from_iter(self.entries.iter().map(KnownFinding::to_toml))
+        )
+    }
+
+    /// Writes its file.
+    pub fn write(&self, directory: &Path) -> Result<(), Failure> {
+        std::fs::create_dir_all(directory.join(FINDINGS))
+            .map_err(|error| crate::state::directory::cannot_use(directory, &error))?;
+        write_whole(&self.file_in(directory), self.to_toml().as_bytes())
+    }
+
+    /// For the terminal.
+    pub fn text(&self, directory: &Path) -> String {
+        let Self { id, finding, .. } = self;
+        let mut lines = vec![format!("finding {id}: {}", self.headline())];
+        lines.extend([&finding.sentence, &finding.standing()].map(|it| harmless_sentence(it)));
+        lines.extend(finding.steps_in_words().iter().map(|step| format!("  {step}")));
+        lines.extend(
+            finding.crash_states.iter().chain(&self.remarks).map(|it| harmless_sentence(it)),
+        );
+        lines
+            .extend(finding.damage.iter().map(|why| format!("error   {}", harmless_sentence(why))));
+        let run = finding.run_path(directory);
+        lines.extend(
+            run.iter().map(|run| format!("report  {}", shell::path(&run.join("report.html")))),
+        );
+        let similar = finding.similar_runs.iter().take(SHOWN_LINES_MAX);
+        lines.extend(similar.map(|run| format!("similar {}", shell::path(&directory.join(run)))));
+        // One run of anything else usually passes.
+        if finding.replays {
+            lines.push(format!(
+                "run it  {}",
+                inert::without_controls(&finding.command_in(directory))
+            ));
+        }
+        let unshrunk = run.filter(|_| finding.scenario.is_empty());
+        lines.extend(unshrunk.map(|run| format!("shrink  tribunal shrink {}", shell::path(&run))));
+        lines.push(format!("verify  tribunal verify {}", shell::path(&self.file_in(directory))));
+        lines.join("\n  ")
+    }
+
+    /// For the page in this directory. Its commands have no paths, since the directory may move.
+    pub(crate) fn into_row(self, directory: &Path) -> FindingRow {
+        let (mut row, file) = (FindingRow::default(), self.file_in("".as_ref()));
+        let Self { id, title, state, finding, remarks, .. } = self;
+        (row.title, row.state, row.remarks) = (title, state.word().to_owned(), remarks);
+        (row.number, row.standing, row.cases) = (finding.number, finding.standing(), finding.cases);
+        (row.command, row.file) = (format!("tribunal verify {id}"), file.display().to_string());
+        let is_deeper = is_set_aside(directory) && finding.is_run_in_store();
+        let run = finding.run_path(Path::new(if is_deeper { ".." } else { "" }));
+        row.report =
+            run.map(|run| run.join("report.html")).unwrap_or_default().display().to_string();
+        row.similar_reports =
+            finding.similar_runs.iter().map(|run| format!("{run}/report.html")).collect();
+        row.steps = finding.steps_in_words();
+        (row.check, row.sentence, row.crash_states) =
+            (finding.symptom.check, finding.sentence, finding.crash_states);
+        row
+    }
+}
+
+impl Journal {
+    /// The findings that no entry of `--known` excuses, the worst first.
+    pub fn reported(&self) -> Vec<Reported> {
+        self.distinct().iter().map(|group| self.report(group)).collect()
+    }
+
+    pub(crate) fn report(&self, group: &[&Finding]) -> Reported {
+        let mut found =
+            Reported { first_seen: self.sighting(), ..Reported::new(group, &self.subject.system) };
+        if let Some(known) =
+            self.known.iter().find(|it| it.entry.symptom().covers(&group[0].symptom))
+        {
+            // Its file must not replace that of the accepted finding.
+            found.id.clone_from(&found.entries[0].name);
+            let name = harmless(&known.entry.name);
+            let causes = Vec::from_iter(known.entry.causes().iter().map(Cause::describe));
+            let accepted = match causes.is_empty() {
+                true => "without faults".to_owned(),
+                false => harmless_sentence(&format!("after {}", causes.join(" and "))),
+            };
+            found.remarks.push(format!(
+                "The known finding {name} has the same symptom, but is accepted only {accepted}."
+            ));
+        }
+        if let Some(record) = self.earlier.iter().flatten().find(|it| it.id == found.id) {
+            found.state = record.fixed.as_ref().map_or(State::Ongoing, |_| State::Returned);
+            found.first_seen = record.first.clone();
+            let fixed =
+                record.fixed.as_ref().map(|it| format!("; fixed on {it}")).unwrap_or_default();
+            found.remarks.insert(
+                0,
+                format!("First seen on {}; last seen on {}{fixed}.", record.first, record.last),
+            );
+        }
+        found
+    }
+}

@@ -1,0 +1,8 @@
+//! What a hunt may try, and what it has tried.
+
+pub(crate) mod admission;
+#[cfg(test)]
+mod admission_tests;
+pub(crate) mod coverage;
+pub(crate) mod fault_admission;
+pub mod profile;

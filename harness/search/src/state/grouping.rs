@@ -1,0 +1,189 @@
+//! Which failing cases of a journal are the same bug, which are known, and what to avoid. Pure.
+//!
+//! A journal keeps one finding for each signature and each set of faults that triggers it. A case
+//! is attributed to one if it has its causes, and does not fail without them. A crash with a
+//! message needs no such test. Users see one finding for each signature.
+
+use super::journal::Journal;
+use crate::analysis::symptom::{Cause, Symptom, rarest};
+use crate::findings::finding::Finding;
+use crate::findings::known::{KnownFinding, KnownStatus, Listed};
+use checkers_core::sorting::SharedSort;
+use nemesis::registry::SLOW_CODE;
+
+/// So many failing cases of a kind wait to be minimized, and so many new findings have a run.
+/// Further cases are counted with a new finding, which bounds the disk space.
+const PENDING_MAX: usize = 12;
+const FINDINGS_MAX: usize = 100;
+
+/// A failing case that ran in memory needs no run: its command line repeats it.
+const CASES_MAX: usize = 1000;
+
+/// So few faults are taken for a finding's causes before it is minimized.
+const EARLY_CAUSES_MAX: usize = 3;
+
+impl Journal {
+    /// Adds a failing case or the finding of another shard. Returns it if it is a duplicate.
+    pub fn add(&mut self, mut new: Finding) -> Option<Finding> {
+        if new.scenario.is_empty() && new.replays {
+            let is_known =
+                self.findings.iter().any(|it| it.seed == new.seed && it.sentence == new.sentence);
+            return if is_known || self.findings.len() >= CASES_MAX {
+                Some(new)
+            } else {
+                self.push(new)
+            };
+        }
+        new.known = self.entry_of(&new);
+        let mut same = self.findings.iter().position(|it| it.is_same_as(&new));
+        if same.is_none() && new.known.is_none() {
+            let is_pending = |it: &Finding| it.is_pending() && it.symptom.covers(&new.symptom);
+            if new.is_pending()
+                && self.findings.iter().filter(|it| is_pending(it)).count() >= PENDING_MAX
+            {
+                same = self.findings.iter().rposition(is_pending);
+            } else if self.new_findings().count() >= FINDINGS_MAX {
+                same = self.findings.iter().rposition(|it| it.known.is_none());
+            }
+        }
+        let Some(position) = same else { return self.push(new) };
+        self.findings[position].absorb(&new);
+        Some(new)
+    }
+
+    fn push(&mut self, mut new: Finding) -> Option<Finding> {
+        self.last_number += 1;
+        new.number = self.last_number;
+        self.findings.push(new);
+        None
+    }
+
+    /// Joins the findings that have turned out to be the same, and returns those that it removes.
+    pub(crate) fn regroup(&mut self) -> Vec<Finding> {
+        let (mut findings, mut duplicates) = (std::mem::take(&mut self.findings), Vec::new());
+        findings.shared_sort_by_key(Finding::generality);
+        for mut finding in findings {
+            finding.known = self.entry_of(&finding);
+            match self.findings.iter_mut().find(|it| it.is_same_as(&finding)) {
+                Some(same) => {
+                    same.absorb(&finding);
+                    duplicates.push(finding);
+                }
+                None => self.findings.push(finding),
+            }
+        }
+        self.findings.shared_sort_by_key(|it| it.number);
+        duplicates
+    }
+
+    /// The findings that no entry of `--known` explains.
+    pub fn new_findings(&self) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().filter(|it| it.known.is_none())
+    }
+
+    /// The new findings by signature, the worst first. Each group begins with its best scenario.
+    pub(crate) fn distinct(&self) -> Vec<Vec<&Finding>> {
+        let (mut findings, mut groups) =
+            (Vec::from_iter(self.new_findings()), Vec::<Vec<&Finding>>::new());
+        findings.shared_sort_by_key(|it| {
+            (it.symptom.signature().severity(), it.rate.failed == 0, it.generality())
+        });
+        for finding in findings {
+            match groups.iter_mut().find(|it| it[0].symptom.covers(&finding.symptom)) {
+                Some(group) => group.push(finding),
+                None => groups.push(vec![finding]),
+            }
+        }
+        groups
+    }
+
+    /// Replaces the known findings, and decides again which findings are new.
+    pub fn set_known(&mut self, entries: &[KnownFinding]) {
+        let listed = |entry: &KnownFinding| {
+            let unchanged = self.known.iter().find(|it| it.entry == *entry).cloned();
+            unchanged.unwrap_or_else(|| Listed::new(entry.clone()))
+        };
+        self.known = entries.iter().map(listed).collect();
+        for position in 0..self.findings.len() {
+            self.findings[position].known = self.entry_of(&self.findings[position]);
+        }
+    }
+
+    /// The name of the entry that explains a finding. Its present one is preferred.
+    pub(crate) fn entry_of(&self, finding: &Finding) -> Option<String> {
+        let entries = self.known.iter().map(|it| &it.entry);
+        let entries = entries.filter(|it| it.excuses(finding));
+        entries.min_by_key(|it| Some(&it.name) != finding.known.as_ref()).map(|it| it.name.clone())
+    }
+
+    pub(crate) fn occurrence(&self, listed: &Listed) -> Option<&Finding> {
+        self.findings.iter().find(|it| it.known.as_ref() == Some(&listed.entry.name))
+    }
+
+    pub(crate) fn status(&self, listed: &Listed) -> KnownStatus {
+        match self.occurrence(listed) {
+            Some(_) => KnownStatus::Occurs,
+            None if listed.has_passed_enough() => KnownStatus::NoLongerOccurs,
+            None => KnownStatus::NotSeen,
+        }
+    }
+
+    /// An entry that would excuse a finding, if its stronger and its other faults did not matter.
+    pub(crate) fn suspected_entry(&self, finding: &Finding) -> Option<KnownFinding> {
+        let entries = self.known.iter().map(|it| &it.entry).filter(|it| it.may_explain(finding));
+        let excess = |it: &&KnownFinding| {
+            finding
+                .causes
+                .iter()
+                .filter(|fault| fault.exceeds(&it.strongest_faults()).is_some())
+                .count()
+        };
+        entries.min_by_key(excess).cloned()
+    }
+
+    /// The causes of each known or minimized finding to which a violation may be attributed.
+    pub(crate) fn suspected_causes(&self, finding: &Finding) -> Vec<Vec<Cause>> {
+        let entries = self.known.iter().map(|it| &it.entry).filter(|it| it.may_explain(finding));
+        let findings = self.new_findings().filter(|it| it.may_explain(finding));
+        entries.map(KnownFinding::causes).chain(findings.map(|it| it.causes.clone())).collect()
+    }
+
+    /// For the case with this position, one cause of each finding, without which it should not come
+    /// again.
+    pub(crate) fn known_causes(&self, position: u64) -> Vec<Cause> {
+        let found = self.new_findings().filter(|it| match it.is_minimized {
+            true => (it.rate.failed > 0 || it.replays) && !it.wants_another_case(),
+            false => it.causes.len() <= EARLY_CAUSES_MAX,
+        });
+        // The cause of a bug that seems fixed has to be tested again.
+        let listed = self.known.iter().filter(|it| it.passes == 0 || self.occurrence(it).is_some());
+        let listed = listed.map(|it| (it.entry.symptom(), it.entry.causes()));
+        let avoided = |(symptom, causes): (Symptom, Vec<Cause>)| {
+            // Functions take turns anyway, and a bug under one says nothing about the others.
+            let cause = rarest(&causes).filter(|it| it.class != SLOW_CODE.class)?;
+            // Other bugs may need a whole class of faults, so every other case keeps it, unless it
+            // alone damages data. Avoiding a kill also avoids power failures, which may do worse.
+            let mut allowed = self.knowledge.profile.iter().flat_map(|it| &it.faults);
+            let is_fatal = causes.len() == 1
+                && symptom.anomaly().is_damage()
+                && allowed.all(|it| Cause::new(it, false).exceeds(&causes).is_none());
+            (cause.event.is_some() || is_fatal || position.is_multiple_of(2)).then(|| cause.clone())
+        };
+        let found = found.map(|it| (it.symptom.clone(), it.causes.clone()));
+        let mut causes = Vec::new();
+        for cause in listed.chain(found).filter_map(avoided) {
+            causes.push(cause);
+            let is_avoided =
+                |fault: &String| causes.iter().any(|it| Cause::new(fault, false).includes(it));
+            // A case without any fault would test nothing.
+            if self.knowledge.profile.as_ref().is_some_and(|it| it.faults.iter().all(is_avoided)) {
+                causes.pop();
+            }
+        }
+        causes
+    }
+}
+
+#[cfg(test)]
+#[path = "grouping_tests.rs"]
+mod tests;

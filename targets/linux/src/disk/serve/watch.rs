@@ -1,0 +1,108 @@
+//! File operations as events. One that fires a trigger is held on a thread of its own, so that the
+//! node's other operations go on: that widens a window of microseconds to milliseconds.
+
+use super::{Server, UNPLUGGED, system};
+use crate::disk::NODE_FILE;
+use crate::disk::log::REMOVED;
+use crate::sys::is_own_thread;
+use fuser::Request;
+use std::ffi::OsStr;
+use std::fs::File;
+use std::io;
+use std::sync::Arc;
+use targets_core::events::{Event, EventHub, FileOperation, HeldOperation, Release};
+use targets_core::links::NodeId;
+use targets_core::threads;
+
+/// Where the operations of a disk are reported.
+#[derive(Clone, Debug)]
+pub(in super::super) struct Watch {
+    pub(in super::super) hub: Arc<EventHub>,
+    pub(in super::super) node: NodeId,
+}
+
+impl Server {
+    /// The path of a file, or of a name in a directory; nothing if events are not watched or the
+    /// file was removed.
+    pub(super) fn watched_path(
+        &self,
+        file: io::Result<Arc<File>>,
+        name: Option<&OsStr>,
+    ) -> Option<String> {
+        self.watch.as_ref()?;
+        let (file, log) = (file.ok()?, &mut self.ground.state().log);
+        let path = match name {
+            Some(name) => log.path_of(&file, name.as_ref()),
+            None => log.path_of_file(&file).ok()?,
+        };
+        // Tribunal's launcher reads its file, and a start that fails there tests nothing.
+        let is_watched = ![REMOVED, NODE_FILE].contains(&&*path) && !path.ends_with(" (deleted)");
+        is_watched.then(|| path.to_string())
+    }
+
+    /// Does an operation and responds, at once unless a trigger holds it before or after.
+    pub(super) fn intercept<T: Send + 'static>(
+        &self,
+        request: &Request,
+        operation: FileOperation,
+        watched: Option<String>,
+        perform: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
+        respond: impl FnOnce(io::Result<T>) + Send + 'static,
+    ) {
+        let perform = |server: &Self, must_fail| {
+            if must_fail { Err(system(UNPLUGGED)) } else { perform(server) }
+        };
+        self.intercept_failing(request.pid(), operation, watched, perform, respond);
+    }
+
+    /// The same for an operation whose injected failure has an effect too.
+    pub(super) fn intercept_failing<T: Send + 'static>(
+        &self,
+        thread: u32,
+        operation: FileOperation,
+        watched: Option<String>,
+        perform: impl FnOnce(&Self, bool) -> io::Result<T> + Send + 'static,
+        respond: impl FnOnce(io::Result<T>) + Send + 'static,
+    ) {
+        // Pages that the kernel writes back by itself have no thread that could be held. Nor have
+        // those that this process writes back for a `syncfs`.
+        let thread = i32::try_from(thread)
+            .ok()
+            .filter(|thread| *thread > 1 && watched.is_some() && !is_own_thread(*thread));
+        let (Some(watch), Some(path), Some(_)) = (self.watch.clone(), watched, thread) else {
+            return respond(perform(self, false));
+        };
+        let observe = move |is_after| {
+            let event = Event::File { is_after, operation, path: path.clone() };
+            watch.hub.observe_held(watch.node, &event, thread)
+        };
+        let before = observe(false);
+        let finish = move |server: &Self, release| {
+            let result = match release {
+                Release::Abandon => Err(system(UNPLUGGED)),
+                _ => perform(server, release == Release::Fail),
+            };
+            match (result.is_ok() && FileOperation::ALL.contains(&operation))
+                .then(|| observe(true))
+                .flatten()
+            {
+                None => respond(result),
+                // Also for a thread that is killed: after an error, the kernel would go on caching
+                // names and sizes as they were before.
+                Some(held) => when_released(held, move |_| respond(result)),
+            }
+        };
+        match before {
+            None => finish(self, Release::Proceed),
+            Some(held) => {
+                let server = self.clone();
+                when_released(held, move |release| finish(&server, release));
+            }
+        }
+    }
+}
+
+fn when_released(held: HeldOperation, then: impl FnOnce(Release) + Send + 'static) {
+    // Without a thread the reply is dropped, which answers with an I/O error.
+    let _ = threads::try_spawn("held", move || then(held.wait()));
+}

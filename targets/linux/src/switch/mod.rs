@@ -1,0 +1,414 @@
+//! The switch: one thread between the packet sockets of all endpoints.
+//!
+//! ```text
+//!   Wire (packet sockets) --recv--> Fabric --send--> Wire
+//!                                     ^
+//!   Switch::set -- matrix, ack -------+       one message sets all links at once
+//! ```
+//!
+//! [`fabric`] decides, this file does the I/O, and a [`Wire`] says which sockets there are: cables
+//! of our own, or taps on somebody else's bridge ([`taps`]). What
+//! waits in a cable's socket when the links are set is judged by the new setting: when
+//! [`Switch::set`] returns, no packet passes under the old one any more.
+
+mod fabric;
+pub(crate) mod packet;
+pub mod table;
+pub mod taps;
+mod tcp;
+mod wire;
+
+pub use wire::Directory;
+pub(crate) use wire::{Cables, Wire};
+
+use crate::sys::{self, BURST_MAX, Burst};
+use fabric::{Counters, Fabric, Offered};
+use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, ppoll};
+use nix::sys::socket::{MsgFlags, send};
+use nix::sys::time::{TimeSpec, TimeValLike};
+use std::io::{Read, Write};
+use std::os::fd::{AsFd, AsRawFd};
+use std::os::unix::net::UnixStream;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
+use std::thread::JoinHandle;
+use std::time::Instant;
+use targets_core::connections::{ConnectionFault, Decision, Hits, InterceptionState, Interceptor};
+use targets_core::environment::{EnvironmentError, LinkCounters};
+use targets_core::events::EventHub;
+use targets_core::links::{Endpoint, LinkMatrix};
+use targets_core::seed::Seed;
+use targets_core::traffic::TrafficWatch;
+
+/// The largest packet: 64 KiB of segments with their headers.
+const PACKET_BYTES_MAX: usize = 68 << 10;
+/// How often the kernel is asked whether an input's buffer overflowed.
+const OVERFLOWS_EVERY_NS: u64 = 10_000_000;
+/// How far the kernel may put off a wake-up to save power. Its default of 50 µs would show in
+/// delays.
+const TIMER_SLACK_NS: u64 = 1;
+
+/// Further packets of held replies are dropped, and TCP sends them again.
+const HELD_PACKETS_MAX: usize = 1024;
+
+/// Why the switch has not obeyed.
+#[derive(Debug, thiserror::Error)]
+pub enum SwitchError {
+    /// Its thread has panicked.
+    #[error("the packet switch has died")]
+    Died,
+    /// The kernel refused its part.
+    #[error("{0}")]
+    Refused(String),
+}
+
+impl From<SwitchError> for EnvironmentError {
+    fn from(error: SwitchError) -> Self {
+        Self::Failed { what: "intercepting connections".to_owned(), reason: error.to_string() }
+    }
+}
+
+enum Order {
+    Intercept(u32, ConnectionFault),
+    Release(u32, Sender<Hits>),
+    Inspect(u32, Sender<InterceptionState>),
+    Set(LinkMatrix),
+    Learn(Directory),
+    Watch(Arc<EventHub>),
+}
+
+struct Command {
+    order: Order,
+    done: SyncSender<Result<(), String>>,
+}
+
+/// A running switch. Dropping it stops it.
+#[derive(Debug)]
+pub struct Switch {
+    commands: Option<Sender<Command>>,
+    /// Wakes the thread; closing it ends the thread.
+    wake: Option<UnixStream>,
+    thread: Option<JoinHandle<()>>,
+    counters: Arc<[Counters]>,
+    overflows: Arc<AtomicU64>,
+    ports: usize,
+}
+
+impl Switch {
+    /// Starts a switch between these endpoints, all links clear.
+    pub fn start(wire: Box<dyn Wire>, nodes: u8, seed: Seed) -> std::io::Result<Self> {
+        let fabric = Fabric::new(nodes, seed);
+        let (wake, woken) = UnixStream::pair()?;
+        wake.set_nonblocking(true)?;
+        woken.set_nonblocking(true)?;
+        let (commands, receiver) = channel();
+        let counters = fabric.counters();
+        let overflows = Arc::new(AtomicU64::new(0));
+        let ports = fabric.ports();
+        let rim = Rim {
+            wire,
+            fabric,
+            commands: receiver,
+            woken,
+            traffic: None,
+            matrix: LinkMatrix::clear(nodes),
+            interceptor: Interceptor::default(),
+            held: Vec::new(),
+            started: Instant::now(),
+            overflows: Arc::clone(&overflows),
+        };
+        let thread =
+            std::thread::Builder::new().name("switch".to_owned()).spawn(move || rim.serve())?;
+        Ok(Self {
+            commands: Some(commands),
+            wake: Some(wake),
+            thread: Some(thread),
+            counters,
+            overflows,
+            ports,
+        })
+    }
+
+    /// Sets all links at once. Returns when it is done.
+    pub(crate) fn set(&self, matrix: &LinkMatrix) -> Result<(), SwitchError> {
+        self.order(Order::Set(matrix.clone()))
+    }
+
+    pub(crate) fn intercept(&self, id: u32, fault: &ConnectionFault) -> Result<(), SwitchError> {
+        self.order(Order::Intercept(id, fault.clone()))
+    }
+
+    pub(crate) fn release(&self, id: u32) -> Result<Hits, SwitchError> {
+        let (sender, hits) = channel();
+        self.order(Order::Release(id, sender))?;
+        hits.recv().map_err(|_| SwitchError::Died)
+    }
+
+    pub(crate) fn interception_state(&self, id: u32) -> Option<InterceptionState> {
+        let (sender, state) = channel();
+        self.order(Order::Inspect(id, sender)).ok()?;
+        state.recv().ok()
+    }
+
+    /// Tells it who has which address now. Returns when it is done.
+    pub fn learn(&self, directory: Directory) -> Result<(), SwitchError> {
+        self.order(Order::Learn(directory))
+    }
+
+    /// Reports the events of the traffic between nodes from now on.
+    pub(crate) fn watch_events(&self, hub: Arc<EventHub>) {
+        // The next fault reports a switch that has died.
+        let _ = self.order(Order::Watch(hub));
+    }
+
+    fn order(&self, order: Order) -> Result<(), SwitchError> {
+        let (done, acknowledged) = sync_channel(1);
+        let command = Command { order, done };
+        let commands = self.commands.as_ref().ok_or(SwitchError::Died)?;
+        commands.send(command).map_err(|_| SwitchError::Died)?;
+        // A full pipe means that the thread has been woken already.
+        let _ = self.wake.as_ref().ok_or(SwitchError::Died)?.write(&[1]);
+        acknowledged.recv().map_err(|_| SwitchError::Died)?.map_err(SwitchError::Refused)
+    }
+
+    /// What a link has handled, by positions.
+    pub(crate) fn counters(&self, from: usize, to: usize) -> LinkCounters {
+        self.counters[from * self.ports + to].read()
+    }
+
+    /// The packets other than probes that a link has been given.
+    pub(crate) fn traffic(&self, from: usize, to: usize) -> u64 {
+        self.counters[from * self.ports + to].traffic.load(Ordering::Relaxed)
+    }
+
+    /// Packets that nobody asked to drop: the machine was too busy for the switch to keep up.
+    pub(crate) fn overflows(&self) -> u64 {
+        self.overflows.load(Ordering::Relaxed)
+    }
+}
+
+impl Drop for Switch {
+    fn drop(&mut self) {
+        self.commands = None;
+        self.wake = None;
+        if let Some(thread) = self.thread.take() {
+            // A panic has been reported by its own message; there is nothing left to stop.
+            let _ = thread.join();
+        }
+    }
+}
+
+/// The thread's side.
+struct Rim {
+    wire: Box<dyn Wire>,
+    fabric: Fabric,
+    commands: Receiver<Command>,
+    woken: UnixStream,
+    traffic: Option<TrafficWatch>,
+    matrix: LinkMatrix,
+    interceptor: Interceptor,
+    /// Packets of held replies, each with its fault and its link.
+    held: Vec<(u32, (usize, usize), Vec<u8>)>,
+    started: Instant,
+    overflows: Arc<AtomicU64>,
+}
+
+impl Rim {
+    fn serve(mut self) {
+        let _ = nix::sys::prctl::set_timerslack(TIMER_SLACK_NS);
+        let mut burst = Burst::new(PACKET_BYTES_MAX);
+        let mut asked_ns = 0;
+        loop {
+            let ready = self.wait();
+            if ready[0] && !self.obey(&mut burst) {
+                return;
+            }
+            self.deliver_due();
+            for (input, _) in ready[1..].iter().enumerate().filter(|(_, is_ready)| **is_ready) {
+                // An order may have taken it away meanwhile.
+                if input < self.wire.inputs().len() {
+                    self.forward(input, &mut burst);
+                    self.deliver_due();
+                }
+            }
+            let now_ns = self.now_ns();
+            if now_ns >= asked_ns + OVERFLOWS_EVERY_NS {
+                asked_ns = now_ns;
+                self.count_overflows();
+            }
+        }
+    }
+
+    /// Waits for a command, a packet, or the time of the next delivery; says what is ready.
+    fn wait(&self) -> Vec<bool> {
+        let descriptors =
+            std::iter::once(self.woken.as_fd()).chain(self.wire.inputs().iter().map(AsFd::as_fd));
+        let mut polled: Vec<PollFd<'_>> =
+            descriptors.map(|fd| PollFd::new(fd, PollFlags::POLLIN)).collect();
+        let timeout = self.fabric.next_due_ns().map(|at_ns| {
+            TimeSpec::nanoseconds(
+                at_ns.saturating_sub(self.now_ns()).try_into().unwrap_or(i64::MAX),
+            )
+        });
+        match ppoll(&mut polled, timeout, None) {
+            Ok(_) | Err(Errno::EINTR) => {}
+            Err(errno) => panic!("the switch's ppoll has valid arguments: {errno}"),
+        }
+        polled.iter().map(|fd| fd.any().unwrap_or(false)).collect()
+    }
+
+    /// Does what was asked; says whether to go on.
+    fn obey(&mut self, burst: &mut Burst) -> bool {
+        let mut bytes = [0; 64];
+        if let Ok(0) = self.woken.read(&mut bytes) {
+            return false;
+        }
+        while let Ok(command) = self.commands.try_recv() {
+            let result = match command.order {
+                Order::Set(matrix) => self.set(&matrix, burst),
+                Order::Intercept(id, fault) => {
+                    self.interceptor.begin(id, fault);
+                    self.set(&self.matrix.clone(), burst)
+                }
+                Order::Release(id, hits) => {
+                    let _ = hits.send(self.interceptor.end(id, self.now_ns()));
+                    for (_, link, packet) in
+                        Vec::from_iter(self.held.extract_if(.., |it| it.0 == id))
+                    {
+                        self.inject(link, &packet);
+                    }
+                    self.set(&self.matrix.clone(), burst)
+                }
+                Order::Inspect(id, state) => {
+                    let _ = state.send(self.interceptor.state(id));
+                    Ok(())
+                }
+                Order::Learn(directory) => self.wire.learn(directory),
+                Order::Watch(hub) => {
+                    self.traffic = Some(TrafficWatch::new(hub, self.fabric.ports() - 1));
+                    Ok(())
+                }
+            };
+            let _ = command.done.send(result);
+        }
+        true
+    }
+
+    fn set(&mut self, matrix: &LinkMatrix, burst: &mut Burst) -> Result<(), String> {
+        // Taps carry only links that are not clear, and the interceptor needs its own too.
+        let mut carried = matrix.clone();
+        self.interceptor.links().for_each(|(from, to)| carried.link_mut(from, to).hold = true);
+        if self.wire.prepare(&carried)? {
+            for input in 0..self.wire.inputs().len() {
+                self.forward(input, burst);
+            }
+        }
+        self.fabric.set(matrix, self.now_ns());
+        self.matrix.clone_from(matrix);
+        self.wire.adopt();
+        // What was under way on healed links goes out before the caller learns of it.
+        self.deliver_due();
+        Ok(())
+    }
+
+    /// Takes a burst from one input: then the others, the clock and commands have their turn.
+    fn forward(&mut self, input: usize, burst: &mut Burst) {
+        burst.receive(self.wire.inputs()[input].as_fd());
+        let now_ns = self.now_ns();
+        let mut at_once: Vec<(usize, &[u8])> = Vec::with_capacity(BURST_MAX);
+        for packet in burst.packets() {
+            let Some(packet) = packet else {
+                self.overflowed(1);
+                continue;
+            };
+            let Some((from, to)) = self.wire.way(input, packet) else { continue };
+            if let Some(traffic) = &mut self.traffic {
+                let start = packet::payload_start(packet).unwrap_or(0);
+                let length = packet.len().saturating_sub(start);
+                traffic.observe((from, to), now_ns, packet::opened_port(packet), length);
+            }
+            if !self.interceptor.is_idle() && self.intercepts((from, to), now_ns, packet) {
+                continue;
+            }
+            if self.fabric.offer(from, to, now_ns, packet) == Offered::AtOnce {
+                at_once.push((to, packet));
+            }
+        }
+        // One call for each port that something goes to. Packets to one port keep their order.
+        while let Some((to, _)) = at_once.first().copied() {
+            let (mut packets, mut count) = ([&[][..]; BURST_MAX], 0);
+            at_once.retain(|(other, packet)| {
+                if *other == to {
+                    packets[count] = packet;
+                    count += 1;
+                }
+                *other != to
+            });
+            self.overflowed(sys::send_packets(self.wire.output(to), &packets[..count]));
+        }
+    }
+
+    /// Whether a fault of its connection takes this packet.
+    fn intercepts(&mut self, (from, to): (usize, usize), now_ns: u64, packet: &[u8]) -> bool {
+        let Some(parsed) = tcp::TcpPacket::parse(packet) else { return false };
+        let link = [from, to].map(|it| Endpoint::at(it, self.matrix.nodes().into())).into();
+        match self.interceptor.inspect(link, parsed.segment, now_ns) {
+            Decision::Pass => return false,
+            Decision::Reset => {
+                self.inject((from, to), &parsed.reset(false));
+                self.inject((to, from), &parsed.reset(true));
+            }
+            Decision::Hold(id) if self.held.len() < HELD_PACKETS_MAX => {
+                self.held.push((id, (from, to), packet.to_vec()));
+            }
+            Decision::Respond { response, is_from_server } => {
+                let (server, caller) = if is_from_server { (from, to) } else { (to, from) };
+                self.inject((caller, server), &parsed.reset(is_from_server));
+                self.inject(
+                    (server, caller),
+                    &parsed.last_data(!is_from_server, &response.bytes()),
+                );
+            }
+            Decision::Hold(_) | Decision::Drop => {}
+        }
+        true
+    }
+
+    /// Sends a packet over a link, with whatever faults that has.
+    fn inject(&mut self, (from, to): (usize, usize), packet: &[u8]) {
+        if self.fabric.offer(from, to, self.now_ns(), packet) == Offered::AtOnce {
+            self.send(to, packet);
+        }
+    }
+
+    fn count_overflows(&self) {
+        for input in self.wire.inputs() {
+            self.overflowed(sys::packets_overflowed(input.as_fd()));
+        }
+    }
+
+    fn deliver_due(&mut self) {
+        let now_ns = self.now_ns();
+        while let Some((to, packet)) = self.fabric.take_due(now_ns) {
+            self.send(to, &packet);
+        }
+    }
+
+    fn send(&self, to: usize, packet: &[u8]) {
+        if send(self.wire.output(to).as_raw_fd(), packet, MsgFlags::MSG_DONTWAIT).is_err() {
+            self.overflowed(1);
+        }
+    }
+
+    fn overflowed(&self, packets: u32) {
+        if packets > 0 {
+            self.overflows.fetch_add(u64::from(packets), Ordering::Relaxed);
+        }
+    }
+
+    fn now_ns(&self) -> u64 {
+        self.started.elapsed().as_nanos() as u64
+    }
+}
