@@ -26,7 +26,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("targets-docker", &["targets-linux"]),
     ("targets-ssh", &["targets-linux"]),
     ("targets-kubernetes", &["targets-ssh"]),
-    ("targets-clients", &["targets-docker", "targets-kubernetes", "targets-tracer"]),
+    ("targets-clients", &["targets-tracer"]),
     ("harness-config", &[]),
     ("harness-store", &["harness-config"]),
     ("harness-control", &["harness-config"]),

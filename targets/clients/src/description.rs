@@ -276,16 +276,7 @@ impl Start {
     fn has_one_beginning(&self) -> Result<(), String> {
         match (&self.runs, &self.restart) {
             (None, None) => {}
-            (Some(runs), restart) if self.start.is_missing() && self.compose.is_none() => {
-                if let Some(pods) = targets_kubernetes::PodSelector::parse(runs) {
-                    return match restart {
-                        Some(_) => Err("pods are restarted by Kubernetes: remove restart".into()),
-                        None => pods.map(drop),
-                    };
-                }
-                let (process, restart) = (runs.clone(), restart.clone().unwrap_or_default());
-                return targets_ssh::check_service(&targets_ssh::Running { process, restart });
-            }
+            (Some(_), _) if self.start.is_missing() && self.compose.is_none() => return Ok(()),
             (Some(_), _) => {
                 return Err("[system] cannot combine runs with start or compose".into());
             }

@@ -12,8 +12,8 @@ use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use targets_core::image_defaults::ImageDefaults;
 use targets_core::node::NodeConfig;
-use targets_docker::ImageDefaults;
 
 /// The texts of configuration files, by the paths that `{file:PATH}` gives.
 pub(super) type Templates = BTreeMap<String, String>;

@@ -7,11 +7,11 @@ pub mod answer {
 
 /// A driver for each client protocol, and the table of them.
 pub mod clients {
+    pub use crate::external::test_commands::CommandClient;
     pub use targets_clients::drivers::{
-        ClientConfig, ClientDriver, CommandClient, ConfigError, Connection, HttpClient, Key,
-        LEADER, NOT_TRUSTED, PROGRAM_CANNOT_START, ProgramClient, REMOVE, SqlForms,
-        VALUE_BYTES_MAX, add, database_interface, is_for_good, key_names, login_refused,
-        operation_names, status_of,
+        ClientConfig, ClientDriver, ConfigError, Connection, HttpClient, Key, LEADER, NOT_TRUSTED,
+        PROGRAM_CANNOT_START, ProgramClient, REMOVE, SqlForms, VALUE_BYTES_MAX, add,
+        database_interface, is_for_good, key_names, login_refused, operation_names, status_of,
     };
 }
 

@@ -1,15 +1,16 @@
 //! Collects the assertions of the Antithesis SDKs from a run's nodes.
 
-pub use targets_clients::assertions::{MOUNT_POINT, services_without_output, variables};
+pub use super::service_assertions::{MOUNT_POINT, services_without_output};
+pub use targets_clients::assertions::variables;
 
-use super::SystemConfig;
+use super::{SystemConfig, service_assertions};
 use checkers_core::assertions::Finding;
 use spool::Collector;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
-use targets_clients::assertions::{late, records, services, spool};
+use targets_clients::assertions::{late, records, spool};
 use targets_core::links::NodeId;
 use targets_core::simulation::ProgramOutput;
 
@@ -35,7 +36,7 @@ impl Assertions {
             Collector::in_directory(&node.to_string(), File::open(directory)?)
         };
         let collectors = match &system.description.system.compose {
-            Some(file) => services::collect(&system.folder.join(file))?,
+            Some(file) => service_assertions::collect(&system.folder.join(file))?,
             None => (0..nodes).map(NodeId).map(of_node).collect::<io::Result<_>>()?,
         };
         Ok(Self { collectors })

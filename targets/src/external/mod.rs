@@ -15,7 +15,7 @@
 //!   membership    leaving and joining                node_counts   `nodes` as a list
 //!   effects       the table `[effects]`              queries       listings and invariants
 //!   assertions    what the Antithesis SDKs report from nodes and test commands
-//!   versions      asks the nodes for their versions
+//!   versions      asks the nodes for their versions  test_commands runs them in containers
 //!   maelstrom     nodes that speak Maelstrom's protocol; workload: what these serve
 //! ```
 //!
@@ -35,12 +35,14 @@ mod node_probe;
 mod operator;
 mod pages;
 mod queries;
+mod service_assertions;
 mod settings;
 mod simulated_clients;
 mod simulation;
 mod start;
 mod steps;
 mod supervisor;
+mod test_commands;
 pub mod user_workload;
 mod versions;
 
@@ -424,6 +426,7 @@ impl System for ExternalSystem {
         connection.count = count;
         connection.value_size = self.0.value_size;
         connection.sql = Some(&self.0.sql);
+        connection.connect_commands = Some(test_commands::connect);
         let clients = description.driver().and_then(|driver| driver.connect(&connection));
         let clients = clients.map_err(|error| error.to_string())?;
         Ok(clients.into_iter().map(MaskingClient::wrap).collect())

@@ -11,7 +11,7 @@ fn path(clients_log: &Path) -> PathBuf {
 }
 
 /// Keeps a finding for the verdict.
-pub(crate) fn report(clients_log: &Path, finding: &Finding) {
+pub fn report(clients_log: &Path, finding: &Finding) {
     let line = serde_json::to_string(finding).expect("a finding holds nothing but data") + "\n";
     let file = OpenOptions::new().create(true).append(true).open(path(clients_log));
     if let Err(error) = file.and_then(|mut file| file.write_all(line.as_bytes())) {

@@ -9,18 +9,16 @@
 //!   output     the variables and file names
 //!   records    what the lines say              tail       reads a file as it grows
 //!   spool      a file of its own for each writer, and the thread that reads
-//!   services   the files of Compose services   late       findings that belong to no operation
+//!   late       findings that belong to no operation
 //! ```
 
 pub mod late;
-pub(super) mod output;
+pub mod output;
 pub mod records;
-pub mod services;
 pub mod spool;
 mod sys;
-mod tail;
+pub mod tail;
 #[cfg(test)]
 mod tests;
 
 pub use output::variables;
-pub use services::{MOUNT_POINT, services_without_output};

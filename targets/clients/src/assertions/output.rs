@@ -3,12 +3,12 @@
 use std::path::Path;
 
 /// The variable that names the file of the SDKs.
-pub(super) const OUTPUT_FILE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
+pub const OUTPUT_FILE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 /// The variable that names the directory of [`FALLBACK_FILE`].
-pub(super) const OUTPUT_DIRECTORY: &str = "ANTITHESIS_OUTPUT_DIR";
+pub const OUTPUT_DIRECTORY: &str = "ANTITHESIS_OUTPUT_DIR";
 
 pub(super) const SDK_FILE: &str = "sdk-local.jsonl";
-pub(super) const FALLBACK_FILE: &str = "sdk.jsonl";
+pub const FALLBACK_FILE: &str = "sdk.jsonl";
 
 /// The environment variables that send a program's assertions to this directory.
 pub fn variables(directory: &str) -> [(&'static str, String); 2] {

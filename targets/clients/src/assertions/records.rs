@@ -16,7 +16,7 @@ const FINDINGS_MAX: usize = 10;
 const SATISFIED_MAX: usize = 1000;
 
 /// Hashes of the `Sometimes` and `Reachable` assertions that were satisfied.
-pub(super) type Satisfied = Arc<Mutex<BTreeSet<u32>>>;
+pub type Satisfied = Arc<Mutex<BTreeSet<u32>>>;
 
 const RECORD_KEY: &str = "\"antithesis_assert\"";
 
@@ -54,11 +54,11 @@ impl Assertion {
 
 /// Splits a stream into lines of a bounded length.
 #[derive(Debug, Default)]
-pub(crate) struct Lines(Vec<u8>);
+pub struct Lines(Vec<u8>);
 
 impl Lines {
     /// Gives `each` the lines that these bytes complete.
-    pub(crate) fn push(&mut self, bytes: &[u8], mut each: impl FnMut(&str)) {
+    pub fn push(&mut self, bytes: &[u8], mut each: impl FnMut(&str)) {
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             let room = LINE_BYTES_MAX - self.0.len();
             self.0.extend_from_slice(&part[..part.len().min(room)]);
@@ -69,7 +69,7 @@ impl Lines {
     }
 
     /// Gives `each` the unfinished line, if there is one.
-    pub(crate) fn flush(&mut self, mut each: impl FnMut(&str)) {
+    pub fn flush(&mut self, mut each: impl FnMut(&str)) {
         if !self.0.is_empty() {
             each(&String::from_utf8_lossy(&std::mem::take(&mut self.0)));
         }
@@ -125,7 +125,7 @@ impl Findings {
     }
 
     /// Notes that assertions may have been missed.
-    pub(crate) fn note_unchecked(&mut self, why: &str) {
+    pub fn note_unchecked(&mut self, why: &str) {
         self.unchecked.get_or_insert_with(|| Finding::unchecked(&self.source, why));
     }
 

@@ -55,7 +55,7 @@ struct Request {
 }
 
 /// Somewhere to read assertions from.
-pub(super) trait Source {
+pub trait Source {
     /// Reads what is new.
     fn read(&mut self, findings: &mut Findings);
     /// Reads unfinished lines, and cleans up.
@@ -76,7 +76,7 @@ impl Collector {
     }
 
     /// Returns when `open` has run on the new thread, which the signals of leases go to.
-    pub(super) fn start<S: Source>(
+    pub fn start<S: Source>(
         source: &str,
         open: impl FnOnce() -> io::Result<Vec<S>> + Send + 'static,
     ) -> io::Result<Self> {
@@ -98,7 +98,7 @@ impl Collector {
     }
 
     /// The findings since the last call.
-    pub(crate) fn take(&self) -> Vec<Finding> {
+    pub fn take(&self) -> Vec<Finding> {
         self.request(false)
     }
 

@@ -11,7 +11,7 @@ const COMPARED_BYTES: usize = 4096;
 const READ_BYTES_MAX: u64 = 1 << 30;
 
 #[derive(Debug, Default)]
-pub(super) struct Tail {
+pub struct Tail {
     offset: u64,
     /// The bytes before `offset`.
     last: Vec<u8>,
@@ -19,7 +19,7 @@ pub(super) struct Tail {
 }
 
 impl Tail {
-    pub(super) fn read(&mut self, file: &File, findings: &mut Findings) {
+    pub fn read(&mut self, file: &File, findings: &mut Findings) {
         let mut buffer = [0; COMPARED_BYTES];
         let known = &mut buffer[..self.last.len()];
         let reread = file.read_exact_at(known, self.offset - self.last.len() as u64);
@@ -44,7 +44,7 @@ impl Tail {
     }
 
     /// Reads a last line without a newline, and starts over.
-    pub(super) fn finish(&mut self, findings: &mut Findings) {
+    pub fn finish(&mut self, findings: &mut Findings) {
         self.lines.flush(|line| _ = findings.read_line(line));
         *self = Self::default();
     }

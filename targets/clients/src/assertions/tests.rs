@@ -2,7 +2,6 @@
 
 use super::output::{FALLBACK_FILE, OUTPUT_FILE, SDK_FILE};
 use super::records::Findings;
-use super::services::output_files;
 use super::spool::{Collector, send_writers_to_new_file};
 use super::sys;
 use super::tail::Tail;
@@ -152,13 +151,4 @@ fn a_file_whose_text_was_replaced_is_read_again() {
         tail.read(file.as_file(), &mut findings);
     }
     assert_eq!(failures(&findings.take()), ["lost", "x"]);
-}
-
-#[test]
-fn the_environment_of_a_container_names_its_files() {
-    let files = |variable: &str| output_files(&json!({ "Env": [variable], "WorkingDir": "/app" }));
-    assert_eq!(files("ANTITHESIS_SDK_LOCAL_OUTPUT=out.json"), ["/app/out.json"]);
-    assert_eq!(files("ANTITHESIS_OUTPUT_DIR=/out"), ["/out/sdk.jsonl"]);
-    assert!(files("ANTITHESIS_SDK_LOCAL_OUTPUT=/dev/stdout").is_empty());
-    assert!(files("PATH=/bin").is_empty());
 }

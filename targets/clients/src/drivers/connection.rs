@@ -47,6 +47,8 @@ pub struct Connection<'a> {
     pub value_size: Option<(u32, u32)>,
     #[doc(hidden)]
     pub sql: Option<&'a super::SqlForms>,
+    #[doc(hidden)]
+    pub connect_commands: Option<super::ConnectCommands>,
 }
 
 impl<'a> Connection<'a> {
@@ -71,6 +73,7 @@ impl<'a> Connection<'a> {
             count: 1,
             value_size: None,
             sql: None,
+            connect_commands: None,
         }
     }
 

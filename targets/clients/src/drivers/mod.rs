@@ -30,7 +30,7 @@ mod tls;
 mod transport;
 mod wire;
 
-pub use commands::CommandClient;
+pub use commands::{Commands, ConnectCommands};
 pub use config::{ClientConfig, Key};
 pub use connection::{Connection, login_refused};
 pub use encoding::Encoding;

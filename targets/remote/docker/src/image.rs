@@ -2,10 +2,11 @@
 //! build; in compose files of others it is `tribunal`, which is the newest.
 
 use super::engine::{Engine, EngineError, encoded};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use std::fmt::Write;
+use targets_core::image_defaults::ImageDefaults;
 
 /// The name of the images; the tag says which build is inside.
 const REPOSITORY: &str = "tribunal";
@@ -14,44 +15,19 @@ const NEWEST: &str = "latest";
 /// Where the program lies in its image.
 pub(super) const PROGRAM: &str = "/tribunal";
 
-/// What a user's image says about its process. A node's first process is this program, which
-/// applies it.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct ImageDefaults {
-    pub user: String,
-    pub entrypoint: Vec<String>,
-    pub command: Vec<String>,
-    pub directory: String,
-    pub(super) stop_signal: Option<String>,
-}
-
-impl ImageDefaults {
-    const VARIABLE: &str = "TRIBUNAL_IMAGE";
-
-    pub(super) fn of(engine: &Engine, image: &str) -> Result<Self, EngineError> {
-        let what = format!("inspect the image {image}, which must be built or pulled first");
-        let known = engine.call(&what, "GET", &format!("/images/{image}/json"), &Value::Null)?;
-        let field = |name: &str| &known["Config"][name];
-        let text = |name: &str| field(name).as_str().unwrap_or_default().to_owned();
-        let words = |name: &str| Vec::deserialize(field(name)).unwrap_or_default();
-        Ok(Self {
-            user: text("User"),
-            entrypoint: words("Entrypoint"),
-            command: words("Cmd"),
-            directory: text("WorkingDir"),
-            stop_signal: field("StopSignal").as_str().map(str::to_owned),
-        })
-    }
-
-    /// `NAME=VALUE` for a node's container.
-    pub(super) fn variable(&self) -> String {
-        format!("{}={}", Self::VARIABLE, serde_json::to_string(self).unwrap_or_default())
-    }
-
-    /// Those of the image that this process runs in; empty outside of one.
-    pub fn of_this_container() -> Self {
-        serde_json::from_str(&std::env::var(Self::VARIABLE).unwrap_or_default()).unwrap_or_default()
-    }
+pub(super) fn defaults(engine: &Engine, image: &str) -> Result<ImageDefaults, EngineError> {
+    let what = format!("inspect the image {image}, which must be built or pulled first");
+    let known = engine.call(&what, "GET", &format!("/images/{image}/json"), &Value::Null)?;
+    let field = |name: &str| &known["Config"][name];
+    let text = |name: &str| field(name).as_str().unwrap_or_default().to_owned();
+    let words = |name: &str| Vec::deserialize(field(name)).unwrap_or_default();
+    Ok(ImageDefaults {
+        user: text("User"),
+        entrypoint: words("Entrypoint"),
+        command: words("Cmd"),
+        directory: text("WorkingDir"),
+        stop_signal: field("StopSignal").as_str().map(str::to_owned),
+    })
 }
 
 /// Makes sure that the engine has the image of this program, and says its name.

@@ -45,7 +45,6 @@ mod shell;
 mod tidy;
 
 pub use host_paths::HostPaths;
-pub use image::ImageDefaults;
 pub use shell::undo_in_container;
 pub use tidy::{end_own_run, end_run};
 

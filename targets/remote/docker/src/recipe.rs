@@ -1,7 +1,7 @@
 //! How the container of a node is created, and created anew for a disk or an upgrade.
 
 use super::engine::{Engine, EngineError};
-use super::image::{self, ImageDefaults};
+use super::image;
 use super::outer::STOP_SIGNAL;
 use super::{Own, Prepared, RUN_LABEL, extend, mount};
 use serde_json::{Value, json};
@@ -45,7 +45,7 @@ impl Recipe {
 
     /// The signal with which the user's image wants to be stopped, if it names one.
     pub(super) fn stop_signal(&self, engine: &Engine) -> Option<String> {
-        ImageDefaults::of(engine, self.image()?).ok()?.stop_signal
+        image::defaults(engine, self.image()?).ok()?.stop_signal
     }
 
     /// Creates the container, and gives its id.
@@ -88,9 +88,8 @@ impl Recipe {
             self.images
                 .upgraded_image
                 .iter()
-                .try_for_each(|it| ImageDefaults::of(engine, it).map(drop))?;
-            let defaults =
-                self.image().map(|image| ImageDefaults::of(engine, image)).transpose()?;
+                .try_for_each(|it| image::defaults(engine, it).map(drop))?;
+            let defaults = self.image().map(|image| image::defaults(engine, image)).transpose()?;
             extend(&mut spec["Env"], defaults.map(|defaults| defaults.variable().into()));
             // This program prepares the node's files, and then becomes the image's user.
             spec["User"] = "0:0".into();

@@ -243,6 +243,7 @@ impl<'a> Validation<'a> {
 
     fn check_process(&self, start: &Start) -> Result<(), ConfigError> {
         start.check()?;
+        check_selector(start)?;
         if !start.start.is_missing() {
             self.check_command(&start.start)?;
         }
@@ -360,4 +361,17 @@ fn refuse_shell_operators(step: &Step) -> Result<(), ConfigError> {
     ["|", "||", "&&", ";", "<", ">"].into_iter().find(is_unquoted).map_or(Ok(()), |operator| {
         Err(format!("no shell interprets the `{operator}` of `{text}`: use sh -c '...'").into())
     })
+}
+
+/// Checks `runs` and `restart`, whose syntax belongs to their environments.
+fn check_selector(start: &Start) -> Result<(), String> {
+    let Some(runs) = &start.runs else { return Ok(()) };
+    match (targets_kubernetes::PodSelector::parse(runs), start.restart.clone()) {
+        (Some(_), Some(_)) => Err("pods are restarted by Kubernetes: remove restart".into()),
+        (Some(pods), None) => pods.map(drop),
+        (None, restart) => targets_ssh::check_service(&targets_ssh::Running {
+            process: runs.clone(),
+            restart: restart.unwrap_or_default(),
+        }),
+    }
 }

@@ -75,6 +75,7 @@ fn read_as(SystemFile { system, client }: &SystemFile, server: SocketAddr) -> Ou
         count: 1,
         value_size: None,
         sql: None,
+        connect_commands: None,
     };
     let mut clients = DRIVER.connect(&connection).expect("the file is valid");
     let op = Op { f: "read", key: Some(3), value: Datum::Nil };

@@ -1,8 +1,6 @@
 //! The directory in which one execution of a test command writes its assertions. Its name also
 //! marks the command's processes, which have it in their environment.
 
-use crate::assertions::output::variables;
-use crate::assertions::spool::Collector;
 use checkers_core::assertions::Finding;
 use std::fs::{self, File, Permissions};
 use std::io;
@@ -11,6 +9,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
+use targets_clients::assertions::output::variables;
+use targets_clients::assertions::spool::Collector;
 use targets_docker::inside::ContainerView;
 
 /// The first is writable even where the root file system is not.

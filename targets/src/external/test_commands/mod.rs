@@ -7,21 +7,17 @@
 //! | another one, or an assertion that was broken | `ok`, with what was wrong |
 //! | its container was killed under it, or it timed out and was killed | `info` |
 //!
-//! Assertions are those of the Antithesis SDKs; see [`crate::assertions`].
+//! Assertions are those of the Antithesis SDKs; see [`targets_clients::assertions`].
 
 mod output;
 mod plan;
 mod scratch;
 
-use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key};
-use crate::description::Start;
 use checkers_core::history::{Op, Outcome};
 use plan::Plan;
-use std::collections::BTreeMap;
 use std::sync::Arc;
+use targets_clients::drivers::{Commands, ConfigError, Connection};
 use targets_core::client::{AnyClient, Client};
-use targets_core::interfaces::Interface;
-use targets_core::interfaces::commands::{RUN, When};
 use targets_core::links::NodeId;
 use targets_core::remote_client::ClientOptions;
 use targets_core::threads;
@@ -29,59 +25,16 @@ use targets_docker::compose;
 use targets_docker::engine::Engine;
 use tokio::sync::oneshot;
 
-/// Test commands, and the service in whose container each runs.
-type Commands = BTreeMap<String, String>;
-
-pub(super) const DRIVER: Driver = Driver;
-
-#[derive(Debug)]
-pub(super) struct Driver;
-
-impl ClientDriver for Driver {
-    fn name(&self) -> &'static str {
-        "commands"
-    }
-
-    fn keys(&self) -> &'static [Key] {
-        const { &[Key::new::<Commands>("commands")] }
-    }
-
-    fn check(&self, system: &Start, client: &ClientConfig) -> Result<(), ConfigError> {
-        if system.compose.is_none() {
-            let hint = "[client.commands] run in Compose services; set compose = \"...\"";
-            return Err(hint.into());
-        }
-        let commands: Commands = client.get(self.name()).unwrap_or_default();
-        match commands.keys().find(|command| When::of(command).is_none()) {
-            Some(command) => Err(ConfigError::Invalid(format!(
-                "[client.commands] {command:?}: the name needs a prefix that determines when it \
-                 runs, as in main/parallel_driver_write"
-            ))),
-            None => Ok(()),
-        }
-    }
-
-    fn interface(&self, _: &Start, _: &ClientConfig) -> Result<Interface, ConfigError> {
-        Ok(Interface::Commands)
-    }
-
-    fn has(&self, _: &ClientConfig, function: &str) -> bool {
-        function == RUN
-    }
-
-    /// Only the commands know where such a system listens; port 0 is not waited for.
-    fn default_port(&self, system: &Start, _: &ClientConfig) -> Option<u16> {
-        system.ready.is_none().then_some(0)
-    }
-
-    fn connect(&self, connection: &Connection<'_>) -> Result<Vec<AnyClient>, ConfigError> {
-        let plan = Arc::new(find_programs(connection)?);
-        Ok(connection.clients(|| CommandClient::new(Arc::clone(&plan), connection.options)))
-    }
+pub(super) fn connect(
+    connection: &Connection<'_>,
+    commands: &Commands,
+) -> Result<Vec<AnyClient>, ConfigError> {
+    let plan = Arc::new(find_programs(connection, commands)?);
+    Ok(connection.clients(|| CommandClient::new(Arc::clone(&plan), connection.options)))
 }
 
-fn find_programs(connection: &Connection<'_>) -> Result<Plan, String> {
-    let Connection { folder, system, client, log, .. } = *connection;
+fn find_programs(connection: &Connection<'_>, commands: &Commands) -> Result<Plan, String> {
+    let Connection { folder, system, log, .. } = *connection;
     let engine = Engine::find().map_err(|error| error.to_string())?;
     let file = folder.join(system.compose.as_deref().unwrap_or_default());
     let running = compose::running(&engine, &file).map_err(|error| error.to_string())?;
@@ -93,7 +46,6 @@ fn find_programs(connection: &Connection<'_>) -> Result<Plan, String> {
             None => Err(format!("the service {service}, which provides {command}, is not running")),
         }
     };
-    let commands: Commands = client.get(DRIVER.name()).unwrap_or_default();
     let programs = commands.iter().map(program).collect::<Result<_, _>>()?;
     Ok(Plan::new(engine, programs, log.to_owned()))
 }

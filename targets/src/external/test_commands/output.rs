@@ -1,10 +1,10 @@
 //! What a test command prints, and the result that follows from it.
 
-use crate::assertions::records::{Findings, Lines};
 use checkers_core::assertions::Finding;
 use checkers_core::history::Datum;
 use serde_json::json;
 use std::io::Write;
+use targets_clients::assertions::records::{Findings, Lines};
 use targets_core::secrets::{MaskingWriter, mask_quoted};
 use targets_linux::cluster::log::LogFile;
 

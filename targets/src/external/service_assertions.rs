@@ -3,16 +3,16 @@
 //! A project that was started for the run has one directory for each service below
 //! [`MOUNT_POINT`]. Any other project has to set the variables itself, and its files are only read.
 
-use super::output::{FALLBACK_FILE, OUTPUT_DIRECTORY, OUTPUT_FILE};
-use super::records::Findings;
-use super::spool::{Collector, Source};
-use super::tail::Tail;
 use serde_json::Value;
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
 use std::path::Path;
 use std::time::{Duration, Instant};
+use targets_clients::assertions::output::{FALLBACK_FILE, OUTPUT_DIRECTORY, OUTPUT_FILE};
+use targets_clients::assertions::records::Findings;
+use targets_clients::assertions::spool::{Collector, Source};
+use targets_clients::assertions::tail::Tail;
 use targets_docker::compose;
 use targets_docker::engine::Engine;
 use targets_docker::inside::ContainerView;
@@ -33,7 +33,7 @@ pub fn services_without_output(file: &Path) -> io::Result<Vec<String>> {
     Ok(silent.map(|service| service.name).collect())
 }
 
-pub fn collect(file: &Path) -> io::Result<Vec<Collector>> {
+pub(super) fn collect(file: &Path) -> io::Result<Vec<Collector>> {
     let (engine, services) = services(file)?;
     let is_mounted = |service: &&Service| {
         service.files.iter().any(|file| Path::new(file).starts_with(MOUNT_POINT))
@@ -98,7 +98,7 @@ fn services(file: &Path) -> io::Result<(Engine, Vec<Service>)> {
 }
 
 /// The files that the environment of a container names, without streams such as `/dev/stdout`.
-pub(super) fn output_files(config: &Value) -> Vec<String> {
+fn output_files(config: &Value) -> Vec<String> {
     let variables = config["Env"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let named = variables.filter_map(|variable| match variable.split_once('=')? {
         (_, "") => None,
@@ -157,5 +157,21 @@ impl Source for Followed {
         for (_, tail) in &mut self.files {
             tail.finish(findings);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::output_files;
+    use serde_json::json;
+
+    #[test]
+    fn the_environment_of_a_container_names_its_files() {
+        let files =
+            |variable: &str| output_files(&json!({ "Env": [variable], "WorkingDir": "/app" }));
+        assert_eq!(files("ANTITHESIS_SDK_LOCAL_OUTPUT=out.json"), ["/app/out.json"]);
+        assert_eq!(files("ANTITHESIS_OUTPUT_DIR=/out"), ["/out/sdk.jsonl"]);
+        assert!(files("ANTITHESIS_SDK_LOCAL_OUTPUT=/dev/stdout").is_empty());
+        assert!(files("PATH=/bin").is_empty());
     }
 }

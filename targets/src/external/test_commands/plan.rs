@@ -2,7 +2,6 @@
 
 use super::output::{Output, complaint};
 use super::scratch::Scratch;
-use crate::assertions::late;
 use checkers_core::assertions::Finding;
 use checkers_core::history::{Datum, Outcome};
 use std::collections::BTreeMap;
@@ -12,6 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use targets_clients::assertions::late;
 use targets_core::interfaces::commands::When;
 use targets_core::threads;
 use targets_docker::commands::{Ended, Execution};
