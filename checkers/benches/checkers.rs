@@ -2,16 +2,13 @@
 //!
 //! `cargo bench -p checkers`
 
-#[path = "../tests/support/mod.rs"]
-mod support;
-
 use checkers_core::budget::Budget;
 use checkers_core::history::jsonl::{self, Writer};
 use checkers_core::history::{Event, History};
 use checkers_linearizable::{Object, Semantics};
 use std::hint::black_box;
 use std::time::{Duration, Instant};
-use support::{Shape, simulate};
+use test_support::registers::{Shape, simulate};
 
 const ROUNDS: usize = 5;
 

@@ -6,15 +6,11 @@
 //!
 //! `cargo bench -p checkers --bench invariants [NAME]`
 
-#[path = "../tests/support/mod.rs"]
-#[allow(dead_code, reason = "registers have a bench of their own")]
-mod support;
-
 use checkers::invariants::{self, Invariant, Options};
 use checkers_core::history::{Datum, Event, EventType, History, Process, Value};
 use std::fmt::Write as _;
 use std::time::Instant;
-use support::Random;
+use test_support::random::Random;
 
 const OPERATIONS: usize = 1_000_000;
 

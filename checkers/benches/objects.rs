@@ -6,10 +6,6 @@
 //!
 //! `cargo bench -p checkers --bench objects`
 
-#[path = "../tests/support/mod.rs"]
-#[allow(dead_code, reason = "registers have a bench of their own")]
-mod support;
-
 use checkers_core::budget::Budget;
 use checkers_core::history::{Datum, Event, EventType, History, Process};
 use checkers_linearizable::objects::container::{Container, Discipline};
@@ -22,7 +18,7 @@ use checkers_linearizable::objects::set::Set;
 use checkers_linearizable::{Model, Semantics, check_model};
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Instant;
-use support::Random;
+use test_support::random::Random;
 
 const ROUNDS: usize = 3;
 

@@ -13,10 +13,7 @@ use checkers_core::budget::Budget;
 use checkers_core::verdict::Verdict;
 use checkers_transactions::collect::Kind;
 use checkers_transactions::{Options, check_table};
-
-#[path = "../tests/support/transactions.rs"]
-mod transactions;
-use transactions::{LISTS, Plant, REGISTERS, Shape, judge, simulate, table};
+use test_support::transactions::{LISTS, Plant, REGISTERS, Shape, judge, simulate, table};
 
 /// Keys in use at a time, and the most micro-operations of a transaction.
 const SIZES: [(usize, usize); 4] = [(3, 4), (10, 2), (100, 8), (1000, 4)];

@@ -2,16 +2,13 @@
 //!
 //! `cargo bench -p checkers --bench readers -- [WORD]` reads only what has this word in its name.
 
-#[path = "../tests/support/mod.rs"]
-mod support;
-
 use checkers_core::history::import::{self, Format, ImportOptions};
 use checkers_core::history::jsonl::Writer;
 use checkers_core::history::{Event, History};
 use std::fmt::Write as _;
 use std::hint::black_box;
 use std::time::{Duration, Instant};
-use support::{Shape, simulate};
+use test_support::registers::{Shape, simulate};
 
 const ROUNDS: usize = 3;
 

@@ -6,16 +6,12 @@
 //! made by a store that keeps another promise: transactions that take effect at one instant,
 //! snapshots of which the first committer wins, and reads of whatever is committed.
 
-#[path = "../tests/support/mod.rs"]
-#[allow(dead_code, reason = "only its numbers are of use here")]
-mod support;
-
 use checkers_core::budget::Budget;
 use checkers_transactions::lattice::Model;
 use checkers_transactions::{Kind, Options, Table};
 use std::fmt::Write as _;
 use std::time::Instant;
-use support::Random;
+use test_support::random::Random;
 
 const CLIENTS: usize = 20;
 const MODELS: [Model; 5] = [

@@ -9,10 +9,6 @@
 //! hundred `info` and one in a hundred `fail`; strict serializable by construction. With
 //! `rw-register` every append is a write, and the history is checked for serializability.
 
-#[path = "../tests/support/mod.rs"]
-#[allow(dead_code, reason = "only its numbers are of use here")]
-mod support;
-
 use checkers_core::budget::Budget;
 use checkers_core::verdict::Verdict;
 use checkers_transactions::graph::components;
@@ -25,7 +21,7 @@ use std::io::{BufReader, BufWriter, Write as _};
 use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
-use support::Random;
+use test_support::random::Random;
 
 const CLIENTS: usize = 20;
 const ACTIVE_KEYS: usize = 10;

@@ -20,9 +20,7 @@ use std::fmt::Write as _;
 const KEYS: usize = 100;
 const LENGTH_MAX: usize = 8;
 
-#[path = "../tests/support/random.rs"]
-mod random;
-use random::Random;
+use test_support::random::Random;
 
 struct Shape {
     name: &'static str,

@@ -29,8 +29,3 @@ pub mod signature;
 pub mod user_checker;
 
 pub use api::*;
-
-#[cfg(test)]
-#[allow(dead_code, reason = "the tests of two crates share it")]
-#[path = "../tests/support/test_history.rs"]
-mod test_history;

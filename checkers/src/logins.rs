@@ -89,9 +89,9 @@ pub fn attribute_outage(mut judgement: Judgement, history: &History) -> Judgemen
 #[cfg(test)]
 mod tests {
     use super::{Judgement, Reason, Verdict, attribute_outage};
-    use crate::test_history::Builder;
     use checkers_core::evidence_ops::evidence_at;
     use checkers_core::verdict::{Evidence, OrderEvidence};
+    use test_support::test_history::Builder;
 
     #[test]
     fn only_a_rejection_that_can_explain_an_outage_withdraws_it() {

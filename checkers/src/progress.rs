@@ -325,10 +325,10 @@ impl Class {
 #[cfg(test)]
 mod tests {
     use super::check;
-    use crate::test_history::Builder;
     use checkers_core::history::notes::{FaultStep, Phase};
     use checkers_core::verdict::{Judgement, Verdict};
     use std::ops::Range;
+    use test_support::test_history::Builder;
 
     /// A run of 30 s with a read and a write every 20 ms, under faults during these seconds.
     fn judge(

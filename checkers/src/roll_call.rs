@@ -91,7 +91,7 @@ impl RollCall {
 #[cfg(test)]
 mod tests {
     use super::{Record, RollCall};
-    use crate::test_history::Builder;
+    use test_support::test_history::Builder;
 
     #[test]
     fn a_late_starter_joins_the_baseline_but_a_standby_that_takes_over_does_not() {

@@ -4,14 +4,11 @@
 
 #![no_main]
 
-#[path = "../../checkers/tests/support/survive.rs"]
-mod survive;
-
 use checkers::history::import;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
     if let Some(format) = import::detect(bytes) {
-        survive::format(bytes, format);
+        test_support::survive::format(bytes, format);
     }
 });

@@ -4,12 +4,9 @@
 
 #![no_main]
 
-#[path = "../../checkers/tests/support/survive.rs"]
-mod survive;
-
 use checkers::history::import::Format;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
-    survive::format(bytes, Format::Json);
+    test_support::survive::format(bytes, Format::Json);
 });

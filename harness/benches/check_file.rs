@@ -3,9 +3,6 @@
 //!
 //! `cargo bench -p tribunal --bench check_file`
 
-#[path = "../../checkers/tests/support/mod.rs"]
-mod support;
-
 use checkers_core::history::History;
 use checkers_core::history::jsonl::Writer;
 use nix::sys::resource::{UsageWho, getrusage};
@@ -14,7 +11,7 @@ use std::io::BufWriter;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
-use support::{Shape, simulate};
+use test_support::registers::{Shape, simulate};
 
 const ROUNDS: usize = 3;
 

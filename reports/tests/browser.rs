@@ -1,11 +1,11 @@
 //! The page in a real browser: it opens from a disk, draws, and complains of nothing.
 
-use crate::prerequisite::{Prerequisite, require, why_command_fails};
 use crate::synthetic;
 use checkers_core::verdict::Verdict;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
+use test_support::prerequisite::{Prerequisite, require, why_command_fails};
 
 const BROWSERS: [&str; 4] =
     ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"];

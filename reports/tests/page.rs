@@ -1,8 +1,6 @@
 //! The page as a whole: its policy, its size, and what hostile texts can do to it.
 
 mod browser;
-#[path = "../../checkers/tests/support/prerequisite.rs"]
-mod prerequisite;
 mod synthetic;
 #[path = "synthetic/trace.rs"]
 mod trace;

@@ -27,6 +27,6 @@ pub use compat::sorting;
 pub use history::model::adapter::errors as logins;
 
 #[cfg(test)]
-#[allow(dead_code, reason = "the tests of two crates share it")]
-#[path = "../../tests/support/test_history.rs"]
+#[allow(dead_code, unreachable_pub, reason = "the tests of two crates share it")]
+#[path = "../../../test-support/src/test_history.rs"]
 mod test_history;

@@ -2,10 +2,10 @@
 
 use super::{DataModel, FinalState, Requirements, WriteOrder, count_lost_in_table};
 use crate::invariants::{self, Invariant, Options};
-use crate::test_history::Builder;
 use checkers_core::history::notes::Phase;
 use checkers_core::verdict::Verdict;
 use checkers_transactions::{Kind, collect};
+use test_support::test_history::Builder;
 
 const DEADLINE_MS: u64 = 10_000;
 

@@ -285,9 +285,9 @@ pub(crate) fn describe_error(history: &History, error: Option<Symbol>) -> String
 #[cfg(test)]
 mod tests {
     use super::{Duration, Expectation};
-    use crate::test_history::Builder;
     use checkers_core::history::notes::FaultStep;
     use std::ops::Range;
+    use test_support::test_history::Builder;
 
     fn strict() -> Expectation {
         let deadline = Duration::from_secs(30);

@@ -172,8 +172,8 @@ impl Expectation {
 #[cfg(test)]
 mod tests {
     use super::Expectation;
-    use crate::test_history::Builder;
     use checkers_core::history::notes::FaultStep;
+    use test_support::test_history::Builder;
 
     /// On how many nodes writes have to work, in all and for each key. `accepts` gets a node, a key
     /// and a round.

@@ -2,12 +2,12 @@
 
 use super::{Anomaly, Signature, Violation, violations};
 use crate::final_state::DataModel;
-use crate::test_history::Builder;
 use checkers_core::budget::Budget;
 use checkers_core::evidence_ops::evidence_at;
 use checkers_core::history::notes::{FaultNote, FaultStep, Note};
 use checkers_core::verdict::OrderEvidence;
 use checkers_linearizable::{Object, Semantics};
+use test_support::test_history::Builder;
 
 /// The worst signature of these steps on a register, after writes of 1 and 2 on the leader n1.
 fn signature(steps: &str) -> Signature {

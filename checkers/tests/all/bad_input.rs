@@ -3,9 +3,9 @@
 //! The seeds are those of the fuzz targets, in `fuzz/corpus`. Here they are cut at every byte and
 //! changed at random, on stable; `fuzz/` searches longer.
 
-use crate::survive;
 use checkers_core::history::import::{self, Format, ImportOptions};
 use std::path::Path;
+use test_support::survive;
 
 const FORMATS: [(&str, Format); 4] = [
     ("jsonl", Format::Jsonl),

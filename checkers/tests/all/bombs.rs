@@ -1,9 +1,9 @@
 //! Files that are made to be expensive: deep, wide, long, or endless words. Each reader answers,
 //! and needs no more memory than a small multiple of the file.
 
-use crate::survive;
 use checkers_core::history::import::Format;
 use std::process::Command;
+use test_support::survive;
 
 /// Of most bombs; the brackets get four times as much.
 const BYTES: usize = 256 << 10;

@@ -1,10 +1,10 @@
 //! Promises weaker than linearizability on long histories.
 
-use crate::support::{Shape, simulate};
 use checkers::consistency::{self, Consistency};
 use checkers_core::budget::Budget;
 use checkers_core::verdict::Verdict;
 use checkers_linearizable::Semantics;
+use test_support::registers::{Shape, simulate};
 
 const SHAPE: Shape = Shape {
     operations: 2_000,

@@ -4,8 +4,6 @@
 //! Every verdict is held against ours in the semantics in which it was given, and every evidence
 //! against a brute force of its own.
 
-use crate::oracle;
-use crate::prerequisite::require_corpus;
 use checkers_core::budget::Budget;
 use checkers_core::history::import::{self, Format, ImportOptions};
 use checkers_core::history::{Datum, Event, EventType, History, Process};
@@ -13,6 +11,8 @@ use checkers_core::verdict::{Evidence, Verdict};
 use checkers_linearizable::semantics::NilRead;
 use checkers_linearizable::{Object, Semantics};
 use std::path::{Path, PathBuf};
+use test_support::oracle;
+use test_support::prerequisite::require_corpus;
 
 /// Evidence longer than this does not convince a person.
 const EVIDENCE_OPS_MAX: usize = 12;

@@ -9,7 +9,6 @@
 //! Anomalies that Elle never reports (garbage reads, and kinds of cycles by their own name) are
 //! left out where the types are compared.
 
-use crate::prerequisite::require_corpus;
 use checkers_core::budget::Budget;
 use checkers_core::history::import::{self, ImportOptions};
 use checkers_core::history::{Event, EventType, History, Process, Value};
@@ -25,6 +24,7 @@ use rayon::prelude::*;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use test_support::prerequisite::require_corpus;
 
 /// What Elle never reports.
 const OURS: [Anomaly; 9] = [

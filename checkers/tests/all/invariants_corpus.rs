@@ -5,13 +5,13 @@
 //! Where a verdict differs from the expected one it is listed in [`DIFFERENT`] with the reason;
 //! `docs/reference/invariants.md` says the same of each invariant.
 
-use crate::prerequisite::require_corpus;
 use checkers::invariants::{self, Invariant, Options};
 use checkers_core::history::History;
 use checkers_core::history::import::{self, Format, ImportOptions};
 use checkers_core::verdict::Judgement;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
+use test_support::prerequisite::require_corpus;
 
 /// Case, our verdict, why it is not the expected one.
 const DIFFERENT: &[(&str, &str, &str)] = &[

@@ -6,7 +6,6 @@
 //! all orders.
 
 mod definitions;
-use crate::support::Random;
 use checkers_core::budget::Budget;
 use checkers_core::history::{Event, EventType, History as Recorded, Process, Value};
 use checkers_core::verdict::{Evidence, Judgement, Verdict};
@@ -16,6 +15,7 @@ use checkers_transactions::{Kind, Options, Sources, Table, can_refute, check_tab
 use definitions::{End, History, MODELS, Step, Txn};
 use std::fmt::Write as _;
 use std::io::Write as _;
+use test_support::random::Random;
 
 /// Histories of each kind.
 const HISTORIES: usize = 250;

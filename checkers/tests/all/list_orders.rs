@@ -1,13 +1,13 @@
 //! Lists against the definitions of serializability and snapshot isolation, with sessions and real
 //! time: every order of small histories is tried.
 
-use crate::support::Random;
 use checkers_core::budget::Budget;
 use checkers_core::verdict::Verdict;
 use checkers_transactions::lattice::Model;
 use checkers_transactions::{Kind, Options, check_table};
 use std::collections::HashSet;
 use std::fmt::Write as _;
+use test_support::random::Random;
 
 /// How many histories there are.
 const HISTORIES: usize = 200;

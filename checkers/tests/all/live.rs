@@ -1,8 +1,8 @@
 //! Streams of a length that shows whether they are forgotten, and how soon a violation is said.
 
-use crate::support::{Shape, simulate};
 use checkers_core::history::{Event, EventType, History, Process, Value};
 use checkers_linearizable::{Ending, Live, Object, Semantics};
+use test_support::registers::{Shape, simulate};
 
 const SHAPE: Shape = Shape {
     operations: 24_000,

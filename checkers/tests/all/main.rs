@@ -1,17 +1,6 @@
 //! What is tried of the crate from outside. It is one program, since each more would have the whole
 //! crate linked to it once again. A new file is named here, or its tests never run.
 
-#[path = "../support/oracle.rs"]
-mod oracle;
-#[path = "../support/prerequisite.rs"]
-mod prerequisite;
-#[path = "../support/mod.rs"]
-mod support;
-#[path = "../support/survive.rs"]
-mod survive;
-#[path = "../support/transactions.rs"]
-mod transactions;
-
 mod anomalies;
 mod bad_input;
 mod bombs;

@@ -1,13 +1,13 @@
 //! Anomalies planted among the transactions of a simulated store: each is found and named right,
 //! and without a plant nobody is accused.
 
-use crate::transactions::{LISTS, Plant, REGISTERS, Shape, judge, simulate, table};
 use checkers_core::budget::Budget;
 use checkers_core::verdict::Verdict;
 use checkers_transactions::collect::Kind;
 use checkers_transactions::lattice::Model;
 use checkers_transactions::{Options, check_table};
 use std::collections::BTreeMap;
+use test_support::transactions::{LISTS, Plant, REGISTERS, Shape, judge, simulate, table};
 
 const SHAPES: [Shape; 4] = {
     let shape = Shape {

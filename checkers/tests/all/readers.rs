@@ -4,13 +4,13 @@
 //! stands what was read, as our own lines, or why it was refused. `UPDATE_GOLDENFILES=1` writes
 //! them anew. A file whose name begins with `independent` is read with keys in its values.
 
-use crate::survive;
 use checkers_core::history::import::{self, Format, ImportOptions};
 use checkers_core::history::jsonl::ReadError;
 use checkers_core::history::{Datum, History};
 use proptest::prelude::*;
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
+use test_support::survive;
 
 fn format(path: &Path) -> Format {
     match path.extension().and_then(|ending| ending.to_str()) {

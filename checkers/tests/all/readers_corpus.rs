@@ -1,12 +1,12 @@
 //! Every recorded history beside the repository (or in the folder that `TRIBUNAL_CORPUS` names) is
 //! recognised and read; `skipped` where they are not.
 
-use crate::prerequisite::require_corpus;
 use checkers_core::history::History;
 use checkers_core::history::import::{self, Format, ImportOptions};
 use checkers_core::history::jsonl::Writer;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use test_support::prerequisite::require_corpus;
 
 fn files(folder: &Path, found: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(folder).expect("the corpus has this directory") {

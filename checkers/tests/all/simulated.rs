@@ -1,10 +1,10 @@
 //! Histories of a simulated register: the correct one is never accused, the one with a planted
 //! stale read always, by evidence that a person can check.
 
-use crate::support::{Shape, simulate};
 use checkers_core::budget::Budget;
 use checkers_core::verdict::Verdict;
 use checkers_linearizable::{Object, Semantics};
+use test_support::registers::{Shape, simulate};
 
 const SHAPES: [Shape; 5] = {
     let shape = Shape {

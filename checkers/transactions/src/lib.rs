@@ -221,7 +221,3 @@ pub fn analyse(
 fn judgement(claim: &str, verdict: Verdict, figures: Vec<(String, String)>) -> Judgement {
     Judgement { checker: CHECKER.to_owned(), claim: claim.to_owned(), verdict, figures }
 }
-
-#[cfg(test)]
-#[path = "../../tests/support/prerequisite.rs"]
-mod prerequisite;

@@ -2,11 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
-use crate::prerequisite::{Prerequisite, require_command, require_path};
 use crate::support::machine::require_python_servers;
 use crate::your_system::{SERVERS, said, trial};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use test_support::prerequisite::{Prerequisite, require_command, require_path};
 
 #[test]
 fn the_manual_shows_the_programs_that_are_tried() {

@@ -2,12 +2,12 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
-use crate::prerequisite::{Prerequisite, require_command};
 use crate::real_servers::Descriptions;
 use crate::support::machine::require_python;
 use checkers_core::crashes::FailureKind::{self, Assertion, InRequest, Sanitizer, Uncaught};
 use harness_run::verdict::crash_reports::ReportReader;
 use std::process::Command;
+use test_support::prerequisite::{Prerequisite, require_command};
 
 /// Each case has a mode, and the kind, a part of the message and the top frame of its one report.
 fn expect(build: &str, program: &str, cases: &[(&str, Option<FailureKind>, &str, &str)]) {

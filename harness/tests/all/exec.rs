@@ -2,7 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
-use crate::prerequisite::{Prerequisite, require, require_command};
 use crate::real_servers::Descriptions;
 use crate::services::{shop, stored};
 use crate::support::{tribunal, words};
@@ -16,6 +15,7 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
+use test_support::prerequisite::{Prerequisite, require, require_command};
 
 const NOBODY: u32 = 65534;
 

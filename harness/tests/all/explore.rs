@@ -3,12 +3,12 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
 use super::exec::{processes_in, wait_until};
-use crate::prerequisite::{Prerequisite, require_command};
 use crate::real_servers::{Descriptions, require_redis};
 use crate::support::machine::require_python;
 use crate::support::{tribunal, words};
 use crate::your_system::said;
 use std::process::{Command, Stdio};
+use test_support::prerequisite::{Prerequisite, require_command};
 
 const QUICKLY: &str = "--threads 2 --check converge-within=1s --check recover-within=5s";
 const ORDER: &str = r#"exec 3<>/dev/tcp/api/8080

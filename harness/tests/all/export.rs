@@ -1,15 +1,12 @@
 //! Whatever `export` writes is read back with the same verdict, in every format.
 
-#[path = "../../../checkers/tests/support/random.rs"]
-mod random;
-
 use crate::support::tribunal;
 use harness_store::export::{self, Format};
 use harness_store::history_file::{self, ReadAs};
-use random::Random;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::Path;
+use test_support::random::Random;
 
 /// Histories for each model.
 const HISTORIES: usize = 24;

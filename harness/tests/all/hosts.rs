@@ -9,7 +9,6 @@ mod power;
 mod readme;
 mod secrets;
 
-use crate::prerequisite::{Prerequisite, require, require_command, require_path};
 use crate::support::machine::{require_namespaces, require_root};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -18,6 +17,7 @@ use std::fs;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
+use test_support::prerequisite::{Prerequisite, require, require_command, require_path};
 
 /// Hosts on a bridge, and the place of the controller. Everything is in namespaces.
 struct Staging {

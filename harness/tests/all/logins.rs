@@ -1,12 +1,12 @@
 //! Every built-in client that can log in, against a real server with TLS and authentication.
 
-use crate::prerequisite::{Prerequisite, require_command};
 use crate::real_servers::{
     Descriptions, require_etcd, require_openssl, require_postgres, require_redis,
 };
 use crate::support::machine::require_namespaces;
 use crate::your_system::{certificate, said};
 use std::process::Command;
+use test_support::prerequisite::{Prerequisite, require_command};
 
 /// Logins derive keys, which takes long in a test build on a busy machine.
 const FLAGS: &str =

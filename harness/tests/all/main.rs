@@ -2,9 +2,6 @@
 //! everything linked to it once again, and runs that wait leave the processor to the others. A new
 //! file is named here, or its tests never run.
 
-#[path = "../../../checkers/tests/support/prerequisite.rs"]
-mod prerequisite;
-
 mod check;
 mod check_transactions;
 mod cli;

@@ -1,9 +1,9 @@
 //! The MySQL client against a MariaDB server that requires TLS and a client certificate.
 
-use crate::prerequisite::{Prerequisite, require_command};
 use crate::real_servers::Descriptions;
 use crate::support::machine::require_namespaces;
 use crate::your_system::certificate;
+use test_support::prerequisite::{Prerequisite, require_command};
 
 #[test]
 fn mariadb_over_tls_trusts_only_the_named_authority_and_name() {

@@ -2,11 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
-use crate::prerequisite::{Prerequisite, require_command};
 use crate::real_servers::{Descriptions, require_redis};
 use crate::services::{shop, stored};
 use crate::support::{tribunal, words};
 use std::process::Command;
+use test_support::prerequisite::{Prerequisite, require_command};
 
 const SOURCE: &str = include_str!("../own/native/store.go");
 

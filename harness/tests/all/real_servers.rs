@@ -3,7 +3,6 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
-use crate::prerequisite::{Prerequisite, require_command, require_path};
 use crate::support::UNTIL_VIOLATION;
 use crate::support::machine::{require_fuse, require_namespaces};
 use crate::your_system::{certificate, said};
@@ -13,6 +12,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tempfile::TempDir;
+use test_support::prerequisite::{Prerequisite, require_command, require_path};
 
 /// The value of `{env:PASSWORD}`. Most of its characters have a meaning in a URL.
 const PASSWORD: &str = "open@sesame%41/?#:now";

@@ -4,7 +4,6 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
 use crate::events;
-use crate::prerequisite::{Prerequisite, require_command};
 use crate::simulated_programs::{expect, scenario, stored};
 use crate::support::machine::{require_namespaces, require_python_servers};
 use crate::your_system::{SERVERS, said, tribunal};
@@ -13,6 +12,7 @@ use std::io::{BufRead, BufReader};
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 use tempfile::TempDir;
+use test_support::prerequisite::{Prerequisite, require_command};
 
 const SUITES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../suites");
 

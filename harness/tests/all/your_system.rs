@@ -3,12 +3,12 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests may panic as tests do")]
 
-use crate::prerequisite::{Prerequisite, require_command};
 use crate::support::UNTIL_VIOLATION;
 use crate::support::machine::require_python_servers;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
+use test_support::prerequisite::{Prerequisite, require_command};
 
 pub(crate) const SERVERS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/own");
 

@@ -82,10 +82,12 @@ fn may_depend_on(package: &str, dependency: &str) -> bool {
 #[test]
 fn crates_depend_on_one_another_only_along_the_arrows() {
     let mut complaints = Vec::new();
-    let directories = crate_directories();
+    let mut directories = crate_directories();
+    directories.retain(|it| it != "test-support");
     assert_eq!(directories.len(), ARROWS.len() + LAYERS.len(), "each crate has a row");
     for manifest in directories.iter().map(|it| manifest(it)) {
         let package = manifest["package"]["name"].as_str().unwrap();
+        assert!(manifest["dependencies"].get("test-support").is_none(), "{package} would ship it");
         let tables = ["dependencies", "dev-dependencies", "build-dependencies"];
         for (name, entry) in tables.iter().filter_map(|it| manifest.get(*it)?.as_table()).flatten()
         {

@@ -1,15 +1,12 @@
-//! Tests skip only through `checkers/tests/support/prerequisite.rs`, where CI can forbid it.
-
-#[path = "../../../checkers/tests/support/prerequisite.rs"]
-mod prerequisite;
+//! Tests skip only through `test-support/src/prerequisite.rs`, where CI can forbid it.
 
 use super::{assert_none, files, root};
-use prerequisite::{Prerequisite, require_command};
 use std::fs;
 use std::process::Command;
+use test_support::prerequisite::{Prerequisite, require_command};
 
 /// The files that have to speak of skips.
-const EXEMPT: [&str; 2] = ["checkers/tests/support/prerequisite.rs", "harness/tests/tidy/skips.rs"];
+const EXEMPT: [&str; 2] = ["test-support/src/prerequisite.rs", "harness/tests/tidy/skips.rs"];
 
 /// The numbers of the lines on which test code prints that it skips, or ignores a test without
 /// giving a reason.
@@ -34,7 +31,9 @@ fn no_test_skips_by_itself() {
     let mut complaints = Vec::new();
     for (name, text) in files().iter().filter(|(name, _)| !EXEMPT.contains(&name.as_str())) {
         for line in ad_hoc_skips(name, text) {
-            complaints.push(format!("{name}:{line}: an ad-hoc skip; use `prerequisite::require`"));
+            complaints.push(format!(
+                "{name}:{line}: an ad-hoc skip; use `test_support::prerequisite::require`"
+            ));
         }
     }
     assert_none(&complaints);

@@ -17,7 +17,3 @@ pub mod seat;
 pub(crate) mod shape;
 pub mod template;
 pub mod workload;
-
-#[cfg(test)]
-#[path = "../../../checkers/tests/support/prerequisite.rs"]
-mod prerequisite;

@@ -35,7 +35,3 @@ pub mod switch;
 pub mod sys;
 
 pub use clock::{may_have_missed_syncs, report_syncs};
-
-#[cfg(test)]
-#[path = "../../../checkers/tests/support/prerequisite.rs"]
-mod prerequisite;

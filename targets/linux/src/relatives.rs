@@ -142,7 +142,6 @@ pub(crate) fn signal_all(
 #[cfg(test)]
 mod tests {
     use super::{relatives, signal_all};
-    use crate::prerequisite::{Prerequisite, require_command};
     use nix::sys::signal::Signal;
     use nix::unistd::{Pid, setsid};
     use std::ffi::OsStr;
@@ -150,6 +149,7 @@ mod tests {
     use std::os::unix::process::CommandExt;
     use std::process::{Command, Stdio};
     use std::time::{Duration, Instant};
+    use test_support::prerequisite::{Prerequisite, require_command};
 
     #[test]
     fn a_script_and_what_it_has_started_are_stopped_and_killed_together() {

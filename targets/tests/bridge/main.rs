@@ -7,12 +7,9 @@
 #![allow(clippy::unwrap_used)]
 
 mod node;
-#[path = "../../../checkers/tests/support/prerequisite.rs"]
-mod prerequisite;
 
 use libtest_mimic::{Arguments, Failed, Trial};
 use node::Seen;
-use prerequisite::{Prerequisite, why_command_fails};
 use std::process::{Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 use targets::local::{Fabric, Local, LocalSpec};
@@ -21,6 +18,7 @@ use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 use targets_core::seed::Seed;
 use targets_docker::compose;
 use targets_docker::engine::Engine;
+use test_support::prerequisite::{Prerequisite, why_command_fails};
 
 const TEST: &str = "slow::containers_of_others_see_what_was_asked_of_their_links";
 const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -42,7 +40,7 @@ fn main() -> ExitCode {
 
 fn test_links() -> Result<(), Failed> {
     match missing_prerequisite() {
-        Some((missing, reason)) => prerequisite::skip(TEST, missing, &reason)?,
+        Some((missing, reason)) => test_support::prerequisite::skip(TEST, missing, &reason)?,
         None => Shop::open().links_do_what_was_asked(),
     }
     Ok(())

@@ -2,7 +2,6 @@
 
 use crate::cluster::{await_news, await_true, shell};
 use crate::missing::exit_if_missing;
-use crate::prerequisite::Prerequisite;
 use std::fs;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -10,6 +9,7 @@ use targets::local::Local;
 use targets::local::enclosure::Enclosed;
 use targets_core::environment::{Clock, Environment, NodeEvent};
 use targets_core::links::NodeId;
+use test_support::prerequisite::Prerequisite;
 
 const FIRST: NodeId = NodeId(0);
 const HOUR_S: u64 = 3600;

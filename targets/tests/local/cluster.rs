@@ -1,7 +1,6 @@
 //! A cluster of echo servers, and a client in the clients' network.
 
 use crate::missing::{exit_as_missing, exit_if_missing};
-use crate::prerequisite::Prerequisite;
 use std::net::UdpSocket;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -10,6 +9,7 @@ use targets::local::{BuildError, Fabric, Local, LocalSpec};
 use targets_core::environment::{Environment, LinkSeen, NodeEvent, NodeNews};
 use targets_core::links::{Endpoint, Link, LinkMatrix, NodeId};
 use targets_core::seed::Seed;
+use test_support::prerequisite::Prerequisite;
 
 /// Longer than anything takes that happens at all.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(20);

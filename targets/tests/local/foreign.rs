@@ -3,7 +3,6 @@
 
 use crate::cluster::{await_true, shell, with_disks};
 use crate::missing::exit_if_missing;
-use crate::prerequisite::{Prerequisite, why_command_fails};
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -11,6 +10,7 @@ use targets::local::enclosure::Enclosed;
 use targets::local::{Local, LocalSpec};
 use targets_core::environment::{Disk, Environment};
 use targets_core::links::NodeId;
+use test_support::prerequisite::{Prerequisite, why_command_fails};
 
 const ETCD_NODES: u8 = 3;
 

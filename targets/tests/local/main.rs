@@ -22,14 +22,11 @@ mod foreign;
 mod links;
 mod missing;
 mod node;
-#[path = "../../../checkers/tests/support/prerequisite.rs"]
-mod prerequisite;
 mod processes;
 mod survivors;
 
 use libtest_mimic::{Arguments, Failed, Trial};
 use missing::{MISSING, exit_as_missing};
-use prerequisite::Prerequisite;
 use std::ffi::OsStr;
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
@@ -38,6 +35,7 @@ use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 use targets::local::enclosure::{Enclosed, Ended, Entered, enter};
+use test_support::prerequisite::Prerequisite;
 
 /// An ordinary user with no rights and no files.
 const NOBODY: u32 = 65534;
@@ -144,7 +142,7 @@ fn run_in_child(program: &Path, name: &str, user: Option<u32>, title: &str) -> R
     let skip = |missing, reason: &str| {
         // The case has run as root already, so only its repetition without privileges is lost.
         let missing = if user.is_some() { Prerequisite::Unprivileged } else { missing };
-        prerequisite::skip(title, missing, reason).map_err(Failed::from)
+        test_support::prerequisite::skip(title, missing, reason).map_err(Failed::from)
     };
     let folder = tempfile::Builder::new().prefix("tribunal-local-").tempdir().unwrap();
     let mut command = Command::new(program);

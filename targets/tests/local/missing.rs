@@ -1,8 +1,8 @@
 //! How a case tells the parent process that a prerequisite is missing. The parent decides, because
 //! a case may run as a user who cannot write to the skip log.
 
-use crate::prerequisite::Prerequisite;
 use std::fmt::Display;
+use test_support::prerequisite::Prerequisite;
 
 /// The exit code of a case that this machine cannot run. Its last line says why.
 pub(crate) const MISSING: i32 = 77;

@@ -5,7 +5,6 @@
 use crate::case_command;
 use crate::cluster::{await_true, running, spec, start_all};
 use crate::missing::{MISSING, exit_as_missing};
-use crate::prerequisite::Prerequisite;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
 use std::os::unix::ffi::OsStrExt;
@@ -14,6 +13,7 @@ use std::process::{Child, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 use targets::local::enclosure::Enclosed;
 use targets::local::{Fabric, Local};
+use test_support::prerequisite::Prerequisite;
 
 /// Longer than any test looks; a survivor is gone after it.
 const LINGER: Duration = Duration::from_secs(60);

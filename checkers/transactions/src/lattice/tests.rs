@@ -1,9 +1,9 @@
 //! The lattice against Elle's own closures, and against what it has to be anyway.
 
 use super::*;
-use crate::prerequisite::require_corpus;
 use serde_json::Value;
 use std::collections::BTreeSet;
+use test_support::prerequisite::require_corpus;
 
 /// What ours has and Elle has not: left out where the two are compared.
 const OURS: [Anomaly; 3] = [Anomaly::GarbageRead, Anomaly::FracturedRead, Anomaly::LongFork];

@@ -11,7 +11,6 @@ mod preparation;
 mod projects;
 mod syncs;
 
-use crate::prerequisite::{Prerequisite, require_command};
 use crate::support::machine::{require_compose, require_fuse, require_root};
 use crate::support::{UNTIL_VIOLATION, tribunal, words};
 use leftovers::run_and_list_leftovers;
@@ -19,6 +18,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
+use test_support::prerequisite::{Prerequisite, require_command};
 
 /// What `docker` prints; nothing if it cannot be asked.
 fn docker(arguments: &[&str]) -> Option<String> {

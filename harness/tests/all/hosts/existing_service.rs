@@ -1,12 +1,12 @@
 //! A service that runs on the hosts already: a run touches it and nothing else.
 
 use super::{CONTROLLER, Staging, namespace, within};
-use crate::prerequisite::{Prerequisite, require, require_command};
 use crate::support::machine::require_python;
 use crate::your_system::SERVERS;
 use std::fs;
 use std::io::Write;
 use std::process::{Command, Stdio};
+use test_support::prerequisite::{Prerequisite, require, require_command};
 
 pub(super) const SHORT: &str = "--time 3s --settle 100ms --rate 100 --fault-interval 300ms";
 

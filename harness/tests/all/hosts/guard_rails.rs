@@ -4,7 +4,6 @@
 
 use super::existing_service::{SHORT, on, redis_cli, set_up};
 use super::{Staging, namespace, run, within};
-use crate::prerequisite::{Prerequisite, require};
 use nemesis::fault::{Fault, Scope};
 use nemesis::scenario::describe;
 use nix::sys::signal::{Signal, kill};
@@ -12,6 +11,7 @@ use nix::unistd::Pid;
 use std::fs;
 use std::process::{Child, Stdio};
 use targets_core::links::Link;
+use test_support::prerequisite::{Prerequisite, require};
 
 impl Staging {
     pub(super) fn write(&self, file: &str, text: &str) {

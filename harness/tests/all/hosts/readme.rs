@@ -3,13 +3,13 @@
 
 use super::existing_service::on;
 use super::{HOSTS, Staging, run, within};
-use crate::prerequisite::{Prerequisite, require, require_command};
 use crate::real_servers::require_etcd;
 use crate::slow::tutorial::code_lines;
 use crate::support::output_defaults::as_for_users;
 use crate::your_system::said;
 use std::collections::BTreeSet;
 use std::fs;
+use test_support::prerequisite::{Prerequisite, require, require_command};
 
 const README: &str = include_str!("../../../../README.md");
 const QUICKSTART: &str = include_str!("../../../../docs/start/docker-staging-ci.md");

@@ -2,9 +2,9 @@
 //! go on.
 
 use super::tribunal;
-use crate::prerequisite::{Prerequisite, require, require_command, why_command_fails};
 use std::fs::OpenOptions;
 use targets::local::Fabric;
+use test_support::prerequisite::{Prerequisite, require, require_command, why_command_fails};
 
 pub(crate) fn require_namespaces() -> bool {
     let (code, text) = tribunal(&std::env::temp_dir(), &["doctor"]);

@@ -5,12 +5,12 @@ use super::records::Findings;
 use super::spool::{Collector, send_writers_to_new_file};
 use super::sys;
 use super::tail::Tail;
-use crate::prerequisite::{Prerequisite, require_command};
 use checkers_core::assertions::Finding;
 use serde_json::json;
 use std::fs::{self, File};
 use std::io::Write;
 use std::process::Command;
+use test_support::prerequisite::{Prerequisite, require_command};
 
 fn record(kind: &str, hit: bool, must_hit: bool, condition: bool, message: &str) -> String {
     let assertion = json!({

@@ -3,7 +3,6 @@
 
 use super::settings::Settings;
 use super::{NodeClocks, Which, missing, sys};
-use crate::prerequisite::{Prerequisite, require, require_command};
 use nix::libc;
 use proptest::prelude::*;
 use std::io::{BufRead, BufReader, Write};
@@ -13,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use targets_core::environment::{Clock, Strobe};
 use targets_core::node_clock::NodeClock;
+use test_support::prerequisite::{Prerequisite, require, require_command};
 
 const MS: i64 = 1_000_000;
 

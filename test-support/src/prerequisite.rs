@@ -1,5 +1,4 @@
-//! The one place that decides what a test does when the machine lacks something. The tests of every
-//! crate include this file with `#[path]`, which keeps it out of the public API.
+//! The one place that decides what a test does when the machine lacks something.
 //!
 //! * `TRIBUNAL_ALLOWED_SKIPS`: if set, only the prerequisites that it names, separated by commas,
 //!   may be missing. Any other fails its test.
@@ -7,8 +6,6 @@
 //!
 //! A probe must fail only when the prerequisite is absent, never because the code under test is
 //! broken.
-
-#![allow(dead_code, reason = "each test program needs only some prerequisites")]
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -19,15 +16,15 @@ macro_rules! prerequisites {
     ($($variant:ident = $name:literal,)*) => {
         /// Something that tests need and a machine may lack. CONTRIBUTING.md describes each.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub(crate) enum Prerequisite {
+        pub enum Prerequisite {
             $($variant,)*
         }
 
         impl Prerequisite {
-            pub(crate) const ALL: &[Self] = &[$(Self::$variant,)*];
+            pub const ALL: &[Self] = &[$(Self::$variant,)*];
 
             /// Its name in `TRIBUNAL_ALLOWED_SKIPS` and in the list of skips.
-            pub(crate) fn name(self) -> &'static str {
+            pub fn name(self) -> &'static str {
                 match self {
                     $(Self::$variant => $name,)*
                 }
@@ -64,12 +61,12 @@ prerequisites! {
 }
 
 impl Prerequisite {
-    pub(crate) fn from_name(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|prerequisite| prerequisite.name() == name)
     }
 
     /// Whether it may be missing, given the value of `TRIBUNAL_ALLOWED_SKIPS`.
-    pub(crate) fn may_be_missing(self, allowed: Option<&str>) -> bool {
+    pub fn may_be_missing(self, allowed: Option<&str>) -> bool {
         allowed.is_none_or(|names| names.split(',').any(|name| name.trim() == self.name()))
     }
 }
@@ -77,19 +74,19 @@ impl Prerequisite {
 /// A prerequisite is missing, and `TRIBUNAL_ALLOWED_SKIPS` does not name it.
 #[derive(Debug, thiserror::Error)]
 #[error("`{}` is missing ({reason}), and TRIBUNAL_ALLOWED_SKIPS does not name it", .missing.name())]
-pub(crate) struct ForbiddenSkip {
+pub struct ForbiddenSkip {
     missing: Prerequisite,
     reason: String,
 }
 
 /// Decides whether `test` may be skipped, and records the skip if so. Tests of the standard harness
 /// call [`require`] instead.
-pub(crate) fn skip(test: &str, missing: Prerequisite, reason: &str) -> Result<(), ForbiddenSkip> {
+pub fn skip(test: &str, missing: Prerequisite, reason: &str) -> Result<(), ForbiddenSkip> {
     let reason = reason.split_whitespace().collect::<Vec<_>>().join(" ");
     if !missing.may_be_missing(std::env::var("TRIBUNAL_ALLOWED_SKIPS").ok().as_deref()) {
         return Err(ForbiddenSkip { missing, reason });
     }
-    let (name, package) = (missing.name(), env!("CARGO_PKG_NAME"));
+    let (name, package) = (missing.name(), std::env::var("CARGO_PKG_NAME").unwrap_or_default());
     // The harness hides what a passing test prints with `eprintln!`, but not this.
     let notice = format!("skipped for lack of {name}: {test}: {reason}\n");
     std::io::stderr().write_all(notice.as_bytes()).expect("standard error is open");
@@ -109,7 +106,7 @@ pub(crate) fn skip(test: &str, missing: Prerequisite, reason: &str) -> Result<()
 /// If the prerequisite is missing and may not be.
 #[must_use]
 #[track_caller]
-pub(crate) fn require(prerequisite: Prerequisite, why_missing: Option<String>) -> bool {
+pub fn require(prerequisite: Prerequisite, why_missing: Option<String>) -> bool {
     let Some(reason) = why_missing else { return true };
     let thread = std::thread::current();
     match skip(thread.name().unwrap_or("unnamed test"), prerequisite, &reason) {
@@ -119,7 +116,7 @@ pub(crate) fn require(prerequisite: Prerequisite, why_missing: Option<String>) -
 }
 
 /// Why a harmless command such as `go version` does not succeed; `None` if it does.
-pub(crate) fn why_command_fails(command: &[&str]) -> Option<String> {
+pub fn why_command_fails(command: &[&str]) -> Option<String> {
     let [program, arguments @ ..] = command else { panic!("a command begins with a program") };
     match Command::new(program).args(arguments).stdin(Stdio::null()).output() {
         Ok(output) if output.status.success() => None,
@@ -131,14 +128,14 @@ pub(crate) fn why_command_fails(command: &[&str]) -> Option<String> {
 /// [`require`] for a prerequisite that is there if this command succeeds.
 #[must_use]
 #[track_caller]
-pub(crate) fn require_command(prerequisite: Prerequisite, command: &[&str]) -> bool {
+pub fn require_command(prerequisite: Prerequisite, command: &[&str]) -> bool {
     require(prerequisite, why_command_fails(command))
 }
 
 /// [`require`] for a prerequisite that is there if this path exists.
 #[must_use]
 #[track_caller]
-pub(crate) fn require_path(prerequisite: Prerequisite, path: impl AsRef<Path>) -> bool {
+pub fn require_path(prerequisite: Prerequisite, path: impl AsRef<Path>) -> bool {
     let path = path.as_ref();
     require(prerequisite, (!path.exists()).then(|| format!("{} does not exist", path.display())))
 }
@@ -146,7 +143,7 @@ pub(crate) fn require_path(prerequisite: Prerequisite, path: impl AsRef<Path>) -
 /// The directory of histories with known verdicts from other checkers. Its licence keeps it out of
 /// the repository. A file that is missing inside it is a failure, not a skip.
 #[track_caller]
-pub(crate) fn require_corpus() -> Option<PathBuf> {
+pub fn require_corpus() -> Option<PathBuf> {
     let mut above = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
     let workspace = above.find(|it| it.join("Cargo.lock").exists()).expect("there is a workspace");
     let beside = || workspace.join("../shared/corpus");

@@ -12,6 +12,7 @@
 //! chooses; only real time connects them with the others. A plant says which name is expected, and
 //! which others come with it whatever one does.
 
+use crate::random::Random;
 use checkers_core::budget::Budget;
 use checkers_core::history::{Event, EventType, History, Process, Symbol, Value};
 use checkers_core::verdict::{Evidence, Judgement, Verdict};
@@ -21,30 +22,26 @@ use checkers_transactions::{Options, Sources, Table, check_table};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-#[path = "random.rs"]
-mod random;
-use random::Random;
-
 /// What a history is made of.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Shape {
-    pub(crate) kind: Kind,
-    pub(crate) transactions: usize,
-    pub(crate) clients: u32,
+pub struct Shape {
+    pub kind: Kind,
+    pub transactions: usize,
+    pub clients: u32,
     /// Keys in use at a time.
-    pub(crate) keys: usize,
+    pub keys: usize,
     /// After so many writes another key takes its place.
-    pub(crate) writes_per_key: usize,
+    pub writes_per_key: usize,
     /// A transaction has from one to so many micro-operations.
-    pub(crate) length_max: usize,
+    pub length_max: usize,
     /// Of a thousand transactions, how many fail, and of how many the outcome stays unknown.
-    pub(crate) fail_per_mille: usize,
-    pub(crate) info_per_mille: usize,
+    pub fail_per_mille: usize,
+    pub info_per_mille: usize,
 }
 
 /// An event with its value as JSON text.
 #[derive(Clone, Debug)]
-pub(crate) struct Row {
+pub struct Row {
     process: u32,
     kind: EventType,
     text: String,
@@ -74,7 +71,7 @@ struct Store {
 }
 
 /// The events of a history of this shape.
-pub(crate) fn simulate(shape: &Shape, seed: u64) -> Vec<Row> {
+pub fn simulate(shape: &Shape, seed: u64) -> Vec<Row> {
     let mut random = Random(seed);
     let mut store = Store {
         kind: shape.kind,
@@ -197,15 +194,15 @@ impl Store {
 
 /// An anomaly, and the transactions that have it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Plant {
-    pub(crate) kind: Kind,
-    pub(crate) anomaly: Anomaly,
+pub struct Plant {
+    pub kind: Kind,
+    pub anomaly: Anomaly,
     /// What comes with it.
-    pub(crate) also: &'static [Anomaly],
+    pub also: &'static [Anomaly],
     /// What is promised.
-    pub(crate) model: Model,
+    pub model: Model,
     /// What is assumed of the keys of registers.
-    pub(crate) assumes: Assumes,
+    pub assumes: Assumes,
     /// Capital letters invoke, small ones complete.
     schedule: &'static str,
     /// `A p: append x 1, r y [1]`, one transaction a line: its letter, its process, and `fail` if
@@ -215,7 +212,7 @@ pub(crate) struct Plant {
 
 /// What is assumed of the keys of registers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Assumes {
+pub enum Assumes {
     Nothing,
     WritesFollowReads,
     SequentialKeys,
@@ -229,7 +226,7 @@ const PROCESS_FIRST: u32 = 1_000_000_000;
 
 impl Plant {
     /// What is asked of the checker.
-    pub(crate) fn options(&self) -> Options {
+    pub fn options(&self) -> Options {
         let sources = Sources {
             writes_follow_reads: self.assumes == Assumes::WritesFollowReads,
             sequential_keys: self.assumes == Assumes::SequentialKeys,
@@ -282,7 +279,7 @@ fn json(step: &str, kind: EventType) -> String {
 }
 
 /// The table of these events, with a plant among them whose events have gaps as the seed says.
-pub(crate) fn table(kind: Kind, rows: &[Row], plant: Option<&Plant>, seed: u64) -> Table {
+pub fn table(kind: Kind, rows: &[Row], plant: Option<&Plant>, seed: u64) -> Table {
     let mut random = Random(seed);
     let mut collector = Collector::new(kind);
     let txn = History::new().symbols.intern("txn");
@@ -322,7 +319,7 @@ fn take(collector: &mut Collector, f: Symbol, index: &mut usize, row: &Row) {
 }
 
 /// What the checker says of the plant: nothing if it is found and named right.
-pub(crate) fn judge(table: &Table, plant: &Plant) -> Result<(), String> {
+pub fn judge(table: &Table, plant: &Plant) -> Result<(), String> {
     let judged = check_table("", table, plant.kind, &plant.options(), &Budget::default());
     let types = types(&judged).ok_or_else(|| format!("{:?}", judged.verdict))?;
     let one = Anomalies::default().with(plant.anomaly);
@@ -334,7 +331,7 @@ pub(crate) fn judge(table: &Table, plant: &Plant) -> Result<(), String> {
 }
 
 /// The anomalies that a judgement reports; nothing if it accuses nobody.
-pub(crate) fn types(judgement: &Judgement) -> Option<Anomalies> {
+pub fn types(judgement: &Judgement) -> Option<Anomalies> {
     let Verdict::Invalid { evidence } = &judgement.verdict else { return None };
     let Evidence::Anomalies(evidence) = &**evidence else { return None };
     let named = |name: &String| Anomaly::from_name(name).expect("a name of the lattice");
@@ -381,7 +378,7 @@ use Anomaly::{
 const SESSIONS: Model = Model::StrongSessionSerializable;
 
 /// Each anomaly of lists.
-pub(crate) const LISTS: &[Plant] = &[
+pub const LISTS: &[Plant] = &[
     lists(Internal, &[], "AaRr", "A p: append x 1, r x []\nR q: r x [1]"),
     lists(G1a, &[], "AaBb", "A p fail: append x 1\nB q: r x [1]"),
     lists(
@@ -476,7 +473,7 @@ pub(crate) const LISTS: &[Plant] = &[
 
 /// Each anomaly of registers. Without assumptions on keys only the initial state has a known place
 /// among the versions, so most of these read it.
-pub(crate) const REGISTERS: &[Plant] = &[
+pub const REGISTERS: &[Plant] = &[
     registers(Internal, &[], "Aa", "A p: w x 1, r x nil"),
     registers(G1a, &[], "AaBb", "A p fail: w x 1\nB q: r x 1"),
     registers(G1b, &[GSingleItem], "ABab", "A p: w x 1, w x 2\nB q: r x 1"),

@@ -21,7 +21,7 @@ struct Operation {
 
 /// Whether no order of the evidence's operations explains their results, from any of the states
 /// that it says were possible before.
-pub(crate) fn confirms(history: &History, object: Object, evidence: &OrderEvidence) -> bool {
+pub fn confirms(history: &History, object: Object, evidence: &OrderEvidence) -> bool {
     let operations: Vec<Operation> = evidence
         .ops
         .iter()

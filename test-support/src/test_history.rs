@@ -1,11 +1,11 @@
 //! Histories of whole runs for unit tests: one operation after the other, with nodes and notes.
 
-use crate::history::notes::{FaultNote, FaultStep, Note, Phase};
-use crate::history::{Datum, Event, EventType, History, Process};
+use super::history::notes::{FaultNote, FaultStep, Note, Phase};
+use super::history::{Datum, Event, EventType, History, Process};
 
 #[derive(Default)]
-pub(crate) struct Builder {
-    pub(crate) history: History,
+pub struct Builder {
+    pub history: History,
     now_ns: u64,
     process: u32,
     /// The error of the next event.
@@ -13,47 +13,47 @@ pub(crate) struct Builder {
 }
 
 impl Builder {
-    pub(crate) fn at_ms(&mut self, ms: u64) {
+    pub fn at_ms(&mut self, ms: u64) {
         self.now_ns = ms * 1_000_000;
     }
 
-    pub(crate) fn note(&mut self, note: &Note) {
+    pub fn note(&mut self, note: &Note) {
         let event = note.to_event(self.now_ns, &mut self.history.symbols);
         self.history.push(event);
     }
 
-    pub(crate) fn record(&mut self, record: &impl crate::service::Record) {
+    pub fn record(&mut self, record: &impl super::service::Record) {
         let event = record.to_event(self.now_ns, &mut self.history.symbols);
         self.history.push(event);
     }
 
-    pub(crate) fn phase(&mut self, phase: Phase) {
+    pub fn phase(&mut self, phase: Phase) {
         self.note(&Note::Phase(phase));
     }
 
-    pub(crate) fn fault(&mut self, id: u32, step: FaultStep) {
+    pub fn fault(&mut self, id: u32, step: FaultStep) {
         let (fault, text, seen) = ("some-fault".to_owned(), String::new(), serde_json::Value::Null);
         self.note(&Note::Fault(FaultNote { id, fault, step, text, seen }));
     }
 
-    pub(crate) fn ok(&mut self, node: &str, f: &str, key: i64, argument: &str, result: &str) {
+    pub fn ok(&mut self, node: &str, f: &str, key: i64, argument: &str, result: &str) {
         self.event(EventType::Invoke, node, f, key, argument);
         self.event(EventType::Ok, node, f, key, result);
     }
 
-    pub(crate) fn fail(&mut self, node: &str, f: &str, key: i64, argument: &str) {
+    pub fn fail(&mut self, node: &str, f: &str, key: i64, argument: &str) {
         self.event(EventType::Invoke, node, f, key, argument);
         self.event(EventType::Fail, node, f, key, argument);
     }
 
-    pub(crate) fn refuse(&mut self, node: &str, f: &str, error: &str) {
+    pub fn refuse(&mut self, node: &str, f: &str, error: &str) {
         self.event(EventType::Invoke, node, f, 0, "null");
         self.error = Some(error.to_owned());
         self.event(EventType::Fail, node, f, 0, "null");
     }
 
     /// An operation that stays indeterminate after a time-out of a second.
-    pub(crate) fn time_out(&mut self, node: &str, f: &str, key: i64, argument: &str) {
+    pub fn time_out(&mut self, node: &str, f: &str, key: i64, argument: &str) {
         self.event(EventType::Invoke, node, f, key, argument);
         self.now_ns += 1_000_000_000;
         self.event(EventType::Info, node, f, key, argument);

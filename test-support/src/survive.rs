@@ -8,7 +8,7 @@ use checkers_core::history::{History, pairing};
 const MESSAGE_CHARS_MAX: usize = 400;
 
 /// The lines of a history, as we write them.
-pub(crate) fn lines(history: &History) -> Vec<u8> {
+pub fn lines(history: &History) -> Vec<u8> {
     let mut writer = Writer::new(Vec::new());
     for (index, event) in history.events().iter().enumerate() {
         writer.event(index, event, &history.symbols).expect("a vector takes everything");
@@ -20,7 +20,7 @@ pub(crate) fn lines(history: &History) -> Vec<u8> {
 /// then its operations pair, time does not go back, and it reads the same when written by us. Or it
 /// is not: then the message says where, in few and harmless characters. Gives the number of events
 /// of the reading without keys.
-pub(crate) fn format(bytes: &[u8], format: Format) -> Option<usize> {
+pub fn format(bytes: &[u8], format: Format) -> Option<usize> {
     let reading =
         |independent| match import::read(bytes, "file", format, ImportOptions { independent }) {
             Ok(reading) => Some(sound(&reading.history)),

@@ -4,28 +4,29 @@
 //! Each step one client moves on: it invokes, its operation takes effect, or it completes. Some
 //! operations are given up half-way: they end as `info`, and take effect later or never.
 
+use crate::random::Random;
 use checkers_core::history::{Event, EventType, History, Process, Symbol, Value};
 
 /// What a history is made of.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Shape {
+pub struct Shape {
     /// Operations over all keys.
-    pub(crate) operations: usize,
+    pub operations: usize,
     /// Registers.
-    pub(crate) keys: usize,
+    pub keys: usize,
     /// Clients of each key.
-    pub(crate) clients: usize,
+    pub clients: usize,
     /// Writes take their values from so many; zero means that each value is written once.
-    pub(crate) values: i32,
+    pub values: i32,
     /// Operations of each key that end as `info`.
-    pub(crate) infos: usize,
+    pub infos: usize,
     /// Whether a third of the operations is a cas.
-    pub(crate) cas: bool,
+    pub cas: bool,
     /// From this operation of each key on, one read in twenty answers what the register held a
     /// while ago.
-    pub(crate) stale_from: Option<usize>,
+    pub stale_from: Option<usize>,
     /// Whether every client always has an operation open: it invokes the next one at once.
-    pub(crate) busy: bool,
+    pub busy: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -53,22 +54,8 @@ struct Register {
     next: Option<usize>,
 }
 
-/// A portable source of numbers (SplitMix64).
-pub(crate) struct Random(pub(crate) u64);
-
-impl Random {
-    /// A number below this one.
-    pub(crate) fn below(&mut self, limit: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((z ^ (z >> 31)) % limit as u64) as usize
-    }
-}
-
 /// A history of this shape.
-pub(crate) fn simulate(shape: &Shape, seed: u64) -> History {
+pub fn simulate(shape: &Shape, seed: u64) -> History {
     let mut random = Random(seed);
     let mut history = History::new();
     let node = history.symbols.intern("n1");
