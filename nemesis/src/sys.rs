@@ -8,6 +8,7 @@
 use nix::sys::signal::{SigSet, Signal};
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::path::Path;
+use targets_linux::process_stat::ProcessStat;
 
 /// What became of a signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,28 +19,9 @@ pub(crate) enum Signalled {
     Gone,
 }
 
-/// What `/proc/PID/stat` says of a process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ProcessStat {
-    /// `R`, `S`, `T`, `Z`, ...
-    pub(crate) state: char,
-    /// When it started, in clock ticks since boot.
-    pub(crate) start_ticks: u64,
-}
-
 /// What the kernel says of a process; nothing if there is none. A zombie counts as gone.
 pub(crate) fn process(pid: i32) -> Option<ProcessStat> {
-    let text = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    parse_stat(&text).filter(|stat| !matches!(stat.state, 'Z' | 'X'))
-}
-
-/// Fields are counted behind the last `)`: the name before it may hold spaces and parentheses.
-fn parse_stat(text: &str) -> Option<ProcessStat> {
-    let (_, rest) = text.rsplit_once(')')?;
-    let mut fields = rest.split_ascii_whitespace();
-    let state = fields.next()?.chars().next()?;
-    let start_ticks = fields.nth(18)?.parse().ok()?;
-    Some(ProcessStat { state, start_ticks })
+    ProcessStat::of(pid).filter(|stat| !stat.is_dead())
 }
 
 /// Sends a signal to the process that has this id and started at this time, and to no other.
@@ -110,17 +92,8 @@ pub(crate) fn process_ids(proc: &Path) -> std::io::Result<Vec<i32>> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Signalled, parse_stat, process, signal};
+    use super::{Signalled, process, signal};
     use nix::sys::signal::Signal;
-
-    #[test]
-    fn a_name_with_parentheses_and_spaces_does_not_shift_the_fields() {
-        let line = "7 (a) b) c) T 1 7 7 0 -1 4194304 1 0 0 0 0 0 0 0 20 0 1 0 4242 1 1";
-        let stat = parse_stat(line).unwrap();
-        assert_eq!((stat.state, stat.start_ticks), ('T', 4242));
-        assert_eq!(parse_stat("7 (cut of"), None);
-        assert_eq!(parse_stat("7 (a) T 1 7"), None);
-    }
 
     #[test]
     fn a_signal_for_a_process_that_started_at_another_time_reaches_nobody() {

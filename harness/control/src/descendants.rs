@@ -5,6 +5,7 @@ use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use std::fs;
 use std::path::Path;
+use targets_linux::process_stat::ProcessStat;
 
 /// For a subreaper, which inherits the children of each child that it kills. A child's id cannot be
 /// reused before it is waited for.
@@ -16,8 +17,7 @@ pub(super) fn kill_all() {
     }
     let child = |entry: fs::DirEntry| {
         let pid = entry.file_name().to_str()?.parse().ok()?;
-        let stat = String::from_utf8_lossy(&fs::read(entry.path().join("stat")).ok()?).into_owned();
-        (stat.rsplit_once(')')?.1.split_whitespace().nth(1)? == own).then(|| Pid::from_raw(pid))
+        (ProcessStat::read(&entry.path())?.parent.to_string() == own).then(|| Pid::from_raw(pid))
     };
     loop {
         let children = fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(child);

@@ -4,9 +4,7 @@ use harness_store::RunDir;
 use nix::unistd::{SysconfVar, sysconf};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-
-/// In `/proc/PID/stat`, so many fields stand between the name and the four CPU times.
-const FIELDS_BEFORE_TIMES: usize = 11;
+use targets_linux::process_stat::ProcessStat;
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Cost {
@@ -41,16 +39,14 @@ impl Cost {
 
     /// Of a run whose process has exited, but has not been reaped.
     pub(super) fn of_process(pid: impl std::fmt::Display, wall: Duration) -> Option<Self> {
-        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+        let stat = ProcessStat::of(pid)?;
         let ticks_per_second = u64::try_from(sysconf(SysconfVar::CLK_TCK).ok()??).ok()?;
-        let mut fields = stat.rsplit_once(')')?.1.split_whitespace().skip(FIELDS_BEFORE_TIMES);
-        let mut next_ms =
-            || (fields.next()?.parse::<u64>().ok()? * 1000).checked_div(ticks_per_second);
+        let in_ms = |ticks: u64| (ticks * 1000).checked_div(ticks_per_second);
         Some(Self {
             runs: 1,
             wall_ms: wall.as_millis() as u64,
-            own_cpu_ms: next_ms()? + next_ms()?,
-            children_cpu_ms: next_ms()? + next_ms()?,
+            own_cpu_ms: in_ms(stat.cpu_ticks)?,
+            children_cpu_ms: in_ms(stat.children_cpu_ticks)?,
         })
     }
 }

@@ -4,6 +4,7 @@
 //! names here: the number by which it is signalled, and its folder.
 
 use super::sys;
+use crate::process_stat::ProcessStat;
 use crate::relatives::is_ours;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -183,8 +184,7 @@ impl Process {
 
     /// Whether somebody has stopped it already.
     fn stands(&self) -> bool {
-        let stat = std::fs::read_to_string(self.folder.join("stat")).unwrap_or_default();
-        fields(&stat).next().is_some_and(|state| ["T", "t"].contains(&state))
+        ProcessStat::read(&self.folder).is_some_and(|it| matches!(it.state, 'T' | 't'))
     }
 
     /// Whether no thread of a process that is being stopped is in these places.
@@ -218,13 +218,6 @@ fn numbers(folder: &Path) -> Vec<i32> {
 
 fn relation(folder: &Path) -> Option<Relation> {
     let number = folder.file_name()?.to_str()?.parse().ok()?;
-    let stat = std::fs::read_to_string(folder.join("stat")).ok()?;
-    let mut fields = fields(&stat).skip(1).map(str::parse);
-    let (parent, _group) = (fields.next()?.ok()?, fields.next()?.ok()?);
-    Some(Relation { number, parent, session: fields.next()?.ok()? })
-}
-
-/// What stands behind the name of a program, which may hold anything (proc(5), "stat").
-fn fields(stat: &str) -> impl Iterator<Item = &str> {
-    stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace()
+    let ProcessStat { parent, session, .. } = ProcessStat::read(folder)?;
+    Some(Relation { number, parent, session })
 }

@@ -4,16 +4,14 @@
 //! Source: elf(5). The image comes from the kernel, so its tables are taken as they are; what does
 //! not make sense is a function that is not there.
 
+use object::LittleEndian;
+use object::elf::{DT_STRTAB, DT_SYMTAB, FileHeader64, Sym64};
+use object::read::StringTable;
+use object::read::elf::{Dyn, FileHeader, ProgramHeader, Sym};
 use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-const PROGRAM_HEADER_BYTES: usize = 56;
-const SYMBOL_BYTES: usize = 24;
-const DYNAMIC_SEGMENT: u64 = 2;
-/// Entries of the dynamic segment.
-const STRING_TABLE: u64 = 5;
-const SYMBOL_TABLE: u64 = 6;
 /// Our instructions begin at a multiple of this.
 const ALIGNMENT: usize = 64;
 
@@ -38,30 +36,21 @@ impl Image {
 
     /// Where a function begins.
     pub(super) fn function(&self, name: &str) -> Option<usize> {
-        let segments = (0..self.number(56, 2)?).map(|n| n as usize * PROGRAM_HEADER_BYTES);
-        let headers = self.number(32, 8)? as usize;
-        let dynamic = segments.map(|at| headers + at);
-        let dynamic =
-            dynamic.into_iter().find(|at| self.number(*at, 4) == Some(DYNAMIC_SEGMENT))?;
-        let entries = self.number(dynamic + 8, 8)? as usize;
-        let entry = |wanted: u64| {
-            let entries = (0..).map(|n| entries + 16 * n);
-            let mut known =
-                entries.map_while(|at| Some((self.number(at, 8)?, self.number(at + 8, 8)?)));
-            let found = known.find(|(tag, _)| *tag == wanted || *tag == 0)?;
-            (found.0 == wanted).then_some(found.1 as usize)
+        // The section headers may have been overwritten with our instructions.
+        let segments = self.header()?.program_headers(LittleEndian, &*self.0).ok()?;
+        let entries = segments.iter().find_map(|it| it.dynamic(LittleEndian, &*self.0).ok()?)?;
+        let entry = |tag| {
+            Some(entries.iter().find(|it| it.d_tag(LittleEndian) == tag)?.d_val(LittleEndian))
         };
-        let (symbols, names) = (entry(SYMBOL_TABLE)?, entry(STRING_TABLE)?);
+        let (symbols, names) = (entry(DT_SYMTAB)?, entry(DT_STRTAB)?);
         // Some kernels have no hash table with the count, but the names always follow the symbols.
-        let count = names.checked_sub(symbols)? / SYMBOL_BYTES;
-        let mut symbols = (0..count).map(|n| symbols + SYMBOL_BYTES * n);
-        let symbol = symbols.find(|at| {
-            let text = self.number(*at, 4).and_then(|offset| self.0.get(names + offset as usize..));
-            text.is_some_and(|text| {
-                text.strip_prefix(name.as_bytes()).is_some_and(|rest| rest.first() == Some(&0))
-            })
-        })?;
-        self.number(symbol + 8, 8).map(|at| at as usize).filter(|at| *at > 0)
+        let table = self.0.get(symbols as usize..names as usize)?;
+        let count = table.len() / size_of::<Sym64<LittleEndian>>();
+        let (symbols, _) = object::slice_from_bytes::<Sym64<_>>(table, count).ok()?;
+        let names = StringTable::<&[u8]>::new(self.0.get(names as usize..)?);
+        let symbol =
+            symbols.iter().find(|it| it.name(LittleEndian, names) == Ok(name.as_bytes()))?;
+        Some(symbol.st_value(LittleEndian) as usize).filter(|at| *at > 0)
     }
 
     /// The first instructions of a function, if they do the same at any other place: at least so
@@ -76,18 +65,19 @@ impl Image {
 
     /// Where so many bytes fit, if possible behind everything that is there.
     pub(super) fn room_for(&self, bytes: usize) -> Option<usize> {
-        let sections = self.number(40, 8)? + self.number(60, 2)? * self.number(58, 2)?;
+        let header = self.header()?;
+        let sections = header.e_shoff(LittleEndian)
+            + u64::from(header.e_shnum(LittleEndian)) * u64::from(header.e_shentsize(LittleEndian));
         let last = self.0.iter().rposition(|byte| *byte != 0)? + 1;
         // On arm64 it may fill its only page, but no program needs what follows its loaded segment.
-        let loaded = self.number(self.number(32, 8)? as usize + 32, 8)? as usize;
+        let segments = header.program_headers(LittleEndian, &*self.0).ok()?;
+        let loaded = segments.first()?.p_filesz(LittleEndian) as usize;
         let ends = [(sections as usize).max(last), loaded].map(|it| it.next_multiple_of(ALIGNMENT));
         ends.into_iter().find(|begin| begin + bytes <= self.0.len())
     }
 
-    fn number(&self, at: usize, bytes: usize) -> Option<u64> {
-        let mut number = [0; 8];
-        number[..bytes].copy_from_slice(self.0.get(at..at + bytes)?);
-        Some(u64::from_le_bytes(number))
+    fn header(&self) -> Option<&FileHeader64<LittleEndian>> {
+        FileHeader64::parse(&*self.0).ok()
     }
 }
 

@@ -9,6 +9,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use targets_linux::process_stat::ProcessStat;
 
 /// A container during one of its lives.
 #[derive(Debug)]
@@ -106,11 +107,7 @@ struct Process {
 impl Process {
     fn read(directory: &Path) -> Option<Self> {
         let pid = directory.file_name()?.to_str()?.parse().ok()?;
-        let stat = fs::read(directory.join("stat")).ok()?;
-        let stat = String::from_utf8_lossy(&stat);
-        // After the program's name: state, parent, group, session (proc(5)).
-        let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
-        let (parent, session) = (fields.get(1)?.parse().ok()?, fields.get(3)?.parse().ok()?);
+        let ProcessStat { parent, session, .. } = ProcessStat::read(directory)?;
         let environment = fs::read(directory.join("environ")).unwrap_or_default();
         Some(Self { pid, parent, session, environment })
     }

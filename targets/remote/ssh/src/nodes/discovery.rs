@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::unix::fs::MetadataExt;
+use targets_linux::process_stat::ProcessStat;
 
 /// The kernel keeps so many bytes of a process's name.
 const NAME_BYTES_MAX: usize = 15;
@@ -87,7 +88,7 @@ pub(super) fn of_pid_file(path: &str) -> Option<i32> {
     let pid = text.lines().next()?.trim().parse().ok().filter(|pid| is_alive(*pid))?;
     let uptime = fs::read_to_string("/proc/uptime").ok()?;
     let uptime_s: u64 = uptime.split('.').next()?.parse().ok()?;
-    let age_s = uptime_s.saturating_sub(stat_field::<u64>(pid, 19)? / TICKS_PER_SECOND);
+    let age_s = uptime_s.saturating_sub(ProcessStat::of(pid)?.start_ticks / TICKS_PER_SECOND);
     let written = fs::metadata(path).and_then(|file| file.modified());
     let file_age_s =
         written.ok().and_then(|time| time.elapsed().ok()).unwrap_or_default().as_secs();
@@ -218,19 +219,13 @@ pub(super) fn describe(pid: i32) -> String {
     )
 }
 
-/// A field of `/proc/PID/stat`, counted from the one behind the name.
-fn stat_field<T: std::str::FromStr>(pid: i32, field: usize) -> Option<T> {
-    let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
-    String::from_utf8_lossy(&stat).rsplit_once(") ")?.1.split(' ').nth(field)?.parse().ok()
-}
-
 /// `R`, `S`, `T` and so on, as proc(5) has it.
 pub(super) fn state_of(pid: i32) -> Option<char> {
-    stat_field(pid, 0)
+    Some(ProcessStat::of(pid)?.state)
 }
 
 fn parent_of(pid: i32) -> Option<i32> {
-    stat_field(pid, 1).filter(|parent| *parent > 0)
+    Some(ProcessStat::of(pid)?.parent).filter(|parent| *parent > 0)
 }
 
 pub(super) fn is_alive(pid: i32) -> bool {

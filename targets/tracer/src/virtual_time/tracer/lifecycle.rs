@@ -10,6 +10,7 @@ use std::fs;
 use std::os::unix::fs::FileExt;
 use syscalls::Sysno;
 use targets_linux::child_watch::program_name;
+use targets_linux::process_stat::ProcessStat;
 
 /// So long a thread may compute, or block in the kernel, between two stops.
 const STUCK_SECONDS: u64 = 10;
@@ -217,16 +218,14 @@ struct Watchdog {
 impl Watchdog {
     /// Called once a second while a thread runs.
     fn check(&mut self, id: i32) -> Result<(), MachineError> {
-        let stat = fs::read_to_string(format!("/proc/{id}/task/{id}/stat")).unwrap_or_default();
-        let fields: Vec<&str> = stat.rsplit(") ").next().unwrap_or_default().split(' ').collect();
-        let number = |at: usize| fields.get(at).and_then(|it| it.parse().ok()).unwrap_or(0_u64);
-        let ticks = number(11) + number(12);
+        let stat = ProcessStat::read(format!("/proc/{id}/task/{id}").as_ref());
+        let ticks = stat.as_ref().map_or(0, |it| it.cpu_ticks);
         if ticks.saturating_sub(*self.first_ticks.get_or_insert(ticks))
             > STUCK_SECONDS * TICKS_PER_SECOND
         {
             return Err(MachineError::Spins(STUCK_SECONDS));
         }
-        self.seconds_asleep += u64::from(!["R", "D"].contains(&fields[0]));
+        self.seconds_asleep += u64::from(!stat.is_some_and(|it| matches!(it.state, 'R' | 'D')));
         if self.seconds_asleep < STUCK_SECONDS {
             return Ok(());
         }
