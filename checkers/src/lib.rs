@@ -5,6 +5,25 @@
 //! async runtime, no random-state maps. A budget is counted in work, or cancelled from outside
 //! through a flag; a checker never looks at the time.
 //!
+//! ```
+//! use checkers::linearizable::{self, Object, Semantics};
+//!
+//! let lines = r#"{"time":1,"process":0,"type":"invoke","f":"write","value":1}
+//! {"time":2,"process":0,"type":"ok","f":"write","value":1}
+//! {"time":3,"process":1,"type":"invoke","f":"read"}
+//! {"time":4,"process":1,"type":"ok","f":"read","value":null}
+//! "#;
+//! let history = checkers::history::jsonl::read(lines.as_bytes(), "example")?.history;
+//! let (semantics, budget) = (Semantics::STRICT, Default::default());
+//! let result = linearizable::check("a register", &history, Object::Register, &semantics, &budget);
+//! assert_eq!(result.verdict.word(), "invalid");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! [`history::import`] reads the formats of other tools. The checkers are in [`linearizable`],
+//! [`transactions`], [`consistency`] and [`invariants`]; [`linearizable::Model`] describes an
+//! object of your own. To record a history, use `harness::Test`.
+//!
 //! ```text
 //!   history.jsonl --> history::jsonl --> History --> pairing --> checker --> Verdict + Evidence
 //! ```

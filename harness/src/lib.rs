@@ -1,25 +1,55 @@
-//! The controller and the command line.
+//! Tribunal as a library: tests of distributed systems under faults, written in Rust.
 //!
-//! ```text
-//!   cli, suite --> config --> case --> run --> verdict      search    many cases, and shrinking
-//!                   settings   valid    |         |         commands  one module for each
-//!                                   backends    store       compat    released interfaces
+//! ```
+//! use harness::{Answer, Datum, Test, Violation};
+//!
+//! let test = Test::new("positive", "register").check("no-negative-read", |operations| {
+//!     match operations.iter().find(|it| matches!(it.answer, Answer::Ok(Datum::Int(..0)))) {
+//!         Some(read) => Err(Violation::new("a read returned a negative value", [read])),
+//!         None => Ok(()),
+//!     }
+//! });
+//! # let directory = tempfile::tempdir()?;
+//! # std::env::set_current_dir(&directory)?;
+//! test.run("raft --faults partition --time 10s --rate 100")?.assert_valid();
+//! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! This is a library so that a program of yours can be `tribunal` with systems of your own
-//! ([`main_with`]), and so that benchmarks and tests can reach the runner.
+//! | to bring your own | call | with |
+//! |---|---|---|
+//! | operations | [`Test::generator`] | a [`Generator`], such as [`generator::from_fn`] |
+//! | sequential specification | [`Test::model`] | a [`Model`] |
+//! | property of a history | [`Test::check`] | a function of [`Operation`]s |
+//! | fault | [`Test::fault`] | a [`CustomFault`] |
+//! | protocol | [`Test::system`] | a [`Target`], made with the crate [`targets`] |
+//!
+//! [`Test::main`] runs the same test on real nodes and in hunts. `harness/examples/own_test.rs` is
+//! a complete program. The modules of earlier releases still compile, but are not shown here.
 
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 mod api;
 mod compat;
+mod test;
 
+#[doc(hidden)]
 pub use api::*;
+pub use checkers_core::history::{Datum, Op};
+pub use checkers_core::verdict::Verdict;
+pub use checkers_linearizable::model::{Answer, Call, Misfit, Model};
+pub use harness_config::exit::Failure;
+pub use nemesis::fault::Need;
+pub use nemesis::registry::{CustomFault, FaultContext, FaultResult};
+pub use targets_core::links::{Endpoint, Link, NodeId};
+pub use targets_core::seed::Stream;
+pub use targets_core::system::Target;
+pub use test::{Operation, Test, TestRun, Violation};
+pub use workloads::generator::{self, Generator};
 
 use harness_case::cli::invocation::{Action, Invocation};
 use std::process::ExitCode;
 use targets_docker::gate;
-use targets_systems::catalogue::{self, Target};
+use targets_systems::catalogue;
 
 harness_config::define_version!(env!("TRIBUNAL_BUILD_COMMIT"));
 
@@ -45,20 +75,20 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
         && flag == targets_docker::copies::FLAG
     {
         let served = targets_docker::copies::serve(&sources.to_string_lossy());
-        let served = served.map_err(|error| exit::Failure::SetUp(error.to_string()));
+        let served = served.map_err(|error| Failure::SetUp(error.to_string()));
         return exit::conclude(served.map(|()| exit::Ending::Valid));
     }
     if let [_, flag, policy] = &words[..]
         && flag == targets_ssh::POLICY_FLAG
     {
         let served = targets_ssh::serve_with_policy(policy.as_ref());
-        return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(exit::Failure::SetUp));
+        return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(Failure::SetUp));
     }
     if let [_, flag, mode] = &words[..]
         && flag == targets_kubernetes::AGENT_FLAG
     {
         let served = targets_kubernetes::serve(&mode.to_string_lossy());
-        return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(exit::Failure::SetUp));
+        return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(Failure::SetUp));
     }
     if words.len() == 2 && words[1] == targets_tracer::virtual_time::MACHINE_FLAG {
         targets_tracer::virtual_time::serve_machine();
@@ -66,27 +96,25 @@ pub fn main_with(own: &'static [Target]) -> ExitCode {
     }
     if words.len() == 2 && words[1] == targets::external::CLIENTS_FLAG {
         let served = targets::external::serve_clients().map_err(|error| error.to_string());
-        return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(exit::Failure::SetUp));
+        return exit::conclude(served.map(|()| exit::Ending::Valid).map_err(Failure::SetUp));
     }
     if let [_, flag, settings, _, ..] = &words[..]
         && flag == harness_control::supervisor::FLAG
     {
         let served = harness_control::supervisor::main(&settings.to_string_lossy(), &words[3..]);
         return exit::conclude(
-            served.map(|()| exit::Ending::Valid).map_err(|it| exit::Failure::SetUp(it.to_string())),
+            served.map(|()| exit::Ending::Valid).map_err(|it| Failure::SetUp(it.to_string())),
         );
     }
     if words.get(1).is_some_and(|flag| flag == harness_control::host_ports::FLAG) {
         let served = harness_control::host_ports::relay().map(|()| exit::Ending::Valid);
-        return exit::conclude(served.map_err(|it| exit::Failure::SetUp(it.to_string())));
+        return exit::conclude(served.map_err(|it| Failure::SetUp(it.to_string())));
     }
     if let [_, flag, job] = &words[..]
         && flag == targets_code::protocol::FLAG
     {
         let traced = targets_code::trace(&job.to_string_lossy()).map(|()| exit::Ending::Valid);
-        return exit::conclude(
-            traced.map_err(|it| exit::Failure::Internal(format!("tracer: {it}"))),
-        );
+        return exit::conclude(traced.map_err(|it| Failure::Internal(format!("tracer: {it}"))));
     }
     // A hunt starts nodes thousands of times, and building the parser takes most of a start.
     if let [_, command, file] = &words[..]

@@ -1,5 +1,18 @@
 //! What goes wrong: faults, their undo, their schedule, and the ledger that survives us.
 //!
+//! ```
+//! use nemesis::fault::{Fault, Need, Victims};
+//! use nemesis::registry::{self, FaultType};
+//!
+//! registry::add(&[FaultType::new("nap", "A node pauses.", &[Need::Pause], |nodes, _| {
+//!     Fault::Pause { on: Victims::Nodes(nodes.to_vec()) }
+//! })]);
+//! assert!(registry::find("nap").is_some());
+//! ```
+//!
+//! That names a variant of a built-in fault. A [`registry::CustomFault`] has its own steps and
+//! undo, and `harness::Test` runs it. [`scenario`] has the language of `--scenario`.
+//!
 //! ```text
 //!   fault      what can go wrong, as data: targets, intensities
 //!   machine    what is wrong with a node's clock, disk and pace

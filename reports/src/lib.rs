@@ -1,5 +1,17 @@
 //! Verdict and history in, one self-contained HTML file out. Pure.
 //!
+//! ```
+//! use checkers::{history::History, verdict::Judgement};
+//! use reports::{Limits, ReportError, RunFacts};
+//!
+//! fn page(run: &RunFacts, history: &History, result: Judgement) -> Result<String, ReportError> {
+//!     reports::html(run, history, &[result], None, &Limits::default())
+//! }
+//! ```
+//!
+//! Every run of `harness::Test` has such a report already. [`compare()`] shows two runs side by
+//! side, and [`suite`] writes JUnit and Markdown.
+//!
 //! ```text
 //!   RunFacts, History, Judgements
 //!        |

@@ -2,6 +2,7 @@
 
 pub use crate::workload::{Phases, Settings, SettingsError, Weights, Workload, WorkloadOption};
 
+use crate::added;
 use crate::user_operations::{self, UserOperations};
 use crate::{bundled, templates};
 use checkers_core::history::History;
@@ -10,16 +11,22 @@ use targets_systems::catalogue::{Interface, Target};
 /// All workloads, in the order in which they are listed.
 pub const WORKLOADS: &[Workload] = bundled::ALL;
 
+/// The bundled workloads, and those that this program has added.
+pub fn all() -> impl Iterator<Item = &'static Workload> + Clone {
+    WORKLOADS.iter().chain(added::all().map(|it| &it.workload))
+}
+
 /// The workload of this name.
 pub fn workload(name: &str) -> Option<&'static Workload> {
-    WORKLOADS.iter().find(|workload| workload.name == name)
+    all().find(|workload| workload.name == name)
 }
 
 /// The workloads that a target can be asked, the one that shows most first.
 pub fn that_fit(target: &Target) -> Vec<&'static Workload> {
+    let candidates = added::default().map_or(WORKLOADS, std::slice::from_ref);
     let of = |interface| {
         let serves = move |workload: &&Workload| workload.interface == interface;
-        WORKLOADS.iter().filter(serves).filter(|workload| lacks(target, workload).is_none())
+        candidates.iter().filter(serves).filter(|workload| lacks(target, workload).is_none())
     };
     target.claims.iter().flat_map(|(interface, _)| of(*interface)).collect()
 }

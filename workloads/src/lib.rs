@@ -1,5 +1,18 @@
 //! What clients do, and which checkers judge them. Pure.
 //!
+//! ```
+//! use checkers::history::{Datum, Op};
+//! use workloads::generator::{Context, Generator, GeneratorExt, Next, repeat};
+//!
+//! let mut reads = repeat(Op { f: "read", key: Some(0), value: Datum::Nil }).limit(1);
+//! let context = Context { now_ns: 0, free: &[0], threads: &[0] };
+//! assert!(matches!(reads.next(&context), Next::Op { thread: 0, .. }));
+//! assert_eq!(reads.next(&context), Next::Done);
+//! ```
+//!
+//! Compose operations with [`generator`], and run them with `harness::Test`. [`catalogue`] lists
+//! the bundled workloads.
+//!
 //! ```text
 //!   generator   next(context) -> op | wait until | pending | done, update(event)
 //!     combinators  mix, stagger, limit, phases, reserve, until ok, ...
@@ -17,6 +30,8 @@
 //!   catalogue   which of them there are
 //! ```
 
+#[doc(hidden)]
+pub mod added;
 pub mod bundled;
 pub mod catalogue;
 pub mod choice;

@@ -305,6 +305,19 @@ impl Phases {
         Self { preparation: Some(preparation.boxed()), ..self }
     }
 
+    /// The same with other operations in the main phase.
+    pub(crate) fn with_main(
+        self,
+        operations: BoxGenerator,
+        settings: &Settings,
+        seed: Seed,
+    ) -> Self {
+        Self {
+            preparation: self.preparation,
+            ..settings.phases(operations, self.final_reads, seed)
+        }
+    }
+
     /// Whether something comes before the main phase.
     pub fn are_prepared(&self) -> bool {
         self.preparation.is_some()

@@ -10,6 +10,7 @@ use harness_config::terminal::suggest;
 use serde_json::Value;
 use std::path::Path;
 use targets::external::SystemConfig;
+use workloads::added;
 
 impl CaseDraft {
     /// The case of what follows `tribunal run`.
@@ -22,7 +23,8 @@ impl CaseDraft {
         Self::merge(Self::system_of(&given.clone().complete())?, given)
     }
 
-    pub fn merge(system: SystemUnderTest, given: PartialSpec) -> Result<Self, Failure> {
+    pub fn merge(system: SystemUnderTest, mut given: PartialSpec) -> Result<Self, Failure> {
+        take_defaults_of_program(&mut given);
         let timing = (given.fault_interval.flatten(), given.fault_length.flatten());
         let (mut of_file, names_faults) = (settings_of(system)?, given.faults.is_some());
         if names_faults || given.crash_states.flatten().is_some() {
@@ -43,6 +45,17 @@ impl CaseDraft {
             (spec.fault_interval, spec.fault_length) = timing;
         }
         Ok(Self { system, spec })
+    }
+}
+
+/// The checks and faults of a test in Rust must not be lost to the defaults of a system's file.
+fn take_defaults_of_program(given: &mut PartialSpec) {
+    if given.workload.is_none() {
+        given.workload = added::default().map(|it| it.name.to_owned());
+    }
+    if given.faults.is_none() && given.scenario.is_none() && given.crash_states.is_none() {
+        let test = given.workload.as_deref().and_then(added::find);
+        given.faults = test.map(|it| it.faults.clone()).filter(|it| !it.is_empty());
     }
 }
 

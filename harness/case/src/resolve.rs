@@ -183,7 +183,8 @@ impl TestCase {
     /// The workload's generators.
     pub fn phases(&self) -> Result<Phases, Failure> {
         let settings = self.settings();
-        (self.workload.build)(&settings, self.seed).map_err(|e| Failure::Usage(e.to_string()))
+        workloads::added::build(self.workload, &settings, self.seed)
+            .map_err(|e| Failure::Usage(e.to_string()))
     }
 
     /// The faults of the run, as drawn from the seed, among those that the environment offers.
@@ -335,7 +336,7 @@ fn offered(supported: &Capabilities, target: &Target) -> Capabilities {
 /// The workload of this name.
 pub fn workload(name: &str) -> Result<&'static Workload, Failure> {
     work::workload(name).ok_or_else(|| {
-        let known = work::WORKLOADS.iter().map(|workload| workload.name);
+        let known = work::all().map(|workload| workload.name);
         Failure::Usage(suggest::unknown("workload", name, known, "tribunal list workloads"))
     })
 }
@@ -345,7 +346,7 @@ pub const DEFAULT_WORKLOAD: &str = "auto";
 
 /// The workload that shows most of a target.
 pub fn default_workload(target: &'static Target) -> Result<&'static Workload, Failure> {
-    let first = work::that_fit(target).into_iter().next();
+    let first = workloads::added::default().or(work::that_fit(target).into_iter().next());
     first
         .ok_or_else(|| Failure::Internal(format!("no workload is compatible with {}", target.name)))
 }

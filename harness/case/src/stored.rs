@@ -4,14 +4,35 @@ use super::{CaseDraft, TestCase};
 use harness_config::checks::{CheckSetting, Checks, FACT};
 use harness_config::exit::Failure;
 use harness_config::system_file::SystemUnderTest;
+use harness_config::terminal::screen::harmless_sentence;
 use harness_config::{CaseSpec, PartialSpec};
 use harness_control::UP_COMMAND;
 use harness_store::RunRecord;
 use serde::Deserialize;
 use targets::external::SystemConfig;
 use targets_core::environment::Capabilities;
+use workloads::added;
+
+/// The fact of a run that names its checkers, if a program has brought its own.
+const OWN_CHECKERS: &str = "own checkers";
 
 impl TestCase {
+    /// That fact, for the record of this case.
+    pub fn own_checkers(&self) -> Option<(&'static str, String)> {
+        (!self.is_exec() && !added::has_bundled_checkers(self.workload))
+            .then(|| (OWN_CHECKERS, self.workload.checkers.join(", ")))
+    }
+
+    /// Says which checkers of a stored run this program lacks, if any.
+    pub fn missing_checkers(record: &RunRecord) -> Option<String> {
+        let (_, names) = record.facts.options.iter().find(|(name, _)| name == OWN_CHECKERS)?;
+        let test = &record.facts.workload;
+        let is_present =
+            |name| added::find(test).is_some_and(|it| it.workload.checkers.contains(&name));
+        let sentence = format!("this program lacks the checkers of the test {test} ({names})");
+        (!names.split(", ").all(is_present)).then(|| harmless_sentence(&sentence))
+    }
+
     /// The case of a stored run. It needs neither the system's file nor the environment.
     pub fn of_stored(record: &RunRecord, spec: Option<CaseSpec>) -> Result<Self, Failure> {
         spec.map_or_else(|| Self::of_record(record), |spec| Self::restore(spec, record))
@@ -32,6 +53,11 @@ impl TestCase {
     }
 
     fn restore(mut spec: CaseSpec, record: &RunRecord) -> Result<Self, Failure> {
+        if let Some(missing) = Self::missing_checkers(record) {
+            return Err(Failure::Usage(format!(
+                "{missing}: use the program that recorded the run"
+            )));
+        }
         // The audit adds requests, with which a run of an earlier release would not replay.
         let (audit, mut facts) = (checkers::audit::CHECKER, record.facts.options.iter());
         if !facts.any(|(name, checks)| name == FACT && checks.contains(audit))

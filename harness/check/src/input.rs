@@ -120,7 +120,7 @@ fn judge_file(
 
 /// Judges a stored run as when it was made: against its target's claim, and with the vacuity gate.
 fn as_recorded(args: &CheckArgs, input: &str, run: &RunDir) -> Result<Answer, Failure> {
-    let StoredRun { damage, judged, .. } =
+    let StoredRun { damage, judged, not_checked, .. } =
         stored::load(run, |events| question::spend(args, events))?;
-    Ok(Answer::new(input, None, damage.into_iter().collect(), judged))
+    Ok(Answer::new(input, None, damage.into_iter().chain(not_checked).collect(), judged))
 }

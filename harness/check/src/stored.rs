@@ -2,6 +2,8 @@
 
 use checkers_core::history::History;
 use checkers_core::service::Record;
+use checkers_core::stats::stats;
+use checkers_core::verdict::decisive;
 use harness_case::TestCase;
 use harness_config::exit::Failure;
 use harness_run::runner::doubt_about_disks;
@@ -19,6 +21,8 @@ pub struct StoredRun {
     /// What the history's file lacks.
     pub damage: Option<String>,
     pub judged: HistoryVerdict,
+    /// Why that is the stored verdict, if it is.
+    pub not_checked: Option<String>,
 }
 
 /// Reads a stored run and judges it again. `spend` gets the length of its history.
@@ -27,6 +31,15 @@ pub fn load(run: &RunDir, spend: impl FnOnce(usize) -> Spend) -> Result<StoredRu
     let loaded = history_file::load(&run.history()?, ReadAs::default())?;
     let damage = loaded.notes.into_iter().next();
     let mut history = loaded.reading.history;
+    if let Some(missing) = TestCase::missing_checkers(&record) {
+        let judgements = run.judgements().unwrap_or_default();
+        let Some(verdict) = decisive(&judgements).map(|it| it.verdict.clone()) else {
+            return Err(Failure::Usage(format!("{missing}, and the run has no stored verdict")));
+        };
+        let judged = HistoryVerdict { verdict, judgements, stats: stats(&history) };
+        let not_checked = Some(format!("{missing}, so this is the stored verdict"));
+        return Ok(StoredRun { record, history, damage, judged, not_checked });
+    }
     // The earliest records do not say how the run was asked for.
     let case =
         (!record.arguments.is_empty()).then(|| TestCase::of_stored(&record, spec)).transpose()?;
@@ -40,5 +53,5 @@ pub fn load(run: &RunDir, spend: impl FnOnce(usize) -> Spend) -> Result<StoredRu
     }
     let (judged, _) =
         judge_recorded(case.as_ref(), &record, &history, spend(history.len()), &|| false)?;
-    Ok(StoredRun { record, history, damage, judged })
+    Ok(StoredRun { record, history, damage, judged, not_checked: None })
 }

@@ -15,7 +15,6 @@ use nemesis::registry::{self, FaultType, display_name};
 use serde_json::{Map, Value, json};
 use std::path::Path;
 use targets_systems::catalogue::{all, example};
-use workloads::catalogue::WORKLOADS;
 
 /// Lists.
 pub(super) fn list(args: &ListArgs) -> Result<Ending, Failure> {
@@ -25,7 +24,7 @@ pub(super) fn list(args: &ListArgs) -> Result<Ending, Failure> {
             typed_table(args.json, ["target", "claims", "about"], &targets(), typed)
         }
         Listing::Workloads => {
-            let typed = WORKLOADS.iter().map(describe::workload).collect();
+            let typed = workloads::catalogue::all().map(describe::workload).collect();
             typed_table(args.json, ["workload", "needs", "about"], &workloads(), typed)
         }
         Listing::Faults => faults(args.json),
@@ -102,8 +101,7 @@ fn faults(as_json: bool) -> Result<Ending, Failure> {
 }
 
 fn workloads() -> Vec<[String; 3]> {
-    WORKLOADS
-        .iter()
+    workloads::catalogue::all()
         .map(|w| [w.name.to_owned(), w.interface.name().to_owned(), w.about.to_owned()])
         .collect()
 }

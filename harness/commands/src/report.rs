@@ -36,9 +36,10 @@ pub(super) fn report(args: &ReportArgs) -> Result<Ending, Failure> {
 
 /// The outer error is that of the run, and the inner one that of the report's file.
 pub(super) fn rewrite(run: &RunDir, path: &Path) -> Result<Result<(), Failure>, Failure> {
-    let StoredRun { mut record, history, damage, judged } =
+    let StoredRun { mut record, history, damage, judged, not_checked } =
         stored::load(run, |_| Spend::time(CHECK_BUDGET))?;
     record.facts.history_damage = damage;
+    record.facts.options.extend(not_checked.map(|why| ("note".to_owned(), why)));
     let trace = trace(run)?;
     let (judgements, trace) = (&judged.judgements, trace.as_ref());
     let page = Page { run, record: &record, history: &history, judgements, trace };

@@ -14,7 +14,7 @@ use nemesis::registry::{self, display_name, stored_name};
 use std::fmt::Write;
 use std::time::Duration;
 use targets_systems::catalogue::{Target, all};
-use workloads::catalogue::{WORKLOADS, Workload, that_fit};
+use workloads::catalogue::{Workload, that_fit};
 
 /// A stored run is judged again to be shown; more than this is a matter for `tribunal check`.
 const CHECK_BUDGET: Duration = Duration::from_secs(60);
@@ -27,7 +27,9 @@ pub(super) fn show(args: &ShowArgs) -> Result<Ending, Failure> {
     }
     if let Some(target) = all().find(|target| target.name == name) {
         say(&target_text(target));
-    } else if let Some(workload) = WORKLOADS.iter().find(|workload| workload.name == name) {
+    } else if let Some(workload) =
+        workloads::catalogue::all().find(|workload| workload.name == name)
+    {
         say(&workload_text(workload));
     } else if let Some(text) = fault_text(name) {
         say(&text);
@@ -43,20 +45,20 @@ fn show_run(args: &ShowArgs) -> Result<Ending, Failure> {
     let Some(run) = RunDir::try_find(&args.store.store, &args.name)? else {
         let known = all()
             .map(|target| target.name)
-            .chain(WORKLOADS.iter().map(|workload| workload.name))
+            .chain(workloads::catalogue::all().map(|workload| workload.name))
             .chain(registry::names())
             .chain(CHECKERS.iter().map(|checker| checker.name));
         let list = "tribunal list targets|workloads|faults|checkers|runs";
         return Err(Failure::Usage(suggest::unknown("name", &args.name, known, list)));
     };
-    let StoredRun { record, history, damage, judged } =
+    let StoredRun { record, history, damage, judged, not_checked } =
         stored::load(&run, |_| Spend::time(CHECK_BUDGET))?;
     if args.json {
         return print_json(&describe::judged(&run, &record, &judged));
     }
     let mut text = record.opening(&run);
-    if let Some(damage) = damage {
-        let _ = writeln!(text, "\nNOTE: {damage}");
+    for note in damage.into_iter().chain(not_checked) {
+        let _ = writeln!(text, "\nNOTE: {note}");
     }
     let next = [("report", run.file("report.html").display().to_string())];
     let closing =

@@ -35,9 +35,10 @@ use crate::cluster::{ActiveFault, Cluster};
 use crate::fault::{self, Fault, Need};
 use crate::mechanisms::catalogued::Catalogued;
 use crate::roster::Roster;
-use std::sync::OnceLock;
+use std::sync::LazyLock;
 use targets_core::environment::Capabilities;
 use targets_core::fault_names;
+use targets_core::growing_list::GrowingList;
 use targets_core::links::NodeId;
 use targets_core::seed::Stream;
 
@@ -60,7 +61,8 @@ const TABLE: &[FaultType] = &[
     SLOW_CODE,
 ];
 
-static REGISTRY: OnceLock<Vec<FaultType>> = OnceLock::new();
+static REGISTRY: LazyLock<GrowingList<FaultType>> =
+    LazyLock::new(|| GrowingList::new(Vec::from_iter(built_in()).leak()));
 
 /// Draws the parameters of a fault for the nodes of its target.
 pub type DrawFault = fn(&[NodeId], &mut Stream) -> Fault;
@@ -280,7 +282,7 @@ impl FaultType {
 
 /// Every fault.
 pub fn all() -> &'static [FaultType] {
-    REGISTRY.get_or_init(|| built_in().collect())
+    REGISTRY.items()
 }
 
 fn built_in() -> impl Iterator<Item = FaultType> {
@@ -290,12 +292,11 @@ fn built_in() -> impl Iterator<Item = FaultType> {
 /// Adds a program's own faults. Call it at the start of `main`.
 ///
 /// # Panics
-/// If the registry has been used, or if a name is taken.
+/// If a name is taken.
 pub fn add(own: &[FaultType]) {
-    let is_first = REGISTRY.set(built_in().chain(own.iter().copied()).collect()).is_ok();
-    assert!(is_first, "faults must be added once, before the registry is used");
-    for FaultType { name, .. } in own {
-        assert!(names().filter(|it| it == name).count() == 1, "the name {name} is taken");
+    for fault in own {
+        assert!(names().all(|it| it != fault.name), "the name {} is taken", fault.name);
+        REGISTRY.push(*fault);
     }
 }
 

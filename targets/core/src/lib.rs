@@ -27,6 +27,7 @@ pub mod connections;
 pub mod environment;
 pub mod events;
 pub mod fresh_keys;
+pub mod growing_list;
 pub mod image_defaults;
 pub mod inspection;
 pub mod interfaces;

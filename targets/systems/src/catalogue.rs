@@ -3,29 +3,32 @@
 pub use targets_core::interfaces::Interface;
 pub use targets_core::system::{Breaks, PlantedBug, Target, TargetOption};
 
-use std::sync::OnceLock;
+use targets_core::growing_list::GrowingList;
 
 /// The bundled targets, by name.
 pub const TARGETS: &[Target] = crate::bundled::ALL;
 
 /// Systems of somebody's own.
-static OWN: OnceLock<&'static [Target]> = OnceLock::new();
+static OWN: GrowingList<&Target> = GrowingList::new(&[]);
 
-/// Puts systems of your own beside the bundled ones, once and before anything asks for them.
+/// Puts systems of your own beside the bundled ones, before anything asks for them.
 ///
 /// # Panics
-/// When it is done twice, or a name is taken.
+/// When a name is taken.
 pub fn add(own: &'static [Target]) {
     let is_taken = |one: &Target| TARGETS.iter().any(|known| known.name == one.name);
     if let Some(taken) = own.iter().find(|one| is_taken(one)) {
         panic!("a bundled system is already named {}; choose another name", taken.name);
     }
-    assert!(OWN.set(own).is_ok(), "systems of one's own are added once");
+    for one in own {
+        assert!(target(one.name).is_none(), "the system {} was added twice", one.name);
+        OWN.push(one);
+    }
 }
 
 /// Every target: the bundled ones, then those that were added.
 pub fn all() -> impl Iterator<Item = &'static Target> + Clone {
-    TARGETS.iter().chain(OWN.get().copied().unwrap_or_default())
+    TARGETS.iter().chain(OWN.items().iter().copied())
 }
 
 /// The target of this name.

@@ -3,7 +3,6 @@
 use super::keys::{Key, Keys, Takes, VERDICTS};
 use serde_json::{Map, Value, json};
 use targets_systems::catalogue;
-use workloads::catalogue::WORKLOADS;
 
 /// The schema of a suite.
 pub fn schema() -> Value {
@@ -69,7 +68,7 @@ fn property(key: &Key, keys: &Keys) -> Value {
 /// What a flag takes: a text or a number, a list for values with commas, a table for `NAME=VALUE`.
 fn value(key: &Key) -> Value {
     let names: Vec<&str> = match key.name.as_str() {
-        "workload" => WORKLOADS.iter().map(|workload| workload.name).collect(),
+        "workload" => workloads::catalogue::all().map(|workload| workload.name).collect(),
         "faults" => {
             nemesis::registry::names().chain(["none", nemesis::registry::DEFAULT]).collect()
         }

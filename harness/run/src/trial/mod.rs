@@ -375,6 +375,7 @@ fn facts(
         .cloned()
         .chain(own.into_iter().filter(|it| !case.is_exec() || it.0 == checks::FACT));
     let options = options
+        .chain(case.own_checkers())
         .chain(tested::record_nodes(case, site, run).map(|it| (harness_store::origin::BUILD, it)));
     let options =
         options.map(|(name, value)| (name.to_owned(), value)).chain(harness_store::origin::known());

@@ -7,12 +7,13 @@ use nemesis::catalogue::GROUPS;
 use nemesis::registry::{self, FaultType, display_name, stored_name};
 use serde_json::{Value, json};
 use targets_systems::catalogue::{Target, all};
-use workloads::catalogue::{WORKLOADS, Workload, that_fit};
+use workloads::catalogue::{Workload, that_fit};
 
 /// The thing of this name among faults, targets, workloads and checkers.
 pub fn named(name: &str) -> Option<Value> {
     let target = all().find(|target| target.name == name).map(target);
-    let workload = || WORKLOADS.iter().find(|workload| workload.name == name).map(workload);
+    let workload =
+        || workloads::catalogue::all().find(|workload| workload.name == name).map(workload);
     let checker = || {
         let checker = CHECKERS.iter().find(|checker| checker.name == name)?;
         Some(json!({ "kind": "checker", "name": checker.name, "decides_whether": checker.about }))

@@ -29,7 +29,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use workloads::catalogue::{Settings, Workload};
-use workloads::user_operations::are_used_by;
 
 /// The verdict on a history.
 #[derive(Clone, Debug)]
@@ -284,8 +283,8 @@ pub fn judge_recorded(
         target: &record.facts.target,
         claim: &record.claim,
         workload: match &case {
-            Some(case) if case.is_exec() || are_used_by(case.workload) => case.workload,
-            _ => harness_case::workload(&record.facts.workload)?,
+            Some(case) => case.workload,
+            None => harness_case::workload(&record.facts.workload)?,
         },
         final_reads: true,
         faults_planned: record.plan.len(),

@@ -11,11 +11,15 @@ use workloads::eventual::{EVENTUAL, questions_left};
 
 /// The results of the workload's own checkers.
 pub(super) fn judge_workload(run: &Run<'_>, with_budget: WithBudget<'_>) -> Vec<Judgement> {
+    let claim = describe_claim(run);
+    let own =
+        workloads::added::find(run.claims.workload.name).into_iter().flat_map(|it| &it.checkers);
+    let own = own.map(|check| with_budget(&|budget| check(run.history, budget)));
     let declared = run.case.and_then(|it| it.system.configuration?.description.workload.as_ref());
     if workloads::user_operations::are_used_by(run.claims.workload)
         && declared.is_some_and(|it| it.checker.is_missing())
     {
-        return Vec::new();
+        return own.collect();
     }
     let may_lag = run.tolerates_backlog && [EVENTUAL, "convergence"].contains(&run.claims.claim);
     let conclude = |mut result| {
@@ -25,9 +29,7 @@ pub(super) fn judge_workload(run: &Run<'_>, with_budget: WithBudget<'_>) -> Vec<
         // The requests of a test command are not recorded.
         if run.claims.workload.functions.is_empty() { result } else { run.of_answers(result) }
     };
-    judge_model(run.history, run.claims, &describe_claim(run), with_budget)
-        .into_iter()
-        .map(conclude)
+    own.chain(judge_model(run.history, run.claims, &claim, with_budget).into_iter().map(conclude))
         .collect()
 }
 

@@ -1,0 +1,135 @@
+//! `harness::Test`, as a user's crate sees it. With a command this program is the example.
+
+#[path = "../examples/own_test.rs"]
+mod example;
+#[path = "../examples/own_system/majority_set.rs"]
+mod majority_set;
+
+use harness::{Answer, Datum, Operation, Target, Test, TestRun, Violation};
+use libtest_mimic::{Arguments, Trial};
+use std::path::Path;
+use std::process::{Command, ExitCode};
+use std::time::Duration;
+
+fn main() -> ExitCode {
+    if std::env::args().nth(1).is_some_and(|it| harness::parser().find_subcommand(it).is_some()) {
+        return example::main();
+    }
+    let trial = |name: &str, test: fn(&Path)| {
+        Trial::test(name, move || {
+            test(tempfile::tempdir()?.path());
+            Ok(())
+        })
+    };
+    let tests = vec![
+        trial("the_example_finds_a_planted_bug", |it| the_example_finds_a_bug(it, "sim")),
+        trial("slow::the_example_finds_it_on_real_nodes", |it| {
+            the_example_finds_a_bug(it, "local")
+        }),
+        trial("a_check_is_stored_reported_and_shrunk", a_check_is_stored_reported_and_shrunk),
+        trial("a_check_that_panics_is_unknown", a_check_that_panics_is_unknown),
+        trial("a_test_brings_its_own_system", a_test_brings_its_own_system),
+        trial("a_name_never_gets_a_second_meaning", a_name_never_gets_a_second_meaning),
+        trial("a_replaced_checker_judges_its_stored_run", a_replaced_checker_judges_its_stored_run),
+    ];
+    libtest_mimic::run(&Arguments::from_args(), tests).exit_code()
+}
+
+#[track_caller]
+fn expect(
+    program: impl AsRef<Path>,
+    store: &Path,
+    line: &str,
+    (code, text): (i32, &str),
+) -> String {
+    let mut command = Command::new(program.as_ref());
+    let output =
+        command.args(line.split(' ')).arg("--store").arg(store).output().expect("it starts");
+    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).replace('│', "");
+    let said = Vec::from_iter(said.split_whitespace()).join(" ");
+    assert!(output.status.code() == Some(code) && said.contains(text), "{line}: {said}");
+    said
+}
+
+/// The program without any test.
+const TRIBUNAL: &str = env!("CARGO_BIN_EXE_tribunal");
+
+fn run(test: &Test, store: &Path, system: &str) -> TestRun {
+    let flags = format!("{system} --faults none --time 3s --rate 100 --store {}", store.display());
+    test.run(&flags).expect("the arguments are valid")
+}
+
+fn the_example_finds_a_bug(store: &Path, environment: &str) {
+    let example = std::env::current_exe().expect("this program has a path");
+    let line = format!("run raft --on {environment} --nodes 3 --time 20s --rate 200");
+    expect(&example, store, &line, (0, "VALID"));
+    expect(&example, store, &format!("{line} --bug no-fsync"), (1, "model invalid"));
+    let said = expect(&example, store, "check latest", (1, "INVALID"));
+    assert!(!said.contains("stored verdict"), "{said}");
+    expect(TRIBUNAL, store, "check latest", (1, "so this is the stored verdict"));
+}
+
+fn is_always_empty(operations: &[Operation<'_>]) -> Result<(), Violation> {
+    let has_value =
+        |it: &&Operation<'_>| it.f == "read" && matches!(it.answer, Answer::Ok(Datum::Int(_)));
+    operations
+        .iter()
+        .find(has_value)
+        .map_or(Ok(()), |read| Err(Violation::new("it has a value", [read])))
+}
+
+fn a_check_is_stored_reported_and_shrunk(store: &Path) {
+    let failed =
+        run(&Test::new("empty", "register").check("always-empty", is_always_empty), store, "raft");
+    let shrunk = failed.shrink(Duration::from_secs(60)).expect("it is invalid");
+    let read = |path| std::fs::read_to_string(path).expect("it is stored");
+    assert!(shrunk.to_string().starts_with("invalid: it has a value"), "{shrunk}");
+    assert!(read(shrunk.report()).contains("it has a value"));
+    assert!(read(shrunk.directory().join("history.jsonl")).matches("invoke").count() < 30);
+    // Its bundled checkers would pass this run.
+    expect(TRIBUNAL, store, "check latest", (1, "so this is the stored verdict"));
+    expect(TRIBUNAL, store, "replay latest", (64, "use the program that recorded the run"));
+}
+
+fn a_check_that_panics_is_unknown(store: &Path) {
+    let run =
+        run(&Test::new("panics", "register").check("broken", |_| panic!("a typo")), store, "raft");
+    assert!(run.to_string().starts_with("unknown: the checker broken panicked: a typo"), "{run}");
+    assert!(run.report().exists());
+}
+
+fn a_test_brings_its_own_system(store: &Path) {
+    static SYSTEM: Target = majority_set::TARGET;
+    for name in ["first", "second"] {
+        run(&Test::new(name, "set").system(&SYSTEM), store, "majority-set").assert_valid();
+    }
+    expect(TRIBUNAL, store, "check latest", (0, "so this is the stored verdict"));
+}
+
+fn a_name_never_gets_a_second_meaning(store: &Path) {
+    let test = Test::new("twice", "register").check("anything", |_| Ok(()));
+    (0..2).for_each(|_| run(&test, store, "raft").assert_valid());
+    for test in [
+        Test::new("twice", "register").check("anything", is_always_empty),
+        Test::new("register", "register"),
+        Test::new("other", "register").check("crashes", is_always_empty),
+    ] {
+        assert!(test.run("raft").is_err_and(|it| it.to_string().contains("is taken")));
+    }
+}
+
+/// The way of earlier releases.
+fn a_replaced_checker_judges_its_stored_run(store: &Path) {
+    use workloads::{catalogue::Workload, question::Question};
+    let words = "tribunal run raft --on sim --faults none --time 3s --rate 100".split(' ');
+    let mut request = harness::case::from_words(&Vec::from_iter(words.map(String::from)))
+        .expect("they are valid");
+    request.workload = Box::leak(Box::new(Workload {
+        questions: |_| vec![Question::Linearizable(checkers::linearizable::Object::Counter)],
+        ..*request.workload
+    }));
+    let case = harness::case::Case::of(request).expect("it has no faults");
+    let stored = harness::trial::simulated::keep(&case, store, "a test", false, None);
+    assert_eq!(stored.expect("it is stored").sentence.verdict.word(), "unknown");
+    expect(TRIBUNAL, store, "check latest", (2, "so this is the stored verdict"));
+}
