@@ -173,7 +173,7 @@ impl Judgement {
             "assertions" => "an assertion failed",
             "commands" => "a test command failed",
             "convergence" => "the nodes did not converge",
-            "crashes" if note == "panic" => "a node logged a crash report",
+            "crashes" if note == "panic" => "a thread or a process of a node crashed",
             "crashes" if note == "log-match" => "a log line matched a forbidden pattern",
             "crashes" => "a node crashed or did not restart",
             "custom" => "the custom checker found a violation",

@@ -29,6 +29,10 @@ const NEW_IDS_MAX: i32 = 4096;
 /// later once in as many.
 const SCANS_OF_NEW_PROCESS: u64 = 200;
 
+/// The zombies of other users show a status of 0, so their parent gets so many scans to wait for
+/// them. The first process of a container may never do that.
+const SCANS_OF_ZOMBIE: u64 = 200;
+
 /// A handle of the observing thread, which ends with the last one.
 #[derive(Clone, Debug)]
 pub struct ChildWatch(Arc<Mutex<State>>);
@@ -52,6 +56,7 @@ struct Watched {
     descriptor: Arc<OwnedFd>,
     is_child: bool,
     program: String,
+    /// Since it was found, or since it ended.
     scans: u64,
     /// When it ended, and its status as a zombie.
     end: Option<(i64, Option<i32>)>,
@@ -120,6 +125,7 @@ impl ChildWatch {
         for ((id, _), _) in living.iter().zip(&polled).filter(|(_, it)| it.any() == Some(true)) {
             if let Some(process) = state.processes.get_mut(id) {
                 process.end = Some((jiff::Timestamp::now().as_microsecond(), None));
+                process.scans = 0;
             }
         }
         let State { processes, exits, .. } = &mut *state;
@@ -193,9 +199,11 @@ impl Watched {
             return None;
         };
         match ProcessStat::of(id).filter(ProcessStat::is_dead) {
-            // The zombies of other users show a status of 0, so that waits for their parent.
-            Some(zombie) if *status.insert(zombie.wait_status) == 0 => return None,
-            Some(_) => {}
+            Some(zombie) => {
+                if *status.insert(zombie.wait_status) == 0 && self.scans < SCANS_OF_ZOMBIE {
+                    return None;
+                }
+            }
             None => *status = sys::wait_status_of(self.descriptor.as_fd()).or(*status),
         }
         let exit = status.map_or(Exit::Unknown, decode_wait_status);

@@ -367,6 +367,8 @@ impl Agent {
                 granted(grants.kill || matches!(seat.node, Occupant::Own(_)), "\"kill\"")?;
                 let before = Listeners::now();
                 seat.children.forget(seat.part.node);
+                // They are followed again if the kill fails.
+                seat.followed_generation = None;
                 let seen = seat.node.place().kill().map_err(failed)?;
                 seat.closed_by_kill.extend(before.closed_ports());
                 Ok(Answer::Process(seen))
