@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The rules for lines, and for what a kill tore off at the end, are those of
-//! [`checkers_core::history::jsonl`]; only the values are never stored as they are. Checking lines and
+//! `history::jsonl`; only the values are never stored as they are. Checking lines and
 //! taking values apart cost about the same, so each has a thread. The batches keep the order of
 //! the file, and the first thing that is wrong in the file is what is reported: whatever the
 //! collector refuses comes before the line at which the reader stopped.

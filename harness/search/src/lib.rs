@@ -19,6 +19,7 @@ pub mod findings;
 pub mod hunt;
 pub mod merge;
 pub mod output;
+mod plural;
 pub mod shrink;
 pub mod space;
 pub mod state;

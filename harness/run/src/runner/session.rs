@@ -1,5 +1,5 @@
-//! The main phase of `tribunal exec`: serves the [control socket](harness_control) until the command
-//! has ended. It runs in the clients' network.
+//! The main phase of `tribunal exec`: serves the [control socket](harness_control) until the
+//! command has ended. It runs in the clients' network.
 
 use super::driver::RunClock;
 use super::interrupt::Interrupts;

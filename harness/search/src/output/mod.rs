@@ -3,6 +3,5 @@
 pub mod matrix;
 pub mod matrix_coverage;
 pub(crate) mod pages;
-pub(crate) mod plural;
 pub mod reported;
 pub mod summary;

@@ -2,11 +2,11 @@
 
 mod step_comments;
 
-use super::plural::count;
 use crate::analysis::symptom::Cause;
 use crate::findings::finding::{Finding, is_set_aside};
 use crate::findings::finding_record::{Sighting, State};
 use crate::findings::known::KnownFinding;
+use crate::plural::count;
 use crate::state::journal::Journal;
 use harness_config::exit::Failure;
 use harness_config::terminal::screen::{harmless, harmless_sentence};

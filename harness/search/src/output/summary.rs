@@ -1,11 +1,11 @@
 //! What a hunt has found and tried: as text, JSON, a page, and scenario files.
 
-use super::plural::count;
 use super::reported::{Reported, SHOWN_LINES_MAX};
 use crate::analysis::suspicious::SuspiciousLine;
 use crate::findings::finding::Finding;
 use crate::findings::finding_record::State;
 use crate::findings::known::{KnownFinding, KnownStatus, Listed};
+use crate::plural::count;
 use crate::state::journal::Journal;
 use crate::strategies::explore::Exploration;
 use checkers_core::reason::Reason;

@@ -1,17 +1,10 @@
 //! The settings of test commands. Whoever knows their containers supplies the clients.
 
-use super::{ClientConfig, ClientDriver, ConfigError, Connection, Key};
+use super::{ClientConfig, ClientDriver, Commands, ConfigError, Connection, Key};
 use crate::description::Start;
-use std::collections::BTreeMap;
 use targets_core::client::AnyClient;
 use targets_core::interfaces::Interface;
 use targets_core::interfaces::commands::{RUN, When};
-
-/// Creates clients that run these commands.
-pub type ConnectCommands = fn(&Connection<'_>, &Commands) -> Result<Vec<AnyClient>, ConfigError>;
-
-/// Test commands, and the service in whose container each runs.
-pub type Commands = BTreeMap<String, String>;
 
 pub(super) const DRIVER: Driver = Driver;
 

@@ -4,6 +4,7 @@ use super::config::ClientConfig;
 use super::error::ConfigError;
 use crate::description::Start;
 use crate::seat::Seat;
+use std::collections::BTreeMap;
 use std::path::Path;
 use targets_core::address_book::AddressBook;
 use targets_core::client::{AnyClient, DynClient};
@@ -19,6 +20,12 @@ pub(super) const LOGIN_REFUSED: &str = checkers_core::logins::REFUSED;
 pub fn login_refused(reason: &str) -> String {
     format!("{LOGIN_REFUSED}{reason}")
 }
+
+/// Creates clients that run these commands.
+type ConnectCommands = fn(&Connection<'_>, &Commands) -> Result<Vec<AnyClient>, ConfigError>;
+
+/// Test commands, and the service in whose container each runs.
+pub type Commands = BTreeMap<String, String>;
 
 /// The system, its nodes, and the clients that a run wants.
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +55,7 @@ pub struct Connection<'a> {
     #[doc(hidden)]
     pub sql: Option<&'a super::SqlForms>,
     #[doc(hidden)]
-    pub connect_commands: Option<super::ConnectCommands>,
+    pub connect_commands: Option<ConnectCommands>,
 }
 
 impl<'a> Connection<'a> {

@@ -30,9 +30,8 @@ mod tls;
 mod transport;
 mod wire;
 
-pub use commands::{Commands, ConnectCommands};
 pub use config::{ClientConfig, Key};
-pub use connection::{Connection, login_refused};
+pub use connection::{Commands, Connection, login_refused};
 pub use encoding::Encoding;
 pub use encoding::VALUE_BYTES_MAX;
 pub use error::ConfigError;

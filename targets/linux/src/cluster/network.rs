@@ -29,7 +29,7 @@ pub trait Network: std::fmt::Debug + Send {
     /// What has passed one link.
     fn counters(&self, from: Endpoint, to: Endpoint) -> LinkCounters;
 
-    /// See [`Environment::service_packets`](targets_core::environment::Environment::service_packets).
+    /// See [`targets_core::environment::Environment::service_packets`].
     fn service_packets(&self, _from: Endpoint, _to: Endpoint) -> Option<u64> {
         None
     }

@@ -1,7 +1,7 @@
 //! What an exploration has tried, what it has left untried, and whether it can pass. Pure.
 
 use super::{Exploration, State};
-use crate::output::plural::count;
+use crate::plural::count;
 use std::collections::BTreeMap;
 
 pub(super) const NO_INVARIANT: &str = "there was no invariant to check, so lost and duplicated \
