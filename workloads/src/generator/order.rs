@@ -39,7 +39,7 @@ impl<G: Generator> Generator for Synchronize<G> {
     }
 }
 
-/// See [`concat`] and [`phases`].
+/// See [`concat()`] and [`phases`].
 #[derive(Debug)]
 pub struct Concat {
     /// The current child and those to come. Only the current one is told of updates.
